@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "beacon/leader.h"
 #include "map/disk_rules.h"
+#include "map/target_rules.h"
 #include "wire/handshake.h"
 
 namespace sp::beacon {
@@ -53,11 +54,29 @@ bool grows_or_tags(const map::Command& command) {
 
 // A client changes no volume but one that it writes to.
 bool may_change(const map::Map& map, ServiceId service, const map::Command& command) {
+  if (service.kind != ServiceKind::client) return true;
+  if (const auto* const move = std::get_if<map::MoveExport>(&command))
+    return service_of_client(owner_of(map, move->volume)) == service;
   const auto* const update = std::get_if<map::UpdateVolume>(&command);
-  if (update == nullptr || service.kind != ServiceKind::client) return true;
+  if (update == nullptr) return true;
   const map::Attachment* const row =
       map.attachment(update->volume, client_of(service.node, service.instance));
   return row != nullptr && row->rights == map::Rights::read_write;
+}
+
+// The service that a command of a target service is of, or none.
+std::optional<ServiceId> target_of(const map::Command& command) {
+  if (const auto* const set = std::get_if<map::SetReservation>(&command))
+    return service_of_client(set->client);
+  if (const auto* const home = std::get_if<map::ReturnHome>(&command))
+    return service_of_client(home->client);
+  return std::nullopt;
+}
+
+// A target service hands on what it cannot serve.
+bool hands_on(const map::Command& command) {
+  const auto* const move = std::get_if<map::MoveExport>(&command);
+  return move != nullptr && move->to == 0;
 }
 
 }  // namespace
@@ -81,9 +100,10 @@ bool may_propose(ServiceId service, const map::Command& command) {
     case ServiceKind::beacon: return true;
     case ServiceKind::server: return server || own_disk;
     case ServiceKind::client:
-      return client || attaches_itself(service, command) || grows_or_tags(command);
+      return client || attaches_itself(service, command) || grows_or_tags(command) ||
+ target_of(command) == service || hands_on(command);
     case ServiceKind::mgmt:
-      return !membership && (!server || std::holds_alternative<map::TakeDiskOut>(command));
+      return !membership && !target_of(command) && (!server || std::holds_alternative<map::TakeDiskOut>(command));
   }
   return false;
 }
@@ -153,8 +173,10 @@ void Sessions::tick() {
   std::vector<LinkId> silent;
   for (auto& [id, session] : sessions_) {
     if (stood_still) session.heard = now;
-    // A server lets its disk sets wait: it is given up as soon as a silent node would be.
-    const bool serves = session.identity.service.kind == ServiceKind::server;
+    // A server lets its disk sets wait, a target service its hosts: they are given up as soon as a
+    // silent node would be.
+    const bool serves = session.identity.service.kind == ServiceKind::server ||
+                        (session.registration && protocol_of(session.registration->service));
     if (now - session.heard > (serves ? io::Duration(limits::node_silent_after)
                                       : io::Duration(limits::beacon_silent_after)))
       silent.push_back(id);
@@ -538,7 +560,7 @@ std::vector<LinkId> Sessions::asked_for() const {
   SP_PROBE(session_leases_in_turns);
   const auto rank = [this](LinkId id) {
     const Session& session = sessions_.at(id);
-    const bool client = session.identity.service.kind == ServiceKind::client;
+    const bool client = session.identity.service.kind == ServiceKind::client && !protocol_of(session.registration->service);
     return std::tuple(client, client ? session.asked_at : io::Instant{}, id);
   };
   std::sort(ids.begin(), ids.end(), [&](LinkId a, LinkId b) { return rank(a) < rank(b); });

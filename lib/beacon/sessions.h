@@ -151,7 +151,8 @@ class Sessions {
 };
 
 // May this service ask for this command? A client may take a volume for itself, by force too, and
-// for nobody else; it may let one grow, and set its tags, while it has it read-write.
+// for nobody else; it may let one grow, and set its tags, while it has it read-write. A target
+// service keeps the reservations of its exports, and may hand those on.
 bool may_propose(ServiceId service, const map::Command& command);
 
 }  // namespace sp::beacon

@@ -34,7 +34,8 @@ bool has_table(const Map& map) {
   const bool sixth = std::is_same_v<Row, Move> || std::is_same_v<Row, Trim>;
   const bool eighth = std::is_same_v<Row, Clock> || std::is_same_v<Row, Era> ||
                       std::is_same_v<Row, DiskCare> || std::is_same_v<Row, Maintenance> ||
-                      std::is_same_v<Row, Trashed> || std::is_same_v<Row, Loss>;
+                      std::is_same_v<Row, Trashed> || std::is_same_v<Row, Loss> ||
+ Rows<Row>::table >= Table::target_name;
   const uint32_t since = eighth                             ? level_of_clock
                          : sixth                            ? level_of_moves
                          : third                            ? 3

@@ -14,6 +14,7 @@
 #include "map/map.h"
 #include "map/retarget.h"
 #include "map/snapshot_commands.h"
+#include "map/target_commands.h"
 
 namespace sp::map {
 
@@ -155,7 +156,7 @@ using Command =
                  RevertVolume, UpdateSnapshot, SpliceLayers, FreezeVolume, MoveVolume, BeginPass,
                  NotePass, CancelMove, LimitVolumes, NoteTime, BeginEra, CareForDisk, TakeDiskOut,
                  BeginMaintenance, EndMaintenance, TrashVolume, RestoreVolume, AcceptLoss,
-                 RetargetSets, ReassignBeside, OfferDetach, AttachmentKept, RevertAcross>;
+                 RetargetSets, ReassignBeside, OfferDetach, AttachmentKept, RevertAcross, NameTargets, AddTargetGroup, DeleteTargetGroup, AddPortal, DeletePortal, PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport, PutShare, SetReservation, ReturnHome>;
 
 // A version byte, the alternative's fixed number (not the position in the variant), then its
 // fields.

@@ -78,6 +78,19 @@ SP_FIELDS(RevertAcross, F(volume), F(snapshot), F(started_ms))
 SP_FIELDS(CreateBucket, F(name))
 SP_FIELDS(DeleteBucket, F(name))
 SP_FIELDS(SetBucket, F(name), F(run_if_version_is), F(set))
+SP_FIELDS(NameTargets, F(base))
+SP_FIELDS(AddTargetGroup, F(name), F(protocol))
+SP_FIELDS(DeleteTargetGroup, F(name))
+SP_FIELDS(AddPortal, F(group), F(ip), F(port), F(prefix), F(home), F(fixed))
+SP_FIELDS(DeletePortal, F(address))
+SP_FIELDS(PutTargetHost, F(name), F(create), F(user), F(secret), F(target_user), F(target_secret), F(add_networks), F(remove_networks))
+SP_FIELDS(DeleteTargetHost, F(name))
+SP_FIELDS(PutExport, F(volume), F(group), F(add_hosts), F(remove_hosts), F(open), F(read_only), F(force))
+SP_FIELDS(DeleteExport, F(volume))
+SP_FIELDS(MoveExport, F(volume), F(to))
+SP_FIELDS(PutShare, F(row), F(create), F(force))
+SP_FIELDS(SetReservation, F(row), F(client), F(generation))
+SP_FIELDS(ReturnHome, F(client), F(start_id))
 #undef F
 #undef SP_FIELDS
 
@@ -200,6 +213,32 @@ constexpr CommandKind kind_of() {
     return {82, "AttachmentKept"};
   else if constexpr (std::is_same_v<C, RevertAcross>)
     return {83, "RevertAcross"};
+  else if constexpr (std::is_same_v<C, NameTargets>)
+    return {90, "NameTargets"};
+  else if constexpr (std::is_same_v<C, AddTargetGroup>)
+    return {91, "AddTargetGroup"};
+  else if constexpr (std::is_same_v<C, DeleteTargetGroup>)
+    return {92, "DeleteTargetGroup"};
+  else if constexpr (std::is_same_v<C, AddPortal>)
+    return {93, "AddPortal"};
+  else if constexpr (std::is_same_v<C, DeletePortal>)
+    return {94, "DeletePortal"};
+  else if constexpr (std::is_same_v<C, PutTargetHost>)
+    return {95, "PutTargetHost"};
+  else if constexpr (std::is_same_v<C, DeleteTargetHost>)
+    return {96, "DeleteTargetHost"};
+  else if constexpr (std::is_same_v<C, PutExport>)
+    return {97, "PutExport"};
+  else if constexpr (std::is_same_v<C, DeleteExport>)
+    return {98, "DeleteExport"};
+  else if constexpr (std::is_same_v<C, MoveExport>)
+    return {99, "MoveExport"};
+  else if constexpr (std::is_same_v<C, PutShare>)
+    return {100, "PutShare"};
+  else if constexpr (std::is_same_v<C, SetReservation>)
+    return {101, "SetReservation"};
+  else if constexpr (std::is_same_v<C, ReturnHome>)
+    return {102, "ReturnHome"};
   else if constexpr (std::is_same_v<C, CreateBucket>)
     return {60, "CreateBucket"};
   else if constexpr (std::is_same_v<C, DeleteBucket>)
@@ -302,6 +341,11 @@ bool is_of_clouds(const Command& command) {
       command);
 }
 
+bool is_of_targets(const Command& command) {
+  const uint8_t number = std::visit([]<class C>(const C&) { return kind_of<C>().number; }, command);
+  return number >= kind_of<NameTargets>().number && number <= kind_of<ReturnHome>().number;
+}
+
 }  // namespace
 
 uint32_t feature_level_of(const Command& command) {
@@ -309,6 +353,7 @@ uint32_t feature_level_of(const Command& command) {
   if (std::holds_alternative<NoteTime>(command)) return level_of_clock;
   if (is_of_healing(command)) return level_of_care;
   if (is_of_clouds(command)) return level_of_clouds;
+  if (is_of_targets(command)) return level_of_targets;
   if (has_newer_field(command)) return level_of_moves;
   if (std::holds_alternative<FreezeVolume>(command)) return 5;
   if (std::holds_alternative<SpliceLayers>(command)) return level_of_merges;

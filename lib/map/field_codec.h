@@ -28,6 +28,9 @@ inline bool is_valid(MovePhase phase) {
 }
 inline bool is_valid(Drain drain) { return drain >= Drain::off && drain <= Drain::paused; }
 inline bool is_valid(Trial trial) { return trial >= Trial::none && trial <= Trial::retired; }
+inline bool is_valid(Protocol protocol) {
+  return protocol >= Protocol::nvmf && protocol <= Protocol::nfs;
+}
 
 class Encoder {
  public:

@@ -24,6 +24,7 @@
 #include "map/move.h"
 #include "map/removed_node.h"
 #include "map/table.h"
+#include "map/target.h"
 #include "map/template.h"
 #include "map/trash.h"
 #include "map/trim.h"
@@ -57,7 +58,7 @@ struct Service {
   bool up = false;
   uint64_t start_id =
       0;  // drawn by the process at its start: tells a restarted service from the same one
-  std::string address;  // where it listens; empty for clients
+  std::string address;  // where it listens; of clients empty, but see map/target.h
   std::string version;
   int64_t started_ms = 0;
 };
@@ -132,7 +133,7 @@ struct KeyValueBucket {
   std::map<std::string, std::string> pairs;
 };
 
-struct Map {
+struct Map : TargetTables {
   uint64_t index = 0;
   Cluster cluster;
   std::map<NodeId, Node> nodes;

@@ -57,6 +57,14 @@ SP_ROWS(DiskCare, DiskId, Table::disk_care, disk_care, 1, row.disk)
 SP_ROWS(Maintenance, NodeId, Table::maintenance, maintenance, 1, row.node)
 SP_ROWS(Trashed, VolumeId, Table::trash, trash, 1, row.volume)
 SP_ROWS(Loss, SetId, Table::loss, losses, 2, row.set)
+SP_ROWS(TargetNames, uint32_t, Table::target_name, target_names, 1, row.id)
+SP_ROWS(TargetGroup, std::string, Table::target_group, target_groups, 1, row.name)
+SP_ROWS(Portal, std::string, Table::portal, portals, 1, row.address)
+SP_ROWS(TargetHost, std::string, Table::target_host, target_hosts, 1, row.name)
+SP_ROWS(HostSecret, std::string, Table::host_secret, host_secrets, 1, row.name)
+SP_ROWS(Export, VolumeId, Table::export_, exports, 1, row.volume)
+SP_ROWS(Reservation, VolumeId, Table::reservation, reservations, 1, row.volume)
+SP_ROWS(Share, VolumeId, Table::share, shares, 1, row.volume)
 #undef SP_ROWS
 
 // Calls f(std::type_identity<Row>{}) for every row type that is kept in a std::map, in the order of
@@ -85,6 +93,14 @@ void for_each_row_type(F&& f) {
   f(std::type_identity<Maintenance>{});
   f(std::type_identity<Trashed>{});
   f(std::type_identity<Loss>{});
+  f(std::type_identity<TargetNames>{});
+  f(std::type_identity<TargetGroup>{});
+  f(std::type_identity<Portal>{});
+  f(std::type_identity<TargetHost>{});
+  f(std::type_identity<HostSecret>{});
+  f(std::type_identity<Export>{});
+  f(std::type_identity<Reservation>{});
+  f(std::type_identity<Share>{});
 }
 
 // The row as a change: how it goes over the wire and what its hash is of.

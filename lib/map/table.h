@@ -29,7 +29,15 @@ enum class Table : uint8_t {
   maintenance,
   trash,
   loss,
+  target_name,
+  target_group,
+  portal,
+  target_host,
+  host_secret,
+  export_,
+  reservation,
+  share,
 };
-constexpr Table table_last = Table::loss;
+constexpr Table table_last = Table::share;
 
 }  // namespace sp::map

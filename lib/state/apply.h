@@ -82,6 +82,19 @@ SP_APPLY(RevertAcross);
 SP_APPLY(CreateBucket);
 SP_APPLY(DeleteBucket);
 SP_APPLY(SetBucket);
+SP_APPLY(NameTargets);
+SP_APPLY(AddTargetGroup);
+SP_APPLY(DeleteTargetGroup);
+SP_APPLY(AddPortal);
+SP_APPLY(DeletePortal);
+SP_APPLY(PutTargetHost);
+SP_APPLY(DeleteTargetHost);
+SP_APPLY(PutExport);
+SP_APPLY(DeleteExport);
+SP_APPLY(MoveExport);
+SP_APPLY(PutShare);
+SP_APPLY(SetReservation);
+SP_APPLY(ReturnHome);
 #undef SP_APPLY
 
 // shared by the groups

@@ -3,8 +3,10 @@
 
 #include "base/client_id.h"
 #include "base/planted.h"
+#include "map/target_rules.h"
 #include "state/apply.h"
 #include "state/layers.h"
+#include "state/targets.h"
 
 namespace sp::state {
 namespace {
@@ -23,25 +25,15 @@ std::string who(const Draft& draft, VolumeId volume) {
   return row == nullptr ? "volume " + id_text(draft, volume) : volume_text(draft, *row);
 }
 
-std::vector<Attachment> attachments_of(const Draft& draft, VolumeId volume) {
-  std::vector<Attachment> rows;
-  const auto& all = draft.map().attachments;
-  for (auto at = all.lower_bound({volume, 0}); at != all.end() && at->first.first == volume; ++at)
-    rows.push_back(at->second);
-  return rows;
-}
-
 uint32_t next_generation(Draft& draft) { return ++draft.edit_cluster().generation_last; }
 
-Result<uint16_t> free_position(const Draft& draft, ClientId client) {
-  std::vector<bool> used(limits::attachments_per_client_max);
-  for (const auto& [key, row] : draft.map().attachments)
-    if (key.second == client) used[row.position] = true;
-  const auto found = std::find(used.begin(), used.end(), false);
-  if (found == used.end())
-    return Error(Code::no_space, "client " + std::to_string(client) +
-                                     " has 1024 volumes attached, which is the most; detach some");
-  return static_cast<uint16_t>(found - used.begin());
+// Beside its owner an exported volume has readers only, and nobody takes it from the owner.
+Status check_owner_stays(const Draft& draft, const Reassignment& change, bool force) {
+  const ClientId owner = owner_of(draft.map(), change.volume);
+  const bool harmless = change.read_write.empty() && !change.detach_all &&
+                        !contains(change.detach, owner) && !contains(change.read_only, owner) &&
+                        (!force || change.read_only.empty());
+  return harmless ? Status() : check_not_exported(draft, who(draft, change.volume), change.volume);
 }
 
 Status check_reassignment(const Draft& draft, const Reassignment& change, bool force) {
@@ -161,6 +153,7 @@ void fence(Draft& draft, const Reassignment& change) {
 
 Status reassign(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, force));
+  SP_CHECK(check_owner_stays(draft, change, force));
   drop_abandoned(draft, change.volume);
   if (!force) SP_CHECK(check_exclusive(draft, change));
   detach(draft, change, force);
@@ -185,6 +178,7 @@ Status check_writers_of_move(const Draft& draft, VolumeId volume) {
 
 Status reassign_beside(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, false));
+  SP_CHECK(check_owner_stays(draft, change, false));
   if (force && !change.detach_all && change.detach.empty()) return reassign(draft, change, true);
   drop_abandoned(draft, change.volume);
   detach(draft, change, force);
@@ -213,6 +207,25 @@ Status check_generation(const Draft& draft, VolumeId volume, ClientId client, ui
 
 }  // namespace
 
+std::vector<Attachment> attachments_of(const Draft& draft, VolumeId volume) {
+  std::vector<Attachment> rows;
+  const auto& all = draft.map().attachments;
+  for (auto at = all.lower_bound({volume, 0}); at != all.end() && at->first.first == volume; ++at)
+    rows.push_back(at->second);
+  return rows;
+}
+
+Result<uint16_t> free_position(const Draft& draft, ClientId client) {
+  std::vector<bool> used(limits::attachments_per_client_max);
+  for (const auto& [key, row] : draft.map().attachments)
+    if (key.second == client) used[row.position] = true;
+  const auto found = std::find(used.begin(), used.end(), false);
+  if (found == used.end())
+    return Error(Code::no_space, "client " + std::to_string(client) +
+                                     " has 1024 volumes attached, which is the most; detach some");
+  return static_cast<uint16_t>(found - used.begin());
+}
+
 void drop_abandoned(Draft& draft, VolumeId volume) {
   for (const Attachment& row : attachments_of(draft, volume)) {
     const ServiceId id = service_of_client(row.client);
@@ -236,6 +249,7 @@ Status apply_one(Draft& draft, const ReassignBeside& command) {
 
 Status apply_one(Draft& draft, const OfferDetach& command) {
   for (const Reassignment& change : command.volumes) {
+    SP_CHECK(check_owner_stays(draft, change, false));
     for (const ClientId client : change.detach) {
       const Key key(change.volume, client);
       if (draft.find<Attachment>(key) != nullptr)
@@ -270,6 +284,8 @@ Status apply_one(Draft& draft, const AttachmentGone& command) {
   SP_CHECK(check_generation(draft, command.volume, command.client, command.generation));
   const Key key(command.volume, command.client);
   const Attachment& row = *draft.find<Attachment>(key);
+  if (owner_of(draft.map(), command.volume) == command.client)
+    return check_not_exported(draft, who(draft, command.volume), command.volume);
   if (is_careful(draft) && row.state == AttachmentState::requested && is_presented(row))
     return Error(Code::stale, who(draft, command.volume) + " is to stay at client " +
                                   std::to_string(command.client));

@@ -6,7 +6,9 @@
 #include "map/disk_rules.h"
 #include "map/fault_sets.h"
 #include "map/set_rules.h"
+#include "map/target_rules.h"
 #include "state/apply.h"
+#include "state/targets.h"
 
 namespace sp::state {
 namespace {
@@ -97,7 +99,7 @@ void forget_clients(Draft& draft, NodeId node) {
   std::vector<ServiceId> gone;
   for (const auto& [id, service] : draft.map().services) {
     const bool own = id.kind == ServiceKind::client && id.node == node && id.instance > 1;
-    if (own && !service.up && !attached.contains(client_of(id.node, id.instance)))
+    if (own && !service.up && !protocol_of(service) && !attached.contains(client_of(id.node, id.instance)))
       gone.push_back(id);
   }
   for (const ServiceId id : gone) draft.erase<Service>(id);
@@ -168,6 +170,7 @@ Status apply_one(Draft& draft, const NodeDown& command) {
   for (const ServiceId id : gone) draft.edit<Service>(id).up = false;
   take_disks_down(draft, [&command](const Disk& disk) { return disk.server.node == command.node; });
   choose_mgmt(draft);
+  place_targets(draft);
   return {};
 }
 
@@ -187,6 +190,11 @@ Status apply_one(Draft& draft, const ServiceUp& command) {
     return update_disks(draft, command);
   if (known == nullptr && draft.map().services.size() >= limits::services_max)
     return Error(Code::no_space, text(id) + ": there are too many services");
+  // What a target service had goes to those that hosts are still connected to.
+  if (known != nullptr && protocol_of(*known)) {
+    draft.edit<Service>(id).up = false;
+    place_targets(draft);
+  }
   if (id.kind == ServiceKind::client) forget_clients(draft, id.node);
   Service& row = draft.edit<Service>(id);
   row = command.service;
@@ -216,6 +224,7 @@ Status apply_one(Draft& draft, const ServiceUp& command) {
   disks_came_up(draft, entered);
   place_moved_disks(draft, before);
   choose_mgmt(draft);
+  place_targets(draft);
   return {};
 }
 
@@ -226,6 +235,7 @@ Status apply_one(Draft& draft, const ServiceDown& command) {
   draft.edit<Service>(command.service).up = false;
   take_disks_down(draft, [&command](const Disk& disk) { return disk.server == command.service; });
   choose_mgmt(draft);
+  place_targets(draft);
   return {};
 }
 

@@ -3,6 +3,7 @@
 
 #include "map/set_rules.h"
 #include "state/apply.h"
+#include "state/targets.h"
 #include "state/layers.h"
 
 namespace sp::state {
@@ -13,6 +14,7 @@ using namespace sp::map;
 // Whoever has it attached loses it.
 void drop_volume(Draft& draft, VolumeId id) {
   if (draft.find<Volume>(id) == nullptr) return;
+  drop_export(draft, id);
   std::vector<AttachmentKey> attached;
   const auto& all = draft.map().attachments;
   for (auto at = all.lower_bound({id, 0}); at != all.end() && at->first.first == id; ++at)

@@ -90,6 +90,9 @@ Status check_leaving(const Draft& draft, NodeId id) {
   if (!volumes.empty())
     return Error(Code::refused,
                  who + "volumes " + volumes.text() + " are attached there; detach them first");
+  for (const auto& [address, portal] : map.portals)
+    if (portal.home != 0 && service_of_client(portal.home).node == id)
+      return Error(Code::refused, who + "it is home to portal " + address + "; delete that first");
   if (is_last_voter(draft, id))
     return Error(Code::refused, who + "it is the last one that votes; let another one vote first");
   return {};

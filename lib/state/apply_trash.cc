@@ -78,6 +78,7 @@ void see_volumes(const Command& command, const See& see) {
         if constexpr (requires { requires std::same_as<decltype(C::snapshot), VolumeId>; })
           see(c.snapshot);
         if constexpr (std::is_same_v<C, MoveVolume>) see(c.parent);
+        if constexpr (std::is_same_v<C, PutShare>) see(c.row.volume);
         if constexpr (std::is_same_v<C, OpenCut>)
           for (const auto& item : c.items) see(item.volume);
         if constexpr (std::is_same_v<C, Reassign> || std::is_same_v<C, ReassignBeside>)

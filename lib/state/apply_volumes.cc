@@ -2,6 +2,7 @@
 #include "map/global_id.h"
 #include "state/apply.h"
 #include "state/layers.h"
+#include "state/targets.h"
 #include "state/trash.h"
 
 namespace sp::state {
@@ -43,6 +44,7 @@ Status check_name_of_new(const Draft& draft, const std::string& name) {
 }
 
 Status check_detached(Draft& draft, const std::string& who, VolumeId volume) {
+  SP_CHECK(check_not_exported(draft, who, volume));
   drop_abandoned(draft, volume);
   const auto& attachments = draft.map().attachments;
   const auto first = attachments.lower_bound({volume, 0});
@@ -163,6 +165,7 @@ Status check_deletable(Draft& draft, VolumeId volume) {
 }
 
 void drop_volume_rows(Draft& draft, VolumeId volume) {
+  drop_export(draft, volume);
   draft.erase<Volume>(volume);
   draft.erase<Trim>(volume);
   draft.erase<Trashed>(volume);

@@ -141,6 +141,23 @@ std::string to_column(map::Trial trial) {
 bool from_column(std::string_view text, map::Trial& trial) {
   return named(text, trial_names, trial);
 }
+std::string to_column(map::Protocol protocol) { return std::string(name_of(protocol)); }
+bool from_column(std::string_view text, map::Protocol& protocol) {
+  return named(text, map::protocol_names, protocol);
+}
+
+std::string to_column(const std::map<std::string, uint64_t>& keys) {
+  std::map<std::string, std::string> pairs;
+  for (const auto& [name, key] : keys) pairs[name] = hex_column(key);
+  return to_column(pairs);
+}
+bool from_column(std::string_view text, std::map<std::string, uint64_t>& keys) {
+  std::map<std::string, std::string> pairs;
+  keys.clear();
+  return from_column(text, pairs) && std::ranges::all_of(pairs, [&keys](const auto& pair) {
+           return from_hex_column(pair.second, keys[pair.first]);
+         });
+}
 
 std::string to_column(const std::vector<DiskId>& disks) { return listed(disks); }
 bool from_column(std::string_view text, std::vector<DiskId>& disks) {

@@ -249,6 +249,7 @@ Result<Database::Loaded> Database::load() {
 }
 
 Status Database::write_row(const Change& change) {
+  if (change.table == Table::host_secret) return {};  // people read this file
   const Statement& statement = statements_[static_cast<size_t>(change.table)];
   if (change.table == Table::cluster) SP_CHECK(run(statement.erase));
   Status status;

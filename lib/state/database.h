@@ -1,7 +1,7 @@
 // Database: the tables of a map in one SQLite file: one table per row type with readable columns,
 // and `meta` with schema version, applied index and content hash. Written in one transaction per
-// command; not fsynced, in write-ahead mode so that an admin can read while it is written. Errors
-// of SQLite are values.
+// command; not fsynced, in write-ahead mode so that an admin can read while it is written. The
+// secrets of hosts are left out. Errors of SQLite are values.
 #pragma once
 #include <memory>
 #include <string>

@@ -1,5 +1,6 @@
 #include "state/state.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -19,6 +20,12 @@ constexpr size_t unwritten_rows_max = 10'000;
 uint64_t hash_of(const map::Map& map) {
   uint64_t sum = 0;
   for (const map::Change& row : map::rows(map)) sum += map::row_hash(row);
+  return sum;
+}
+
+uint64_t hash_of_secrets(const map::Map& map) {
+  uint64_t sum = 0;
+  for (const auto& [name, row] : map.host_secrets) sum += map::row_hash(map::to_change(row));
   return sum;
 }
 
@@ -43,6 +50,8 @@ class SqliteState final : public State {
     }
     map_.index = index;
     follow_names(applied.changes);
+    const auto is_secret = [](const auto& row) { return row.table == map::Table::host_secret; };
+    if (std::ranges::any_of(applied.changes, is_secret)) secrets_hash_ = hash_of_secrets(map_);
     keep(applied.changes);
     return applied;
   }
@@ -69,6 +78,7 @@ class SqliteState final : public State {
     const uint64_t content_hash = hash_of(*map);
     map_ = std::move(*map);
     content_hash_ = content_hash;
+    secrets_hash_ = hash_of_secrets(map_);
     unwritten_.clear();
     all_unwritten_ = true;
     write_unwritten();
@@ -81,7 +91,7 @@ class SqliteState final : public State {
   // which is in memory: it stays as it was, whole and older, and what it misses is noted.
   void keep(const std::vector<map::Change>& changes) {
     if (database_ == nullptr) return;
-    if (!database_error_ && noted(database_->write(changes, map_.index, content_hash_, false)))
+    if (!database_error_ && noted(database_->write(changes, map_.index, written_hash(), false)))
       return;
     if (all_unwritten_) return;
     for (const map::Change& change : changes) unwritten_[{change.table, change.key}] = change;
@@ -95,10 +105,12 @@ class SqliteState final : public State {
     std::vector<map::Change> rows;
     if (all_unwritten_) rows = map::rows(map_);
     for (const auto& [key, change] : unwritten_) rows.push_back(change);
-    if (!noted(database_->write(rows, map_.index, content_hash_, all_unwritten_))) return;
+    if (!noted(database_->write(rows, map_.index, written_hash(), all_unwritten_))) return;
     unwritten_.clear();
     all_unwritten_ = false;
   }
+
+  uint64_t written_hash() const { return content_hash_ - secrets_hash_; }
 
   bool noted(const Status& status) {
     if (status.ok())
@@ -131,6 +143,7 @@ class SqliteState final : public State {
   std::unique_ptr<Database> database_;  // or none
   map::Map map_;
   uint64_t content_hash_;
+  uint64_t secrets_hash_ = 0;  // of the rows that the database leaves out
   Draft::VolumeNames volume_names_;
   std::map<VolumeId, std::string> name_of_;
   std::map<std::pair<map::Table, std::vector<std::byte>>, map::Change> unwritten_;

@@ -44,9 +44,24 @@ SP_FIELDS(DiskNews) {
 
 SP_FIELDS(LostRange) { c(m.layer), c(m.offset), c(m.length); }
 
+SP_FIELDS(TargetSession) {
+  c.text(m.host, report_name_max), c.text(m.peer, report_name_max);
+  c.text(m.portal, report_name_max), c(m.volume), c(m.number), c(m.connections), c(m.open);
+  c(m.begun_ms), c(m.reads), c(m.writes), c(m.bytes_read), c(m.bytes_written), c(m.aborts);
+  c(m.refused), c.text(m.refused_last, report_name_max);
+}
+
+SP_FIELDS(TargetTrouble) { c.text(m.text, reply_text_max); }
+
+SP_FIELDS(TargetNews) {
+  c(m.session_count), c.list(m.sessions, report_sessions_max);
+  c.list(m.serving, limits::attachments_per_client_max), c.list(m.troubles, report_troubles_max);
+}
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
+  c(m.target);
 }
 
 constexpr uint32_t address_max = 300;

@@ -68,6 +68,15 @@ void trim(Report& report) {
   cut(report.news.disks, report_disks_max);
   cut(report.news.lost, report_lost_max);
   cut(report.requests_waiting, report_waiting_max);
+  TargetNews& target = report.news.target;
+  cut(target.sessions, report_sessions_max);
+  cut(target.serving, limits::attachments_per_client_max);
+  cut(target.troubles, report_troubles_max);
+  for (TargetSession& session : target.sessions)
+    for (std::string* text : {&session.host, &session.peer, &session.portal, &session.refused_last})
+      if (text->size() > report_name_max) text->resize(report_name_max);
+  for (TargetTrouble& trouble : target.troubles)
+    if (trouble.text.size() > reply_text_max) trouble.text.resize(reply_text_max);
   for (SetReport& set : report.sets) {
     if (set.waits_for.size() > report_text_max) set.waits_for.resize(report_text_max);
   }

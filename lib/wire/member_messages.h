@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "map/map.h"
 #include "wire/message.h"
+#include "wire/target_news.h"
 
 namespace sp::wire {
 
@@ -67,6 +68,7 @@ struct ServerNews {  // from protocol version 9 on
   std::vector<Stranger> strangers;
   std::vector<DiskNews> disks;
   std::vector<LostRange> lost;
+  TargetNews target;
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older

@@ -103,7 +103,20 @@ std::vector<Command> samples() {
       ReassignBeside{{{1, {2}, {3}, {4}, true}}, {1, 5}},
       OfferDetach{{{1, {}, {}, {4}, false}}},
       AttachmentKept{1, 2, 3},
-      RevertAcross{1, 2, 3}};
+      RevertAcross{1, 2, 3},
+      NameTargets{"iqn.2026-01.example"},
+      AddTargetGroup{"g", Protocol::iscsi},
+      DeleteTargetGroup{"g"},
+      AddPortal{"g", "10.0.0.1", 3260, 24, 3393, true},
+      DeletePortal{"10.0.0.1:3260"},
+      PutTargetHost{"iqn.h", false, "u", "s", std::nullopt, "", {"10.0.0.0/8"}, {"::/0"}},
+      DeleteTargetHost{"iqn.h"},
+      PutExport{1, "g", {"a", "b"}, {"c"}, true, std::nullopt, true},
+      DeleteExport{1},
+      MoveExport{1, 2},
+      PutShare{{1, "s", "10.0.0.2", 24, "10.0.0.0/24", {{"a", "b"}}, 3}, true, true},
+      SetReservation{{1, 2, 3, 4, "h", {{"h", 5}, {"i", 6}}}, 7, 8},
+      ReturnHome{1, 2}};
   for (Command& command : all)
     if (auto* up = std::get_if<ServiceUp>(&command)) up->disks[1].id = 7;
   for (Command& command : all)
