@@ -52,6 +52,12 @@ class Follower::Guard : public client::BlockDevice {
   void write_stored(uint64_t offset, Bytes from, Done done) override {
     volume_->write_stored(offset, from, std::move(done));
   }
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override {
+    volume_->read_buffer(offset, size, into, std::move(done));
+  }
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
+    volume_->write_buffer(offset, from, std::move(done));
+  }
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
     volume_->write_zeroes(offset, size, std::move(done));
   }

@@ -101,9 +101,10 @@ bool may_propose(ServiceId service, const map::Command& command) {
     case ServiceKind::server: return server || own_disk;
     case ServiceKind::client:
       return client || attaches_itself(service, command) || grows_or_tags(command) ||
- target_of(command) == service || hands_on(command);
+             target_of(command) == service || hands_on(command);
     case ServiceKind::mgmt:
-      return !membership && !target_of(command) && (!server || std::holds_alternative<map::TakeDiskOut>(command));
+      return !membership && !target_of(command) &&
+             (!server || std::holds_alternative<map::TakeDiskOut>(command));
   }
   return false;
 }
@@ -560,7 +561,8 @@ std::vector<LinkId> Sessions::asked_for() const {
   SP_PROBE(session_leases_in_turns);
   const auto rank = [this](LinkId id) {
     const Session& session = sessions_.at(id);
-    const bool client = session.identity.service.kind == ServiceKind::client && !protocol_of(session.registration->service);
+    const bool client = session.identity.service.kind == ServiceKind::client &&
+                        !protocol_of(session.registration->service);
     return std::tuple(client, client ? session.asked_at : io::Instant{}, id);
   };
   std::sort(ids.begin(), ids.end(), [&](LinkId a, LinkId b) { return rank(a) < rank(b); });

@@ -1,4 +1,4 @@
-// BlockDevice: a volume as its front ends (NBD, FUSE, ublk, later NVMe/TCP and iSCSI) see it,
+// BlockDevice: a volume as its front ends (NBD, FUSE, ublk, NVMe/TCP, iSCSI) see it,
 // whatever stands behind it: client::Volume, or client::MemoryDevice in tests.
 //
 // Offsets and sizes are multiples of 4096 (limits::block_bytes) and inside size_bytes(); any length
@@ -36,6 +36,15 @@ class BlockDevice {
   // those who want to be sure of it later.
   virtual void write_stored(uint64_t offset, Bytes from, Done done) {
     write(offset, from, std::move(done));
+  }
+  // As read and write, without a copy where that can be: `into` becomes a Buffer of `size` bytes,
+  // at most limits::buffer_bytes_max; `from` may be kept beyond the completion, and never changes.
+  virtual void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
+    into = Buffer::allocate(size);
+    read(offset, into.mutable_bytes(), std::move(done));
+  }
+  virtual void write_buffer(uint64_t offset, const Buffer& from, Done done) {
+    write(offset, from.bytes(), std::move(done));
   }
   virtual void write_zeroes(uint64_t offset, uint64_t size,
                             Done done) = 0;  // reads as zeros after; may free the space

@@ -93,22 +93,31 @@ map::Limits VolumeImpl::limits() const {
 
 void VolumeImpl::read(uint64_t offset, MutableBytes into, Done done) {
   ++counters_.reads;
-  start(Kind::read, offset, into.size(), into, {}, std::move(done));
+  start({Kind::read, offset, into, {}, std::move(done)}, into.size());
+}
+void VolumeImpl::read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
+  ++counters_.reads;
+  into = Buffer::allocate(size);
+  start({Kind::read, offset, into.mutable_bytes(), {}, std::move(done), &into}, size);
+}
+void VolumeImpl::write_buffer(uint64_t offset, const Buffer& from, Done done) {
+  ++counters_.writes;
+  start({Kind::write, offset, {}, from.bytes(), std::move(done), nullptr, from}, from.size());
 }
 void VolumeImpl::write(uint64_t offset, Bytes from, Done done) {
   ++counters_.writes;
-  start(Kind::write, offset, from.size(), {}, from, std::move(done));
+  start({Kind::write, offset, {}, from, std::move(done)}, from.size());
 }
 void VolumeImpl::write_stored(uint64_t offset, Bytes from, Done done) {
   ++counters_.writes;
-  start(Kind::write_stored, offset, from.size(), {}, from, std::move(done));
+  start({Kind::write_stored, offset, {}, from, std::move(done)}, from.size());
 }
 void VolumeImpl::write_zeroes(uint64_t offset, uint64_t size, Done done) {
   discard(offset, size, std::move(done));
 }
 void VolumeImpl::discard(uint64_t offset, uint64_t size, Done done) {
   ++counters_.writes;
-  start(Kind::discard, offset, size, {}, {}, std::move(done));
+  start({Kind::discard, offset, {}, {}, std::move(done)}, size);
 }
 // What was answered is durable.
 void VolumeImpl::flush(Done done) {
@@ -139,14 +148,11 @@ std::optional<Error> VolumeImpl::refusal(Kind kind, uint64_t offset, uint64_t si
   return std::nullopt;
 }
 
-void VolumeImpl::start(Kind kind, uint64_t offset, uint64_t size, MutableBytes into, Bytes from,
-                       Done done) {
-  auto operation = std::make_shared<Operation>();
-  operation->kind = kind;
-  operation->offset = offset;
-  operation->into = into;
-  operation->from = from;
-  operation->done = std::move(done);
+void VolumeImpl::start(Operation&& asked, uint64_t size) {
+  const auto operation = std::make_shared<Operation>(std::move(asked));
+  const Kind kind = operation->kind;
+  const uint64_t offset = operation->offset;
+  const Bytes from = operation->from;
   operation->error = refusal(kind, offset, size);
   if (operation->error || size == 0) return end_later(operation);
   const uint32_t draw = SP_BUGGIFY(client_pieces_small, host_);
@@ -303,7 +309,9 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
   }
   if (!piece.discards && !piece.data) {
     const size_t size = size_t{piece.block_count} * limits::block_bytes;
-    piece.data = Buffer::copy_of(operation.from.subspan(piece.at, size));
+    piece.data = operation.from_buffer.size() == size
+                     ? operation.from_buffer
+                     : Buffer::copy_of(operation.from.subspan(piece.at, size));
     for (size_t i = 0; i < piece.block_count; ++i)
       piece.crcs.push_back(
           crc64(piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes)));

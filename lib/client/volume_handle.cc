@@ -29,6 +29,15 @@ void VolumeHandle::write(uint64_t offset, Bytes from, Done done) {
 void VolumeHandle::write_stored(uint64_t offset, Bytes from, Done done) {
   take({Call::Kind::write_stored, offset, from.size(), {}, from, std::move(done), {}});
 }
+// What limits hold back is slow anyway.
+void VolumeHandle::read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
+  if (limits_ == map::Limits{}) return engine_->read_buffer(offset, size, into, std::move(done));
+  BlockDevice::read_buffer(offset, size, into, std::move(done));
+}
+void VolumeHandle::write_buffer(uint64_t offset, const Buffer& from, Done done) {
+  if (limits_ == map::Limits{}) return engine_->write_buffer(offset, from, std::move(done));
+  write(offset, from.bytes(), std::move(done));
+}
 void VolumeHandle::write_zeroes(uint64_t offset, uint64_t size, Done done) {
   discard(offset, size, std::move(done));
 }

@@ -24,6 +24,8 @@ class VolumeHandle final : public Volume {
   void read(uint64_t offset, MutableBytes into, Done done) override;
   void write(uint64_t offset, Bytes from, Done done) override;
   void write_stored(uint64_t offset, Bytes from, Done done) override;
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;

@@ -34,6 +34,8 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void read(uint64_t offset, MutableBytes into, Done done) override;
   void write(uint64_t offset, Bytes from, Done done) override;
   void write_stored(uint64_t offset, Bytes from, Done done) override;
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;
@@ -57,6 +59,8 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     MutableBytes into;
     Bytes from;
     Done done;
+    Buffer* into_buffer = nullptr;   // a piece that is all of the operation is not copied there,
+    Buffer from_buffer;              // or from there
     VolumeId since = 0;              // look_up
     ObjectBlocks* blocks = nullptr;  // one of them
     ObjectList* objects = nullptr;
@@ -98,7 +102,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   };
 
   const VolumeRow& volume() const;
-  void start(Kind kind, uint64_t offset, uint64_t size, MutableBytes into, Bytes from, Done done);
+  void start(Operation&& asked, uint64_t size);
   std::optional<Error> refusal(Kind kind, uint64_t offset, uint64_t size) const;
   void end_later(const std::shared_ptr<Operation>& operation);  // nothing is to be asked for it
   void enqueue(Piece& piece);

@@ -93,7 +93,11 @@ bool VolumeImpl::take_read(Piece& piece, const wire::ReadReply& reply, const Buf
         !SP_PLANTED_BUG(client_reads_unverified))
       return false;
   }
-  std::memcpy(piece.operation->into.data() + piece.at, data.data(), size);
+  Operation& operation = *piece.operation;
+  if (operation.into_buffer != nullptr && operation.into.size() == size)
+    *operation.into_buffer = data;
+  else
+    std::memcpy(operation.into.data() + piece.at, data.data(), size);
   return true;
 }
 

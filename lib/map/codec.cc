@@ -35,7 +35,7 @@ bool has_table(const Map& map) {
   const bool eighth = std::is_same_v<Row, Clock> || std::is_same_v<Row, Era> ||
                       std::is_same_v<Row, DiskCare> || std::is_same_v<Row, Maintenance> ||
                       std::is_same_v<Row, Trashed> || std::is_same_v<Row, Loss> ||
- Rows<Row>::table >= Table::target_name;
+                      Rows<Row>::table >= Table::target_name;
   const uint32_t since = eighth                             ? level_of_clock
                          : sixth                            ? level_of_moves
                          : third                            ? 3

@@ -146,17 +146,18 @@ struct SetBucket {
   std::map<std::string, std::string> set;
 };  // an empty value deletes; stale on version mismatch
 
-using Command =
-    std::variant<InitCluster, PutNode, NodeUp, NodeDown, ServiceUp, ServiceDown, DiskFailed,
-                 DiskReturned, DescribeDisk, ForgetDisk, SetActivated, SetPromote, SetEvict,
-                 UpdatePlacementGroup, DeletePlacementGroup, PutTemplate, DeleteTemplate,
-                 CreateVolume, UpdateVolume, DeleteVolume, Reassign, AttachmentReady,
-                 AttachmentGone, CreateBucket, DeleteBucket, SetBucket, AddNode, RemoveNode,
-                 SetNodeVoting, RaiseFeatureLevel, ChangeTemplate, OpenCut, CloseCut, CloneVolume,
-                 RevertVolume, UpdateSnapshot, SpliceLayers, FreezeVolume, MoveVolume, BeginPass,
-                 NotePass, CancelMove, LimitVolumes, NoteTime, BeginEra, CareForDisk, TakeDiskOut,
-                 BeginMaintenance, EndMaintenance, TrashVolume, RestoreVolume, AcceptLoss,
-                 RetargetSets, ReassignBeside, OfferDetach, AttachmentKept, RevertAcross, NameTargets, AddTargetGroup, DeleteTargetGroup, AddPortal, DeletePortal, PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport, PutShare, SetReservation, ReturnHome>;
+using Command = std::variant<
+    InitCluster, PutNode, NodeUp, NodeDown, ServiceUp, ServiceDown, DiskFailed, DiskReturned,
+    DescribeDisk, ForgetDisk, SetActivated, SetPromote, SetEvict, UpdatePlacementGroup,
+    DeletePlacementGroup, PutTemplate, DeleteTemplate, CreateVolume, UpdateVolume, DeleteVolume,
+    Reassign, AttachmentReady, AttachmentGone, CreateBucket, DeleteBucket, SetBucket, AddNode,
+    RemoveNode, SetNodeVoting, RaiseFeatureLevel, ChangeTemplate, OpenCut, CloseCut, CloneVolume,
+    RevertVolume, UpdateSnapshot, SpliceLayers, FreezeVolume, MoveVolume, BeginPass, NotePass,
+    CancelMove, LimitVolumes, NoteTime, BeginEra, CareForDisk, TakeDiskOut, BeginMaintenance,
+    EndMaintenance, TrashVolume, RestoreVolume, AcceptLoss, RetargetSets, ReassignBeside,
+    OfferDetach, AttachmentKept, RevertAcross, NameTargets, AddTargetGroup, DeleteTargetGroup,
+    AddPortal, DeletePortal, PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport,
+    PutShare, SetReservation, ReturnHome>;
 
 // A version byte, the alternative's fixed number (not the position in the variant), then its
 // fields.

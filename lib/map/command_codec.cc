@@ -83,9 +83,11 @@ SP_FIELDS(AddTargetGroup, F(name), F(protocol))
 SP_FIELDS(DeleteTargetGroup, F(name))
 SP_FIELDS(AddPortal, F(group), F(ip), F(port), F(prefix), F(home), F(fixed))
 SP_FIELDS(DeletePortal, F(address))
-SP_FIELDS(PutTargetHost, F(name), F(create), F(user), F(secret), F(target_user), F(target_secret), F(add_networks), F(remove_networks))
+SP_FIELDS(PutTargetHost, F(name), F(create), F(user), F(secret), F(target_user), F(target_secret),
+          F(add_networks), F(remove_networks))
 SP_FIELDS(DeleteTargetHost, F(name))
-SP_FIELDS(PutExport, F(volume), F(group), F(add_hosts), F(remove_hosts), F(open), F(read_only), F(force))
+SP_FIELDS(PutExport, F(volume), F(group), F(add_hosts), F(remove_hosts), F(open), F(read_only),
+          F(force))
 SP_FIELDS(DeleteExport, F(volume))
 SP_FIELDS(MoveExport, F(volume), F(to))
 SP_FIELDS(PutShare, F(row), F(create), F(force))

@@ -59,7 +59,7 @@ struct Portal {
 struct TargetHost {
   std::string name;  // an NQN, or an iSCSI name
   uint32_t number = 0;
-  std::string networks;  // that it may come from, as "IP/PREFIX IP/PREFIX"; empty: any
+  std::string networks;           // that it may come from, as "IP/PREFIX IP/PREFIX"; empty: any
   std::string user, target_user;  // CHAP
 };
 // A row of its own, which the copy of the state for people leaves out.

@@ -100,8 +100,8 @@ uint8_t target_number(Protocol protocol, ClientId client) {
 std::string target_text(ClientId client) {
   for (const Protocol protocol : {Protocol::nvmf, Protocol::iscsi, Protocol::nfs})
     if (const uint8_t k = target_number(protocol, client); k != 0)
-      return std::string(name_of(protocol)) + ' ' +
-             std::to_string(service_of_client(client).node) + '.' + std::to_string(k);
+      return std::string(name_of(protocol)) + ' ' + std::to_string(service_of_client(client).node) +
+             '.' + std::to_string(k);
   return "client " + std::to_string(client);
 }
 

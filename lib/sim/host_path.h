@@ -33,7 +33,16 @@ class HostPath {
     lost,     // for good; what was open has been answered as away
   };
   struct Command {
-    enum class Kind : uint8_t { read, write, zero, discard, flush, compare_and_write, reserve, report };
+    enum class Kind : uint8_t {
+      read,
+      write,
+      zero,
+      discard,
+      flush,
+      compare_and_write,
+      reserve,
+      report
+    };
     Kind kind = Kind::read;
     uint64_t offset = 0, size = 0;  // bytes, multiples of 512; data are at most 1 MiB
     Buffer data, expected;          // compare_and_write: one sector each

@@ -141,11 +141,10 @@ Status check_not_exported(const Draft& draft, const std::string& who, VolumeId v
                                     "'; 'sp-share delete' ends that");
   const Export* const row = draft.find<Export>(volume);
   if (row == nullptr) return {};
-  return Error(Code::refused,
-               who + " is exported " +
-                   (row->group.empty() ? "as target '" + row->name
-                                       : "by target group '" + row->group) +
-                   "'; 'sp-target unexport' ends that");
+  return Error(Code::refused, who + " is exported " +
+                                  (row->group.empty() ? "as target '" + row->name
+                                                      : "by target group '" + row->group) +
+                                  "'; 'sp-target unexport' ends that");
 }
 
 void drop_export(Draft& draft, VolumeId volume) {
@@ -209,10 +208,9 @@ Status apply_one(Draft& draft, const MoveExport& command) {
   if (others.empty())
     return Error(Code::refused, who + " cannot move: no other service that could serve it is up");
   if (command.to != 0 && std::ranges::find(others, command.to) == others.end())
-    return Error(Code::refused,
-                 who + " cannot move to " + target_text(command.to) +
-                     ", which is down, full, or without a portal in its group; " +
-                     target_text(others.front()) + " could take it");
+    return Error(Code::refused, who + " cannot move to " + target_text(command.to) +
+                                    ", which is down, full, or without a portal in its group; " +
+                                    target_text(others.front()) + " could take it");
   set_owner(draft, command.volume, command.to != 0 ? command.to : others.front());
   return {};
 }

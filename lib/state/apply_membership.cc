@@ -99,7 +99,8 @@ void forget_clients(Draft& draft, NodeId node) {
   std::vector<ServiceId> gone;
   for (const auto& [id, service] : draft.map().services) {
     const bool own = id.kind == ServiceKind::client && id.node == node && id.instance > 1;
-    if (own && !service.up && !protocol_of(service) && !attached.contains(client_of(id.node, id.instance)))
+    if (own && !service.up && !protocol_of(service) &&
+        !attached.contains(client_of(id.node, id.instance)))
       gone.push_back(id);
   }
   for (const ServiceId id : gone) draft.erase<Service>(id);

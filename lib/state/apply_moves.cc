@@ -3,8 +3,8 @@
 
 #include "map/set_rules.h"
 #include "state/apply.h"
-#include "state/targets.h"
 #include "state/layers.h"
+#include "state/targets.h"
 
 namespace sp::state {
 namespace {

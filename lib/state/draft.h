@@ -114,7 +114,9 @@ class Draft {
              Slot<map::Attachment>, Slot<map::KeyValueBucket>, Slot<map::RemovedNode>,
              Slot<map::Layer>, Slot<map::Lineage>, Slot<map::Cut>, Slot<map::Move>, Slot<map::Trim>,
              Slot<map::Clock>, Slot<map::Era>, Slot<map::DiskCare>, Slot<map::Maintenance>,
-             Slot<map::Trashed>, Slot<map::Loss>, Slot<map::TargetNames>, Slot<map::TargetGroup>, Slot<map::Portal>, Slot<map::TargetHost>, Slot<map::HostSecret>, Slot<map::Export>, Slot<map::Reservation>, Slot<map::Share>>
+             Slot<map::Trashed>, Slot<map::Loss>, Slot<map::TargetNames>, Slot<map::TargetGroup>,
+             Slot<map::Portal>, Slot<map::TargetHost>, Slot<map::HostSecret>, Slot<map::Export>,
+             Slot<map::Reservation>, Slot<map::Share>>
       before_;
 };
 

@@ -15,7 +15,8 @@ Access::Access(std::shared_ptr<ExportedDevice> device, std::string nexus,
 Access::~Access() { device_->part(*this); }
 
 Access::Ticket Access::read(uint64_t offset, uint32_t size, Done done) {
-  auto* const operation = device_->make_operation(*this, ExportedDevice::Kind::read, std::move(done));
+  auto* const operation =
+      device_->make_operation(*this, ExportedDevice::Kind::read, std::move(done));
   operation->offset = offset;
   operation->size = size;
   return device_->submit(operation);
@@ -28,7 +29,8 @@ Access::Ticket Access::write(uint64_t offset, Buffer data, Done done) {
 }
 
 Access::Ticket Access::zero(uint64_t offset, uint64_t size, Done done) {
-  auto* const operation = device_->make_operation(*this, ExportedDevice::Kind::zero, std::move(done));
+  auto* const operation =
+      device_->make_operation(*this, ExportedDevice::Kind::zero, std::move(done));
   operation->offset = offset;
   operation->size = size;
   return device_->submit(operation);

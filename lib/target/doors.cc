@@ -46,9 +46,8 @@ class Doors::Guarded final : public io::Socket {
   void send(std::span<const Bytes> parts, Callback<void(Status)> done) override {
     calls_->sent = std::move(done);
     if (socket_ == nullptr) return fail_later();
-    socket_->send(parts, [calls = calls_](Status status) {
-      calls->sent.call_once(std::move(status));
-    });
+    socket_->send(parts,
+                  [calls = calls_](Status status) { calls->sent.call_once(std::move(status)); });
   }
   io::Address peer() const override { return peer_; }
 

@@ -62,7 +62,8 @@ Verdict ExportedDevice::refusal(const Operation& operation) const {
 Access::Ticket ExportedDevice::submit(Operation* operation) {
   const Access::Ticket ticket = operation->id;
   const Verdict verdict = refusal(*operation);
-  if (verdict == Verdict::conflict || (verdict == Verdict::done && operation->kind == Kind::proof)) {
+  if (verdict == Verdict::conflict ||
+      (verdict == Verdict::done && operation->kind == Kind::proof)) {
     prove(operation, Verdict::conflict);
   } else if (verdict != Verdict::done) {
     later(*operation->access, ticket, std::move(operation->done), {verdict});
@@ -104,15 +105,14 @@ void ExportedDevice::start(Operation* operation) {
           [this, operation](const Status& status) { finish(operation, verdict_of(status)); });
     default: break;
   }
-  operation->outcome.data = Buffer::allocate(operation->size);
   const auto read = [this, operation](const Status& status) {
     if (!status.ok()) return finish(operation, verdict_of(status));
     was_read(operation);
   };
   if ((operation->offset | operation->size) % block_bytes == 0)
-    device_->read(operation->offset, operation->outcome.data.mutable_bytes(), read);
-  else
-    sectors_->read(operation->offset, operation->outcome.data.mutable_bytes(), read);
+    return device_->read_buffer(operation->offset, operation->size, operation->outcome.data, read);
+  operation->outcome.data = Buffer::allocate(operation->size);
+  sectors_->read(operation->offset, operation->outcome.data.mutable_bytes(), read);
 }
 
 void ExportedDevice::put(Operation* operation) {
@@ -120,7 +120,7 @@ void ExportedDevice::put(Operation* operation) {
     finish(operation, verdict_of(status));
   };
   if ((operation->offset | operation->size) % block_bytes == 0)
-    device_->write(operation->offset, operation->data.bytes(), written);
+    device_->write_buffer(operation->offset, operation->data, written);
   else
     sectors_->write(operation->offset, operation->data.bytes(), written);
 }
@@ -128,10 +128,11 @@ void ExportedDevice::put(Operation* operation) {
 void ExportedDevice::was_read(Operation* operation) {
   if (operation->kind == Kind::read) return finish(operation, Verdict::done);
   const Buffer found = std::move(operation->outcome.data);
-  const MutableBytes bytes = found.mutable_bytes();
+  const Bytes bytes = found.bytes();
   if (operation->kind == Kind::or_write) {
-    std::ranges::transform(bytes, operation->data.bytes(), bytes.begin(), std::bit_or());
-    operation->data = found;
+    const Buffer merged = Buffer::allocate(bytes.size());
+    std::ranges::transform(bytes, operation->data.bytes(), merged.data(), std::bit_or());
+    operation->data = merged;
   } else if (const auto at = std::ranges::mismatch(bytes, operation->expected.bytes()).in1;
              at != bytes.end()) {
     operation->outcome.number = static_cast<uint64_t>(at - bytes.begin());

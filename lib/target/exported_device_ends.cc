@@ -68,7 +68,8 @@ void ExportedDevice::wait_for(const Chosen& chosen, Access& access, Access::Tick
                               Access::Done done) {
   Waiter waiter{{}, &access, ticket, std::move(done)};
   for (const auto& operation : operations_) {
-    const bool lasts = operation->changes() || (operation->kind == Kind::reserve && operation->begun);
+    const bool lasts =
+        operation->changes() || (operation->kind == Kind::reserve && operation->begun);
     if (operation->id != 0 && lasts && chosen(*operation)) waiter.ids.push_back(operation->id);
   }
   if (SP_PLANTED_BUG(target_tells_abort_early)) waiter.ids.clear();

@@ -62,7 +62,8 @@ void ExportedDevice::was_kept(Operation* operation, const Status& status) {
   // Whoever takes a volume relies on it that nothing of others lands after the answer.
   const auto of_losers = [this, action](const Operation& other) {
     const bool takes = action == Action::reserve || action >= Action::preempt;
-    return takes && other.changes() && (other.access == nullptr || !may(*other.access, Need::write));
+    return takes && other.changes() &&
+           (other.access == nullptr || !may(*other.access, Need::write));
   };
   if (operation->access != nullptr)
     wait_for(of_losers, *operation->access, operation->id, std::move(operation->done));

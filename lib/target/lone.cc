@@ -23,7 +23,8 @@ Lone::~Lone() {
 Result<std::shared_ptr<Lone>> Lone::start(io::Host& host, Options options) {
   const std::shared_ptr<Lone> lone(new Lone(host, std::move(options)));
   const Options& given = lone->options_;
-  const ClientId self = client_of(given.member.self.service.node, given.member.self.service.instance);
+  const ClientId self =
+      client_of(given.member.self.service.node, given.member.self.service.instance);
   const std::string portal = given.address.text();
   SP_CHECK(lone->doors_.open(portal, given.address));
   map::Map names;
@@ -48,8 +49,10 @@ const Exported* Lone::find(VolumeId volume) const {
 }
 
 void Lone::later(Done done, Status status) {
-  host_.reactor.post([done = std::make_unique<Done>(std::move(done)),
-                      status = std::move(status)]() mutable { done->call_once(std::move(status)); });
+  host_.reactor.post(
+      [done = std::make_unique<Done>(std::move(done)), status = std::move(status)]() mutable {
+        done->call_once(std::move(status));
+      });
 }
 
 void Lone::present(const Item& item, std::unique_ptr<client::BlockDevice> device, Presented done) {

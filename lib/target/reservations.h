@@ -31,8 +31,8 @@ bool permits(const map::Reservation& row, const std::string& nexus, Need need);
 
 struct ReservationRequest {
   enum class Action : uint8_t {
-    set_key,  // SCSI REGISTER: registers, replaces, or with a new key of 0 unregisters
-    add_key,  // NVMe: register,
+    set_key,      // SCSI REGISTER: registers, replaces, or with a new key of 0 unregisters
+    add_key,      // NVMe: register,
     remove_key,   // unregister,
     replace_key,  // and replace
     reserve,

@@ -15,12 +15,9 @@ constexpr uint16_t network_without_address = 64;  // no portal has this number
 Portal portal_of(const map::Map& map, const map::Portal& row) {
   const map::Portal* const near = group_address_near(map, row.group, map::ip_of(row.address));
   const auto address = io::Address::parse(row.address);
-  return {row.address,
-          address.ok() ? *address : io::Address(),
-          row.number,
-          near != nullptr ? uint16_t{near->number} : network_without_address,
-          row.home == 0,
-          row.home,
+  return {row.address,   address.ok() ? *address : io::Address(),
+          row.number,    near != nullptr ? uint16_t{near->number} : network_without_address,
+          row.home == 0, row.home,
           row.holder};
 }
 

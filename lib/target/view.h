@@ -59,7 +59,7 @@ struct Group {
 };
 
 struct KnownHost {
-  std::vector<map::Network> networks;  // empty: any
+  std::vector<map::Network> networks;                    // empty: any
   std::string user, secret, target_user, target_secret;  // an empty secret: none is asked for
 };
 

@@ -74,7 +74,8 @@ size_t size_of(Hash hash) { return static_cast<size_t>(EVP_MD_get_size(method_of
 Secret digest(Hash hash, std::initializer_list<Bytes> parts) {
   const Secret all = joined(parts);
   Secret out(size_of(hash));
-  const int made = EVP_Digest(octets(all), all.size(), room_in(out), nullptr, method_of(hash), nullptr);
+  const int made =
+      EVP_Digest(octets(all), all.size(), room_in(out), nullptr, method_of(hash), nullptr);
   SP_ASSERT(made == 1);
   return out;
 }
@@ -110,7 +111,8 @@ std::string to_base64(Bytes bytes) {
 
 std::optional<Secret> from_base64(std::string_view text) {
   Secret out(text.size() / 4 * 3 + 3);
-  const int size = EVP_DecodeBlock(room_in(out), octets(as_bytes(text)), static_cast<int>(text.size()));
+  const int size =
+      EVP_DecodeBlock(room_in(out), octets(as_bytes(text)), static_cast<int>(text.size()));
   const size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
   if (size < static_cast<int>(padding)) return std::nullopt;
   out.resize(static_cast<size_t>(size) - padding);
