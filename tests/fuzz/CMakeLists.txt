@@ -31,7 +31,8 @@ sp_fuzz(frame SOURCES wire/frame.cc wire/data_messages.cc wire/member_messages.c
 sp_fuzz(connection SOURCES wire/connection.cc wire/frame.cc wire/handshake.cc USES wire)
 sp_fuzz(agreed SOURCES map/codec.cc map/command_codec.cc map/lineage.cc map/set_rules.cc raft/message.cc raft/types.cc beacon/consensus.cc
   state/state.cc state/apply.cc state/apply_attachments.cc state/apply_config.cc state/apply_membership.cc state/apply_nodes.cc
-  state/apply_sets.cc state/apply_snapshots.cc state/apply_volumes.cc state/layers.cc USES beacon)
+  state/apply_sets.cc state/apply_snapshots.cc state/apply_volumes.cc state/apply_exports.cc state/apply_portals.cc map/target_rules.cc map/network.cc
+  state/layers.cc USES beacon)
 sp_fuzz(log SOURCES beacon/raft_log.cc beacon/raft_log_open.cc beacon/raft_log_format.cc beacon/snapshot_file.cc raft/log.cc USES beacon)
 sp_fuzz(nbd SOURCES attach/nbd_connection.cc attach/nbd_transmission.cc attach/nbd_protocol.cc attach/unaligned.cc USES attach)
 sp_fuzz(disk SOURCES store/recovery.cc store/state_replay.cc store/records.cc store/log_page.cc store/slot_table.cc store/check.cc disk/superblock.cc

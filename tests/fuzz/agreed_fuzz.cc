@@ -4,6 +4,8 @@
 // (2 bytes), to the state of a small cluster: a refused one has to leave it as it was, each layer
 // has to count who has it, and the state has to be the same after a snapshot was taken and
 // restored. The replay fails when there is a command, or a table of the map, that no input has.
+#include <bitset>
+
 #include "beacon/consensus.h"
 #include "fuzz/parsers.h"
 #include "map/command.h"
@@ -19,7 +21,8 @@ using test::require_same;
 using test::same_again;
 
 // Bit n: the nth alternative of Command was applied; table n had a row.
-uint64_t commands_applied = 0, tables_seen = 0;
+std::bitset<std::variant_size_v<map::Command>> commands_applied;
+uint64_t tables_seen = 0;
 
 bool command(Bytes input) {
   return same_again(input, map::decode(input),
@@ -140,7 +143,7 @@ bool apply_all(Bytes input) {
     uint64_t index = 0;
     for (const map::Command& next : founding()) {
       require(state->apply(++index, next).status.ok());
-      commands_applied |= uint64_t{1} << next.index();
+      commands_applied.set(next.index());
     }
     return state->snapshot();
   }();
@@ -158,7 +161,7 @@ bool apply_all(Bytes input) {
     const state::Applied applied = state->apply(++index, *next);
     any |= applied.status.ok();
     if (applied.status.ok())
-      commands_applied |= uint64_t{1} << next->index();
+      commands_applied.set(next->index());
     else
       require(applied.changes.empty() && state->content_hash() == before &&
               !applied.status.error().message().empty());
@@ -184,7 +187,7 @@ int (*fuzz_unreached)() = [] {
   using namespace sp;
   if (const int parser = test::first_unreached(parsers); parser >= 0) return parser;
   for (int i = 0; i < static_cast<int>(std::variant_size_v<map::Command>); ++i)
-    if ((commands_applied >> i & 1) == 0) return 100 + i;
+    if (!commands_applied[static_cast<size_t>(i)]) return 100 + i;
   for (int i = static_cast<int>(map::Table::cluster); i <= static_cast<int>(map::table_last); ++i)
     if ((tables_seen >> i & 1) == 0) return 200 + i;
   return -1;
