@@ -14,5 +14,7 @@ Result<member::Options> member_options(io::Host& host, const Config& config, con
 // A client number (2 and above: sp-block is 1) that no other process of this host has, held until
 // this process ends. Code::refused when all are taken.
 Result<uint8_t> claim_client_instance(const Config& config, NodeId node);
+// The same for a service whose number is given. Code::refused when another process has it.
+Status claim_client_instance(const Config& config, NodeId node, uint8_t instance);
 
 }  // namespace sp::cli
