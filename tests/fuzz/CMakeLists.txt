@@ -49,3 +49,6 @@ sp_fuzz(api SOURCES api/value.cc api/fields.cc api/context.cc api/policy.cc api/
 sp_fuzz(http SOURCES api/http_server.cc api/http_lobby.cc api/value.cc USES api)
 sp_fuzz(site SOURCES sites/link.cc sites/server.cc sites/server_intake.cc sites/server_lookup.cc sites/arrival.cc sites/quota.cc sites/home.cc
   sites/reading.cc replicate/stream_format.cc USES sites RIG unit/api/fake_member.cc unit/api/fake_snapshots.cc)
+sp_fuzz(iscsi SOURCES iscsi/link.cc iscsi/login.cc iscsi/chap.cc iscsi/keys.cc iscsi/discovery.cc iscsi/connection.cc iscsi/session.cc
+  iscsi/session_commands.cc iscsi/session_tasks.cc iscsi/server.cc USES iscsi RIG unit/iscsi/rig.cc)
+sp_fuzz(keys SOURCES iscsi/keys.cc iscsi/chap.cc USES iscsi)
