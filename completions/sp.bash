@@ -2,7 +2,7 @@
 
 _sp_options() { # command, verb: its options, one a line
   case "$1 $2" in
-    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --exact --force '--format=table|tsv|json' --help --here --json --list --no-header '--node=N' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--wait-for-room=DURATION' ;;
+    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--wait-for-room=DURATION' ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help ;;
@@ -24,6 +24,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' --show-config '--size=SIZE' --sparse --version ;;
     "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--size=SIZE' --skip-damaged --version ;;
     "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header --toml --version ;;
+    "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
     "sp-kv get") printf '%s\n' --help ;;
@@ -40,6 +41,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node raise-level") printf '%s\n' --help ;;
     "sp-node check-stop") printf '%s\n' --help ;;
     "sp-node maintenance") printf '%s\n' '--description=TEXT' --end '--for=DURATION' --force --help ;;
+    "sp-nvmf ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-placement ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-placement list") printf '%s\n' --help ;;
     "sp-placement show") printf '%s\n' --help ;;
@@ -234,4 +236,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-kv sp-mgmt sp-node sp-placement sp-replicate sp-scrub sp-serve sp-sim sp-snap sp-state sp-status sp-template sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-sim sp-snap sp-state sp-status sp-template sp-vcctl sp-volume

@@ -68,6 +68,7 @@ void Lone::present(const Item& item, std::unique_ptr<client::BlockDevice> device
   exported.owner = view_.self;
   exported.device = ExportedDevice::make(host_, std::move(device), {item.volume});
   front_->view_changed();
+  if (options_.shown) options_.shown(item.name, path(item));
   host_.reactor.post([done = std::make_unique<Presented>(std::move(done)),
                       found_at = path(item)]() mutable { done->call_once(std::move(found_at)); });
 }

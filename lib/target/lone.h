@@ -21,6 +21,7 @@ class Lone final : public attach::Presenter {
     std::string name;  // of the NVMe subsystem, behind the cluster's part
     attach::Follower::IdText id_text = nullptr;
     io::Duration room_wait = io::Duration::max();
+    std::function<void(const std::string& name, const std::string& path)> shown;  // may be empty
     std::function<void(Error)> ended;  // Code::refused: others have taken its last volume by force
   };
   static Result<std::shared_ptr<Lone>> start(io::Host& host, Options options);

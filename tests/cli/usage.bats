@@ -120,7 +120,9 @@ load helper
 
 @test "contradictions of sp-attach are wrong usage" {
   make_config
-  for line in "" "--list v" "v --here --client 2" "v --detach --read-only" "v --socket relative" "v --socket /x --client 2" "v --client 64" "v --shared --force" "v --shared --read-only"; do
+  for line in "" "--list v" "v --here --client 2" "v --detach --read-only" "v --socket relative" "v --socket /x --client 2" "v --client 64" "v --shared --force" "v --shared --read-only" \
+    "v --nvmf 127.0.0.1 --shared" "v --iscsi 127.0.0.1 --shared" "v --nvmf 127.0.0.1 --iscsi 127.0.0.1" "v --nvmf 127.0.0.1 --socket /x" "v --nvmf node1" \
+    "v --iscsi /x" "v --iscsi 127.0.0.1:65536" "v --iscsi 127.0.0.1 --detach" "v --nvmf 127.0.0.1 --client 2" "--list --nvmf 127.0.0.1"; do
     # shellcheck disable=SC2086
     run sp-attach $line
     assert_equal "$line: $status" "$line: 2"

@@ -1,0 +1,10 @@
+// sp-nvmf: a target service. It serves exported volumes to hosts over NVMe/TCP.
+//   sp-nvmf [--instance K] [--home-after DURATION] [--node N] [--config PATH]
+// Exit codes: 0 ended by a signal; 5 this instance runs already; others: sp(7).
+#include "nvmf/server.h"
+#include "target_service.h"
+
+int main(int argc, char** argv) {
+  sp::cli::Options options("sp-nvmf", "Serves exported volumes to hosts over NVMe/TCP.");
+  return run_target_service(options, sp::map::Protocol::nvmf, sp::nvmf::make_server, argc, argv);
+}
