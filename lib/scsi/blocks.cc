@@ -245,8 +245,8 @@ void unmap(Server& server, Job& job) {
                                                  range.count * sector_bytes, server.then(job)));
 }
 
-// The first descriptor begins at the block that was asked for, also inside a physical block: SBC-3
-// says so, and QEMU fails a read otherwise.
+// The first descriptor begins at the block that was asked for, also inside a physical block: QEMU
+// takes any other for an I/O error.
 void get_lba_status(Server& server, Job& job) {
   if (!take_range(server, job, {field(job.cdb(), 2, 8), 1}, 1)) return;
   job.tickets.push_back(server.access().look_up(job.offset, server.then(job, add_status)));

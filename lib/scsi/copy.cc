@@ -128,7 +128,8 @@ void step_read(Server& server, Job& job, Outcome& outcome) {
   Copy& copy = *job.copy;
   const Copy::Segment& segment = copy.segments[copy.progress.segments];
   target::Access* const to = access_to(server, copy, segment.to);
-  if (to == nullptr) return server.fail(job, sense::copy_target_unreachable);
+  if (to == nullptr || server.find_export(segment.from) == nullptr)
+    return server.fail(job, sense::copy_target_unreachable);
   const uint64_t offset = segment.to_offset + job.offset;
   auto written = server.then(job, step_written, copy_failed);
   const auto ticket = only_zeros(octets_of(outcome.data))
