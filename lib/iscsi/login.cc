@@ -155,6 +155,11 @@ Login::Step Login::conclude() {
   bool transit = request_.has(flag::transit);
   if (stage_ == security && chap_ && !terms_.proved) {
     transit = false;
+    // A redirect comes before CHAP: libiscsi cannot begin its exchange anew at the next portal.
+    const Refusal early = find_target();
+    if (early &&
+        (early->status() == LoginStatus::moved || early->status() == LoginStatus::unavailable))
+      return *early;
   } else if (transit || stage_ != security) {
     if (host_with_secret() != nullptr && !terms_.proved)
       return refuse(LoginStatus::not_authenticated, "it has a secret, and does not offer CHAP");

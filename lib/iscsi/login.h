@@ -1,6 +1,7 @@
 // Login: the requests of one connection until its session begins (RFC 7143, 6.3), without I/O.
-// A host that has a secret learns nothing of targets before it has proved itself, also not by
-// discovery. It keeps no pointer into the View, which may change between any two calls.
+// Until a host that has a secret has proved itself, it gets no session, also none for discovery:
+// it learns only where to log in to a target that is exported to it, and that it can name.
+// A Login keeps no pointer into the View, which may change between any two calls.
 #pragma once
 #include <set>
 #include <string>

@@ -215,6 +215,17 @@ TEST_CASE("a login is sent to the owner's own portal") {
     CHECK(Initiator(target, port).login().key("TargetAddress") == "10.0.0.2:3260,3");
 }
 
+TEST_CASE("a redirect comes before CHAP, and the word that there is no such target after it") {
+  Guarded target;
+  Initiator host(target, group_port), guessing(target, group_port);
+  Pairs first = host.names();
+  first.emplace_back("AuthMethod", "CHAP");
+  CHECK(host.login_step(0x81, first).status() == 0x0101);
+  guessing.target_name += "2";
+  const Pdu challenge = challenge_for(guessing, "5");
+  CHECK(guessing.login_step(0x81, response_to(challenge)).status() == 0x0203);
+}
+
 TEST_CASE("an owner that holds only the group's address serves there") {
   Target target;
   target.group().portals[0].holder = 0;
