@@ -157,7 +157,7 @@ Status check_departure(Site& site, const keeper::View& view, const Members& memb
       if (ledger.plan.vm.empty() && view.estate.attached.contains(volume.global_id))
         return refuse(
             fmt::format("{} is attached, and the plan has no 'vm' to stop its machine: "
-                        "stop it, and detach",
+                        "stop it, and detach or unexport",
                         care::shown_volume(volume)));
   }
   return site.check_hook(ledger.plan.vm);

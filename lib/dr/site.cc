@@ -174,6 +174,12 @@ Status Site::stop(const std::vector<Machine>& machines, const char* mode) {
     });
     if (user == list.elements().end()) return {};
     if (cluster_->now() < deadline) continue;
+    if (!(*user)["export"].is_null())
+      return Error(
+          Code::refused,
+          fmt::format("{} is {}: stop its hosts, then end that by 'sp-target unexport' or "
+                      "'sp-share delete'",
+                      (*user)["volume"].text_or_empty(), (*user)["export"].text_or_empty()));
     return Error(Code::refused,
                  fmt::format("{0} is attached at client {1}: stop its machine, then 'sp-attach {0} "
                              "--detach --client {1}'",

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/client_id.h"
+#include "map/target_rules.h"
 
 namespace sp::map {
 
@@ -28,7 +29,7 @@ class Check {
       const bool there = service_of_client(row.client).node == node_;
       const bool named = std::find(result_.attached.begin(), result_.attached.end(), row.volume) !=
                          result_.attached.end();
-      if (there && !named) result_.attached.push_back(row.volume);
+      if (there && !named && !passes_on(row)) result_.attached.push_back(row.volume);
     }
     look_at_management();
     return std::move(result_);
@@ -45,6 +46,21 @@ class Check {
   NodeId node_of(DiskId disk) const {
     const auto row = map_.disks.find(disk);
     return row == map_.disks.end() ? NodeId{0} : row->second.server.node;
+  }
+
+  // What a target service has only for reading, as the source of a copy, nobody misses.
+  bool passes_on(const Attachment& row) {
+    const auto service = map_.services.find(service_of_client(row.client));
+    if (service == map_.services.end() || !protocol_of(service->second)) return false;
+    if (owner_of(map_, row.volume) != row.client) return true;
+    const auto exported = map_.exports.find(row.volume);
+    const std::string group = exported == map_.exports.end() ? "" : exported->second.group;
+    const auto [known, is_new] = has_other_service_.try_emplace(group);
+    if (is_new)
+      known->second = std::ranges::any_of(possible_owners(map_, row.volume), [this](ClientId id) {
+        return stays(service_of_client(id).node);
+      });
+    return known->second;
   }
 
   void look_at_voters() {
@@ -104,6 +120,7 @@ class Check {
   const NodeId node_;
   const StopLimits& limits_;
   StopCheck result_;
+  std::map<std::string, bool> has_other_service_;  // by target group; "": the shares
 };
 
 }  // namespace

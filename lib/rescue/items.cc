@@ -7,6 +7,7 @@
 
 #include "base/client_id.h"
 #include "base/units.h"
+#include "map/target_rules.h"
 
 namespace sp::rescue {
 
@@ -23,6 +24,39 @@ Item item_of(const map::Map& map, const map::Volume& volume) {
       lineage == map.lineages.end() ? map.volumes.end() : map.volumes.find(lineage->second.source);
   if (source != map.volumes.end()) item.detail += ", of " + source->second.name;
   return item;
+}
+
+// Owners and holders come and go, and are left out. So are secrets.
+void add_targets(const map::Map& map, std::vector<Item>& items) {
+  for (const auto& [name, row] : map.target_groups)
+    items.push_back({"target-group", row.number, name, 0, std::string(name_of(row.protocol))});
+  for (const auto& [address, row] : map.portals)
+    items.push_back({"portal", row.number, address, 0,
+                     fmt::format("group {}{}{}", row.group, row.home == 0 ? "" : ", ",
+                                 row.home == 0 ? "" : map::target_text(row.home))});
+  std::map<uint32_t, std::string> hosts;
+  for (const auto& [name, row] : map.target_hosts) {
+    hosts[row.number] = name;
+    items.push_back({"host", row.number, name, 0,
+                     fmt::format("from {}{}", row.networks.empty() ? "anywhere" : row.networks,
+                                 map.host_secrets.contains(name) ? ", with a secret" : "")});
+  }
+  const auto name_of_volume = [&map](VolumeId id) {
+    const auto volume = map.volumes.find(id);
+    return volume == map.volumes.end() ? "" : volume->second.name;
+  };
+  for (const auto& [volume, row] : map.exports) {
+    std::string to = row.open ? " all hosts" : "";
+    for (const uint32_t number : row.hosts) to += ' ' + hosts[number];
+    items.push_back(
+        {"export", volume, name_of_volume(volume), 0,
+         fmt::format("{}, {}, to{}", row.group.empty() ? "no group" : "group " + row.group,
+                     row.read_only ? "ro" : "rw", to.empty() ? " no host" : to)});
+  }
+  for (const auto& [volume, row] : map.shares)
+    items.push_back(
+        {"share", volume, row.name, 0,
+         fmt::format("of {}, at {}, to {}", name_of_volume(volume), row.ip, row.clients)});
 }
 
 std::string text_of(const Item& item) {
@@ -58,9 +92,10 @@ std::vector<Item> items_of(const map::Map& map) {
     const auto volume = map.volumes.find(row.volume);
     items.push_back({"attachment", row.volume,
                      volume == map.volumes.end() ? "" : volume->second.name, 0,
-                     fmt::format("client {}, {}", row.client,
+                     fmt::format("{}, {}", map::target_text(row.client),
                                  row.rights == map::Rights::read_only ? "ro" : "rw")});
   }
+  add_targets(map, items);
   return items;
 }
 
@@ -71,8 +106,8 @@ std::vector<Difference> differences(const map::Map& before, const map::Map& afte
     for (Item& item : items_of(map)) {
       // A volume may get another name, a client may have several.
       const std::string part = item.kind == "attachment" ? item.detail : "";
-      const Key key(item.kind, item.kind == "template" ? 0 : item.id,
-                    item.kind == "template" ? item.name : part);
+      const bool by_name = item.kind == "template" || item.kind == "portal";
+      const Key key(item.kind, by_name ? 0 : item.id, by_name ? item.name : part);
       items.emplace(key, std::move(item));
     }
     return items;

@@ -7,6 +7,7 @@
 
 #include "base/planted.h"
 #include "map/set_rules.h"
+#include "map/target_rules.h"
 #include "rescue/complete.h"
 
 namespace sp::rescue {
@@ -30,6 +31,7 @@ class Work {
     for (auto& [id, service] : map_.services) service.up = false;
     for (auto& [id, disk] : map_.disks) disk.up = false;
     map_.cluster.active_mgmt.reset();
+    free_exports();
     SP_CHECK(wake_sets());
     skip_ids();
     begin_era();
@@ -46,6 +48,17 @@ class Work {
     remarks_.push_back({std::move(subject), std::move(text)});
   }
   const Source& newest() const { return evidence_.sources.at(evidence_.state_from); }
+
+  // Target services that come up get them anew, under new generations.
+  void free_exports() {
+    std::erase_if(map_.attachments, [this](const auto& entry) {
+      const auto service = map_.services.find(service_of_client(entry.second.client));
+      return service != map_.services.end() && map::protocol_of(service->second);
+    });
+    for (auto& [volume, row] : map_.exports) row.owner = 0;
+    for (auto& [volume, row] : map_.shares) row.owner = 0;
+    for (auto& [address, row] : map_.portals) row.holder = 0;
+  }
 
   Status check_pasts() const {
     std::string foreign;

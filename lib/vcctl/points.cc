@@ -101,9 +101,11 @@ class Reverting {
       if (volume.tags.contains(care::tag::moving))
         return Error(Code::refused, chosen_.shown + ": " + chosen_.alive->problem);
       if (chosen_.view.estate.attached.contains(volume.global_id))
-        return Error(Code::refused,
-                     fmt::format("{0} is attached: stop its machine, then 'sp-attach {0} --detach'",
-                                 care::shown_volume(volume)));
+        return Error(
+            Code::refused,
+            fmt::format("{0} is attached: stop its machine, then 'sp-attach {0} --detach', "
+                        "or 'sp-target unexport {0}' where it is exported",
+                        care::shown_volume(volume)));
       if (chosen_.point->of_volume(care::key_of(volume)) == nullptr)
         warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
     }
