@@ -14,7 +14,9 @@ int list_attachments(cli::Remote& remote) {
     for (api::Value& row : *rows) {
       const bool here = node.ok() && row["client"].integer_or_zero() == node->id;
       const auto way = here ? attach::way_of(row["device"].text_or_empty()) : std::nullopt;
-      row.object()->emplace_back("way", api::Value(std::string(way ? attach::way_name(*way) : "")));
+      const std::string text =
+          way ? std::string(attach::way_name(*way)) : row["target"].text_or_empty();
+      row.object()->emplace_back("way", api::Value(text));
     }
   return remote.print(*data, cli::columns::attachments);
 }

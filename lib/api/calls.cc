@@ -7,6 +7,7 @@
 #include "api/calls_otherwise.h"
 #include "api/calls_planned.h"
 #include "api/calls_sites.h"
+#include "api/calls_targets.h"
 #include "api/emptier.h"
 #include "api/expiry.h"
 #include "api/prefixes.h"
@@ -125,6 +126,25 @@ constexpr Call table[] = {
     {"GET", "AllPeersActiveRequests", active_requests},
     {"GET", "ClientActiveRequests/{client}", active_requests},
     {"GET", "DiskActiveRequests/{disk}", active_requests},
+    {"GET", "SpTargetGroups", target_groups},
+    {"POST", "SpTargetGroupAdd", target_group_add},
+    {"POST", "SpTargetGroupDelete/{group}", target_group_delete},
+    {"GET", "SpTargetPortals", target_portals},
+    {"POST", "SpTargetPortalAdd", target_portal_add},
+    {"POST", "SpTargetPortalDelete", target_portal_delete},
+    {"GET", "SpTargetHosts", target_hosts},
+    {"POST", "SpTargetHostAdd", target_host_add},
+    {"POST", "SpTargetHostUpdate", target_host_update},
+    {"POST", "SpTargetHostDelete", target_host_delete},
+    {"GET", "SpTargetExports", target_exports},
+    {"POST", "SpTargetExport", target_export},
+    {"POST", "SpTargetUnexport", target_unexport},
+    {"POST", "SpTargetMove/{volume}", target_move},
+    {"GET", "SpTargetBalance", target_balance_plan},
+    {"POST", "SpTargetBalance", target_balance},
+    {"GET", "SpTargetSessions", target_sessions},
+    {"GET", "SpTargetBaseName", target_base_name},
+    {"POST", "SpTargetBaseName", target_base_name_set},
     {"GET", "iSCSIConfig", iscsi_config},
     {"POST", "iSCSIConfig", iscsi_config_change},
     {"GET", "iSCSISessionsInfo", iscsi_sessions},

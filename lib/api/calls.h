@@ -59,6 +59,7 @@ class Context : public std::enable_shared_from_this<Context> {
   // Runs `work` when earlier changes given to in_turn are agreed or refused (their command() has
   // completed).
   void in_turn(std::function<void()> work);
+  void end_turn();  // for work that goes on without a command
   // Proposes; on success runs `then` with the index, else fails the request. Ends the turn.
   void command(const map::Command& command, std::function<void(uint64_t)> then);
   // The same; the request goes on, and does not fail, where `copes` returns true.
@@ -80,7 +81,6 @@ class Context : public std::enable_shared_from_this<Context> {
   void looks_now() { looked_at_ = core_->host.clock.now(); }
   struct Proposal;
   void propose(const map::Command& command, const std::shared_ptr<Proposal>& proposal);
-  void end_turn();
   void respond(int status, std::string body, std::string_view active = {});
   std::shared_ptr<Core> core_;
   Request request_;

@@ -7,8 +7,10 @@
 #include "api/fields.h"
 #include "api/in_use.h"
 #include "api/reassign.h"
+#include "api/target_views.h"
 #include "api/views.h"
 #include "base/client_id.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -40,6 +42,20 @@ std::string_view state_name(const map::Map& map, const map::Attachment& row) {
     case map::AttachmentState::detaching: return "detaching";
   }
   SP_UNREACHABLE();
+}
+
+void put_detailed(Json& json, const map::Map& map, const map::Attachment& row) {
+  json.begin_object();
+  put_attachment(json, map, row);
+  json.put("state", row.client == 0 ? "unserved" : state_name(map, row))
+      .put("device", row.device)
+      .put_number("generation", row.generation);
+  const auto service = map.services.find(service_of_client(row.client));
+  if (service != map.services.end() && map::protocol_of(service->second))
+    json.put("target", map::target_text(row.client));
+  if (map::is_exported(map, row.volume) && map::owner_of(map, row.volume) == row.client)
+    json.put("export", exported_text(map, row.volume));
+  json.end_object();
 }
 
 using Plan = map::ReassignBeside;
@@ -191,17 +207,19 @@ void attachments_list(const ContextPtr& context) {
   context->reply(json.take());
 }
 
+// An export without owner is listed too, with client 0: who asks what is in use has to see it.
 void attachments_detailed(const ContextPtr& context) {
+  const map::Map& map = context->map();
   Json json;
   json.begin_array();
-  for (const auto& [key, row] : context->map().attachments) {
-    json.begin_object();
-    put_attachment(json, context->map(), row);
-    json.put("state", state_name(context->map(), row))
-        .put("device", row.device)
-        .put_number("generation", row.generation)
-        .end_object();
-  }
+  for (const auto& [key, row] : map.attachments) put_detailed(json, map, row);
+  const auto put_unserved = [&](VolumeId volume, bool read_only) {
+    if (map::owner_of(map, volume) == 0)
+      put_detailed(json, map,
+                   {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
+  };
+  for (const auto& [volume, row] : map.exports) put_unserved(volume, row.read_only);
+  for (const auto& [volume, row] : map.shares) put_unserved(volume, false);
   json.end_array();
   context->reply(json.take());
 }

@@ -4,8 +4,10 @@
 #include <algorithm>
 
 #include "api/calls.h"
+#include "api/target_views.h"
 #include "api/views.h"
 #include "base/client_id.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -53,8 +55,18 @@ void services_list(const ContextPtr& context) {
   };
   Json json;
   json.begin_object().put("clusterStatus", cluster_status(*context));
-  json.key("bridges").begin_object().end_object().key("iscsiTargets").begin_object().end_object();
-  group(json, "clients", ServiceKind::client, [](const map::Service&) {});
+  json.key("bridges").begin_object().end_object().key("iscsiTargets").begin_object();
+  for (const auto& [id, service] : map.services) {
+    if (map::protocol_of(service) != map::Protocol::iscsi) continue;
+    const uint32_t number = controller_id(client_of(id.node, id.instance));
+    put_service(json.key(std::to_string(number)).begin_object(), service, number);
+    json.end_object();
+  }
+  json.end_object();
+  group(json, "clients", ServiceKind::client, [&](const map::Service& service) {
+    if (map::protocol_of(service))
+      json.put("target", map::target_text(client_of(service.id.node, service.id.instance)));
+  });
   group(json, "mgmt", ServiceKind::mgmt, [&](const map::Service& service) {
     json.put_boolean("active", map.cluster.active_mgmt == service.id);
   });

@@ -1,23 +1,9 @@
 #include "api/calls_otherwise.h"
 
-#include <fmt/format.h>
-
 #include "api/fields.h"
 #include "api/views.h"
 
 namespace sp::api {
-
-namespace {
-
-void reply_no_controllers(const ContextPtr& context, std::string_view list) {
-  Fields fields(context->json());
-  fields.ignore("controllerIds");
-  fields.ignore("msecsTimeout");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->reply(fmt::format(R"({{"{}":[]}})", list));
-}
-
-}  // namespace
 
 // What is not here is in no other cluster of this location either.
 void volume_acquire(const ContextPtr& context) {
@@ -59,19 +45,5 @@ void active_requests(const ContextPtr& context) {
                 "services do not report single requests: SpStatus ('sp-status') names the volumes "
                 "and disk sets whose requests wait, and DisksList has the latency of each disk");
 }
-
-void iscsi_config(const ContextPtr& context) {
-  context->reply(R"({"iscsi":{"baseName":"iqn.1970-01.invalid:none",)"
-                 R"("initiators":{},"portalGroups":{},"targets":{}}})");
-}
-
-void iscsi_config_change(const ContextPtr& context) {
-  context->fail(names::not_supported,
-                "this system has no iSCSI target: attach the volume to a node (VolumesReassign), "
-                "or serve it over NBD ('sp-attach --socket')");
-}
-
-void iscsi_sessions(const ContextPtr& context) { reply_no_controllers(context, "sessions"); }
-void iscsi_interfaces(const ContextPtr& context) { reply_no_controllers(context, "controllers"); }
 
 }  // namespace sp::api

@@ -15,9 +15,5 @@ void volume_acquire(const ContextPtr& context);
 void snapshot_rebase(const ContextPtr& context);
 void disk_retrim(const ContextPtr& context);
 void active_requests(const ContextPtr& context);
-void iscsi_config(const ContextPtr& context);
-void iscsi_config_change(const ContextPtr& context);
-void iscsi_sessions(const ContextPtr& context);
-void iscsi_interfaces(const ContextPtr& context);
 
 }  // namespace sp::api

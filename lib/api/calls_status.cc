@@ -12,10 +12,16 @@
 #include "api/planned_warnings.h"
 #include "api/state_warnings.h"
 #include "api/status_parts.h"
+#include "api/target_views.h"
+#include "api/target_warnings.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
 std::string service_text(ServiceId id) {
+  if (const ClientId client = client_of(id.node, id.instance);
+      id.kind == ServiceKind::client && protocol_at(client))
+    return "target service " + map::target_text(client);
   switch (id.kind) {
     case ServiceKind::beacon: return fmt::format("beacon on node {}", id.node);
     case ServiceKind::server: return fmt::format("server {} on node {}", id.instance, id.node);
@@ -81,6 +87,7 @@ void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& fin
   for (const auto& [id, service] : map.services) {
     // A command or import that ran once is nothing that is missing.
     if (id.kind == ServiceKind::client && id.instance > 1 && !service.up) continue;
+    if (map::protocol_of(service)) continue;  // put_targets
     ++all[static_cast<size_t>(id.kind)];
     up[static_cast<size_t>(id.kind)] += service.up;
     const auto node = map.nodes.find(id.node);
@@ -169,6 +176,7 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports) {
   const int64_t now_ms = context->time_ms();
   put_nodes(json, map, now_ms, findings);
   put_services(json, map, now_ms, findings);
+  put_targets(json, map, known, now_ms, findings);
   const FullDisks full = put_disks(json, map, known, findings);
   put_sets(json, map, now_ms, findings);
   put_volumes(json, map);

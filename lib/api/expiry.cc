@@ -6,6 +6,7 @@
 #include "api/calls.h"
 #include "api/fields.h"
 #include "base/planted.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -86,7 +87,7 @@ void Expiry::look() {
     if (!lineage.frozen || lineage.delete_at_s == 0) continue;
     any = true;
     if (!is_due(map, lineage, now_s, in_use) || lineage.cut != 0 || is_attached(map, id)) continue;
-    if (map::move_that_needs(map, id) != nullptr) continue;
+    if (map::move_that_needs(map, id) != nullptr || map::is_exported(map, id)) continue;
     if (core_->updating.contains(id) || !core_->active()) continue;
     if (core_->expiring.size() < deletions_in_flight_max)
       remove(id);

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "api/target_views.h"
 #include "api/views.h"
 #include "base/client_id.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -47,7 +49,20 @@ bool is_up(const map::Map& map, ClientId client) {
   return service != map.services.end() && service->second.up;
 }
 
+bool refuse_exported(Context& context, VolumeId volume) {
+  const map::Map& map = context.map();
+  if (!map::is_exported(map, volume)) return false;
+  const std::string name = shown_name(map, map.volumes.at(volume));
+  const auto share = map.shares.find(volume);
+  context.fail(context.careful() ? names::refused : names::in_use,
+               fmt::format("'{}' is {}: first: {}", name, exported_text(map, volume),
+                           share == map.shares.end() ? "sp-target unexport " + name
+                                                     : "sp-share delete " + share->second.name));
+  return true;
+}
+
 void when_detached(const ContextPtr& context, VolumeId volume, std::function<void()> then) {
+  if (refuse_exported(*context, volume)) return;
   const map::Attachment* const user = user_of(context->map(), volume);
   if (user == nullptr) return then();
   const std::string_view name = context->careful() ? names::refused : names::in_use;

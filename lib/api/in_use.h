@@ -14,6 +14,9 @@ bool is_abandoned(const map::Map& map, const map::Attachment& row);
 const map::Attachment* user_of(const map::Map& map, VolumeId volume);
 bool is_up(const map::Map& map, ClientId client);
 
+// True: it is exported or shared, with or without an owner, and the request has failed.
+bool refuse_exported(Context& context, VolumeId volume);
+
 // Runs `then` when nobody has it attached, else fails the request, which names the host and what to
 // do. A process that was killed counts as one until its beacon has said that it is gone, which
 // takes up to a second: so others' are waited for a little. So is a client that is detaching it,

@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "api/in_use.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -74,6 +75,13 @@ void agree(const ContextPtr& context, const map::Command& command, std::function
 
 void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
               std::function<void()> then) {
+  // The state refuses these too, but not by the name that drivers know.
+  for (const map::Reassignment& change : wish.volumes) {
+    const bool takes =
+        !change.read_write.empty() || change.detach_all ||
+        std::ranges::count(change.detach, owner_of(context->map(), change.volume)) > 0;
+    if (takes && refuse_exported(*context, change.volume)) return;
+  }
   if (context->careful() || context->map().cluster.feature_level < map::level_of_clouds) {
     if (!wish.forced.empty() && wish.forced.size() != wish.volumes.size())
       return context->fail(

@@ -41,7 +41,7 @@ std::string disks_text(const std::set<DiskId>& disks) {
 }
 
 // "; volumes web, raw have pieces there": whose users notice it.
-std::string volumes_on(const map::Map& map, const std::vector<SetId>& sets) {
+std::string volumes_of_sets(const map::Map& map, const std::vector<SetId>& sets) {
   std::map<GroupId, std::vector<uint16_t>> indexes;
   for (const SetId set : sets) indexes[set.group].push_back(set.index);
   std::vector<std::string> names;
@@ -102,7 +102,7 @@ class SetTroubles {
     findings.critical(
         FindingCode::sets_down,
         fmt::format("{} do{} not serve: {}{}{}", count_text(count), count == 1 ? "es" : "",
-                    count == 1 ? "" : "each ", why, volumes_on(map_, troubled.sets)));
+                    count == 1 ? "" : "each ", why, volumes_of_sets(map_, troubled.sets)));
   }
   const map::Map& map_;
   Troubled waiting_, lone_, soon_;
@@ -230,7 +230,7 @@ void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& finding
         fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads of what was "
                     "attached since; bring a copy back{}{}",
                     below.size(), missing.empty() ? "" : ", of " + disks_text(missing),
-                    volumes_on(map, below)));
+                    volumes_of_sets(map, below)));
   }
   if (missed > 0)
     findings.warn(FindingCode::copies_missing,

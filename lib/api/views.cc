@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "api/sites.h"
 #include "api/snapshot_names.h"
+#include "api/target_views.h"
 #include "base/limits.h"
 
 namespace sp::api {
@@ -161,6 +162,8 @@ namespace {
 // Why a snapshot could not be deleted now, or, when it is bound, is not.
 std::string kept_by(const map::Map& map, const map::Lineage& snapshot) {
   const auto name_of = [&](VolumeId id) { return shown_name(map, map.volumes.at(id)); };
+  if (const std::string how = exported_text(map, snapshot.volume); !how.empty())
+    return "it is " + how;
   const auto attached = map.attachments.lower_bound({snapshot.volume, 0});
   if (attached != map.attachments.end() && attached->first.first == snapshot.volume)
     return "client " + std::to_string(attached->first.second) + " has it attached";

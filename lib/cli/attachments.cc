@@ -50,14 +50,20 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
 Status Reassignment::check_detach(Remote& remote, ClientId client) const {
   SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
   for (const auto& name : names) {
-    std::string others;
+    std::string others, exported;
     bool here = false;
     for (const api::Value& row : attached.elements()) {
       if (row["volume"].text_or_empty() != name && "~" + row["globalId"].text_or_empty() != name)
         continue;
+      exported += row["export"].text_or_empty();
       here = here || row["client"].integer_or_zero() == client;
       others += (others.empty() ? "" : ", ") + row["client"].text_or_empty();
     }
+    if (!here && !exported.empty())
+      return Error(Code::refused,
+                   fmt::format("'{}' is not attached to client {}, but {}: 'sp-target unexport' or "
+                               "'sp-share delete' ends that",
+                               name, client, exported));
     if (!here && !others.empty())
       return Error(Code::not_found,
                    fmt::format("'{}' is not attached to client {}, but to {}: name that with "

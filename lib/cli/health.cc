@@ -112,7 +112,11 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
       {"tasks", tasks_text(status["tasks"])},
   };
   std::string text;
-  for (const auto& [name, value] : lines) text += fmt::format("{:<12}{}\n", name, value);
+  for (const auto& [name, value] : lines) {
+    text += fmt::format("{:<12}{}\n", name, value);
+    if (name == std::string_view("clients") && status["targets"]["all"].integer_or_zero() > 0)
+      text += fmt::format("{:<12}{} up{}\n", "targets", counts(status["targets"]), then);
+  }
   std::set<std::string> referred;
   for (const auto& warning : status["warnings"].elements()) {
     const std::string code = warning["code"].text_or_empty();  // none of an older service

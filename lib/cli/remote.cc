@@ -322,11 +322,14 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
   const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();
   const auto attached = id.empty() ? Result<api::Value>(api::Value()) : get("SpAttachmentsList");
   if (!attached.ok()) return failed(attached.error());
-  for (const api::Value& row : attached->elements())
-    if (row["globalId"].text_or_empty() == id && row["state"].text_or_empty() != "gone")
-      return failed(Error(Code::refused, fmt::format("{} is attached to client {}; detach it first",
-                                                     row["volume"].text_or_empty(),
-                                                     row["client"].text_or_empty())));
+  for (const api::Value& row : attached->elements()) {
+    if (row["globalId"].text_or_empty() != id || row["state"].text_or_empty() == "gone") continue;
+    const std::string how =
+        row["export"].is_null()
+            ? fmt::format("attached to client {}; detach it first", row["client"].text_or_empty())
+            : row["export"].text_or_empty() + "; end that first";
+    return failed(Error(Code::refused, row["volume"].text_or_empty() + " is " + how));
+  }
   print_line("would do: " + what);
   return exit_done;
 }

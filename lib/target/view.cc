@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "map/target_rules.h"
+#include "map/target_uuid.h"
 
 namespace sp::target {
 namespace {
@@ -35,15 +36,7 @@ KnownHost host_of(const map::Map& map, const map::TargetHost& row) {
 
 }  // namespace
 
-// All bits of both ids are in it, around those of version and variant.
-Uuid uuid_of(ClusterId cluster, VolumeId volume) {
-  Uuid uuid{};
-  constexpr std::array<size_t, 8> places{0, 1, 2, 3, 4, 5, 7, 9};
-  for (size_t i = 0; i < 8; ++i) uuid[places[i]] = static_cast<uint8_t>(cluster >> (56 - 8 * i));
-  for (size_t i = 0; i < 4; ++i) uuid[12 + i] = static_cast<uint8_t>(volume >> (24 - 8 * i));
-  uuid[6] = uuid[8] = 0x80;
-  return uuid;
-}
+Uuid uuid_of(ClusterId cluster, VolumeId volume) { return map::target_uuid(cluster, volume); }
 
 View::Place View::find_portal(std::string_view name) const {
   for (const auto& [key, group] : groups)

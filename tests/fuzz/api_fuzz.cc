@@ -10,7 +10,7 @@
 #include "api/sites.h"
 #include "api/value.h"
 #include "fuzz/parsers.h"
-#include "unit/api/fake_member.h"
+#include "unit/api/target_rules.h"
 
 namespace {
 
@@ -64,6 +64,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view input(reinterpret_cast<const char*>(data), std::min<size_t>(size, 65536));
   api::test::Bench bench;
   bench.member.row.cluster.feature_level = map::level_of_trash;
+  api::test::use_rules_of_targets(bench.member);
+  for (const NodeId node : {1, 2})
+    api::test::start_target(bench.member.row, map::Protocol::iscsi, node);
   api::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
   options.keep_deleted = std::chrono::hours(1);
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));

@@ -102,7 +102,7 @@ constexpr KnownCall calls_of_this_site[] = {
     {"GET", "VolumeBalancerVolumeDiskSets/beta", "VolumeBalancerVolumeDiskSets"},
     {"GET", "VolumeBalancerSnapshotDiskSets/shot", "VolumeBalancerVolumeDiskSets"},
     {"GET", "iSCSIConfig", "iSCSIConfig"},
-    {"POST", "iSCSIConfig", "notSupported"},
+    {"POST", "iSCSIConfig", "ApiOk", R"({"commands":[{"createPortalGroup":{"name":"san"}}]})"},
     {"GET", "iSCSISessionsInfo", "iSCSISessionsInfo"},
     {"GET", "iSCSInterfacesInfo", "iSCSIControllersInfo"},
     {"GET", "MaintenanceList", "MaintenanceNodesList"},

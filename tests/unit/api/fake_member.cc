@@ -58,6 +58,7 @@ void FakeMember::reports(Callback<void(Result<std::vector<member::ServiceReport>
 }
 
 Status FakeMember::apply(const map::Command& command) {
+  if (const auto status = other_rules ? other_rules(command) : std::nullopt) return *status;
   if (const auto* create = std::get_if<map::CreateVolume>(&command)) {
     for (const auto& [id, volume] : row.volumes) {
       if (!create->name.empty() && volume.name == create->name)

@@ -46,7 +46,9 @@ class FakeMember : public member::Member {
   std::vector<member::ServiceReport> report_list;
   std::vector<map::Command> commands;  // all that were proposed
   std::vector<uint64_t> confirmed;     // what confirm() was asked for
-  std::function<void()> changed;       // as Events::map_changed
+  // Asked first; nothing: the command is not one of theirs.
+  std::function<std::optional<Status>(const map::Command&)> other_rules;
+  std::function<void()> changed;  // as Events::map_changed
 
  private:
   Status apply(const map::Command& command);

@@ -18,11 +18,12 @@ constexpr std::string_view kinds[] = {
     "snapshotGlobalId?=gid;snapshotVisibleVolumeId?=int",
     "AttachmentDesc;client=1..4095;cluster?=str;clusterId?=lid;globalId?=gid;pos=0..1023;"
     "rights='rw'|'ro';snapshot=bool;tags={tag:str};volume=volume|snapshot",
-    "Client;id=1..4095;nodeId?=0..63;startTime=null|int;status='running'|'down';version=str",
+    "Client;id=1..4095;nodeId?=0..63;startTime=null|int;status='running'|'down';"
+    "target?=str;version=str",
     "ClientConfigStatus;clientGeneration=int;configStatus='ok'|'updating'|'down';delay=int;"
     "generation=int;id=1..4095",
     "ClusterStatus;bridges={1..4095:null};clients={1..4095:Client};"
-    "clusterStatus='running'|'waiting'|'down';iscsiTargets={1..4095:null};mgmt={1..4095:Mgmt};"
+    "clusterStatus='running'|'waiting'|'down';iscsiTargets={1..4095:Client};mgmt={1..4095:Mgmt};"
     "servers={1..32767:Server}",
     "Disk;+UpDiskSummary;objects={int:null}",
     // Ours alone.
@@ -108,9 +109,22 @@ constexpr std::string_view kinds[] = {
     "StoredSnapshot;+SnapshotSummary;storedSize=int",
     "VolumesAndSnapshots;volumes=[StoredSnapshot|VolumeOrSnapshot]",
     "iSCSIConfig;iscsi=iSCSIConfigData",
-    "iSCSIConfigData;baseName=tag;initiators={int:null};portalGroups={int:null};targets={int:null}",
-    "iSCSISessionsInfo;sessions=[null]",
-    "iSCSIControllersInfo;controllers=[null]",
+    "iSCSIConfigData;baseName=tag;initiators={0..4095:iSCSIInitiator};"
+    "portalGroups={int:iSCSIPortalGroup};targets={int:iSCSITarget}",
+    "iSCSIInitiator;exports=[iSCSIExport];name=tag;nets=[str];secret='';username=str",
+    "iSCSIExport;portalGroup=tag;target=tag",
+    "iSCSIPortalGroup;name=tag;networks=[iSCSINetwork];portals=[iSCSIPortal]",
+    "iSCSINetwork;address=str;prefix=int",
+    "iSCSIPortal;controller=0..4095;ip=str;port=str",
+    "iSCSITarget;currentControllerId=int;name=tag;volume=volume|snapshot",
+    "iSCSISessionsInfo;sessions=[iSCSISession]",
+    "iSCSISession;connectionId?=int;controllerId=0..4095;initiator?=str;status=str;target?=str;"
+    "tasks?={str:int};tcp?=iSCSITcp;timeCreated?=int",
+    "iSCSITcp;hwPort=int;initiatorIP=str;initiatorPort=int;localMSS=int;portalIP=str;"
+    "portalPort=int;remoteMSS=int;remoteWindowSize=int;stats={str:int};wscale=int",
+    "iSCSIControllersInfo;controllers=[iSCSIController]",
+    "iSCSIController;controllerId=0..4095;interfaces?=[iSCSIInterface];status=str",
+    "iSCSIInterface;MAC=str;interfaceName=str;port=int;resolveInterfaceName=str;state=str",
     "SpaceEstInternal;u1=int;u2=int;u3=int",
     "VolumeTemplateDesc;bw='-'|1..;iops='-'|1..;limitType?='total'|'perGiB';name=template;"
     "parentName=''|volume;placeAll=placement;placeHead=placement;placeTail=placement;"

@@ -1,0 +1,34 @@
+// How people write portals, services and secrets (sp-target(8)). Pure. The command checks by these
+// before it asks, and the API before it proposes. Errors are Code::invalid, and quote no secret.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "map/target.h"
+
+namespace sp::api {
+
+constexpr uint16_t default_port(map::Protocol protocol) {
+  return protocol == map::Protocol::iscsi ? 3260 : 4420;
+}
+
+struct PortalWords {
+  std::string ip;      // in the one form that rows have
+  uint8_t prefix = 0;  // 0, here and below: not given
+  uint16_t port = 0;
+};
+// "IP[/PREFIX][:PORT]". IPv6 stands in brackets, which only a port makes necessary.
+Result<PortalWords> parse_portal(std::string_view text);
+
+struct ServiceWords {
+  NodeId node = 0;
+  uint8_t instance = 0;  // 0: not given
+};
+Result<ServiceWords> parse_service(std::string_view text);  // "NODE[.K]"
+
+// "DHHC-1:HASH:BASE64:" (NVMe Base 2.2, 8.3.4.5.8): its form, the length of the key, its CRC-32.
+Status check_nvme_secret(std::string_view secret);
+
+}  // namespace sp::api
