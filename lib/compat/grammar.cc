@@ -7,6 +7,7 @@
 #include "api/client.h"
 #include "base/units.h"
 #include "cli/columns.h"
+#include "compat/iscsi_grammar.h"
 #include "compat/words.h"
 
 namespace sp::compat {
@@ -270,7 +271,8 @@ Result<Translation> translate_attachment(const std::string& verb, Words& words,
 
 Result<Translation> translate_line(Words& words, const Caller& caller) {
   const std::string object = words.keyword();
-  std::vector<std::string_view> objects{"detach"}, lists;
+  if (object == "iscsi") return translate_iscsi(words);
+  std::vector<std::string_view> objects{"detach", "iscsi"}, lists;
   for (const Listing& listing : listings) {
     if (std::find(objects.begin(), objects.end(), listing.object) == objects.end())
       objects.push_back(listing.object);
