@@ -28,6 +28,11 @@ END
 _sp_names() { # command, verb
   case "$1 $2" in
     "sp-volume undelete" | "sp-snap undelete") "$1" deleted --format=tsv --no-header --timeout 500ms 2>/dev/null | cut -f1; return ;;
+    "sp-target export") _sp_names sp-snap ''; set -- sp-volume ;;
+    "sp-target unexport" | "sp-target move") set -- sp-target exports ;;
+    "sp-target delete-group" | "sp-target add-portal") set -- sp-target groups ;;
+    "sp-target delete-portal") set -- sp-target portals ;;
+    "sp-target update-host" | "sp-target delete-host") set -- sp-target hosts ;;
     "sp-snap create" | "sp-snap list" | "sp-snap space") set -- sp-volume ;;
     "sp-snap rollback" | "sp-snap diff" | "sp-volume export" | "sp-attach "*) _sp_names sp-snap ''; set -- sp-volume ;;
   esac
@@ -38,6 +43,7 @@ _sp_names() { # command, verb
     sp-replicate) if [ "$2" = site ]; then printf '%s\n' list show set remove; fi; sp-replicate site list --format=tsv --no-header --timeout 500ms ;;
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
+    sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
@@ -79,12 +85,14 @@ _sp_offer() {
     case $previous in
       --template) line==TEMPLATE ;;
       --snapshot | --from) line==SNAPSHOT ;;
+      --group | --host) [ "$command" != sp-target ] || line==TARGET ;;
     esac
     case ${line#*=} in
       *"|"*) mapfile -t COMPREPLY < <(compgen -W "$(tr '|' ' ' <<<"${line#*=}")" -- "$word") ;;
       TEMPLATE) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-template '')" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
-      PATH | DEVICE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
+      TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
+      PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
     return
   fi

@@ -140,6 +140,24 @@ _sp_options() { # command, verb: its options, one a line
     "sp-dr rejoin") printf '%s\n' --dry-run --help --yes ;;
     "sp-dr switch") printf '%s\n' --abort --dry-run --help '--to=SITE' '--wait=DURATION' --yes ;;
     "sp-dr gate") printf '%s\n' --alone --help ;;
+    "sp-target ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-target add-group") printf '%s\n' '--address=ADDRESS' --help '--protocol=nvmf|iscsi' ;;
+    "sp-target delete-group") printf '%s\n' --help ;;
+    "sp-target add-portal") printf '%s\n' --fixed --help '--instance=N' '--node=N' ;;
+    "sp-target delete-portal") printf '%s\n' --help ;;
+    "sp-target add-host") printf '%s\n' --help '--network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
+    "sp-target update-host") printf '%s\n' --help '--network=NET' --no-secret --no-target-secret '--remove-network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
+    "sp-target delete-host") printf '%s\n' --help ;;
+    "sp-target export") printf '%s\n' --all-hosts --force '--group=GROUP' --help '--host=NAME' --read-only --read-write ;;
+    "sp-target unexport") printf '%s\n' --all-hosts --force --help '--host=NAME' ;;
+    "sp-target move") printf '%s\n' --help '--to=NODE[.K]' ;;
+    "sp-target balance") printf '%s\n' --dry-run --help ;;
+    "sp-target base-name") printf '%s\n' --help ;;
+    "sp-target groups") printf '%s\n' --help ;;
+    "sp-target portals") printf '%s\n' --help ;;
+    "sp-target hosts") printf '%s\n' --help ;;
+    "sp-target exports") printf '%s\n' --help ;;
+    "sp-target sessions") printf '%s\n' --help --refused ;;
   esac
 }
 
@@ -155,6 +173,7 @@ _sp_verbs() { # command: its verbs
     sp-scrub) echo start pause continue status ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-state) echo save show diff rebuild apply ;;
+    sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
     sp-template) echo list status show create update delete ;;
     sp-vcctl) echo config status plan run take hold release revert clone ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
@@ -165,6 +184,11 @@ _sp_verbs() { # command: its verbs
 _sp_names() { # command, verb
   case "$1 $2" in
     "sp-volume undelete" | "sp-snap undelete") "$1" deleted --format=tsv --no-header --timeout 500ms 2>/dev/null | cut -f1; return ;;
+    "sp-target export") _sp_names sp-snap ''; set -- sp-volume ;;
+    "sp-target unexport" | "sp-target move") set -- sp-target exports ;;
+    "sp-target delete-group" | "sp-target add-portal") set -- sp-target groups ;;
+    "sp-target delete-portal") set -- sp-target portals ;;
+    "sp-target update-host" | "sp-target delete-host") set -- sp-target hosts ;;
     "sp-snap create" | "sp-snap list" | "sp-snap space") set -- sp-volume ;;
     "sp-snap rollback" | "sp-snap diff" | "sp-volume export" | "sp-attach "*) _sp_names sp-snap ''; set -- sp-volume ;;
   esac
@@ -175,6 +199,7 @@ _sp_names() { # command, verb
     sp-replicate) if [ "$2" = site ]; then printf '%s\n' list show set remove; fi; sp-replicate site list --format=tsv --no-header --timeout 500ms ;;
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
+    sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
@@ -216,12 +241,14 @@ _sp_offer() {
     case $previous in
       --template) line==TEMPLATE ;;
       --snapshot | --from) line==SNAPSHOT ;;
+      --group | --host) [ "$command" != sp-target ] || line==TARGET ;;
     esac
     case ${line#*=} in
       *"|"*) mapfile -t COMPREPLY < <(compgen -W "$(tr '|' ' ' <<<"${line#*=}")" -- "$word") ;;
       TEMPLATE) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-template '')" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
-      PATH | DEVICE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
+      TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
+      PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
     return
   fi
@@ -236,4 +263,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-sim sp-snap sp-state sp-status sp-template sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume
