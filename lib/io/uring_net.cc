@@ -14,6 +14,7 @@
 #include <cstring>
 
 #include "io/file_lock.h"
+#include "io/near_end.h"
 #include "io/socket_path.h"
 
 namespace sp::io {
@@ -85,7 +86,7 @@ Error stream_error(const Address& peer, int error_number) {
   }
 }
 
-class UringSocket final : public Socket {
+class UringSocket final : public Socket, public NearEnd {
  public:
   UringSocket(UringReactor& reactor, OwnedFd fd, Address peer)
       : reactor_(reactor),
@@ -103,6 +104,11 @@ class UringSocket final : public Socket {
   void receive(MutableBytes into, Callback<void(Result<size_t>)> done) override;
   void send(std::span<const Bytes> parts, Callback<void(Status)> done) override;
   Address peer() const override { return peer_; }
+  std::string near_ip() const override {
+    SocketAddress near{};
+    near.size = sizeof near.path;
+    return getsockname(fd_.get(), &near.any, &near.size) == 0 ? from_system(near).host : "";
+  }
 
  private:
   struct Operation : UringOperation {

@@ -1,6 +1,7 @@
 // How a queue finds its controller: Connect and authentication (Base 6).
 #include <fmt/format.h>
 
+#include "io/near_end.h"
 #include "nvmf/controller.h"
 #include "nvmf/queue.h"
 #include "nvmf/server_impl.h"
@@ -15,6 +16,13 @@ constexpr uint32_t protocol_of_authentication = 0xe90101;  // SECP, SPSP1, SPSP0
 std::string name_at(Bytes data, size_t offset) {
   const std::string_view field = as_text(data.subspan(offset, name_field_bytes));
   return std::string(field.substr(0, field.find('\0')));
+}
+
+// A listener on :: has its IPv4 connections as ::ffff:IP.
+std::string without_mapping(std::string ip) {
+  constexpr std::string_view prefix = "::ffff:";
+  return ip.starts_with(prefix) && ip.find('.') != std::string::npos ? ip.substr(prefix.size())
+                                                                     : ip;
 }
 
 }  // namespace
@@ -42,6 +50,7 @@ void Queue::connect(Command& command) {
   const Bytes data = command.data.bytes();
   const Connect request{.portal = portal_,
                         .peer = peer_,
+                        .local_ip = without_mapping(io::near_ip_of(*socket_)),
                         .subsystem = name_at(data, 256),
                         .host = name_at(data, 512),
                         .host_id = load<HostId>(data),

@@ -1,6 +1,7 @@
 #include "target/doors.h"
 
 #include "base/planted.h"
+#include "io/near_end.h"
 
 namespace sp::target {
 
@@ -19,7 +20,7 @@ struct Doors::Watch {
 };
 
 // A socket that can be cut from outside: its operations end with Code::closed then.
-class Doors::Guarded final : public io::Socket {
+class Doors::Guarded final : public io::Socket, public io::NearEnd {
  public:
   Guarded(std::shared_ptr<Watch> watch, std::unique_ptr<io::Socket> socket, std::string portal)
       : watch_(std::move(watch)),
@@ -50,6 +51,7 @@ class Doors::Guarded final : public io::Socket {
                   [calls = calls_](Status status) { calls->sent.call_once(std::move(status)); });
   }
   io::Address peer() const override { return peer_; }
+  std::string near_ip() const override { return socket_ ? io::near_ip_of(*socket_) : ""; }
 
   const std::string& portal() const { return portal_; }
   void cut() {
