@@ -37,6 +37,8 @@ sp_fuzz(log SOURCES beacon/raft_log.cc beacon/raft_log_open.cc beacon/raft_log_f
 sp_fuzz(nbd SOURCES attach/nbd_connection.cc attach/nbd_transmission.cc attach/nbd_protocol.cc attach/unaligned.cc USES attach)
 sp_fuzz(scsi SOURCES scsi/unit.cc scsi/server.cc scsi/operations.cc scsi/blocks.cc scsi/copy.cc scsi/inquiry.cc scsi/mode.cc scsi/reservations.cc
   scsi/sense.cc USES scsi)
+sp_fuzz(nvmf SOURCES nvmf/admin_commands.cc nvmf/authentication.cc nvmf/controller.cc nvmf/identify.cc nvmf/io_commands.cc nvmf/log_pages.cc
+  nvmf/outbox.cc nvmf/queue.cc nvmf/queue_fabrics.cc nvmf/queue_input.cc nvmf/reservation_commands.cc nvmf/server.cc USES nvmf)
 sp_fuzz(disk SOURCES store/recovery.cc store/state_replay.cc store/records.cc store/log_page.cc store/slot_table.cc store/check.cc disk/superblock.cc
   disk/layout.cc USES store)
 sp_fuzz(saved SOURCES store/saved_index.cc store/recovery_saved.cc store/state_saved.cc store/recovery.cc store/state_replay.cc store/records.cc
