@@ -12,6 +12,7 @@ packages=(
   openssh-client openssh-server
   fio qemu-utils libnbd-bin zstd jq curl sqlite3 e2fsprogs fdisk util-linux procps psmisc iproute2
   dpkg-dev confget keepalived
+  bird2 libiscsi-dev qemu-block-extra
   "$@" # what one long test needs beside
 )
 
@@ -38,3 +39,10 @@ if [[ " ${missing[*]} " == *" openssh-server "* ]]; then
   systemctl disable ssh.service >/dev/null 2>&1 || true
   systemctl stop ssh.service >/dev/null 2>&1 || true
 fi
+# The same for routing daemons.
+for unit in bird frr; do
+  if [[ " ${missing[*]/bird2/bird} " == *" $unit "* ]]; then
+    systemctl disable "$unit.service" >/dev/null 2>&1 || true
+    systemctl stop "$unit.service" >/dev/null 2>&1 || true
+  fi
+done
