@@ -88,9 +88,10 @@ void compare_blocks(Server& server, Job& job, Outcome& outcome) {
   if (byte_check(job.cdb()) == check_medium) return server.answer(job);
   const Octets expected = octets_of(job.data), found = octets_of(outcome.data);
   for (size_t at = 0; at < found.size(); at += expected.size()) {
-    const auto differs = std::ranges::mismatch(expected, found.subspan(at, expected.size())).in1;
-    if (differs != expected.end())
-      return server.fail(job, sense::miscompare(static_cast<uint32_t>(differs - expected.begin())));
+    if (std::memcmp(expected.data(), found.data() + at, expected.size()) == 0) continue;
+    const uint8_t* const differs =
+        std::mismatch(expected.data(), expected.data() + expected.size(), found.data() + at).first;
+    return server.fail(job, sense::miscompare(static_cast<uint32_t>(differs - expected.data())));
   }
   server.answer(job);
 }
@@ -201,8 +202,9 @@ void write_same(Server& server, Job& job) {
   const Octets cdb = job.cdb();
   constexpr uint8_t anchor_or_addresses = 0x16;
   if ((cdb[1] & anchor_or_addresses) != 0) return server.fail(job, sense::invalid_field(1));
-  const Range range = range_of(cdb);
-  if (range.count == 0) return server.fail(job, sense::invalid_field(range.count_at));  // WSNZ
+  Range range = range_of(cdb);
+  if (range.count == 0)  // up to the end, from a block that exists
+    range.count = range.first < server.blocks() ? server.blocks() - range.first : 1;
   if (!take_range(server, job, range, same_blocks_max)) return;
   if (job.command.offered_bytes != job.reply.wanted_bytes || job.data.size() != wants_same(cdb))
     return server.fail(job, sense::invalid_information_unit);

@@ -55,7 +55,7 @@ Page mode_policy(const Server&) { return Page(4).add(4, 0x3fff0300); }
 // SBC-4 6.6.4
 Page block_limits(const Server&) {
   Page page(64);
-  page.set(4, 1, 1).set(5, 1, compare_blocks_max).set(6, 2, physical_blocks);  // WSNZ
+  page.set(5, 1, compare_blocks_max).set(6, 2, physical_blocks);
   page.set(8, 4, transfer_blocks_max).set(12, 4, transfer_blocks_max);
   page.set(20, 4, unmap_blocks_max).set(24, 4, unmap_ranges_max);
   page.set(28, 4, physical_blocks).set(32, 1, 0x80);  // UGAVALID

@@ -108,6 +108,10 @@ TEST_CASE("WRITE SAME writes its block and no further; zeros give the room back"
   CHECK_EQ(host.data(block_cdb("9e12", 8192, 4096)),
            tight("00000014 00000000 0000000000002000 0000e000 01000000"));
   CHECK_EQ(host.how(block_cdb("9300", 0, 0), blocks_of(1, 0)), "05/24/00");
+  CHECK_EQ(host.how(block_cdb("9300", 65536, 0), blocks_of(1, 9)), "05/21/00");
+  CHECK_EQ(host.how(block_cdb("9300", 65533, 0), blocks_of(1, 9)), "good");
+  CHECK(host.has(65532, blocks_of(1, 0)));
+  CHECK(host.has(65533, blocks_of(3, 9)));
   CHECK_EQ(host.how(block_cdb("9300", 0, 32769), blocks_of(1, 0)), "05/24/00");
   CHECK_EQ(host.how(block_cdb("9300", 3, 1)), "05/0e/03");
   CHECK(host.has(3, blocks_of(1, 7)));
