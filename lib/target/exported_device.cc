@@ -2,6 +2,7 @@
 #include "target/exported_device.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "base/limits.h"
 #include "base/planted.h"
@@ -10,6 +11,21 @@
 namespace sp::target {
 
 using limits::block_bytes;
+
+namespace {
+
+// By words: `size` is a multiple of sector_bytes.
+void merge(const std::byte* one, const std::byte* other, std::byte* into, size_t size) {
+  for (size_t at = 0; at < size; at += sizeof(uint64_t)) {
+    uint64_t word = 0, more = 0;
+    std::memcpy(&word, one + at, sizeof word);
+    std::memcpy(&more, other + at, sizeof more);
+    word |= more;
+    std::memcpy(into + at, &word, sizeof word);
+  }
+}
+
+}  // namespace
 
 std::shared_ptr<ExportedDevice> ExportedDevice::make(io::Host& host,
                                                      std::unique_ptr<client::BlockDevice> device,
@@ -131,11 +147,13 @@ void ExportedDevice::was_read(Operation* operation) {
   const Bytes bytes = found.bytes();
   if (operation->kind == Kind::or_write) {
     const Buffer merged = Buffer::allocate(bytes.size());
-    std::ranges::transform(bytes, operation->data.bytes(), merged.data(), std::bit_or());
+    merge(bytes.data(), operation->data.data(), merged.data(), bytes.size());
     operation->data = merged;
-  } else if (const auto at = std::ranges::mismatch(bytes, operation->expected.bytes()).in1;
-             at != bytes.end()) {
-    operation->outcome.number = static_cast<uint64_t>(at - bytes.begin());
+  } else if (const std::byte* const expected = operation->expected.data();
+             std::memcmp(bytes.data(), expected, bytes.size()) != 0) {
+    const std::byte* const at =
+        std::mismatch(expected, expected + bytes.size(), bytes.data()).first;
+    operation->outcome.number = static_cast<uint64_t>(at - expected);
     return finish(operation, Verdict::miscompare);
   }
   put(operation);
