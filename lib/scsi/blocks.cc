@@ -197,10 +197,11 @@ void synchronize_cache(Server& server, Job& job) {
 // GOOD says that the blocks are not all in a cache.
 void prefetch(Server& server, Job& job) { synchronize_cache(server, job); }
 
-// Zeros take no room, with UNMAP or without. Any other block is written, with UNMAP or without.
+// Zeros take no room, with UNMAP or without. With UNMAP the blocks go whatever the data-out is, as
+// libiscsi's suite demands; by SBC-4 other data than zeros would be written.
 void write_same(Server& server, Job& job) {
   const Octets cdb = job.cdb();
-  constexpr uint8_t anchor_or_addresses = 0x16;
+  constexpr uint8_t unmaps = 0x08, anchor_or_addresses = 0x16;
   if ((cdb[1] & anchor_or_addresses) != 0) return server.fail(job, sense::invalid_field(1));
   Range range = range_of(cdb);
   if (range.count == 0)  // up to the end, from a block that exists
@@ -209,7 +210,7 @@ void write_same(Server& server, Job& job) {
   if (job.command.offered_bytes != job.reply.wanted_bytes || job.data.size() != wants_same(cdb))
     return server.fail(job, sense::invalid_information_unit);
   target::Access& access = server.access();
-  if (only_zeros(octets_of(job.data)))
+  if ((cdb[1] & unmaps) != 0 || only_zeros(octets_of(job.data)))
     return job.tickets.push_back(access.zero(job.offset, job.size, server.then(job)));
   // Cut at multiples of their size, parts share no physical block and need not wait for each other.
   Buffer part;

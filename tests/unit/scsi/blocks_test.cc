@@ -93,12 +93,13 @@ TEST_CASE("VERIFY compares all blocks, or one with each, and finds what cannot b
 TEST_CASE("WRITE SAME writes its block and no further; zeros give the room back") {
   Shelf shelf;
   Initiator host(shelf);
-  CHECK_EQ(host.how(block_cdb("9308", 3, 5000), blocks_of(1, 7)), "good");
+  CHECK_EQ(host.how(block_cdb("9300", 3, 5000), blocks_of(1, 7)), "good");
   CHECK(host.has(0, blocks_of(3, 0)));
   for (const uint64_t first : {3, 2003, 3003}) CHECK(host.has(first, blocks_of(2000, 7)));
   CHECK(host.has(5003, blocks_of(8, 0)));
   CHECK_EQ(host.how(block_cdb("9309", 8, 17)), "good");
-  CHECK_EQ(host.how("41 00 00000040 00 0008", blocks_of(1, 0)), "good");
+  CHECK_EQ(host.how("41 00 00000040 00 0004", blocks_of(1, 0)), "good");
+  CHECK_EQ(host.how("41 08 00000044 00 0004", blocks_of(1, 5)), "good");
   CHECK(host.has(8, blocks_of(17, 0)));
   CHECK(host.has(25, blocks_of(1, 7)));
   CHECK_EQ(host.data(block_cdb("9e12", 5, 72)),
