@@ -12,6 +12,7 @@ packages=(
   openssh-client openssh-server
   fio qemu-utils libnbd-bin zstd jq curl sqlite3 e2fsprogs fdisk util-linux procps psmisc iproute2
   dpkg-dev confget keepalived
+  libiscsi-bin
   bird2 libiscsi-dev qemu-block-extra
   "$@" # what one long test needs beside
 )

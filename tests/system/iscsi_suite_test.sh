@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# iscsi_suite_test.sh: libiscsi's iscsi-test-cu against sp-iscsi of a cluster, by two sessions. Each suite has a process of its own, as one leaves its mark on the
+# next. Every test has to pass but those in $expected. The suite calls a test that it skips passed, with a line [SKIPPED].
+# shellcheck disable=SC1091,SC2034,SC2154 # what one_cluster.sh sets and reads
+set -euo pipefail
+. "$(dirname "$0")/one_cluster.sh"
+for program in iscsi-test-cu qemu-img; do
+  command -v "$program" >/dev/null || fail "$program is missing: run tests/style/deps.sh"
+done
+lanes=()
+leave() { [ "${#lanes[@]}" -eq 0 ] || { kill "${lanes[@]}" 2>/dev/null; wait "${lanes[@]}"; }; }
+
+# Skipped: what a volume is not, or has not. With "*", all tests of a suite.
+#
+# GetLBAStatus.UnmapSingle asks for the status of block 9 and wants an answer that begins at block 16, the next physical one. QEMU takes that for an I/O error: so
+# the answer begins at block 9, and qemu-img asks below. All that this test checks before has to hold.
+expected='GetLBAStatus.UnmapSingle failed at test_get_lba_status_unmap_single.c:135
+PreventAllow.* skipped
+ReadDefectData10.Simple skipped
+ReadDefectData12.Simple skipped
+ReadOnly.ReadOnlySBC skipped
+Sanitize.* skipped
+StartStopUnit.Simple skipped
+WriteAtomic16.* skipped'
+
+# The suites that mostly sleep have a volume each; the others share two.
+volumes=(reserve6 sequence odd even read-only)
+cluster up --nodes 3 --disks 1 --size 512M --memory --targets >/dev/null
+portal=127.0.0.1:$((port + 300))
+sp-target add-group suite --protocol iscsi >/dev/null
+sp-target add-portal suite "$portal" --node 1 --fixed >/dev/null
+for volume in "${volumes[@]}"; do sp-volume create "$volume" --size 32M --template demo >/dev/null; done
+sp-target export "${volumes[@]:0:4}" --group suite --all-hosts >/dev/null
+sp-target export read-only --group suite --all-hosts --read-only >/dev/null
+wait_for '[ "$(sp-target exports --json | jq "map(select(.serving)) | length")" = "${#volumes[@]}" ]'
+url_of() { echo "iscsi://$portal/$(sp-target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume).name')/0"; }
+
+run() { # VOLUME SUITE...
+  local url suite client=''
+  trap 'kill $client 2>/dev/null; exit 1' TERM
+  trap - EXIT
+  url=$(url_of "$1")
+  for suite in "${@:2}"; do
+    timeout 200 iscsi-test-cu --dataloss --verbose --test "ALL.$suite" "$url" "$url" >"$dir/$1.$suite.out" 2>&1 &
+    client=$!
+    wait "$client" || true
+  done
+}
+lane() { run "$@" & lanes+=($!); }
+
+# "SUITE.TEST OUTCOME" of each test that has come to its end.
+outcomes() {
+  awk '
+    function tell() { if (test != "" && outcome != "") print suite "." test, outcome; test = "" }
+    FNR == 1 || /^Run Summary/ { tell() }
+    /^Suite: / { suite = $2 }
+    /^  Test: / { tell(); test = $2; outcome = ""; skipped = 0 }
+    /\[SKIPP(ED|ING)\]/ { skipped = 1 }
+    /(^|\.\.\.)passed/ { outcome = skipped ? "skipped" : "passed" }
+    /(^|\.\.\.)FAILED/ { outcome = "failed at" }
+    /^ +[0-9]+\. / && outcome ~ /^failed/ { outcome = outcome " " $2 }
+    END { tell() }' "$@" | sort
+}
+
+iscsi-test-cu --list | sed -nE 's/^ALL\.([^.]+\.[^.]+)$/\1/p' >"$dir/tests"
+mapfile -t suites < <(cut -d. -f1 "$dir/tests" | uniq | grep -vxE 'Reserve6|iSCSIcmdsn')
+mapfile -t odd < <(printf '%s\n' "${suites[@]}" | sed -n '1~2p')
+mapfile -t even < <(printf '%s\n' "${suites[@]}" | sed -n '2~2p')
+lane reserve6 Reserve6
+lane sequence iSCSIcmdsn
+lane odd "${odd[@]}"
+lane even "${even[@]}"
+lane read-only ReadOnly
+wait "${lanes[@]}"
+lanes=()
+
+while read -r test; do
+  outcome=passed
+  while read -r pattern otherwise; do
+    # shellcheck disable=SC2053 # it is a pattern
+    [[ $test != $pattern ]] || outcome=$otherwise
+  done <<<"$expected"
+  echo "$test $outcome"
+done <"$dir/tests" | sort >"$dir/wanted"
+outcomes "$dir"/{reserve6,sequence,odd,even}.*.out >"$dir/seen"
+if ! diff "$dir/wanted" "$dir/seen" >"$dir/differences"; then
+  for suite in $(sed -nE 's/^[<>] ([^.]+)\..*/\1/p' "$dir/differences" | sort -u); do tail -n 40 "$dir"/*."$suite".out >&2; done
+  fail "wanted (<) and seen (>): $(cat "$dir/differences")"
+fi
+count() { grep -c " $1" "$dir/seen"; }
+[ "$(count passed)" -ge 200 ] && [ "$(count skipped)" -le 29 ] || fail "$(count passed) passed, $(count skipped) skipped"
+[ "$(outcomes "$dir/read-only.ReadOnly.out")" = 'ReadOnly.ReadOnlySBC passed' ] || fail "read-only: $(cat "$dir/read-only.ReadOnly.out")"
+
+timeout 60 qemu-img map -f raw --output json --start-offset $((9 * 512)) --max-length 8192 "$(url_of sequence)" |
+  jq -e '.[0].start == 9 * 512 and (.[0].data | not)' >/dev/null || fail "QEMU gets no status of a block inside a physical one"
+echo "$name: $(count passed) passed, $(count skipped) skipped, $(count failed) failed as expected; the read-only export passed"
