@@ -124,7 +124,8 @@ Page Controller::discovery_entries(const target::Group& group) const {
     page.put<uint8_t>(entry, 3);                                              // TRTYPE: TCP
     page.put<uint8_t>(entry + 1, ip.find(':') == std::string::npos ? 1 : 2);  // ADRFAM
     page.put<uint8_t>(entry + 2, 2);  // SUBTYPE: a subsystem with namespaces
-    page.put<uint8_t>(entry + 3, 6);  // TREQ: needs neither TLS nor flow control
+    // TREQ: no need of flow control, and no word of TLS: nvme-cli 2.3 tries it at "not required".
+    page.put<uint8_t>(entry + 3, 4);
     page.put<uint16_t>(entry + 4, portal.number);
     page.put<uint16_t>(entry + 6, 0xffff);  // any controller
     page.put<uint16_t>(entry + 8, queue_entries_max);

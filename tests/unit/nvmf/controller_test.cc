@@ -215,6 +215,7 @@ TEST_CASE("discovery names the portals of nodes to hosts that have something the
   CHECK((last.text(32, 32) == "4421" && last.text(512, 256) == "10.0.0.1"));
   CHECK((last.text(256, 256) == subsystem && last.at<uint8_t>(1) == 1));
   CHECK((last.text(1024 + 512, 256) == "fd00::1" && last.at<uint8_t>(1024 + 1) == 2));
+  CHECK((last.at<uint8_t>(1024 + 3) & 3) == 0);  // else nvme connect-all asks for TLS
   CHECK(host.log(0x70, 4, 8192).code == 0x02);
   CHECK(rig.front->sessions().empty());
 }
