@@ -4,6 +4,7 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "beacon/leader.h"
+#include "map/target_rules.h"
 
 namespace sp::beacon {
 
@@ -12,6 +13,14 @@ using wire::MessageType;
 namespace {
 constexpr auto client_report_kept = std::chrono::milliseconds(1500);
 constexpr size_t asking_max = 4096;  // more than nodes may ask while a lease lasts
+
+// Servers, and sp-nfs, which answers from a cache: a confirmed map is in force at all of them that
+// have a lease.
+bool answers_by_itself(const map::Map& map, ServiceId id) {
+  if (id.kind != ServiceKind::client) return id.kind == ServiceKind::server;
+  const auto row = map.services.find(id);
+  return row != map.services.end() && protocol_of(row->second) == map::Protocol::nfs;
+}
 }  // namespace
 
 void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
@@ -107,7 +116,7 @@ bool Leader::may_serve(ServiceId id, uint64_t start_id) const {
     if ((down != nullptr && down->service == id) || (up != nullptr && up->service.id == id))
       return false;
   }
-  if (id.kind != ServiceKind::server) return true;
+  if (!answers_by_itself(map, id)) return true;
   const Service* service = watched(id);
   if (service == nullptr || service->start_id != start_id) return false;
   const auto floor = fence_floor_.find(id);
@@ -139,7 +148,7 @@ void Leader::raise_confirmed() {
   const map::Map& map = consensus_.state().map();
   uint64_t least = map.index;
   for (const auto& [id, end] : lease_end_) {
-    if (id.kind != ServiceKind::server || end <= host_.clock.now()) continue;
+    if (end <= host_.clock.now() || !answers_by_itself(map, id)) continue;
     if (SP_PLANTED_BUG(leader_confirms_unfenced)) continue;
     least = std::min(least, fenced_index(id));
   }
