@@ -2,7 +2,7 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
-#                          [--memory] [--targets] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--netns P] [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME   [--only SERVICE] [--netns P] [--dir D]
 #
 # up       makes key, token, sp.toml and disks in D (once), starts all services, waits until all is well, makes placement group and template "demo"
@@ -10,17 +10,18 @@
 # --witness a further node that only votes; --others: N more that do not even vote, for clients
 # --memory  disks in memory (tmpfs), which survive the death of a process, not of the machine
 # --targets sp-nvmf and sp-iscsi run on the nodes with disks as well; they wait for portals: sp-targets(7). $SP_HOME_AFTER is their --home-after
+# --shares  so does sp-nfs; it needs root and nfs-ganesha: sp-share(8)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N, and has no block device service; the caller has made them, and is in one
 # stop     ends the processes of a node in order, with SIGTERM
-# kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi); start brings them back
+# kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi, nfs); start brings them back
 # flip     damages blocks of one disk that holds the volume's data, and says how many
 # down     stops everything and removes D
 # As root a block device service runs on the nodes with disks; without root use sp-attach --socket. Exit codes: 0 done, 1 failed, 2 usage.
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' only='' netns=''
+nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
 fail() { echo "local-cluster.sh: $1" >&2; exit 1; }
@@ -49,6 +50,7 @@ while [ $# -gt 0 ]; do
     --others) others=${2:?}; shift ;;
     --memory) memory=1 ;;
     --targets) with_targets=1 ;;
+    --shares) with_shares=1 ;;
     *) usage ;;
   esac
   shift
@@ -119,6 +121,7 @@ start_node() {
   launch serve "$node" sp-serve --node "$node"
   launch mgmt "$node" sp-mgmt --node "$node"
   if [ "$(id -u)" -eq 0 ] && [ -z "$netns" ]; then launch block "$node" sp-block --node "$node"; fi
+  [ ! -e "$dir/shares" ] || launch nfs "$node" sp-nfs --node "$node"
   [ -e "$dir/targets" ] || return 0
   launch nvmf "$node" sp-nvmf --node "$node" --home-after "${SP_HOME_AFTER:-30s}"
   launch iscsi "$node" sp-iscsi --node "$node" --home-after "${SP_HOME_AFTER:-30s}"
@@ -129,7 +132,7 @@ stop_nodes() { # signal, node...
   local signal=$1 node name pids=()
   shift
   for node in "$@"; do
-    for name in "nvmf$node" "iscsi$node" "block$node" "mgmt$node" "serve$node" "beacon$node"; do
+    for name in "nfs$node" "nvmf$node" "iscsi$node" "block$node" "mgmt$node" "serve$node" "beacon$node"; do
       [ -z "$only" ] || [ "$name" = "$only$node" ] || continue
       if alive "$name"; then
         pids+=("$(cat "$run/$name.pid")")
@@ -211,6 +214,7 @@ up() {
     make_disks
   fi
   [ -z "$with_targets" ] || touch "$dir/targets"
+  [ -z "$with_shares" ] || touch "$dir/shares"
   start all
   await "a quorum and an active management service" sp-template list --timeout 2s
   await "all disks" disks_up "$(grep -oE '"[^"]*"' <<<"$(grep '^disks = ' "$SP_CONFIG")" | wc -l)"
@@ -251,6 +255,9 @@ release_devices() {
     timeout 20 sp-attach "$volume" --detach --client "$client" --force --timeout 5s >/dev/null 2>&1 || true
   done < <(timeout 10 sp-attach --list --format=tsv --no-header --timeout 2s 2>/dev/null || true)
   stop TERM all
+  for node in $(all_nodes); do
+    [ ! -d "$dir/state$node/nfs" ] || timeout 60 sp-nfs --node "$node" --release || true
+  done
   if [ "$(id -u)" -ne 0 ] || [ -n "$netns" ]; then return 0; fi
   for node in $(all_nodes); do
     has_disks "$node" || continue

@@ -6,6 +6,7 @@
 #include "api/calls_buckets.h"
 #include "api/calls_otherwise.h"
 #include "api/calls_planned.h"
+#include "api/calls_shares.h"
 #include "api/calls_sites.h"
 #include "api/calls_targets.h"
 #include "api/emptier.h"
@@ -176,6 +177,12 @@ constexpr Call table[] = {
     {"POST", "VolumeMoveToRemote/{volume}", refuse_shared_volumes},
     {"POST", "SnapshotMoveToRemote/{snapshot}", refuse_shared_volumes},
     {"GET", "SpSitesSpace", sites_space},
+    {"GET", "SpSharesList", shares_list},
+    {"GET", "SpShareDescribe/{share}", share_describe},
+    {"POST", "SpShareCreate", share_create},
+    {"POST", "SpShareUpdate/{share}", share_update},
+    {"POST", "SpShareMove/{share}", share_move},
+    {"POST", "SpShareDelete/{share}", share_delete},
     {"GET", "KV", buckets_list},
     {"GET", "KV/List/{bucket}", bucket_list},
     {"GET", "KV/Get/{bucket}/{key...}", bucket_get},

@@ -3,6 +3,7 @@
 
 #include "base/client_id.h"
 #include "base/planted.h"
+#include "map/share_options.h"
 #include "map/target_rules.h"
 #include "state/apply.h"
 #include "state/layers.h"
@@ -277,6 +278,10 @@ Status apply_one(Draft& draft, const AttachmentReady& command) {
                                   std::to_string(command.client));
   row.state = AttachmentState::ready;
   row.device = command.device;
+  if (const Share* const share = draft.find<Share>(command.volume);
+      share != nullptr && share->owner == command.client &&
+      share->options.contains(share_option::erase))
+    draft.edit<Share>(command.volume).options.erase(share_option::erase);
   return {};
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "map/network.h"
+#include "map/share_options.h"
 #include "map/target_rules.h"
 #include "state/apply.h"
 #include "state/layers.h"
@@ -238,7 +239,9 @@ Status apply_one(Draft& draft, const PutShare& command) {
   SP_CHECK(check_tags(given.options));
   Share& row = draft.edit<Share>(given.volume);
   SP_TRY(row.clients, changed_networks(who, "", clients, {}));
+  const bool may_erase = command.create || row.options.contains(share_option::erase);
   row.options = given.options;
+  if (!may_erase) row.options.erase(share_option::erase);
   place_targets(draft);
   return {};
 }

@@ -1,0 +1,21 @@
+// The configuration of the ganesha.nfsd of one share. Pure. Whatever a client remembers of a server
+// is the same on every node: its name, the export's number, and the file system's id.
+#pragma once
+#include <string>
+
+#include "base/result.h"
+#include "map/target.h"
+
+namespace sp::share {
+
+// On the volume: what clients see, and who of them may reclaim locks.
+constexpr char top_folder[] = "sp-share", files_folder[] = "files", clients_folder[] = "clients";
+
+constexpr uint32_t client_lease_seconds = 10;
+constexpr uint32_t grace_seconds = 30;  // ends sooner when all clients are back
+
+// Code::invalid for a text that the file's grammar could take for more than a value.
+Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,
+                                   const std::string& mount_point);
+
+}  // namespace sp::share

@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# Shares with real processes, mounts and Debian's ganesha; the client is nfs_tool.cc. guest_nfs.sh has that of Linux.
+set -euo pipefail
+# shellcheck source=tests/system/share_cluster.sh
+. "$(dirname "$0")/share_cluster.sh"
+ip=10.99.0.50
+nfs() { at 4 timeout 20 nfs_tool "$ip" "$@"; }
+# On a busy machine a node may be taken for dead at any time, so a client tries again.
+says() { wait_for "[ \"\$(nfs $2)\" = '$1' ]"; }
+has_file() { wait_for 'nfs home read kept | cmp -s - "$dir/kept"'; }
+look() { wait_for 'facts=$(nfs home facts kept)'; read -r handle fsid verifier bytes <<<"${facts:?}"; }
+# Clients can go on with what they know, and learn that unstable writes are lost.
+is_same_but_restarted() {
+  local before="$handle $fsid" verifier_before=$verifier
+  has_file
+  look
+  [ "$handle $fsid" = "$before" ] || fail "$1: handle and fsid were $before, and are $handle $fsid"
+  [ "$verifier" != "$verifier_before" ] || fail "$1: the write verifier has stayed"
+}
+is_elsewhere() { [ "$(field home node)" != "$owner" ] && served home; }
+
+# What is there is shared, or left alone.
+mkdir -p "$dir/tree/files"
+echo "an old file" >"$dir/tree/old"
+mke2fs -q -t ext4 -d "$dir/tree" "$dir/image" 32M >/dev/null
+at 4 sp-volume create old --size 32M --template demo >/dev/null
+at 4 sp-volume create data --size 32M --template demo >/dev/null
+with_volume old 'nbdcopy "$dir/image" "$url"'
+with_volume data 'qemu-io -f raw -c "write -q -P 7 30M 4k" "$url"'
+status=0
+share create data --volume data --address 10.99.0.51 --client 0.0.0.0/0 2>"$dir/said" || status=$?
+{ [ "$status" = 5 ] && grep -q 'neither ext4 nor XFS' "$dir/said"; } || fail "a volume with data: $status, $(cat "$dir/said")"
+with_volume data 'qemu-io -f raw -c "read -q -P 7 30M 4k" -c "read -q -P 0 0 30M" "$url"'
+share create data --volume data --address 10.99.0.51 --client 0.0.0.0/0 --erase data >/dev/null
+ip=10.99.0.51 says '' 'data write new <<<written'
+share move data >/dev/null
+ip=10.99.0.51 says written 'data read new'
+share create old --volume old --address 10.99.0.52/24 --client 10.99.0.4 --client fd00::/64 --read-only >/dev/null
+ip=10.99.0.52 says 'an old file' 'old read old'
+ip=10.99.0.52 says 'error 30' 'old write old </dev/null'
+share update old --client 10.99.0.5 >/dev/null
+ip=10.99.0.52 says 'error 2' 'old read old'
+share delete old old >/dev/null
+share delete data data >/dev/null
+
+at 4 sp-volume create home --size 320M --template demo >/dev/null
+share create home --volume home --address $ip/24 --client 10.99.0.0/24 | grep -qx "mount -t nfs -o vers=4.1,hard $ip:/home /mnt"
+head -c 300000 /dev/urandom >"$dir/kept"
+says '' 'home write kept <"$dir/kept"'
+look
+
+share move home >/dev/null
+is_same_but_restarted "a move"
+
+wait_for 'ganesha=$(ganesha_of "$(field home node)")'
+kill -9 "${ganesha:?}"
+is_same_but_restarted "the death of ganesha"
+
+at 4 sp-volume resize home 640M >/dev/null
+wait_for 'look; [ "$bytes" -gt 500000000 ]'
+
+# sp-nfs alone stands still. Its ganesha runs, and answers nobody, even who reaches it.
+owner=$(field home node)
+kill -STOP "$(process "nfs$owner")"
+wait_for is_elsewhere
+at "$owner" ip addr add "$ip/32" dev lo
+[ "$(at "$owner" timeout 0.7 nfs_tool "$ip" home read kept | wc -c)" = 0 ] || fail "a fenced ganesha has answered"
+at "$owner" ip addr del "$ip/32" dev lo
+kill -CONT "$(process "nfs$owner")"
+wait_for '! ganesha_of "$owner" >/dev/null && [ -z "$(left_by "$owner")" ]'
+is_same_but_restarted "a pause of sp-nfs"
+
+# A lock outlives sp-nfs; ganesha does not.
+at 4 nfs_tool "$ip" home hold kept >"$dir/holder.log" &
+disown
+wait_for 'grep -q locked "$dir/holder.log"'
+wait_for 'owner=$(field home node) && ganesha=$(ganesha_of "$owner")'
+cluster kill "$owner" --only nfs
+wait_for 'grep -q reclaimed "$dir/holder.log"'
+cluster start "$owner"
+wait_for '[ -z "$(left_by "$owner")" ] && ! grep -qs "^State:.[^Z]" "/proc/$ganesha/status"'
+says 'error 10010' 'home lock kept'
+is_same_but_restarted "the death of sp-nfs"
+! grep error "$dir/holder.log" || fail "the holder of the lock got an error"
+
+cluster stop all --only nfs
+[ -z "$(left_by)" ] || fail "left behind: $(left_by)"
+[ "$(field home state)" = down ] || fail "without sp-nfs the share is $(field home state)"
+echo "share_test: ok"
