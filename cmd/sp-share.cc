@@ -28,8 +28,8 @@ int main(int argc, char** argv) {
       .run([&] { return remote.list_named("SpSharesList", cli::share_columns, v.name); });
 
   auto& create = verb("create", "Share a volume, and wait until it is served.");
-  create.text("--volume", "NAME", v.volume, "An empty one, or one with ext4 or XFS.").required();
-  create.text("--address", "IP[/PREFIX]", v.address, "A free address for this share alone.")
+  create.text("--volume", "VOLUME", v.volume, "An empty one, or one with ext4 or XFS.").required();
+  create.text("--address", "ADDRESS", v.address, "IP[/PREFIX]: a free one, for this share alone.")
       .required();
   create.list("--client", "NET", v.clients, "A network or address that may mount it.").required();
   create.choice("--file-system", {"xfs", "ext4"}, v.file_system,

@@ -33,6 +33,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-kv create") printf '%s\n' --help ;;
     "sp-kv delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-mgmt ") printf '%s\n' '--config=PATH' --help --is-active '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
+    "sp-nfs ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-node list") printf '%s\n' --help ;;
     "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote ;;
@@ -55,6 +56,12 @@ _sp_options() { # command, verb: its options, one a line
     "sp-scrub continue") printf '%s\n' --help ;;
     "sp-scrub status") printf '%s\n' --help ;;
     "sp-serve ") printf '%s\n' '--config=PATH' --help '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
+    "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-share list") printf '%s\n' --help ;;
+    "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --read-only '--volume=VOLUME' ;;
+    "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
+    "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
+    "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-sim ") printf '%s\n' --drawn '--first-seed=N' --help '--jobs=N' --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
     "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-snap create") printf '%s\n' --bind '--delete-after=DURATION' '--freeze=COMMAND' --help '--tag=NAME=VALUE' ;;
@@ -171,6 +178,7 @@ _sp_verbs() { # command: its verbs
     sp-placement) echo list show add remove rename delete ;;
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys ;;
     sp-scrub) echo start pause continue status ;;
+    sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-state) echo save show diff rebuild apply ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
@@ -201,7 +209,7 @@ _sp_names() { # command, verb
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
-    sp-template | sp-placement | sp-disk | sp-node | sp-kv) "$1" list --format=tsv --no-header --timeout 500ms ;;
+    sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
 }
 
@@ -263,4 +271,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume

@@ -10,7 +10,7 @@
 # --witness a further node that only votes; --others: N more that do not even vote, for clients
 # --memory  disks in memory (tmpfs), which survive the death of a process, not of the machine
 # --targets sp-nvmf and sp-iscsi run on the nodes with disks as well; they wait for portals: sp-targets(7). $SP_HOME_AFTER is their --home-after
-# --shares  so does sp-nfs; it needs root and nfs-ganesha: sp-share(8)
+# --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N, and has no block device service; the caller has made them, and is in one
 # stop     ends the processes of a node in order, with SIGTERM

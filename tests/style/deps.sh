@@ -14,6 +14,7 @@ packages=(
   dpkg-dev confget keepalived
   libiscsi-bin
   bird2 libiscsi-dev qemu-block-extra
+  nfs-ganesha nfs-ganesha-vfs xfsprogs
   "$@" # what one long test needs beside
 )
 
@@ -32,6 +33,7 @@ if [ "$(id -u)" -ne 0 ]; then
   exit 1
 fi
 echo "installing from Debian: ${missing[*]}"
+had_rpcbind=$(command -v rpcbind || true)
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
 apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
@@ -47,3 +49,10 @@ for unit in bird frr; do
     systemctl stop "$unit.service" >/dev/null 2>&1 || true
   fi
 done
+# Tests start ganesha themselves, in namespaces. What came with it is not to listen, or to start at a boot.
+if [[ " ${missing[*]} " == *" nfs-ganesha "* ]]; then
+  units=(nfs-ganesha.service nfs-ganesha-lock.service)
+  [ -n "$had_rpcbind" ] || units+=(rpc-statd.service nfs-client.target rpcbind.socket rpcbind.service)
+  systemctl disable "${units[@]}" >/dev/null 2>&1 || true
+  systemctl stop "${units[@]}" >/dev/null 2>&1 || true
+fi

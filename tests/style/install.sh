@@ -18,6 +18,7 @@ install -D -m 644 cmd/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
 # One folder for all units whose name begins so: systemd.unit(5).
 install -D -m 644 cmd/systemd/devices.conf "$root/lib/systemd/system/dev-storpool-.device.d/40-storpool.conf"
 install -D -m 644 cmd/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-block-fuse-.mount.d/50-storpool.conf"
+install -D -m 644 cmd/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-nfs-.mount.d/50-storpool.conf"
 for page in man/sp*.[1578]; do
   section=${page##*.}
   install -d "$root/share/man/man$section"
