@@ -57,13 +57,14 @@ class Server final : public target::Front, private Connection::Owner {
     uint16_t tsih = 0;
   };
 
+  // The old session is not told to hurry back: it may be that of a clone with the same name.
   uint16_t make_room(uint64_t id, const Terms& terms) override {
     const bool normal = !terms.target.empty();
     for (const auto& [other, entry] : connections_) {
       Session* const old = normal ? entry.connection->session() : nullptr;
       if (old != nullptr && same_nexus(old->terms(), terms) &&
           !SP_PLANTED_BUG(iscsi_old_session_stays))
-        old->drop("the host has logged in again");
+        old->end("the host has logged in again", Link::Closer::target);
     }
     if (tsihs_.size() >= sessions_max) return 0;
     if (normal) strangers_.erase(id);

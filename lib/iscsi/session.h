@@ -26,6 +26,7 @@ class Session final : public Link::User {
   const Terms& terms() const { return terms_; }
   bool has_unit() const { return unit_ != nullptr; }
   void view_changed();
+  void end(std::string_view why, Link::Closer closer);
   void drop(std::string_view why);  // and tells the host that it need not wait to log in again
   wire::TargetSession report() const;
 
@@ -67,7 +68,6 @@ class Session final : public Link::User {
   void text(const Header& request, const Buffer& data);
   bool take_text();
   void watch();
-  void end(std::string_view why, Link::Closer closer);
   uint32_t new_transfer_tag();
   // session_commands.cc
   Link::Landing place_command(const Header& request) const;

@@ -306,6 +306,7 @@ TEST_CASE("what a replaced session still sends does not land on newer data") {
   CHECK(again.write(0, pattern(4096, 2)) == 0);
   stage.host.send_bytes(stale.substr(2000));
   CHECK(stage.host.ends());
+  CHECK(stage.host.next().header.opcode() != Opcode::async_message);
   CHECK((again.content(0, 8) == pattern(4096, 2)));
 }
 
