@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # make guest-test: what needs a kernel or a system that this machine is not. Without GUEST it is guest_boot.sh.
 # make guest-test GUEST=RUNNER: the block devices of lib/attach on the kernel drivers that this machine may lack (ublk, NBD), in a virtual machine.
+# Then the scripts named at the end: stock hosts against our targets.
 #   RUNNER SCRIPT   runs a script as root on a stock kernel, with the modules of $MODULES loaded, within $TIME_LIMIT seconds, the host's libraries
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.
 set -euo pipefail
@@ -14,3 +15,4 @@ ninja -C "$build" --quiet attach_tool
 cp "$build/tests/system/attach_tool" "$share/"
 sed '1a export TOOL=/share/attach_tool' "$here/guest_attach.sh" >"$share/script.sh"
 SHARE=$share MODULES="ublk_drv nbd loop" TIME_LIMIT=${TIME_LIMIT:-600} "$runner" "$share/script.sh"
+BUILD=$build "$here/guest_iscsi.sh"
