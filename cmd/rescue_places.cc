@@ -1,5 +1,7 @@
 #include "rescue_places.h"
 
+#include <sys/stat.h>
+
 #include <chrono>
 #include <fstream>
 #include <iostream>
@@ -34,7 +36,9 @@ Status write_state_file(const std::string& path, bool overwrite, const rescue::S
   SP_TRY(const auto target, replicate::WholeFile::of(path, overwrite));
   const std::vector<std::byte> bytes = rescue::encode(file);
   std::ofstream named;
+  const mode_t mask = umask(S_IRWXG | S_IRWXO);  // the secrets of hosts are in it
   if (target.path() != "-") named.open(target.path(), std::ios::binary);
+  umask(mask);
   std::ostream& out = target.path() == "-" ? std::cout : named;
   out.write(as_text(bytes).data(), static_cast<std::streamsize>(bytes.size())).flush();
   const bool written = out.good();

@@ -47,6 +47,7 @@ head -c 8M /dev/urandom >"$dir/raw@monday.img"
 sp-volume import raw "$dir/raw@monday.img" --template demo >/dev/null
 sp-snap create raw@monday >/dev/null
 sp-state save "$dir/saved"
+[ "$(stat -c %a "$dir/saved")" = 600 ] || fail "others may read a saved state, which has the secrets of hosts"
 sp-volume create young --size 8M --template demo >/dev/null
 sp-volume export raw "$dir/raw.img" >/dev/null
 sp-state save "$dir/newer"
