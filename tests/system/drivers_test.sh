@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # drivers_test.sh: curl sends what the drivers of clouds send, to one address: that of a management service that is not the active one. A machine moves between
 # two hosts and writes at both, while the active service is killed; what is open stays attached; a volume without a name changes its template, goes back to a
-# snapshot of before, and is deleted while it moves. Needs root and a FUSE device.
+# snapshot of before, and is deleted while it moves; a volume and its snapshot go to a host by iSCSI. Needs root and a FUSE device.
 # shellcheck disable=SC1091,SC2034,SC2154 # what one_cluster.sh sets and reads
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
 leave() { exec 7>&-; }
 looks=1200
 
-cluster up --nodes 3 --disks 1 --size 256M >/dev/null
+cluster up --nodes 3 --disks 1 --size 256M --targets >/dev/null
 sp-status --wait healthy --timeout 60s >/dev/null
 token=$(cat "$dir/cluster/token")
 node=1
@@ -104,4 +104,39 @@ holds_all "${here%/*}/${disk#\~}" "a clone in another template does not hold wha
 change VolumesReassign "[{\"snapshot\":\"$disk\",\"detach\":\"all\"}]"
 change "SnapshotDelete/$disk" '{}'
 [ "$(data VolumesAndSnapshotsList '' '.volumes | map(.snapshot) | tostring')" = '[true]' ] || fail "something is left: $(ask VolumesAndSnapshotsList)"
+
+# iSCSI: the driver reads the configuration, asks for what is missing, and tells the host where to log in.
+host=iqn.2026-01.com.example:compute
+iscsi() { local IFS=,; change iSCSIConfig "{\"commands\":[$*]}"; }
+of_target() { echo "{\"$1\":{\"volumeName\":\"$2\"}}"; }
+of_export() { echo "{\"$1\":{\"initiator\":\"$host\",\"portalGroup\":\"san\",\"volumeName\":\"$2\"}}"; }
+connect() { iscsi "$(of_target createTarget "$1")"; iscsi "$(of_export export "$1")"; }
+disconnect() { iscsi "$(of_export exportDelete "$1")"; iscsi "$(of_target deleteTarget "$1")"; }
+target_of() { data iSCSIConfig '' ".iscsi.targets[] | select(.volume == \"$1\") | .name"; }
+at_host() { # TARGET [qemu-io's arguments]
+  timeout 60 qemu-io --image-opts "driver=iscsi,transport=tcp,portal=$portal,target=$1,lun=0,initiator-name=$host" "${@:2}" >>"$dir/host.log" 2>&1
+}
+iscsi '{"createPortalGroup":{"name":"san"}}'
+for controller in 1 2; do
+  iscsi "{\"createPortal\":{\"portalGroup\":\"san\",\"controller\":$controller,\"ip\":\"127.0.0.$controller\",\"port\":$((port + 60))}}"
+done
+wait_for '[ "$(data ServicesList "" "[.iscsiTargets[] | select(.status == \"running\")] | length")" = 3 ]'
+portal=$(data iSCSIConfig '' '.iscsi.portalGroups[].portals[0] | "\(.ip):\(.port)"')
+change VolumeCreate '{"name":"os--volume-1","template":"demo","size":16777216}'
+iscsi "{\"createInitiator\":{\"name\":\"$host\",\"username\":\"\",\"secret\":\"\"}}" "{\"initiatorAddNetwork\":{\"initiator\":\"$host\",\"net\":\"0.0.0.0/0\"}}"
+connect os--volume-1
+at_host "$(target_of os--volume-1)" -c 'write -P 1 0 64k' || fail "the host cannot write when the export is answered"
+change VolumeSnapshot/os--volume-1 '{"name":"os--snapshot-1"}'
+sp-target move os--volume-1 >/dev/null
+at_host "$(target_of os--volume-1)" -c 'read -P 1 0 64k' -c 'write -P 2 0 64k' || fail "the host does not find its data at another owner"
+connect os--snapshot-1
+at_host "$(target_of os--snapshot-1)" -r -c 'read -P 1 0 64k' || fail "the snapshot does not hold what was written before it"
+if at_host "$(target_of os--snapshot-1)" -c 'write 0 4k'; then fail "a snapshot was written to"; fi
+refused '"busy"' VolumesReassign '[{"volume":"os--volume-1","detach":"all"}]'
+refused "target group 'san'" SnapshotDelete/os--snapshot-1 '{}'
+disconnect os--volume-1
+disconnect os--snapshot-1
+change VolumesReassign '[{"volume":"os--volume-1","detach":"all"}]'
+change VolumeDelete/os--volume-1 '{}'
+change SnapshotDelete/os--snapshot-1 '{}'
 echo "drivers_test: ok"

@@ -157,6 +157,23 @@ TEST_CASE("a name or a value stays one, whatever is in it") {
                {"volume v snapshot delete", "VolumeSnapshot/v {'name':'delete'}"}});
 }
 
+TEST_CASE("the lines of iSCSI are lists of commands") {
+  const auto list = [](const std::string& all) { return "iSCSIConfig {'commands':[" + all + "]}"; };
+  check_lines(
+      {{"iscsi initiator list exports", "iSCSIConfig"},
+       {"iscsi sessions list", "iSCSISessionsInfo"},
+       {"iscsi config setBaseName iqn.x", list("{'setBaseName':{'name':'iqn.x'}}")},
+       {"iscsi config portalGroup g create addNet 10.0.0.9/24",
+        list("{'createPortalGroup':{'name':'g'}},"
+             "{'portalGroupAddNetwork':{'net':'10.0.0.9/24','portalGroup':'g'}}")},
+       {"iscsi config portal create address 10.0.0.1:99 portalGroup g controller 65",
+        list("{'createPortal':{'controller':65,'ip':'10.0.0.1','port':99,'portalGroup':'g'}}")},
+       {"iscsi config initiator iqn.x:a delete", list("{'deleteInitiator':{'name':'iqn.x:a'}}")},
+       {"iscsi config target create v", list("{'createTarget':{'volumeName':'v'}}")},
+       {"iscsi config unexport volume v initiator i portalGroup g",
+        list("{'exportDelete':{'initiator':'i','portalGroup':'g','volumeName':'v'}}")}});
+}
+
 TEST_CASE("a wrong line makes no call, and says what is wrong") {
   const Lines lines = {{"", "begin with one of"},
                        {"volumes list", "begin with one of"},
@@ -173,6 +190,10 @@ TEST_CASE("a wrong line makes no call, and says what is wrong") {
                        {"volume v info size 1G", "size does not go with info"},
                        {"volume v tag a", "NAME=VALUE"},
                        {"volume v iops 1.5,1", "iops: "},
+                       {"iscsi", "iscsi takes config"},
+                       {"iscsi config export volume v", "each of volume"},
+                       {"iscsi config target delete v w", "one name"},
+                       {"iscsi config initiator i chap u s", "--secret-file"},
                        {"attach v here", "volume NAME or snapshot NAME"},
                        {"attach volume v", "say where"},
                        {"attach volume v all", "'all' is none of"},

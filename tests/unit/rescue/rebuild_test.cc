@@ -1,6 +1,7 @@
 // From what is left of a cluster to the state with which it goes on.
 #include "rescue/rebuild.h"
 
+#include "map/target_rules.h"
 #include "rescue/items.h"
 #include "unit/state/world.h"
 
@@ -159,4 +160,31 @@ TEST_CASE("two states differ in what was made, deleted and changed") {
     text += found.change + " " + found.item.kind + " " + found.item.name + ";";
   CHECK(text == "changed cluster c;changed volume web;added volume new;");
   CHECK(date_text(1766387101000) == "2025-12-22T07:05:01Z");
+}
+
+TEST_CASE("exports are listed, and in a rebuilt state nobody owns or holds anything") {
+  Founded world;
+  const map::Map before = world.map();
+  const VolumeId web = before.find_volume("web")->id;
+  const ClientId client = map::target_client(map::Protocol::nvmf, 2);
+  world.done(map::ServiceUp{{.id = service_of_client(client), .start_id = 5, .address = "nvmf"}});
+  world.done(map::AddTargetGroup{"g"});
+  world.done(map::AddPortal{"g", "10.7.0.2", 4420, 24, client});
+  world.done(map::PutTargetHost{.name = "nqn.x:a", .secret = "DHHC-1:hidden"});
+  world.done(map::PutExport{web, "g", {"nqn.x:a"}});
+  std::string text;
+  for (const Difference& found : differences(before, world.map()))
+    if (found.change == "added")
+      text += found.item.kind + " " + found.item.name + ": " + found.item.detail + "; ";
+  CHECK(text ==
+        "attachment web: nvmf 2.1, rw; export web: group g, rw, to nqn.x:a; "
+        "host nqn.x:a: from anywhere, with a secret; portal 10.7.0.2:4420: group g, nvmf 2.1; "
+        "target-group g: nvmf; ");
+
+  const auto result = rebuilt(disk_of(world.map(), 10));
+  REQUIRE(result.ok());
+  const map::Map& map = *result->plan.evidence.state;
+  CHECK(map.exports.at(web).owner == 0);
+  CHECK(map.portals.at("10.7.0.2:4420").holder == 0);
+  CHECK(map.attachments.empty());
 }
