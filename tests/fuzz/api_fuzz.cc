@@ -65,8 +65,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   api::test::Bench bench;
   bench.member.row.cluster.feature_level = map::level_of_trash;
   api::test::use_rules_of_targets(bench.member);
-  for (const NodeId node : {1, 2})
-    api::test::start_target(bench.member.row, map::Protocol::iscsi, node);
+  for (const auto protocol : {map::Protocol::iscsi, map::Protocol::nfs})
+    for (const NodeId node : {1, 2}) api::test::start_target(bench.member.row, protocol, node);
   api::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
   options.keep_deleted = std::chrono::hours(1);
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));
