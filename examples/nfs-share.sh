@@ -11,8 +11,8 @@ shift 7
 
 # Debian's own ganesha would take port 2049 of all addresses.
 for node in "$@"; do
-  ssh "$(sp-node list --json | jq -er --argjson node "$node" '.[] | select(.id == $node) | .name')" \
-    'systemctl disable --now nfs-ganesha && systemctl enable --now sp-nfs'
+  server=$(sp-node list --json | jq -er --argjson node "$node" '.[] | select(.id == $node) | .name')
+  ssh "$server" 'systemctl disable --now nfs-ganesha && systemctl enable --now sp-nfs'
 done
 
 sp-volume create "$name" --size "$size" --template "$template"

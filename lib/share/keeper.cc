@@ -95,7 +95,7 @@ Steps::Done Keeper::then(Stage next, const char* what) {
       stage_ = next;
     else if (what != nullptr)
       failed(what, status.error());
-    else
+    else if (!leaving_)
       retry_at_ = host_.clock.now() + limits::command_retry;
     if (!status.ok() && stage_ == Stage::inspected) stage_ = Stage::confirmed;
     tick();

@@ -35,7 +35,8 @@ class Cluster {
     uint64_t start_id = 0;
     std::vector<map::Disk> disks;
     member::Report report;
-    bool fences = true;  // puts each map in force at once
+    std::string protocol;  // of a target service
+    bool fences = true;    // puts each map in force at once
     uint64_t map_changes = 0;
 
     bool leased() const {
@@ -141,6 +142,7 @@ class Cluster {
     options.self = {cluster_id, 1, s.id, s.start_id, service_versions};
     options.beacons = {{ip_of(s.id.node), 4100}};
     options.registration.address = ip_of(s.id.node) + ":" + std::to_string(4200 + s.id.instance);
+    if (!s.protocol.empty()) options.registration.address = s.protocol;
     options.registration.version = "test";
     options.disks = s.disks;
     options.with_buckets = s.id.kind == ServiceKind::mgmt;

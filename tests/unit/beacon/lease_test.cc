@@ -1,6 +1,7 @@
 // Who may serve: leases against the sets that they protect.
 #include "cluster.h"
 #include "map/move.h"
+#include "map/target_rules.h"
 
 using namespace sp;
 using namespace sp::test;
@@ -186,6 +187,27 @@ TEST_CASE("a change is confirmed when every serving server has it in force, or s
   CHECK_FALSE(confirm(next, 2s));  // it serves, and does not say so
   c.kill_service(slow);
   CHECK(confirm(next, 5s));
+}
+
+TEST_CASE("a change is confirmed only when sp-nfs has it in force, or has no lease") {
+  Sets c(124);
+  auto& nfs = c.add_service(ServiceKind::client, 2, map::target_instance(map::Protocol::nfs, 1));
+  c.kill_service(nfs);
+  nfs.protocol = "nfs";
+  nfs.host->restart();
+  c.start_service(nfs);
+  REQUIRE(c.run_until([&] { return nfs.leased(); }, 5s));
+  nfs.fences = false;
+  map::CreateVolume volume;
+  volume.name = "v";
+  volume.size_bytes = 1 << 30;
+  volume.template_name = "t";
+  bool confirmed = false;
+  c.mgmt->member->confirm(*c.command(*c.mgmt, volume), 10s, [&](Status s) { confirmed = s.ok(); });
+  CHECK_FALSE(c.run_until([&] { return confirmed; }, 2s));
+  nfs.host->pause(5s);
+  REQUIRE(c.run_until([&] { return confirmed; }, 3s));
+  CHECK_FALSE(nfs.leased());
 }
 
 TEST_CASE("a volume that has moved waits for every server that may still answer for its old sets") {

@@ -150,7 +150,7 @@ class FakeSteps final : public Steps {
     CHECK_FALSE(std::exchange(s_.busy, true));
     s_.taken.push_back(name);
     const bool hangs = name == s_.hanging && !s_.abandoned;
-    const std::function<void()> end = [=, this, kept = std::make_shared<Done>(std::move(done))] {
+    std::function<void()> end = [=, this, kept = std::make_shared<Done>(std::move(done))] {
       const Status status =
           hangs && name != "unmount" ? Error(Code::closed, "given up") : outcome(name);
       if (status.ok()) effect();
