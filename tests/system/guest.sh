@@ -4,6 +4,7 @@
 # Then the scripts named at the end: stock hosts against our targets.
 #   RUNNER SCRIPT   runs a script as root on a stock kernel, with the modules of $MODULES loaded, within $TIME_LIMIT seconds, the host's libraries
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.
+#                   With $NETNS its eth0 is a tap device in that network namespace.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 [ -n "${GUEST:-}" ] || exec "$here/guest_boot.sh"
@@ -17,3 +18,4 @@ sed '1a export TOOL=/share/attach_tool' "$here/guest_attach.sh" >"$share/script.
 SHARE=$share MODULES="ublk_drv nbd loop" TIME_LIMIT=${TIME_LIMIT:-600} "$runner" "$share/script.sh"
 BUILD=$build "$here/guest_iscsi.sh"
 BUILD=$build "$here/guest_nfs.sh"
+BUILD=$build "$here/guest_failover.sh"
