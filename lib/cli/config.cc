@@ -79,10 +79,15 @@ std::string show_config(const Config& config) {
     out += fmt::format("token_file = {}\n", quoted(config.token_file));
   if (!config.floating_address.empty())
     out += fmt::format("floating_address = {}\n", quoted(config.floating_address));
+  out += fmt::format(
+      "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
+      config.web, config.stat_port, quoted(config.second_series.text()),
+      quoted(config.minute_series.text()));
   for (const auto& [id, node] : config.nodes) {
     out +=
         fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n", id,
                     quoted(node.name), quoted(node.address), node.beacon_port, node.api_port);
+    out += fmt::format("stat_port = {}\n", node.stat_port);
     if (!node.fault_set.empty()) out += fmt::format("fault_set = {}\n", quoted(node.fault_set));
     out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
                        node.mgmt, quoted(node.state_dir), quoted(node.block_dir));

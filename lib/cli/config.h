@@ -31,8 +31,9 @@ struct NodeConfig {
   std::string name;
   std::string address;  // IPv4 or IPv6 literal of the storage network
   uint16_t beacon_port = 4700;
-  uint16_t api_port = 81;  // default: [api] port
-  std::string fault_set;   // empty: the node is its own
+  uint16_t api_port = 81;     // default: [api] port
+  uint16_t stat_port = 9781;  // of sp-stat; default: [monitoring] stat_port
+  std::string fault_set;      // empty: the node is its own
   bool voting = true;
   bool mgmt = false;
   std::string state_dir = "/var/lib/sp";
@@ -51,6 +52,11 @@ struct Config {
   std::string floating_address;  // where all management services listen as well; empty: nowhere
   // What is deleted can be had back for so long, while there is room; 0: it is gone.
   std::chrono::milliseconds keep_deleted = std::chrono::hours(24);
+  bool web = true;  // management services serve the page
+  uint16_t stat_port = 9781;
+  // Where the series are asked: a sample each second for 7 days, and each minute for 2 years.
+  io::Address second_series{"127.0.0.1", 9782};
+  io::Address minute_series{"127.0.0.1", 9783};
   std::map<NodeId, NodeConfig> nodes;
 };
 

@@ -98,6 +98,15 @@ class Section {
     else
       wrong(*node, key, "a port number, 1 to 65535");
   }
+  void address(const char* key, io::Address& into) {
+    std::string text;
+    if (!this->text(key, text) || text.empty()) return;
+    const auto value = io::Address::parse(text);
+    if (value.ok() && value->port != 0)
+      into = *value;
+    else
+      wrong(*table_.get(key), key, "an IP address with a port, as \"127.0.0.1:9782\"");
+  }
   // In bytes, at least `least`.
   void size(const char* key, uint64_t least, uint64_t& into) {
     std::string text;
@@ -176,6 +185,7 @@ void read_api(Faults& faults, const toml::table& table, Config& config) {
   Section section(faults, table, "api");
   section.text("token_file", config.token_file);
   section.port("port", config.api_port);
+  section.boolean("web", config.web);
   if (section.text("floating_address", config.floating_address) &&
       !is_ip_address(config.floating_address))
     section.wrong(*table.get("floating_address"), "floating_address",
@@ -189,6 +199,16 @@ void read_api(Faults& faults, const toml::table& table, Config& config) {
       section.wrong(*table.get("keep_deleted"), "keep_deleted",
                     "a duration of at most ten years, as \"1d\", or \"0\"");
   }
+  section.finish();
+}
+
+void read_monitoring(Faults& faults, const toml::table& table, Config& config) {
+  Section section(faults, table, "monitoring");
+  section.port("stat_port", config.stat_port);
+  section.address("second_series", config.second_series);
+  section.address("minute_series", config.minute_series);
+  if (config.second_series == config.minute_series)
+    faults.add(table, "monitoring.second_series and minute_series must be two addresses");
   section.finish();
 }
 
@@ -263,6 +283,7 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
     section.wrong(*table.get("address"), "address", "an IPv4 or IPv6 address, not a host name");
   section.port("beacon_port", node.beacon_port);
   section.port("api_port", node.api_port);
+  section.port("stat_port", node.stat_port);
   if (section.text("fault_set", node.fault_set) && !good_name(node.fault_set))
     section.wrong(*table.get("fault_set"), "fault_set", "of letters, digits, '_', '-' and '.'");
   section.boolean("voting", node.voting);
@@ -376,6 +397,8 @@ Result<Config> parse_config(std::string_view text, const std::string& path) {
   if (const toml::table* table = section.table("cluster", true))
     read_cluster(faults, *table, config);
   if (const toml::table* table = section.table("api", false)) read_api(faults, *table, config);
+  if (const toml::table* table = section.table("monitoring", false))
+    read_monitoring(faults, *table, config);
   if (const toml::table* table = section.table("node", true)) {
     for (const auto& [key, value] : *table) {
       const std::string name = fmt::format("node.{}", key.str());
@@ -388,6 +411,7 @@ Result<Config> parse_config(std::string_view text, const std::string& path) {
       NodeConfig& node = config.nodes[static_cast<NodeId>(id)];
       node.id = static_cast<NodeId>(id);
       node.api_port = config.api_port;
+      node.stat_port = config.stat_port;
       read_node(faults, *value.as_table(), name, node);
     }
   }

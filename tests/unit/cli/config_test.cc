@@ -115,6 +115,26 @@ TEST_CASE("the effective configuration reads back as itself") {
   CHECK(contains(shown, "table_memory = \"67108864\""));
 }
 
+TEST_CASE("the page is served, and metrics and series have their places, unless it is said") {
+  const auto plain = parse_config(three_nodes, "sp.toml");
+  CHECK(plain->web);
+  CHECK(plain->nodes.at(2).stat_port == 9781);
+  CHECK(plain->second_series.text() == "127.0.0.1:9782");
+  CHECK(plain->minute_series.text() == "127.0.0.1:9783");
+  const std::string text = replaced(std::string(three_nodes), "[api]", "[api]\nweb = false") +
+                           "stat_port = 7\n[monitoring]\nstat_port = 8\nminute_series = ";
+  const auto given = parse_config(text + "\"[fd00::9]:9\"", "sp.toml");
+  REQUIRE(given.ok());
+  const auto again = parse_config(show_config(*given), "sp.toml");
+  REQUIRE(again.ok());
+  CHECK_FALSE(again->web);
+  CHECK(again->nodes.at(2).stat_port == 8);
+  CHECK(again->nodes.at(3).stat_port == 7);
+  CHECK(again->minute_series == io::Address{"fd00::9", 9});
+  for (const char* wrong : {"\"db:9\"", "\"10.0.0.1\"", "\"/run/x\"", "9", "\"127.0.0.1:9782\""})
+    CHECK(contains(faults_of(text + wrong), "minute_series must be"));
+}
+
 TEST_CASE("what a disk's table may take in memory is a size, and not next to nothing") {
   const auto with = [](const std::string& value) {
     return std::string(three_nodes) +
