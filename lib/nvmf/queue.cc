@@ -8,7 +8,9 @@ namespace sp::nvmf {
 
 namespace {
 constexpr io::Duration last_words_time_max = std::chrono::seconds(2);
-}
+// Discovery asks for no secret, so it holds little for a host that does not read.
+constexpr uint32_t discovery_answers_max = 4;
+}  // namespace
 
 Queue::Queue(Server& server, uint64_t key, std::unique_ptr<io::Socket> socket, std::string portal)
     : server_(server),
@@ -65,9 +67,9 @@ void Queue::check_data(Command& command) const {
   const uint32_t direction = (entry.opcode == fabrics::opcode ? entry.nsid : entry.opcode) & 3;
   if (direction == 0) entry.data_size = 0;
   if (entry.data_size == 0) return;
-  const uint32_t size_max = !live_                        ? stranger_data_bytes_max
-                            : controller_->is_discovery() ? discovery_bytes_max
-                                                          : transfer_bytes_max;
+  uint32_t size_max = live_ ? transfer_bytes_max : stranger_data_bytes_max;
+  if (live_ && controller_->is_discovery())
+    size_max = direction == to_host ? discovery_bytes_max : stranger_data_bytes_max;
   const size_t present = command.data.size();
   if (entry.data_size > size_max)
     command.fault = Answer::invalid_field;
@@ -122,6 +124,9 @@ void Queue::became_whole(Command& command) {
   if (entry.opcode == fabrics::opcode) return run_fabrics(command);
   if (!live_)
     return finish(command, controller_ ? Answer::authentication_required : Answer::out_of_sequence);
+  if (controller_->is_discovery() && entry.data_size > 0 &&
+      answers_gathered_ >= discovery_answers_max)
+    return finish(command, Answer::not_ready);
   if (id_ == 0) return controller_->run_admin(command);
   controller_->run_io(command);
 }

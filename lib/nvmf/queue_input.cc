@@ -27,10 +27,10 @@ uint32_t header_size_of(uint8_t type) {
 
 void Queue::receive() {
   input_.resize(live_ && id_ != 0 ? io_input_bytes : small_input_bytes);
-  direct_ = !closing_ && incoming_ != nullptr &&
-            (missing_.size() >= direct_bytes_least || (direct_ && !missing_.empty()));
+  direct_ = !closing_ && missing_.size() >= direct_bytes_least;
   MutableBytes into = direct_ ? missing_ : MutableBytes(input_).subspan(filled_);
-  if (!direct_ && large_awaited_ > 0) into = into.first(std::min(into.size(), small_input_bytes));
+  if (!direct_ && large_awaited_ > 0)
+    into = into.first(std::min(into.size(), missing_.size() + small_input_bytes));
   socket_->receive(into, [self = shared_from_this()](const Result<size_t>& size) {
     if (!size.ok() || *size == 0) return self->close();
     self->received(*size);
@@ -169,7 +169,6 @@ void Queue::take_data(Bytes head, uint32_t data_size) {
 
 void Queue::took_payload(Bytes digest) {
   Command& command = *std::exchange(incoming_, nullptr);
-  direct_ = false;
   if (!digest.empty() && load<uint32_t>(digest) != crc32c(payload_))
     command.fault = Answer::transport_error;
   if (command.state == Command::State::awaited) {

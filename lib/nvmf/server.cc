@@ -8,6 +8,8 @@ namespace sp::nvmf {
 namespace {
 
 constexpr uint32_t own_id_bits = 10, controller_id_max = 0xffef, any_controller = 0xffff;
+// Discovery asks for no secret, so no address may take all its ids.
+constexpr ptrdiff_t discoveries_per_address_max = 32;
 constexpr io::Duration stranger_time_least = std::chrono::seconds(2);
 constexpr io::Duration complaint_period = std::chrono::seconds(10);
 constexpr uint32_t complaints_per_period_max = 10;
@@ -95,6 +97,13 @@ Server::Found Server::make_controller(const Connect& request, const target::Port
                                       Queue& queue) {
   if (request.controller != any_controller)
     return bad_parameter(Connect::at_controller, request.host + " asks for a static controller");
+  const auto discovers_from_there = [&request](const auto& entry) {
+    return entry.second->is_discovery() && entry.second->who().peer.host == request.peer.host &&
+           entry.second->who().portal == request.portal;
+  };
+  if (request.subsystem == discovery_name &&
+      std::ranges::count_if(controllers_, discovers_from_there) >= discoveries_per_address_max)
+    return {nullptr, Answer::controller_busy, 0, "its address has too many discoveries open"};
   constexpr uint32_t own_ids = 1u << own_id_bits;
   for (uint32_t tried = 0; tried < own_ids; ++tried) {
     const auto id = static_cast<uint16_t>(portal.number << own_id_bits | ++last_id_ % own_ids);

@@ -110,6 +110,26 @@ TEST_CASE("strangers have little room, little time, and keep nobody out") {
   CHECK((old.write(0, filled(512, 1)) == 0 && late.write(0, filled(512, 1)) == 0));
 }
 
+TEST_CASE("discovery, which asks for no secret, holds little for one address") {
+  Rig rig;
+  const Data who = connect_data(std::string(discovery_name), anna, 0xffff);
+  std::vector<std::unique_ptr<Line>> lines;
+  for (int i = 0; i <= 32; ++i) {
+    lines.push_back(std::make_unique<Line>(rig));
+    CHECK(lines.back()->run(connect_entry(0, 128), who).code == (i < 32 ? 0 : 0x181));
+  }
+  Line& line = *lines[0];
+  REQUIRE(line.run(configure(1)).code == 0);
+  CHECK(line.run({.opcode = 0x09, .data_size = 8192, .dw10 = 0x0b}).code == 0x02);
+  Data many;
+  for (uint16_t id = 100; id < 200; ++id)
+    many += capsule({}, {.opcode = 0x02, .id = id, .data_size = 65536, .dw10 = 0x3fff0070});
+  line.send(many);
+  line.await(199);
+  const auto has_data = [](const auto& entry) { return !entry.second.data.empty(); };
+  CHECK(std::ranges::count_if(line.replies, has_data) < 50);
+}
+
 TEST_CASE("discovery at a portal on all addresses names the one that the host has reached") {
   const auto real = io::RealHost::create().value();
   target::View view;
