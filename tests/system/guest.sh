@@ -4,6 +4,7 @@
 # Then the scripts named at the end: stock hosts against our targets.
 #   RUNNER SCRIPT   runs a script as root on a stock kernel, with the modules of $MODULES loaded, within $TIME_LIMIT seconds, the host's libraries
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.
+#                   The loopback of this machine is at its gateway.
 #                   With $NETNS its eth0 is a tap device in that network namespace.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -19,3 +20,4 @@ SHARE=$share MODULES="ublk_drv nbd loop" TIME_LIMIT=${TIME_LIMIT:-600} "$runner"
 BUILD=$build "$here/guest_iscsi.sh"
 BUILD=$build "$here/guest_nfs.sh"
 BUILD=$build "$here/guest_failover.sh"
+BUILD=$build "$here/guest_nvmf.sh"
