@@ -309,13 +309,33 @@ void SimNet::set_options(const SimNetOptions& options) { state_->options = optio
 void SimNet::assign_address(const std::string& node_ip, const std::string& address) {
   const uint32_t node = state_->node_named(node_ip);
   const auto [place, fresh] = state_->addresses.emplace(address, node);
-  if (fresh || place->second == node) return;
+  if (!fresh && place->second == node) return;
   place->second = node;
   for (auto& [id, connection] : state_->connections) {
     if (connection->via != address) continue;
+    connection->astray = false;
+    if (connection->node[1] == node) continue;
+    state_->keep_arrived(*connection, 0);
     state_->end_flow(*connection, 0, Ending::reset);
     state_->end_flow(*connection, 1, Ending::reset);
+    // The node that has the address says so, whatever became of the other one.
+    if (state_->link_up(node, connection->node[0]))
+      state_->break_endpoint(*connection, 0, "connection reset by peer");
   }
+  state_->retry_stuck();
+}
+
+void SimNet::release_address(const std::string& address) {
+  state_->addresses.erase(address);
+  for (auto& [id, connection] : state_->connections) {
+    if (connection->via != address) continue;
+    state_->keep_arrived(*connection, 0);
+    connection->astray = true;
+  }
+}
+
+void SimNet::close_by_reset(const std::string& node_ip) {
+  state_->nodes[state_->node_named(node_ip)].closes_by_reset = true;
 }
 
 bool SimNet::hampered() const {

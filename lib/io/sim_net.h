@@ -44,6 +44,11 @@ class SimNet {
   // Further addresses of a node, such as one that floats: it is taken from the node that had it.
   // Existing connections through it are reset.
   void assign_address(const std::string& node_ip, const std::string& address);
+  // Nobody has it: connections through it carry nothing until it is assigned again.
+  void release_address(const std::string& address);
+  // Whatever processes of this node close is reset, as with SO_LINGER 0: what has not reached the
+  // other node is dropped. What has stays there, also for a process that stands still.
+  void close_by_reset(const std::string& node_ip);
   size_t connection_count() const;
   bool hampered() const;  // loses, resets or clogs more than the world's options say
   // No fault holds back what is sent from one node to the other.

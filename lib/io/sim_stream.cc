@@ -181,7 +181,7 @@ void SimNet::State::schedule_delivery(SimConnection& connection, int side) {
 
 bool SimNet::State::passes(const SimConnection& connection, int side) {
   const auto& node = connection.node;
-  return link_up(node[side], node[1 - side]) &&
+  return link_up(node[side], node[1 - side]) && !connection.astray &&
          !closed_ports.contains({node[0], node[1], connection.end[0].peer.port});
 }
 
@@ -278,6 +278,24 @@ void SimNet::State::hold_flows(int64_t until_ns,
   }
 }
 
+// What waits only for a process that stands still is in its kernel.
+void SimNet::State::keep_arrived(SimConnection& connection, int side) {
+  SimFlow& flow = connection.flow[side];
+  SimEndpoint& to = connection.end[1 - side];
+  if (flow.stuck || to.gone || to.broken || !passes(connection, side)) return;
+  for (; !flow.segments.empty() && flow.segments.front().arrival_ns <= core.now_ns();
+       flow.segments.pop_front()) {
+    flow.bytes -= flow.segments.front().data.size();
+    to.inbox_bytes += flow.segments.front().data.size();
+    to.inbox.push_back(std::move(flow.segments.front()));
+  }
+  if (to.inbox_bytes == 0 || !to.receive_done || to.receive_event != 0) return;
+  to.receive_event = schedule(to.host, SimEvent::receive, core.now_ns(), [this, &connection, side] {
+    connection.end[1 - side].receive_event = 0;
+    complete_receive(connection, 1 - side);
+  });
+}
+
 // In order: after everything sent. A reset overtakes: what is on its way is lost.
 void SimNet::State::end_flow(SimConnection& connection, int side, Ending ending) {
   SimFlow& flow = connection.flow[side];
@@ -353,7 +371,9 @@ void SimNet::State::close(SimConnection& connection, int side, bool in_order) {
   SimEndpoint& end = connection.end[side];
   const bool unfinished =
       static_cast<bool>(end.send_done) && outstanding(connection, side) > options.window_bytes;
-  const bool orderly = in_order && !end.broken && !unfinished && end.inbox_bytes == 0;
+  const bool resets = nodes[connection.node[side]].closes_by_reset;
+  const bool orderly = in_order && !resets && !end.broken && !unfinished && end.inbox_bytes == 0;
+  if (resets) keep_arrived(connection, side);
   const auto dropped_receive = std::move(end.receive_done);
   const auto dropped_send = std::move(end.send_done);
   leave(connection, side);

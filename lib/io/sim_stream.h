@@ -60,7 +60,8 @@ struct SimFlow {
 
 struct SimConnection {
   uint64_t id = 0;
-  std::string via;  // the address that was connected to
+  std::string via;      // the address that was connected to
+  bool astray = false;  // the node that accepted it does not have that address
   uint32_t node[2] = {};
   SimEndpoint end[2];
   SimFlow flow[2];
@@ -81,6 +82,7 @@ struct SimNet::State {
     std::string ip;
     uint32_t live_hosts = 0;
     uint16_t next_port = 32768;
+    bool closes_by_reset = false;
   };
   struct HostRecord {
     uint32_t node = 0;
@@ -140,6 +142,7 @@ struct SimNet::State {
             Callback<void(Status)> done);
   void enqueue(SimConnection& connection, int side, SimSegment segment);
   void close(SimConnection& connection, int side, bool in_order);
+  void keep_arrived(SimConnection& connection, int side);
   void end_flow(SimConnection& connection, int side, SimFlow::Ending ending);
   void schedule_delivery(SimConnection& connection, int side);
   void deliver(SimConnection& connection, int side);
