@@ -22,8 +22,8 @@ class HostPath {
     uint64_t id = 1;      // of the host id; of the ISID
     std::string target;   // the subsystem's NQN, the target's IQN
     uint32_t number = 1;  // NSID
-    std::string user, secret;
     bool digests = false;
+    bool eager = true;  // data go with their command as far as they may; else the target asks
     io::Duration silent_after = std::chrono::seconds(5);  // no word of the target: the path is lost
   };
   enum class State : uint8_t {
@@ -41,19 +41,20 @@ class HostPath {
       flush,
       compare_and_write,
       reserve,
-      report
+      keys,    // of the registrants
+      holder,  // of the reservation
     };
     Kind kind = Kind::read;
     uint64_t offset = 0, size = 0;  // bytes, multiples of 512; data are at most 1 MiB
     Buffer data, expected;          // compare_and_write: one sector each
-    // set_key with ignore_key stands for registering, in NVMe too.
+    // Not set_key. Keys are added, replaced and removed whatever key the host had.
     target::ReservationRequest request;
   };
   struct Answer {
-    // Away also for all that a host would repeat: busy, a unit attention.
+    // Busy for all that a host repeats by the same path, such as a unit attention.
     target::Verdict verdict = target::Verdict::done;
     Buffer data;
-    // Of a report:
+    // Of keys and holder:
     std::vector<uint64_t> keys;  // ascending
     target::ReservationType type = target::ReservationType::none;
     uint64_t holder_key = 0;
