@@ -437,6 +437,7 @@ void Cluster::start_node(Node& node) {
   start_beacon(node);
   start_server(node);
   if (auto* const process = management.of_node(node.id)) management.start(*process);
+  if (lodgers != nullptr) lodgers->start(node.id);
   for (const uint32_t position : node.clients) {
     ClientProcess& process = clients[position];
     if (process.volume != 0 && holder_of(process.volume) == &process)
@@ -448,6 +449,7 @@ void Cluster::end_node(Node& node, Death death) {
   for (const uint32_t position : node.clients) end_client(clients[position], death);
   end_server(node, death);
   if (auto* const process = management.of_node(node.id)) management.end(*process, death);
+  if (lodgers != nullptr) lodgers->end(node.id, death);
   end_beacon(node, death);
 }
 

@@ -76,6 +76,8 @@ class Cluster : public ClusterProcesses {
   void format_disk(const std::string& path, DiskId id, std::function<void(uint64_t uuid)> done);
   // Without waiting; refusals are nobody's loss.
   void administrate(Management::Call call, Management::Done done = {});
+  // Runs the world until it is answered. What went wrong, or nothing.
+  std::string call_now(Management::Call call, api::Value* data = nullptr);
   map::Node row_of(const Node& node) const;  // that an administrator adds it with
   // For a client on this node, of its version.
   client::StandaloneOptions standalone_options(NodeId node) const;
@@ -133,6 +135,7 @@ class Cluster : public ClusterProcesses {
   std::function<bool(Node& node)> may_start;                   // a server; asked before each start
   std::function<bool(const std::string& path)> may_open_anew;  // a disk, by a server that runs
   bool replaces_disks = false;  // tend() starts servers again that have given up a disk
+  Lodgers* lodgers = nullptr;
 
  private:
   void add_nodes();
@@ -143,7 +146,6 @@ class Cluster : public ClusterProcesses {
   void format_disks();
   std::string form();
   member::Options management_options(NodeId node);
-  std::string call_now(Management::Call call, api::Value* data = nullptr);
   std::string configure();
   void attach(ClientProcess& process);
   void attached(ClientProcess& process, Result<std::unique_ptr<client::Standalone>> result);

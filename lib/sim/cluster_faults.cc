@@ -84,6 +84,11 @@ void ClusterFaults::one(const Fault& fault) {
     case FaultKind::clock: return set_clock(draws);
     case FaultKind::copy: return copy_client(draws);
     case FaultKind::twin: return copy_beacon(draws);
+    case FaultKind::target:
+    case FaultKind::still:
+    case FaultKind::host_link:
+    case FaultKind::hand_over:
+    case FaultKind::apart:  // sim/target_faults.h
     case FaultKind::count: return;
   }
 }
@@ -223,6 +228,7 @@ void ClusterFaults::pause(const Draws& draws) {
   if (node.server && (all || !beacon)) node.server->host->pause(time);
   auto* const management = cluster_.management.of_node(node.id);
   if (all && management != nullptr) management->host->pause(time);
+  if (all && cluster_.lodgers != nullptr) cluster_.lodgers->pause(node.id, time);
 }
 
 // All of them at times: reads and writes go on without.

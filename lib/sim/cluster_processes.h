@@ -58,6 +58,15 @@ struct ClusterProcesses {
     std::unique_ptr<client::Standalone> attached;
     std::unique_ptr<Work> work;
   };
+  // Further processes, which somebody else keeps. They share the fate of their nodes.
+  class Lodgers {
+   public:
+    virtual ~Lodgers() = default;
+    virtual void start(NodeId node) = 0;
+    virtual void end(NodeId node, io::SimHost::Death death) = 0;
+    virtual void pause(NodeId node, io::Duration time) = 0;
+    virtual size_t connections_max() const = 0;  // that are of use at rest
+  };
 };
 
 }  // namespace sp::sim

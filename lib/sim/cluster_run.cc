@@ -16,6 +16,7 @@
 #include "sim/read_back.h"
 #include "sim/rebirth.h"
 #include "sim/relocator.h"
+#include "sim/targets.h"
 
 namespace sp::sim {
 
@@ -151,7 +152,8 @@ class Run {
         relocator_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::movers) : 0,
                    milliseconds(knobs_[Knob::mover_ms])),
         calendar_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::dated) : 0),
-        caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0) {}
+        caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0),
+        targets_(cluster_, knobs_, plan_) {}
 
   ClusterRunResult execute() {
     ClusterRunResult result;
@@ -161,7 +163,7 @@ class Run {
       result.failure.clear();
       result.cut_short = true;
     }
-    result.operations = cluster_.operations();
+    result.operations = cluster_.operations() + targets_.operations();
     if (options_.details && !result.failure.empty()) result.details = last_lines();
     if (cluster_.timeline) result.details += cluster_.timeline->text();
     result.faults = static_cast<uint32_t>(plan_.size());
@@ -185,6 +187,7 @@ class Run {
   std::string all() {
     cluster_.history.judge_reads(cluster_.setup.leases_hold);
     if (auto wrong = cluster_.start(); !wrong.empty()) return "liveness: start: " + wrong;
+    if (auto wrong = targets_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     administrators_.start();
     photographer_.start();
     relocator_.start();
@@ -196,6 +199,7 @@ class Run {
     if (auto wrong = faults(); !wrong.empty()) return wrong;
     cluster_.world.set_buggify(false);
     cluster_.management.set_lossy(false);
+    targets_.heal();
     faults_.heal();
     administrators_.clear();
     photographer_.clear();
@@ -206,13 +210,14 @@ class Run {
         [this] {
           return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
                  calendar_.cleared() && caretakers_.cleared() && faults_.unsettled().empty() &&
-                 cluster_.unsettled().empty() && cluster_.unmended().empty();
+                 cluster_.unsettled().empty() && cluster_.unmended().empty() &&
+                 targets_.unsettled().empty();
         },
         heal_limit);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after a minute: " + faults_.unsettled() + cluster_.unsettled() +
-             cluster_.unmended() +
+             cluster_.unmended() + targets_.unsettled() +
              (administrators_.cleared()
                   ? ""
                   : "; an administrator waits for " + administrators_.waits_for()) +
@@ -232,15 +237,21 @@ class Run {
 
   // Work goes on over the loss of all that the beacons keep.
   std::string rebuild() {
+    targets_.keep_reservations(true);
+    const bool kept = advance([this] { return !targets_.is_reserving(); }, heal_limit);
+    if (!wrong_.empty()) return wrong_;
+    if (!kept) return "liveness: a reservation is not answered" + targets_.waiting();
     // What was agreed in the last second may be on no disk (sp-state(8)).
     if (advance([] { return false; }, milliseconds(1500)); !wrong_.empty()) return wrong_;
     if (auto wrong = rebuild_from_disks(cluster_, options_.seed); !wrong.empty())
       return "rebuild: " + wrong;
-    const bool settled = advance(
-        [this] { return faults_.unsettled().empty() && cluster_.unsettled().empty(); }, heal_limit);
+    targets_.keep_reservations(false);
+    const auto unsettled = [this] {
+      return faults_.unsettled() + cluster_.unsettled() + targets_.unsettled();
+    };
+    const bool settled = advance([&] { return unsettled().empty(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
-    if (settled) return "";
-    return "liveness: not healed after a rebuild: " + faults_.unsettled() + cluster_.unsettled();
+    return settled ? "" : "liveness: not healed after a rebuild: " + unsettled();
   }
 
   // More is lost than may be. Nothing has to make progress then but what Beyond asks for.
@@ -286,6 +297,7 @@ class Run {
       const io::Duration from = options_.faults_for * part / parts;
       const io::Duration until = options_.faults_for * (part + 1) / parts;
       faults_.start(from, until);
+      targets_.start_faults(from, until);
       advance([] { return false; }, until - from);
       if (!wrong_.empty() || part + 1 == parts) return wrong_;
       faults_.hold(true);
@@ -330,6 +342,7 @@ class Run {
     if (!works)
       return "liveness: operations do not go on though everything is well" + cluster_.waiting() +
              "; " + cluster_.leaks();
+    if (auto wrong = hosts_at_rest(); !wrong.empty()) return wrong;
     cluster_.stop_work();
     const auto idle = [&] {
       return std::all_of(cluster_.clients.begin(), cluster_.clients.end(),
@@ -345,9 +358,9 @@ class Run {
     if (!merged) return "liveness: " + cluster_.unmerged() + " though nobody writes";
     if (auto wrong = read_back(); !wrong.empty()) return wrong;
     if (auto difference = compare(); !difference.empty()) return difference;
-    advance([this] { return cluster_.leaks().empty(); }, idle_limit);
+    advance([this] { return cluster_.leaks().empty() && targets_.leaks().empty(); }, idle_limit);
     if (!wrong_.empty()) return wrong_;
-    if (auto leak = cluster_.leaks(); !leak.empty()) return "leak: " + leak;
+    if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
     if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
     // What stores note lazily, such as decisions, is on the media by then.
     advance([] { return false; }, seconds(2));
@@ -357,6 +370,14 @@ class Run {
     if (auto wrong = forget_at_rest(rows); !wrong.empty()) return wrong;
     if (auto wrong = cluster_.check_disks(); !wrong.empty()) return "disk check: " + wrong;
     return "";
+  }
+
+  // Hosts may have to connect again first. Each of them says a last word.
+  std::string hosts_at_rest() {
+    targets_.stop_work();
+    const bool ended = advance([this] { return targets_.idle(); }, heal_limit);
+    if (!wrong_.empty()) return wrong_;
+    return ended ? "" : "liveness: hosts wait though everything is well" + targets_.waiting();
   }
 
   // What management counts is what one copy of each set holds. What deleted snapshots have left may
@@ -467,11 +488,13 @@ class Run {
       if (wrong_.empty()) wrong_ = calendar_.check();
       if (wrong_.empty()) wrong_ = caretakers_.check();
       if (wrong_.empty()) wrong_ = faults_.check();
+      if (wrong_.empty()) wrong_ = targets_.check();
       if (!wrong_.empty()) return false;
       if (cluster_.world.now() < next_tend_) continue;
       next_tend_ = cluster_.world.now() + tend_interval;
       faults_.tend();
       cluster_.tend();
+      targets_.tend();
       if (!looks_at_liveness_) continue;
       if (wrong_ = liveness_.look(faults_.spoiled()); wrong_.empty()) continue;
       wrong_ = "liveness: " + wrong_;
@@ -490,6 +513,7 @@ class Run {
   Relocator relocator_;
   Calendar calendar_;
   Caretakers caretakers_;
+  Targets targets_;
   Liveness liveness_{cluster_};
   bool looks_at_liveness_ = true, destroyed_ = false;
   std::string wrong_;

@@ -130,7 +130,8 @@ std::string Cluster::leaks() {
   const size_t members =
       servers + clients.size() + management.processes().size() + guests_of_others;
   const size_t most = beacons * beacons + servers * servers + 2 * members +
-                      (clients.size() + guests_of_others) * servers;
+                      (clients.size() + guests_of_others) * servers +
+                      (lodgers != nullptr ? lodgers->connections_max() : 0);
   if (world.net().connection_count() > most)
     add("network", std::to_string(world.net().connection_count()) + " connections, " +
                        std::to_string(most) + " at most are of use");

@@ -11,19 +11,27 @@ namespace {
 
 constexpr size_t kind_count = static_cast<size_t>(FaultKind::count);
 constexpr size_t first_weight = static_cast<size_t>(Knob::w_service);
-static_assert(first_weight + kind_count - 1 == static_cast<size_t>(Knob::w_twin));
+static_assert(first_weight + kind_count - 1 == static_cast<size_t>(Knob::w_apart));
 constexpr size_t numbers_max = 1'000'000;
 
-FaultKind draw_kind(const Knobs& knobs, io::Random& random) {
+// Of the kinds from `first` to before `end`.
+void add_faults(std::vector<Fault>& faults, const Knobs& knobs, FaultKind first, FaultKind end,
+                Knob interval, io::SeededRandom random, io::Duration time) {
+  const auto weight = [&knobs](size_t kind) {
+    return knobs.number(static_cast<Knob>(first_weight + kind));
+  };
   uint64_t total = 0;
-  for (size_t i = 0; i < kind_count; ++i)
-    total += knobs.number(static_cast<Knob>(first_weight + i));
-  uint64_t draw = random.below(total);
-  size_t kind = 0;
-  for (;; ++kind) {
-    const uint64_t weight = knobs.number(static_cast<Knob>(first_weight + kind));
-    if (draw < weight) return static_cast<FaultKind>(kind);
-    draw -= weight;
+  for (auto kind = static_cast<size_t>(first); kind < static_cast<size_t>(end); ++kind)
+    total += weight(kind);
+  if (total == 0) return;
+  const auto interval_us = static_cast<uint64_t>(knobs[interval]) * 1000;
+  for (io::Duration at{};;) {
+    at += std::chrono::microseconds(1000 + random.below(interval_us));
+    if (at >= time) return;
+    auto kind = static_cast<size_t>(first);
+    for (uint64_t draw = random.below(total); draw >= weight(kind); ++kind) draw -= weight(kind);
+    faults.push_back(
+        {static_cast<uint32_t>(faults.size()), static_cast<FaultKind>(kind), at, random.number()});
   }
 }
 
@@ -35,23 +43,12 @@ std::string_view fault_name(FaultKind kind) {
 
 std::vector<Fault> plan_faults(uint64_t seed, const Knobs& knobs, io::Duration time) {
   std::vector<Fault> faults;
-  uint64_t total = 0;
-  for (size_t i = 0; i < kind_count; ++i)
-    total += knobs.number(static_cast<Knob>(first_weight + i));
-  if (total == 0) return faults;
-  io::SeededRandom random(mix64(seed ^ 0xfa17u));
-  const auto interval_us = static_cast<uint64_t>(knobs[Knob::interval_ms]) * 1000;
-  io::Duration at{};
-  for (;;) {
-    at += std::chrono::microseconds(1000 + random.below(interval_us));
-    if (at >= time) return faults;
-    Fault fault;
-    fault.index = static_cast<uint32_t>(faults.size());
-    fault.at = at;
-    fault.kind = draw_kind(knobs, random);
-    fault.seed = random.number();
-    faults.push_back(fault);
-  }
+  add_faults(faults, knobs, FaultKind::service, FaultKind::target, Knob::interval_ms,
+             io::SeededRandom(mix64(seed ^ 0xfa17u)), time);
+  if (knobs[Knob::targets] != 0)
+    add_faults(faults, knobs, FaultKind::target, FaultKind::count, Knob::target_ms,
+               io::SeededRandom(mix64(seed ^ 0x7a46e7u)), time);
+  return faults;
 }
 
 Result<FaultNumbers> parse_fault_numbers(std::string_view text) {

@@ -50,6 +50,12 @@ enum class FaultKind : uint8_t {
   clock,
   copy,
   twin,
+  // In runs with targets. They are drawn apart, and stand behind the others in a plan.
+  target,
+  still,
+  host_link,
+  hand_over,
+  apart,
   count
 };
 

@@ -65,6 +65,14 @@ std::string pins_text(const Pins& pins) {
 Knobs::Knobs(uint64_t seed, const Pins& pins) {
   for (size_t i = 0; i < knob_count; ++i) values_[i] = draw(seed, rows[i]);
   for (const auto& [knob, value] : pins) values_[static_cast<size_t>(knob)] = value;
+  // Exports need the newest feature level, and hosts rely on their reads and writes.
+  int64_t& targets = values_[static_cast<size_t>(Knob::targets)];
+  const bool asked_for = targets != 0 && pins.contains(Knob::targets);
+  for (const Knob knob : {Knob::older, Knob::slots, Knob::beyond}) {
+    int64_t& value = values_[static_cast<size_t>(knob)];
+    if (asked_for && !pins.contains(knob)) value = 0;
+    if (value != 0) targets = 0;
+  }
 }
 
 std::string Knobs::text() const {

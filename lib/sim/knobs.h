@@ -1,6 +1,7 @@
 // Knobs: everything that a run draws about its shape, its work and its faults, by name. Each is
 // drawn from a stream of its own, made of the seed and its name: pinning one, or adding one, does
-// not change the others. Plain values.
+// not change the others, but that `targets` gives way to what it cannot be judged with, or, where
+// it is pinned, that to it. Plain values.
 #pragma once
 #include <array>
 #include <cstdint>

@@ -204,7 +204,7 @@ void Linearizability::check_zeros(BlockKey key, const Block& block, const Read& 
 
 namespace {
 
-constexpr size_t stamp_block_bytes = 4096;
+constexpr size_t stamp_block_bytes = 4096, stamp_sector_bytes = 512;
 using StampWords = std::array<uint64_t, 3>;
 
 StampWords stamp_words(BlockKey key, uint64_t stamp) {
@@ -226,7 +226,7 @@ std::optional<uint64_t> decode_stamp(Bytes block, BlockKey key) {
   const StampWords words = stamp == 0 ? StampWords{} : stamp_words(key, stamp);
   // It begins with the words, and goes on as it was so many bytes before.
   const bool whole =
-      block.size() == stamp_block_bytes &&
+      (block.size() == stamp_block_bytes || block.size() == stamp_sector_bytes) &&
       std::memcmp(block.data(), words.data(), sizeof words) == 0 &&
       std::memcmp(block.data() + sizeof words, block.data(), block.size() - sizeof words) == 0;
   return whole ? std::optional<uint64_t>(stamp) : std::nullopt;

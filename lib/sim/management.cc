@@ -7,6 +7,7 @@
 #include "api/errors.h"
 #include "base/checksum.h"
 #include "base/limits.h"
+#include "map/target_rules.h"
 
 namespace sp::sim {
 
@@ -84,7 +85,10 @@ void Management::start(Process& process) {
       std::make_unique<api::MgmtService>(process.host->host(), member, token, keep_deleted_);
   process.mover = std::make_unique<replicate::Mover>(
       process.host->host(), *process.service, member,
-      [next = mover_instance_first]() mutable -> Result<uint8_t> { return next++; });
+      [next = mover_instance_first]() mutable -> Result<uint8_t> {
+        if (next == map::target_instance(map::Protocol::iscsi, 1)) ++next;
+        return next++;
+      });
 }
 
 void Management::end(Process& process, io::SimHost::Death death) {

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "base/buffer.h"
-#include "base/limits.h"
 #include "base/probe.h"
 
 namespace sp::sim {
@@ -66,7 +65,7 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
   // All of the volume. Only of blocks that some operation may choose there is a history.
   void widen(Operation& op, uint64_t device_blocks) {
     for (uint64_t place = 0; place < options.blocks; ++place) {
-      const uint64_t first = place * options.stride;
+      const uint64_t first = options.first + place * options.stride;
       const uint64_t from = op.touched.empty() ? 0 : op.touched.back() + 1;
       for (uint64_t block = std::max(first, from);
            block < std::min(first + options.length_max, device_blocks); ++block)
@@ -82,9 +81,9 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
     op->kind = draw_kind();
     // Mostly one place, at times several neighbours, across the borders of objects too.
     const uint64_t places = draw() < options.hot ? std::min(options.blocks, 2u) : options.blocks;
-    op->first = host.random.below(places) * options.stride;
+    op->first = options.first + host.random.below(places) * options.stride;
     op->count = 1 + static_cast<uint32_t>(host.random.below(options.length_max));
-    const uint64_t device_blocks = device.size_bytes() / limits::block_bytes;
+    const uint64_t device_blocks = device.size_bytes() / options.block_bytes;
     if (op->first >= device_blocks) op->first = 0;
     op->count = static_cast<uint32_t>(std::min<uint64_t>(op->count, device_blocks - op->first));
     const bool wide =
@@ -92,13 +91,13 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
     if (wide)
       widen(*op, device_blocks);
     else
-      op->data = Buffer::allocate(size_t{op->count} * limits::block_bytes);
+      op->data = Buffer::allocate(size_t{op->count} * options.block_bytes);
     op->started = history.next();
     ++in_flight;
     auto done = [self = shared_from_this(), op, lane](Status status) {
       self->finished(*op, lane, status);
     };
-    const uint64_t offset = op->first * limits::block_bytes;
+    const uint64_t offset = op->first * options.block_bytes;
     if (op->kind == Operation::Kind::read) trace("begins", *op, false);
     if (op->kind == Operation::Kind::read)
       return device.read(offset, op->data.mutable_bytes(), std::move(done));
@@ -146,7 +145,7 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
   }
 
   MutableBytes block(Operation& op, uint32_t i) {
-    return op.data.mutable_bytes().subspan(size_t{i} * limits::block_bytes, limits::block_bytes);
+    return op.data.mutable_bytes().subspan(size_t{i} * options.block_bytes, options.block_bytes);
   }
 
   void finished(Operation& op, size_t lane, const Status& status) {

@@ -26,6 +26,8 @@ struct WorkloadOptions {
   double reads = 0.5, discards = 0.05, zeroes = 0, flushes = 0;  // shares; the rest are writes
   double wide = 0;              // share of discards that are of the whole volume
   double hot = 0;               // share of operations on the first two places
+  uint32_t block_bytes = 4096;  // or 512, where the device takes that
+  uint64_t first = 0;           // block of the first place
   bool may_be_refused = false;  // disks may be full: writes that find no room are no failure
   io::Duration think_mean =
       std::chrono::milliseconds(20);  // between the end of an operation and the next
