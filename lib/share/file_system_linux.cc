@@ -87,6 +87,16 @@ Status arrange_folders(const std::string& root) {
   return have_folder(clients);  // says that all is done
 }
 
+Status keep_client_records(const std::string& root) {
+  const std::string clients = root + '/' + top_folder + '/' + clients_folder;
+  if (!is_folder(clients)) return Error(Code::failed, clients + " is gone, or cannot be read");
+  // It empties the one when a grace period is over. A record that cannot be moved is in both.
+  const std::string aside = clients + "/v4old/", current = clients + "/v4recov/";
+  for (const std::string& name : attach::list_folder(aside))
+    (void)::rename((aside + name).c_str(), (current + name).c_str());
+  return {};
+}
+
 Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point) {
   SP_CHECK(attach::make_folder(mount_point));
   // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better

@@ -19,5 +19,8 @@ Status grow_file_system(const std::string& mount_point, const Content& content,
 // Makes the folders of share/ganesha_config.h below `root`, the first time. What is there moves
 // into the one for files, by renaming. It can be interrupted at any point.
 Status arrange_folders(const std::string& root);
+// Before each start of ganesha. It sets the records of clients aside for its grace period, and
+// forgets them two starts later, even if no client has had the time to come back.
+Status keep_client_records(const std::string& root);
 
 }  // namespace sp::share

@@ -2,11 +2,17 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+
 namespace sp::share {
 
 namespace {
 
 constexpr auto start_patience = std::chrono::seconds(60);
+// At each start, about what a share does without.
+constexpr const char* idle_talk[] = {
+    ":LOG :NULL",          ":DBUS :",           "RADOS URLs",
+    "Cannot register NFS", "find_keytab_entry", "gssd_refresh_krb5"};
 
 bool mentions(const std::string& line, std::string_view part) {
   return line.find(part) != std::string::npos;
@@ -57,7 +63,8 @@ Result<std::unique_ptr<FileServer>> FileServer::start(io::RealHost& real, const 
 void FileServer::said(const std::string& line) {
   const size_t head = line.find("] ");
   const std::string text = head == std::string::npos ? line : line.substr(head + 2);
-  if (mentions(text, ":DBUS :")) return;
+  if (std::ranges::any_of(idle_talk, [&text](const char* part) { return mentions(text, part); }))
+    return host_.log.debug("ganesha says", {{"share", plan_.name}, {"text", text}});
   host_.log.info("ganesha says", {{"share", plan_.name}, {"text", text}});
   const bool bad = mentions(text, ":CONFIG :CRIT") || mentions(text, "No export entries found");
   if (bad && !listens_) give_up(Error(Code::failed, "ganesha.nfsd: " + text));

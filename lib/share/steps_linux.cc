@@ -142,9 +142,17 @@ class LinuxSteps final : public Steps {
 
   void start_server(const map::Share& share, Done started, Callback<void(Error)> ended) override {
     done_ = std::move(started);
-    if (Status status = run_server(share, std::move(ended)); !status.ok()) end(std::move(status));
+    server_ended_ = std::move(ended);
+    to_serve_ = share;
+    jobs_.run([at = mount_point_] { return keep_client_records(at); },
+              [this](Status status) {
+                if (!to_serve_) status = Error(Code::closed, "it is not wanted any more");
+                if (status.ok()) status = run_server(*to_serve_);
+                if (!status.ok()) end(std::move(status));
+              });
   }
   void kill_server() override {
+    to_serve_.reset();
     if (server_) server_->kill();
   }
   void admit_until(io::Instant end) override {
@@ -212,14 +220,13 @@ class LinuxSteps final : public Steps {
     });
   }
 
-  Status run_server(const map::Share& share, Callback<void(Error)> ended) {
+  Status run_server(const map::Share& share) {
     if (!gate_) {
       SP_TRY(gate_, Gate::make());
       gate_->open_until(admitted_until_);
     }
     SP_TRY(std::string config, ganesha_config(own_.member.map().cluster.id, share, mount_point_));
     server_.reset();
-    server_ended_ = std::move(ended);
     SP_TRY(server_,
            FileServer::start(machine_.real, *gate_,
                              {share.name, std::move(config), machine_.servers_folder + '/' + name_,
@@ -237,6 +244,7 @@ class LinuxSteps final : public Steps {
   Callback<void(Result<Content::Kind>)> inspected_;
   Callback<void(Error)> server_ended_;
   std::string share_id_, node_, mkfs_said_;
+  std::optional<map::Share> to_serve_;  // none: the server is to be killed
   Content content_;
   Buffer mark_;
   bool abandoned_ = false;

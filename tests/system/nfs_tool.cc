@@ -61,6 +61,8 @@ std::string hex(const std::string& bytes) {
   return text;
 }
 
+struct ServerGone {};
+
 class Client {
  public:
   Client(const char* ip, std::string share) : ip_(ip), share_(std::move(share)) {}
@@ -81,8 +83,10 @@ class Client {
     take(8);
     session_ = take(16);
     sequence_ = 0;
+    opened_.clear();
   }
   void end_reclaiming() { must(1, u32(op_reclaim_complete) + u32(0)); }
+  bool has_locked() const { return !locked_.empty(); }
   bool is_known() { return in_session(0, "") == 0; }
   // Else the next server would wait for it.
   void end() {
@@ -112,7 +116,8 @@ class Client {
     locked_ = take(16);
   }
   void unlock() {
-    on_file(u32(op_unlock) + u32(write_lock) + u32(0) + locked_ + u64(0) + u64(UINT64_MAX));
+    const std::string lock = std::exchange(locked_, {});
+    on_file(u32(op_unlock) + u32(write_lock) + u32(0) + lock + u64(0) + u64(UINT64_MAX));
   }
   void write(const std::string& all) {
     for (size_t at = 0; at < all.size(); at += take_u32())
@@ -193,8 +198,9 @@ class Client {
     while ((status = in_session(count, operations)) == error_grace || status == error_delay)
       usleep(50'000);
     if (status == 0) return;
+    if (status == connection_lost) throw ServerGone{};
     std::cout << "error " << status << std::endl;
-    if (status != connection_lost && !std::exchange(failed_, true)) end();
+    if (!std::exchange(failed_, true)) end();
     std::exit(1);
   }
   void on_file(const std::string& operation) {
@@ -219,17 +225,27 @@ class Client {
   bool failed_ = false;
 };
 
-[[noreturn]] void hold(Client& client) {
-  client.lock(false);
-  std::cout << "locked" << std::endl;
-  while (true) {
+// With one server.
+void act(Client& client, const std::string& verb, const std::string& file,
+         const std::string& input) {
+  client.begin();
+  const bool reclaims = client.has_locked();
+  if (reclaims) client.reclaim_open(), client.lock(true);
+  client.end_reclaiming();
+  if (!reclaims) client.open(file, verb != "read");
+  if (!reclaims && (verb == "lock" || verb == "hold")) client.lock(false);
+  if (verb == "hold") {
+    std::cout << (reclaims ? "reclaimed" : "locked") << std::endl;
     while (client.is_known()) usleep(100'000);
-    client.begin();
-    client.reclaim_open();
-    client.lock(true);
-    client.end_reclaiming();
-    std::cout << "reclaimed" << std::endl;
+    throw ServerGone{};
   }
+  if (verb == "lock") client.unlock();
+  if (verb == "write") client.write(input);
+  const std::string output = verb == "read"    ? client.read()
+                             : verb == "facts" ? client.facts() + '\n'
+                                               : "";
+  client.end();
+  std::cout << output;
 }
 
 }  // namespace
@@ -237,15 +253,15 @@ class Client {
 int main(int argc, char** argv) {
   if (argc != 5) return 2;
   const std::string verb = argv[3];
+  std::string input;
+  if (verb == "write") input.assign(std::istreambuf_iterator<char>(std::cin), {});
   Client client(argv[1], argv[2]);
-  client.begin();
-  client.end_reclaiming();
-  client.open(argv[4], verb != "read");
-  if (verb == "write") client.write({std::istreambuf_iterator<char>(std::cin), {}});
-  if (verb == "read") std::cout << client.read();
-  if (verb == "facts") std::cout << client.facts() << '\n';
-  if (verb == "hold") hold(client);
-  if (verb == "lock") client.lock(false), client.unlock();
-  client.end();
-  return 0;
+  while (true) {
+    try {
+      act(client, verb, argv[4], input);
+      return 0;
+    } catch (const ServerGone&) {
+      continue;
+    }
+  }
 }

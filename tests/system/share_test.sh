@@ -5,7 +5,7 @@ set -euo pipefail
 . "$(dirname "$0")/share_cluster.sh"
 ip=10.99.0.50
 nfs() { at 4 timeout 20 nfs_tool "$ip" "$@"; }
-# On a busy machine a node may be taken for dead at any time, so a client tries again.
+# A change reaches a file server a moment later, and on a busy machine a node may be taken for dead at any time.
 says() { wait_for "[ \"\$(nfs $2)\" = '$1' ]"; }
 has_file() { wait_for 'nfs home read kept | cmp -s - "$dir/kept"'; }
 look() { wait_for 'facts=$(nfs home facts kept)'; read -r handle fsid verifier bytes <<<"${facts:?}"; }
@@ -71,9 +71,9 @@ wait_for '! ganesha_of "$owner" >/dev/null && [ -z "$(left_by "$owner")" ]'
 is_same_but_restarted "a pause of sp-nfs"
 
 # A lock outlives sp-nfs; ganesha does not.
-at 4 nfs_tool "$ip" home hold kept >"$dir/holder.log" &
+nsenter --net="/run/netns/${net}4" nfs_tool "$ip" home hold kept >"$dir/holder.log" &
 disown
-wait_for 'grep -q locked "$dir/holder.log"'
+wait_for 'grep -qs locked "$dir/holder.log"'
 wait_for 'owner=$(field home node) && ganesha=$(ganesha_of "$owner")'
 cluster kill "$owner" --only nfs
 wait_for 'grep -q reclaimed "$dir/holder.log"'

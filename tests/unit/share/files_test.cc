@@ -72,6 +72,16 @@ TEST_CASE_FIXTURE(Folder, "files move into the shared folder once, also after an
   CHECK(fs::exists(root / "later"));
 }
 
+TEST_CASE_FIXTURE(Folder, "clients of a grace period that did not end are waited for again, once") {
+  CHECK_FALSE(keep_client_records(root).ok());
+  const fs::path clients = root / "sp-share/clients";
+  for (const char* name : {"v4old/away", "v4old/back", "v4recov/back"})
+    fs::create_directories(clients / name);
+  REQUIRE(keep_client_records(root).ok());
+  CHECK(fs::is_empty(clients / "v4old"));
+  CHECK((fs::exists(clients / "v4recov/away") && fs::exists(clients / "v4recov/back")));
+}
+
 TEST_CASE_FIXTURE(Folder, "folders of somebody else's making are refused, and nothing is moved") {
   fs::create_directory(root / "kept");
   SUBCASE("with other things") { fs::create_directories(root / "sp-share/mine"); }
