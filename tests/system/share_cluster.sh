@@ -23,7 +23,7 @@ left_by() { grep -h "$dir/cluster/state${1:-}" /proc/self/mounts /sys/block/loop
 with_volume() { # volume, command
   local server
   export url="nbd+unix:///$1?socket=$dir/nbd"
-  nsenter --net="/run/netns/${net}1" sp-attach --node 1 "$1" --socket "$dir/nbd" >>"$dir/attach.log" 2>&1 &
+  nsenter --net="/run/netns/${net:?}1" sp-attach --node 1 "$1" --socket "$dir/nbd" >>"$dir/attach.log" 2>&1 &
   server=$!
   wait_for 'nbdinfo --size "$url" >/dev/null 2>&1'
   eval "$2"

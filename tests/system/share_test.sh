@@ -17,6 +17,7 @@ is_same_but_restarted() {
   [ "$handle $fsid" = "$before" ] || fail "$1: handle and fsid were $before, and are $handle $fsid"
   [ "$verifier" != "$verifier_before" ] || fail "$1: the write verifier has stayed"
 }
+has_grown() { look; [ "$bytes" -gt 500000000 ]; }
 is_elsewhere() { [ "$(field home node)" != "$owner" ] && served home; }
 
 # What is there is shared, or left alone.
@@ -57,7 +58,7 @@ kill -9 "${ganesha:?}"
 is_same_but_restarted "the death of ganesha"
 
 at 4 sp-volume resize home 640M >/dev/null
-wait_for 'look; [ "$bytes" -gt 500000000 ]'
+wait_for has_grown
 
 # sp-nfs alone stands still. Its ganesha runs, and answers nobody, even who reaches it.
 owner=$(field home node)
