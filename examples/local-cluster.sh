@@ -2,7 +2,8 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
-#                          [--memory] [--targets] [--shares] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--stat] [--netns P] [--dir D]
+#   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME   [--only SERVICE] [--netns P] [--dir D]
 #
 # up       makes key, token, sp.toml and disks in D (once), starts all services, waits until all is well, makes placement group and template "demo"
@@ -11,17 +12,19 @@
 # --memory  disks in memory (tmpfs), which survive the death of a process, not of the machine
 # --targets sp-nvmf and sp-iscsi run on the nodes with disks as well; they wait for portals: sp-targets(7). $SP_HOME_AFTER is their --home-after
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
+# --stat   sp-stat runs on all nodes
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N, and has no block device service; the caller has made them, and is in one
+# watch    starts sp-stat, both series and the alarms, on loopback: sp-monitoring(7). Mail lands in D/mail/new, a file each
 # stop     ends the processes of a node in order, with SIGTERM
-# kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi, nfs); start brings them back
+# kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi, nfs, stat); start brings them back
 # flip     damages blocks of one disk that holds the volume's data, and says how many
 # down     stops everything and removes D
 # As root a block device service runs on the nodes with disks; without root use sp-attach --socket. Exit codes: 0 done, 1 failed, 2 usage.
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' only='' netns=''
+nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
 fail() { echo "local-cluster.sh: $1" >&2; exit 1; }
@@ -51,6 +54,7 @@ while [ $# -gt 0 ]; do
     --memory) memory=1 ;;
     --targets) with_targets=1 ;;
     --shares) with_shares=1 ;;
+    --stat) with_stat=1 ;;
     *) usage ;;
   esac
   shift
@@ -117,6 +121,7 @@ start_node() {
     touch "$dir/bootstrapped"
   fi
   launch beacon "$node" sp-beacon --node "$node" $first
+  [ ! -e "$dir/stat" ] || launch stat "$node" sp-stat --node "$node" --refresh "${SP_STAT_REFRESH:-10s}"
   has_disks "$node" || return 0
   launch serve "$node" sp-serve --node "$node"
   launch mgmt "$node" sp-mgmt --node "$node"
@@ -132,7 +137,7 @@ stop_nodes() { # signal, node...
   local signal=$1 node name pids=()
   shift
   for node in "$@"; do
-    for name in "nfs$node" "nvmf$node" "iscsi$node" "block$node" "mgmt$node" "serve$node" "beacon$node"; do
+    for name in "stat$node" "nfs$node" "nvmf$node" "iscsi$node" "block$node" "mgmt$node" "serve$node" "beacon$node"; do
       [ -z "$only" ] || [ "$name" = "$only$node" ] || continue
       if alive "$name"; then
         pids+=("$(cat "$run/$name.pid")")
@@ -143,8 +148,11 @@ stop_nodes() { # signal, node...
     # What holds the descriptors of block devices outlives sp-block on purpose; with the node it goes.
     [ -n "$only" ] || for name in $(holders "$dir/state$node/block"); do kill -9 "$name" 2>/dev/null || true; done
   done
+  await_ends ${pids[@]+"${pids[@]}"}
+}
+await_ends() { # pid...
   local pid deadline=$((SECONDS + 15))
-  for pid in ${pids[@]+"${pids[@]}"}; do
+  for pid in "$@"; do
     while runs "$pid"; do
       [ "$SECONDS" -lt "$deadline" ] || kill -9 "$pid" 2>/dev/null || true
       sleep 0.02
@@ -178,6 +186,7 @@ write_config() {
   {
     printf '[cluster]\nname = "demo"\nid = "%s"\nkey_file = "%s/key"\n' "$(od -An -N8 -tx1 /dev/urandom | tr -d ' \n')" "$dir"
     printf '\n[api]\ntoken_file = "%s/token"\nport = %d\n' "$dir" $((port_base + 1))
+    printf '\n[monitoring]\nstat_port = %d\nsecond_series = "127.0.0.1:%d"\nminute_series = "127.0.0.1:%d"\n' $((port_base + 21)) $((port_base + 22)) $((port_base + 23))
     for node in $(seq $((votes + others))); do
       mkdir -p "$dir/state$node"
       printf '\n[node.%d]\nname = "node%d"\naddress = "%s.%d"\n' "$node" "$node" "$([ -n "$netns" ] && echo 10.99.0 || echo 127.0.0)" "$node"
@@ -215,6 +224,7 @@ up() {
   fi
   [ -z "$with_targets" ] || touch "$dir/targets"
   [ -z "$with_shares" ] || touch "$dir/shares"
+  [ -z "$with_stat" ] || touch "$dir/stat"
   start all
   await "a quorum and an active management service" sp-template list --timeout 2s
   await "all disks" disks_up "$(grep -oE '"[^"]*"' <<<"$(grep '^disks = ' "$SP_CONFIG")" | wc -l)"
@@ -227,6 +237,47 @@ up() {
   fi
   sp-status --wait healthy --timeout 60s
   echo "the cluster runs; export SP_CONFIG=$SP_CONFIG SP_NODE=1"
+}
+
+# What `sp-watch enable` does on a server, without systemd. Behind the ports of the series come vmalert, Alertmanager, the mailbox and a node exporter's.
+watch() {
+  local watcher port part node here
+  here=$(dirname "$(readlink -f "$0")")
+  watcher=$here/../cmd/sp-watch.sh
+  [ -x "$watcher" ] || watcher=sp-watch
+  port=$(sed -nE 's/^minute_series = ".*:([0-9]+)"$/\1/p' "$SP_CONFIG")
+  [ -n "$port" ] || fail "$SP_CONFIG names no minute_series: make the cluster anew"
+  command -v sp-stat >/dev/null || fail "sp-stat is not in PATH: add the folder of the built programs"
+  /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || fail "the mailbox needs a package: apt-get install python3-aiosmtpd"
+  export SP_WATCH_DIR=$dir/series SP_NODE_EXPORTER_PORT=$((port + 4))
+  [ -e "$dir/watch/alertmanager.yml" ] || "$watcher" configure --mail admin@example.org --from sp@example.org --smtp "127.0.0.1:$((port + 3))"
+  touch "$dir/stat"
+  for node in $(all_nodes); do
+    ! alive "beacon$node" || launch stat "$node" sp-stat --node "$node" --refresh "${SP_STAT_REFRESH:-10s}"
+  done
+  "$watcher" run targets
+  launch watch-mailbox '' /usr/bin/python3 -m aiosmtpd --nosetuid --listen "127.0.0.1:$((port + 3))" --class aiosmtpd.handlers.Mailbox "$dir/mail"
+  for part in second minute alertmanager vmalert; do launch "watch-$part" '' "$watcher" run "$part"; done
+  await "the mailbox" test -d "$dir/mail/new"
+  await "series and alarms" watchers_answer "$watcher"
+  "$watcher" status || true
+  echo "the page: http://127.0.0.1:$(sed -nE '/^\[api\]$/,/^$/s/^port = //p' "$SP_CONFIG")/ with the token $(cat "$dir/token")"
+  echo "mail of alarms: $dir/mail/new"
+}
+# A node that was killed has no sp-stat.
+watchers_answer() {
+  { "$1" status --json || true; } | jq -en --arg live "$(cd "$run" && echo stat*.pid)" \
+    'input | all(.parts[]; .answers or (.part | startswith("stat-") and (sub("-"; "") + ".pid" | inside($live) | not)))'
+}
+stop_watchers() {
+  local file pids=()
+  for file in "$run"/watch-*.pid; do
+    ! alive "$(basename "$file" .pid)" || pids+=("$(cat "$file")")
+  done
+  [ "${#pids[@]}" -gt 0 ] || return 0
+  # Their data go with the folder.
+  kill -9 "${pids[@]}" 2>/dev/null || true
+  await_ends "${pids[@]}"
 }
 
 # Damages up to 64 blocks of one disk that holds data of the volume: the first copy of some of its objects. Data is the last region of a disk.
@@ -267,6 +318,7 @@ release_devices() {
 
 down() {
   [ -e "$SP_CONFIG" ] || { echo "there is no cluster in $dir"; return; }
+  stop_watchers
   release_devices
   rm -f "$in_memory"-*
   rm -rf "${dir:?}"
@@ -275,10 +327,11 @@ down() {
 case $verb in
   up) up ;;
   down) down ;;
-  status | kill | stop | start | flip)
+  status | watch | kill | stop | start | flip)
     [ -e "$SP_CONFIG" ] || fail "there is no cluster in $dir: run up first"
     case $verb in
       status) sp-status ;;
+      watch) [ -z "$netns" ] || fail "watch is for a cluster on loopback"; watch ;;
       kill) stop KILL "$target" ;;
       stop) stop TERM "$target" ;;
       start) start "$target" ;;

@@ -15,6 +15,7 @@ packages=(
   libiscsi-bin
   bird2 libiscsi-dev qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
+  victoria-metrics prometheus-alertmanager prometheus prometheus-node-exporter python3-aiosmtpd libjs-dygraphs
   "$@" # what one long test needs beside
 )
 
@@ -42,8 +43,8 @@ if [[ " ${missing[*]} " == *" openssh-server "* ]]; then
   systemctl disable ssh.service >/dev/null 2>&1 || true
   systemctl stop ssh.service >/dev/null 2>&1 || true
 fi
-# The same for routing daemons.
-for unit in bird frr; do
+# The same for routing daemons, series and alarms.
+for unit in bird frr victoria-metrics prometheus prometheus-alertmanager prometheus-node-exporter; do
   if [[ " ${missing[*]/bird2/bird} " == *" $unit "* ]]; then
     systemctl disable "$unit.service" >/dev/null 2>&1 || true
     systemctl stop "$unit.service" >/dev/null 2>&1 || true

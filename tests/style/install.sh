@@ -29,6 +29,9 @@ for program in "$build"/bin/sp-*; do
 done
 install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
+install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
+install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
+cp -r cmd/share/. "$root/share/sp/"
 install -d "$root/share/doc/sp"
 install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"
 cp -r examples "$root/share/doc/sp/"

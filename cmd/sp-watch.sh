@@ -1,0 +1,294 @@
+#!/bin/bash
+# sp-watch: turns metrics, series and alarms of a server on and off. sp-watch(8)
+# Units and examples/local-cluster.sh start Debian's daemons by `run`, so their options stand here alone.
+set -euo pipefail
+export PATH=$PATH:/usr/sbin:/sbin
+# No proxy of the environment is to get what is meant for this cluster.
+export no_proxy='*' NO_PROXY='*'
+
+usage() {
+  cat <<'END'
+Turn metrics, series and alarms of this server on and off.
+Usage: sp-watch enable|configure [OPTIONS] | disable | status [--json] | run PART [ARGUMENT...]
+
+Verbs:
+  enable                      Configure, and start all, also at each boot.
+  configure                   Write the configuration of alarms, and start nothing.
+  disable                     Stop all. The series stay on the disk.
+  status                      Say what answers.
+  run                         Be one part: second, minute, vmalert, alertmanager, targets, merge.
+
+Options:
+  -h,--help                   Print this help and exit.
+  --mail ADDRESS              Send alarms to this address. May be repeated.
+  --smtp HOST:PORT            By this mail server.
+  --from ADDRESS              With this sender.
+  --slack-url-file FILE       Send alarms to the hook whose URL is in this file.
+  --watchdog-url URL          Call this URL as long as alarms work.
+  --no-delivery               Forget where alarms go.
+  --stat-only                 Start sp-stat alone: another server keeps the series.
+  --json                      Print the status as JSON.
+  --version                   Print the version and exit.
+END
+}
+say() { echo "sp-watch: $*" >&2; }
+fail() { say "$2"; exit "$1"; }
+
+here=$(dirname "$(readlink -f "$0")")
+share=$here/share
+[ -d "$share" ] || share=${here%/*}/share/sp
+export SP_CONFIG=${SP_CONFIG:-/etc/sp/sp.toml}
+etc=$(dirname "$(realpath -m "$SP_CONFIG")")/watch
+data=$(realpath -m "${SP_WATCH_DIR:-/var/lib/sp-watch}")
+keepers=(sp-series@second.service sp-series@minute.service sp-series-targets.timer sp-series-merge.timer
+  sp-alertmanager.service sp-vmalert.service sp-check.timer)
+
+# Sets cluster, and the addresses second, minute, vmalert and alertmanager.
+read_config() {
+  local shown
+  shown=$(sp-status --show-config) || exit
+  cluster=$(sed -nE '/^name = /{s/^name = "(.*)"$/\1/p;q}' <<<"$shown")
+  second=$(sed -nE 's/^second_series = "(.*)"$/\1/p' <<<"$shown")
+  minute=$(sed -nE 's/^minute_series = "(.*)"$/\1/p' <<<"$shown")
+  vmalert=127.0.0.1:$((${minute##*:} + 1)) alertmanager=127.0.0.1:$((${minute##*:} + 2))
+}
+
+need() { # program:package...
+  local pair missing=()
+  for pair in "$@"; do command -v "${pair%:*}" >/dev/null || missing+=("${pair#*:}"); done
+  [ "${#missing[@]}" -eq 0 ] ||
+    fail 3 "packages are missing, and nothing was changed. Run: apt-get install --no-install-recommends ${missing[*]}"
+}
+need_all() { need victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager curl:curl jq:jq; }
+need_systemd() {
+  [ "$(id -u)" -eq 0 ] || fail 8 "run it as root"
+  systemctl show --property=Version >/dev/null 2>&1 ||
+    fail 1 "systemd does not run here. For a cluster of local-cluster.sh use: local-cluster.sh watch"
+}
+get() { curl --globoff --fail --silent --max-time 5 "$@"; }
+
+# Puts standard input in place of a file, whole or not at all.
+store() { # path
+  local new
+  new=$(mktemp "$1.XXXXXX")
+  cat >"$new"
+  chmod 644 "$new"
+  if cmp -s "$new" "$1"; then rm "$new"; else sync "$new" && mv "$new" "$1"; fi
+}
+
+# --- run ---------------------------------------------------------------------------------------------
+run_series() { # name, address, retention, argument...
+  local secret
+  # Nobody knows this key, so that no call deletes what bills are made of.
+  secret=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+  export SP_TARGETS=${data//\'/\'\'}/targets SP_VM_deleteAuthKey=$secret SP_VM_snapshotAuthKey=${SP_SNAPSHOT_KEY:-$secret}
+  # The file system may hold the state of the beacon too: the series stop before it is full.
+  exec victoria-metrics -httpListenAddr="$2" -enableTCP6 -storageDataPath="$data/$1" -retentionPeriod="$3" \
+    -promscrape.config="$share/series/$1.yml" -promscrape.fileSDCheckInterval=5s -promscrape.maxScrapeSize=512MiB \
+    -promscrape.suppressScrapeErrorsDelay=10m -search.latencyOffset=2s -search.maxUniqueTimeseries=3000000 \
+    -search.maxSeries=3000000 -storage.minFreeDiskSpaceBytes=1GiB -memory.allowedBytes=1GiB -loggerLevel=WARN \
+    -envflag.enable -envflag.prefix=SP_VM_ "${@:4}"
+}
+
+# The lists of what is scraped. After a failure the old ones stay. A node exporter that has answered
+# once stays on its list, so that its silence shows.
+write_targets() {
+  local folder=$data/targets all exporters known address found
+  need curl:curl jq:jq
+  (umask 022 && mkdir -p "$folder")
+  all=$(sp-stat targets) || exit
+  jq -e 'length > 0' <<<"$all" >/dev/null || fail 1 "sp-stat targets names no node"
+  store "$folder/sp.json" <<<"$all"
+  exporters=$(jq --arg port "${SP_NODE_EXPORTER_PORT:-9100}" 'map(.targets |= map(sub("[0-9]+$"; $port)))' <<<"$all")
+  known=$(jq -r '.[].targets[]' "$folder/node.json" 2>/dev/null || true)
+  found=$(
+    while read -r address; do
+      { grep -qxF "$address" <<<"$known" || [[ $(get "http://$address/") == *'Node Exporter'* ]]; } && echo "$address" &
+    done < <(jq -r '.[].targets[]' <<<"$exporters")
+    wait
+  )
+  jq --arg found "$found" 'map(.targets |= map(select(IN($found | split("\n")[]))) | select(.targets != []))' <<<"$exporters" |
+    store "$folder/node.json"
+}
+
+run() { # part, argument...
+  read_config
+  case $1 in
+    second) run_series second "$second" 7d "${@:2}" ;;
+    minute) run_series minute "$minute" 2y "${@:2}" ;;
+    vmalert)
+      exec vmalert -httpListenAddr="$vmalert" -enableTCP6 -rule="$share/rules/sp.yml" -datasource.url="http://$second" \
+        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -loggerLevel=WARN "${@:2}"
+      ;;
+    alertmanager)
+      [[ $* == *--cluster.listen-address* ]] || set -- "$@" --cluster.listen-address=
+      exec prometheus-alertmanager --web.listen-address="$alertmanager" --config.file="$etc/alertmanager.yml" \
+        --storage.path="$data/alertmanager" "${@:2}"
+      ;;
+    targets) write_targets ;;
+    # What is older than the retention is hidden at once, and leaves the disk at a merge.
+    merge) get "http://$second/internal/force_merge" || fail 7 "the series at $second do not answer: see sp-watch status" ;;
+    *) fail 2 "there is no part '$1'. Try: sp-watch --help" ;;
+  esac
+}
+
+# --- configure ---------------------------------------------------------------------------------------
+# Alertmanager takes addresses for templates, so they have none of the letters that mean something there.
+check_delivery() {
+  local address letters="[A-Za-z0-9._%+=/~!#&*?^'-]" host='([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9A-Fa-f:.]+\])'
+  local LC_ALL=C url='^https?://[][A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$'
+  for address in "${mail[@]}" ${from:+"$from"}; do
+    [[ $address =~ ^$letters+@$host$ ]] || fail 2 "'$address' is no mail address: write one like ops@example.org, and --mail again for another"
+  done
+  [ "${#mail[@]}" -eq 0 ] || [ -n "$smtp" ] || fail 2 "--mail needs --smtp HOST:PORT, the server that takes the mail"
+  [ "${#mail[@]}" -gt 0 ] || [ -z "$smtp$from" ] || fail 2 "--smtp and --from need --mail ADDRESS"
+  [ -z "$smtp" ] || [[ $smtp =~ ^$host:[1-9][0-9]{0,4}$ && ${smtp##*:} -le 65535 ]] ||
+    fail 2 "'$smtp' is no mail server: write HOST:PORT, as in localhost:25"
+  [ -z "$watchdog" ] || [[ $watchdog =~ $url ]] || fail 2 "'$watchdog' is no URL: it begins with https:// or http://"
+  [ -z "$forget" ] || [ -z "$smtp$slack_file$watchdog" ] || fail 2 "--no-delivery goes with no place for alarms"
+  [ -n "$slack_file" ] || return 0
+  [ -f "$slack_file" ] && [ -r "$slack_file" ] || fail 3 "cannot read the file $slack_file"
+  case $(od -An -N2 -tx1 <"$slack_file") in
+    ' ff fe' | ' fe ff') fail 2 "$slack_file is UTF-16: save it as UTF-8" ;;
+  esac
+  slack_url=$(head -c 4096 <"$slack_file" | tr '\0' ' ' | sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g; /^$/d')
+  [[ $slack_url =~ $url ]] || fail 2 "$slack_file is to hold the URL of the hook and nothing else"
+}
+
+# The shipped file with each @WORD@ replaced. What is put in is not looked at again.
+alertmanager_config() {
+  local line word to
+  to=$(printf '%s, ' "${mail[@]}")
+  local -A text=([MAIL_TO]=${to%, } [MAIL_FROM]=${from:-sp@$(uname -n)} [SMTP]=$smtp [SLACK_URL_FILE]=$etc/slack-url [WATCHDOG_URL]=$watchdog)
+  local -A bare=([SHARE]=$share [SMTP_TLS]=true)
+  [[ ! ${smtp%:*} =~ ^(localhost|127\.[0-9.]+|\[::1\])$ ]] || bare[SMTP_TLS]=false
+  echo "# Made by sp-watch(8), which replaces it when it is given a place for alarms."
+  while IFS= read -r line; do
+    case $line in
+      *'# mail') [ -n "$smtp" ] || continue ;;
+      *'# slack') [ -n "$slack_file" ] || continue ;;
+      *'# watchdog') [ -n "$watchdog" ] || continue ;;
+    esac
+    [[ ! $line =~ ^\ *# ]] || continue
+    while [[ $line =~ @([A-Z_]+)@ ]]; do
+      word=${BASH_REMATCH[1]}
+      printf %s "${line%%"@$word@"*}"
+      if [ -n "${bare[$word]:-}" ]; then printf %s "${bare[$word]}"; else printf "'%s'" "${text[$word]//\'/\'\'}"; fi
+      line=${line#*"@$word@"}
+    done
+    printf '%s\n' "$line"
+  done <"$share/alertmanager.yml"
+}
+
+# Without a place for alarms, what was configured stays.
+configure() {
+  local new complaint
+  [ -n "$smtp$slack_file$watchdog$forget" ] || [ ! -e "$etc/alertmanager.yml" ] || return 0
+  # The folder keeps the secrets: only its group gets in.
+  install -d -m 750 "$etc" 2>/dev/null || fail 8 "cannot write to $etc: run it as root"
+  if [ "$(id -u)" -eq 0 ] && getent group sp-watch >/dev/null; then chgrp sp-watch "$etc"; fi
+  new=$(alertmanager_config)
+  complaint=$(amtool check-config <<<"$new" 2>&1) || fail 2 "Alertmanager refuses this, and nothing was changed: $complaint"
+  if [ -n "$slack_file" ]; then printf %s "$slack_url" | store "$etc/slack-url"; else rm -f "$etc/slack-url"; fi
+  store "$etc/alertmanager.yml" <<<"$new"
+  store "$etc/check.env" <<<"SP_CHECK_MAIL=\"${mail[0]:-root}\""
+}
+
+# --- status, enable, disable ---------------------------------------------------------------------------
+# Lines of part, address, and yes or no.
+look() {
+  local part path address node
+  for part in second:health minute:health vmalert:health alertmanager:-/ready; do
+    path=${part#*:} part=${part%:*}
+    printf '%s\t%s\t%s\n' "$part" "${!part}" "$(get "http://${!part}/$path" >/dev/null && echo yes || echo no)"
+  done
+  {
+    while read -r node address; do
+      printf 'stat-%s\t%s\t%s\n' "$node" "$address" "$(get "http://$address/metrics?parts=cluster" >/dev/null && echo yes || echo no)" &
+    done < <(jq -r '.[] | "\(.labels.node) \(.targets[0])"' "$data/targets/sp.json" 2>/dev/null)
+    wait
+  } | sort -V
+}
+delivery() { sed -nE 's/^ *(- )?(email|slack)_configs:.*/\2/p' "$etc/alertmanager.yml" 2>/dev/null | sed 's/email/mail/' | sort -u | xargs; }
+
+# Fails when something does not answer.
+status() {
+  local seen ways
+  seen=$(look) ways=$(delivery || true)
+  [ ! -e "$etc" ] || [ -x "$etc" ] || ways=unknown
+  if [ -n "$json" ]; then
+    jq -Rn --arg cluster "$cluster" --arg ways "$ways" \
+      '{$cluster, delivery: ($ways | split(" ")), parts: [inputs | split("\t") | {part: .[0], address: .[1], answers: (.[2] == "yes")}]}' <<<"$seen"
+  else
+    awk -F'\t' '{ printf "%-14s %-24s %s\n", $1, $2, $3 }' <<<$'PART\tADDRESS\tANSWERS\n'"$seen"
+    echo "alarms go by: ${ways:-nothing; name a place with sp-watch enable --mail or --slack-url-file}"
+  fi
+  ! grep -q $'^stat-.*\tno$' <<<"$seen" || say "on each node whose sp-stat does not answer, run: sp-watch enable --stat-only"
+  ! grep -q $'\tno$' <<<"$seen" || return 7
+}
+
+enable() {
+  [ -n "$stat_only" ] || need_all
+  need_systemd
+  read_config
+  if [ -n "$stat_only" ]; then exec systemctl enable --quiet --now sp-stat.service; fi
+  systemd-sysusers sp.conf
+  configure
+  systemctl enable --quiet --now sp-stat.service
+  write_targets
+  systemctl enable --quiet --now "${keepers[@]}"
+  systemctl restart sp-alertmanager.service
+  local end=$((SECONDS + 60))
+  while [[ $(look | grep -v ^stat-) == *$'\tno'* ]]; do
+    [ "$SECONDS" -lt "$end" ] || { status || true; fail 6 "not all parts answer: see journalctl -u 'sp-series*' -u sp-vmalert -u sp-alertmanager"; }
+    sleep 0.5
+  done
+  local unit
+  for unit in victoria-metrics prometheus-alertmanager; do
+    ! systemctl --quiet is-active "$unit.service" ||
+      say "Debian's $unit.service runs too, on all addresses. sp has no use for it: systemctl disable --now $unit"
+  done
+  status || true
+}
+
+verb='' mail=() smtp='' from='' slack_file='' slack_url='' watchdog='' forget='' stat_only='' json=''
+if [ "${1:-}" = run ]; then
+  [ $# -ge 2 ] || fail 2 "name the part. Try: sp-watch --help"
+  run "${@:2}"
+  exit
+fi
+while [ $# -gt 0 ]; do
+  [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
+  case $1 in
+    -h | --help) usage; exit 0 ;;
+    --version) exec sp-status --version ;;
+    --mail | --smtp | --from | --slack-url-file | --watchdog-url)
+      [ -n "${2:-}" ] || fail 2 "$1 needs a value. Try: sp-watch --help"
+      case $1 in
+        --mail) mail+=("$2") ;;
+        --smtp) smtp=$2 ;;
+        --from) from=$2 ;;
+        --slack-url-file) slack_file=$2 ;;
+        --watchdog-url) watchdog=$2 ;;
+      esac
+      shift
+      ;;
+    --no-delivery) forget=1 ;;
+    --stat-only) stat_only=1 ;;
+    --json) json=1 ;;
+    -*) fail 2 "there is no option $1. Try: sp-watch --help" ;;
+    *) [ -z "$verb" ] || fail 2 "one verb is enough, and '$1' is a second word. Try: sp-watch --help"; verb=$1 ;;
+  esac
+  shift
+done
+check_delivery
+[ -z "$stat_only" ] || [ "$verb" = enable ] || fail 2 "--stat-only belongs to enable"
+[ -z "$smtp$slack_file$watchdog$forget" ] || [[ -z $stat_only && $verb =~ ^(enable|configure)$ ]] ||
+  fail 2 "places for alarms belong to enable and configure, without --stat-only"
+case $verb in
+  enable) enable ;;
+  configure) need_all; read_config; configure ;;
+  disable) need_systemd; systemctl disable --quiet --now "${keepers[@]}" sp-stat.service ;;
+  status) need curl:curl jq:jq; read_config; status ;;
+  *) fail 2 "say enable, configure, disable, status or run. Try: sp-watch --help" ;;
+esac
