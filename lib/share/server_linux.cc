@@ -67,7 +67,13 @@ void FileServer::said(const std::string& line) {
     return host_.log.debug("ganesha says", {{"share", plan_.name}, {"text", text}});
   host_.log.info("ganesha says", {{"share", plan_.name}, {"text", text}});
   const bool bad = mentions(text, ":CONFIG :CRIT") || mentions(text, "No export entries found");
-  if (bad && !listens_) give_up(Error(Code::failed, "ganesha.nfsd: " + text));
+  if ((bad && !listens_) || mentions(text, ":FATAL :")) {
+    const char* const hint =
+        mentions(text, "Error binding")
+            ? " Stop any other NFS server of this node, like Debian's nfs-ganesha"
+            : "";
+    give_up(Error(Code::failed, "ganesha.nfsd: " + text + hint));
+  }
 }
 
 bool FileServer::may_listen(int socket) {

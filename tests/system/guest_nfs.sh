@@ -7,6 +7,7 @@ set -euo pipefail
 runner=${GUEST:?name the runner of a virtual machine: see guest.sh}
 # shellcheck source=tests/system/share_cluster.sh
 . "$(dirname "$0")/share_cluster.sh"
+: "${root:?}" "${dir:?}" "${net:?}"
 # shellcheck source=tests/system/guest_asks.sh
 . "$root/tests/system/guest_asks.sh"
 ip=10.99.0.50

@@ -3,6 +3,7 @@
 set -euo pipefail
 # shellcheck source=tests/system/share_cluster.sh
 . "$(dirname "$0")/share_cluster.sh"
+: "${dir:?}" "${net:?}"
 ip=10.99.0.50
 nfs() { at 4 timeout 20 nfs_tool "$ip" "$@"; }
 # A change reaches a file server a moment later, and on a busy machine a node may be taken for dead at any time.
@@ -60,12 +61,30 @@ is_same_but_restarted "the death of ganesha"
 at 4 sp-volume resize home 640M >/dev/null
 wait_for has_grown
 
-# sp-nfs alone stands still. Its ganesha runs, and answers nobody, even who reaches it.
-owner=$(field home node)
+# sp-nfs alone stands still. Its ganesha runs, and does not answer even a client that is connected, reaches it, and asks what needs no disk.
+cat >"$dir/ping.sh" <<'END'
+exec 3<>"/dev/tcp/$1/2049"
+while read -r seconds; do # the procedure NULL; says the size of the answer
+  { printf '\200\0\0\50\0\0\0\1\0\0\0\0\0\0\0\2\0\1\206\243\0\0\0\4'; head -c 20 /dev/zero; } >&3
+  timeout "$seconds" head -c 28 <&3 | wc -c
+done
+END
+ping_for() { (echo "$1" >&4) && read -r -t 30 answer <&5 && [ "$answer" = 28 ]; }
+is_connected() {
+  owner=$(field home node)
+  exec 4>&- 5<&-
+  rm -f "$dir"/{asked,answered}
+  mkfifo "$dir"/{asked,answered}
+  at "$owner" bash "$dir/ping.sh" "$ip" <"$dir/asked" >"$dir/answered" &
+  exec 4>"$dir/asked" 5<"$dir/answered"
+  ping_for 10
+}
+wait_for is_connected
 kill -STOP "$(process "nfs$owner")"
 wait_for is_elsewhere
 at "$owner" ip addr add "$ip/32" dev lo
-[ "$(at "$owner" timeout 0.7 nfs_tool "$ip" home read kept | wc -c)" = 0 ] || fail "a fenced ganesha has answered"
+! ping_for 0.5 || fail "a fenced ganesha has answered"
+exec 4>&- 5<&-
 at "$owner" ip addr del "$ip/32" dev lo
 kill -CONT "$(process "nfs$owner")"
 wait_for '! ganesha_of "$owner" >/dev/null && [ -z "$(left_by "$owner")" ]'
