@@ -1,0 +1,766 @@
+# All alarms, for vmalert or Prometheus. sp-alarms(7) is made of this file by tests/alarms/page.sh;
+# tests/alarms/cases.txt has two cases for each rule. Both rely on the layout.
+#
+# Labels: severity is warning, critical or unknown; sc says that somebody is to be called; source
+# says who has to be heard for the alarm to be true, so that its silence is not taken for a cure.
+# Annotations: summary is the sentence, fix the command to begin with, when the condition in words,
+# see the sections of sp-recovery(7).
+#
+# - Each series is read through a window, as the two engines look back differently without one.
+#   15s: what a node tells of itself. 30s: figures of the cluster, which bridges a move of
+#   management. 3m: care. 10m: what changes slowly. A series that ends is seen for its window, so
+#   `for` is longer than that where only its presence counts.
+# - Figures of the cluster lose the labels of the node that tells them by `max by`, at once.
+# - No critical alarm follows from silence alone.
+# - No increase(), changes() or predict_linear(): the engines differ at the start of a series.
+groups:
+  - name: service
+    interval: 10s
+    rules:
+      - alert: NoQuorum
+        expr: |
+          (
+            max by (cluster) (last_over_time(sp_beacon_quorum[15s])) == 0
+            or avg by (cluster) (max_over_time(up{job="sp"}[15s])) > 0.5
+          )
+          unless on (cluster) last_over_time(sp_beacon_quorum[15s]) == 1
+        for: 30s
+        labels: {severity: critical, sc: "yes"}
+        annotations:
+          summary: 'no quorum: all reads and writes stand still'
+          when: 'No beacon is part of a quorum: one says so, or most nodes answer and have none.'
+          fix: 'sp-status'
+          see: 'NO-QUORUM STATE-LOST'
+      - alert: NotServing
+        expr: |
+          max by (cluster) (last_over_time(sp_sets{state="waiting"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} disk sets do not serve: their users wait'
+          when: 'A disk set neither reads nor writes.'
+          fix: 'sp-status'
+          see: 'SETS-DOWN'
+      - alert: RequestsStuck
+        expr: |
+          max by (cluster, node, service) (last_over_time(sp_client_oldest_request_seconds[15s])) > 10
+        for: 30s
+        labels: {severity: critical, sc: "yes", source: node}
+        annotations:
+          summary: 'a request of {{ $labels.service }} on node {{ $labels.node }} has waited for {{ $value | printf "%.0f" }} s'
+          when: 'A request to a volume is older than 10 s.'
+          fix: 'sp-status'
+          see: 'REQUESTS-WAIT'
+      - alert: RequestsWait
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="REQUESTS-WAIT", severity="critical"}[30s])) > 0
+          unless on (cluster) max_over_time(sp_client_oldest_request_seconds[1m]) > 10
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'requests wait for longer than they should'
+          when: 'sp-status finds requests that wait, and RequestsStuck does not.'
+          fix: 'sp-status'
+          see: 'REQUESTS-WAIT'
+      - alert: SlowWrites
+        expr: |
+          1000 * sum by (cluster) (rate(sp_client_latency_seconds_sum{op="write"}[1m]))
+            / sum by (cluster) (rate(sp_client_latency_seconds_count{op="write"}[1m])) > 100
+        for: 2m
+        labels: {severity: critical, sc: "yes"}
+        annotations:
+          summary: 'writes take {{ $value | printf "%.0f" }} ms on average'
+          when: 'The mean of all writes of the cluster is over 100 ms.'
+          fix: 'sp-top disks'
+      - alert: ClientDown
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="CLIENT-DOWN", severity="critical"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'sp-block is down on a node with attached volumes: their users wait'
+          when: 'A node is up and has block devices, and their service is down.'
+          fix: 'sp-status'
+          see: 'CLIENT-DOWN'
+      - alert: ExportUnserved
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="EXPORT-UNSERVED", severity="critical"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'an export or a share has no owner: its hosts wait'
+          when: 'No target service that could serve an export or a share is up.'
+          fix: 'sp-status'
+          see: 'EXPORT-UNSERVED'
+      - alert: StateOld
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="STATE-OLD", severity="critical"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'disks know a newer state than the beacons, and serve nothing'
+          when: 'The beacons run with the state of an older day.'
+          fix: 'sp-status'
+          see: 'STATE-OLD'
+      - alert: ReadOnlySets
+        expr: |
+          max by (cluster) (last_over_time(sp_sets{state="read_only"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} disk sets have fewer than min_copies: writes wait'
+          when: 'A disk set has too few copies to take writes.'
+          fix: 'sp-status'
+          see: 'WRITES-WAIT'
+      - alert: BlocksLost
+        expr: |
+          max by (cluster) (last_over_time(sp_lost_ranges[30s])) > 0
+          or max by (cluster) (last_over_time(sp_findings{code="DATA-LOST", severity="critical"}[30s])) > 0
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'blocks are damaged in every copy: reads of them are errors'
+          when: 'No copy has a range whole.'
+          fix: 'sp-status'
+          see: 'DATA-LOST'
+      # A standby that lives would take over: so beside one, the active service is on a silent node.
+      - alert: ManagementInactive
+        expr: |
+          max by (cluster) (last_over_time(sp_beacon_quorum[15s])) == 1
+          unless on (cluster) last_over_time(sp_mgmt_active[15s]) == 1
+          unless on (cluster) (
+            last_over_time(sp_mgmt_active[15s]) and on (cluster) max_over_time(up{job="sp"}[15s]) == 0
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'no management service is active: volumes are served, and nothing can be changed'
+          when: 'There is a quorum, and no node that answers has an active management service.'
+          fix: 'systemctl start sp-mgmt'
+          see: 'SERVICE-DOWN'
+      - alert: ManagementStuck
+        expr: |
+          max by (cluster, node) (last_over_time(sp_mgmt_oldest_request_seconds[15s])) > 60
+        for: 20s
+        labels: {severity: critical, source: node}
+        annotations:
+          summary: 'a request to the control API on node {{ $labels.node }} has waited for {{ $value | printf "%.0f" }} s'
+          when: 'A request to the control API has had no answer for a minute.'
+          fix: 'journalctl -u sp-mgmt'
+
+  - name: hardware
+    interval: 10s
+    rules:
+      - alert: FaultSetsDown
+        expr: |
+          count by (cluster) (count by (cluster, fault_set) (
+            max by (cluster, node, disk, fault_set) (last_over_time(sp_cluster_disk_up[30s])) == 0
+            unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+          )) > 1
+        for: 2m
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'nodes, servers or disks are down in {{ $value | printf "%.0f" }} fault sets'
+          when: 'Disks of two fault sets do not serve, beside those of nodes in maintenance.'
+          fix: 'sp-status'
+          see: 'NODE-DOWN DISK-DOWN'
+      - alert: NodeDown
+        expr: |
+          max by (cluster, node, name) (last_over_time(sp_cluster_node_up[30s])) == 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'node {{ $labels.node }} ({{ $labels.name }}) is down'
+          when: 'A node is down, and is not in maintenance, or the time for that is over.'
+          fix: 'sp-check node {{ $labels.node }}'
+          see: 'NODE-DOWN MAINTENANCE'
+      - alert: ServerDown
+        expr: |
+          max by (cluster, node, service) (last_over_time(sp_cluster_service_up{kind="server"}[30s])) == 0
+          unless on (cluster, node) max by (cluster, node) (last_over_time(sp_cluster_node_up[30s])) == 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: '{{ $labels.service }} on node {{ $labels.node }} is down, with its disks'
+          when: 'A server is down on a node that is up and not in maintenance.'
+          fix: 'sp-check node {{ $labels.node }}'
+          see: 'SERVICE-DOWN'
+      # With the finding: a target service that has lost its portals is not missed.
+      - alert: ServiceDown
+        expr: |
+          (
+            max by (cluster, node, service) (last_over_time(sp_cluster_service_up{kind!~"server|block"}[30s])) == 0
+            and on (cluster) last_over_time(sp_findings{code="SERVICE-DOWN"}[30s]) > 0
+          )
+          unless on (cluster, node) max by (cluster, node) (last_over_time(sp_cluster_node_up[30s])) == 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: '{{ $labels.service }} on node {{ $labels.node }} is down'
+          when: 'A management or target service is down on a node that is up and not in maintenance.'
+          fix: 'sp-check node {{ $labels.node }}'
+          see: 'SERVICE-DOWN'
+      # One that is being tested is down as well. What is retired meanwhile goes on as DiskRetired.
+      - alert: DiskDown
+        expr: |
+          max by (cluster, node, disk) (last_over_time(sp_cluster_disk_up[30s])) == 0
+          unless on (cluster, disk) last_over_time(sp_cluster_disk_retired[30s]) == 1
+          unless on (cluster, node) max by (cluster, node, service) (last_over_time(sp_cluster_service_up{kind="server"}[30s])) == 0
+          unless on (cluster, node) max by (cluster, node) (last_over_time(sp_cluster_node_up[30s])) == 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is down'
+          when: 'A disk is missing, or out to be tested. Its node is up with all servers, and not in maintenance.'
+          fix: 'sp-check disk {{ $labels.disk }}'
+          see: 'DISK-DOWN DISK-TESTED'
+      - alert: DiskRetired
+        expr: |
+          max by (cluster, node, disk) (last_over_time(sp_cluster_disk_retired[30s])) == 1
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} has failed for good: replace it'
+          when: 'A disk is retired, and its node is not in maintenance.'
+          fix: 'sp-check disk {{ $labels.disk }}'
+          see: 'DISK-RETIRED'
+      - alert: DiskRefused
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DISK-REFUSED", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a device is not taken for the disk that it says it is'
+          when: 'A server has a copy of a disk, or one of another cluster.'
+          fix: 'sp-status'
+          see: 'DISK-REFUSED'
+      - alert: LinkDown
+        expr: |
+          max by (cluster, node) (last_over_time(sp_cluster_links_down[30s])) > 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'node {{ $labels.node }} cannot reach {{ $value | printf "%.0f" }} services that are up'
+          when: 'A service cannot reach another one, and its node is not in maintenance.'
+          fix: 'sp-status'
+          see: 'NETWORK'
+      - alert: QuorumThin
+        expr: |
+          (
+            sum by (cluster) (
+              max by (cluster, node) (last_over_time(sp_cluster_node_voting[30s]))
+              * max by (cluster, node) (last_over_time(sp_cluster_node_up[30s]))
+            )
+            <= floor(sum by (cluster) (max by (cluster, node) (last_over_time(sp_cluster_node_voting[30s]))) / 2) + 1
+          )
+          and on (cluster) (
+            (
+              max by (cluster, node) (last_over_time(sp_cluster_node_up[30s])) == 0
+              and on (cluster, node) last_over_time(sp_cluster_node_voting[30s]) == 1
+            )
+            unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+          )
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'one more voting node that is lost stops the cluster: reboot none'
+          when: 'A voting node is down without maintenance, and the quorum needs all the others.'
+          fix: 'sp-node list'
+          see: 'NODE-DOWN'
+      - alert: NodeTwice
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="NODE-TWICE", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'two hosts or processes have one number'
+          when: 'A second process with the number of one that lives is refused.'
+          fix: 'sp-status'
+          see: 'NODE-TWICE'
+      - alert: ClockOff
+        expr: |
+          max by (cluster, node) (abs(last_over_time(sp_cluster_node_clock_ahead_seconds[30s]))) > 1
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the clock of node {{ $labels.node }} is {{ $value | printf "%.0f" }} s off'
+          when: 'A clock is more than 1 s from the time of the cluster, and its node is not in maintenance.'
+          fix: 'timedatectl set-ntp true'
+          see: 'CLOCK-WRONG'
+      - alert: ClocksLeapt
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="CLOCK-WRONG", severity="warning"}[30s])) > 0
+          unless on (cluster) abs(last_over_time(sp_cluster_node_clock_ahead_seconds[30s])) > 1
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the clocks of most nodes have leapt: snapshots do not end by their dates'
+          when: 'The clocks agree with each other, and not with the last time that the cluster knew.'
+          fix: 'sp-status'
+          see: 'CLOCK-WRONG'
+      - alert: PortalDown
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="PORTAL-DOWN", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'nobody answers at the address of a portal'
+          when: 'No service holds an address of a target group that is in use.'
+          fix: 'sp-target portals'
+          see: 'PORTAL-DOWN'
+      - alert: TargetAlone
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="TARGET-ALONE", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'one service is left for a target group, or for the shares'
+          when: 'The other services are down, and not in maintenance.'
+          fix: 'sp-status'
+          see: 'TARGET-ALONE'
+      - alert: TargetTrouble
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="TARGET-TROUBLE", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a target service cannot do a part of its work'
+          when: 'It cannot raise an address, listen at a portal, or mount a share.'
+          fix: 'sp-status'
+          see: 'TARGET-TROUBLE'
+
+  - name: silence
+    interval: 10s
+    rules:
+      - alert: Silent
+        expr: |
+          (
+            max by (cluster, node) (last_over_time(up{job="sp"}[30s]))
+            or max by (cluster, node) (last_over_time(sp_cluster_node_up[30s]))
+          )
+          unless on (cluster, node) max_over_time(up{job="sp"}[30s]) == 1
+          unless on (cluster, node) max by (cluster, node) (last_over_time(sp_cluster_node_up[30s])) == 0
+          unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
+        for: 2m
+        labels: {severity: unknown}
+        annotations:
+          summary: 'nothing is heard of sp-stat on node {{ $labels.node }}'
+          when: 'A node does not answer, or is not asked. It is not known to be down or in maintenance.'
+          fix: 'systemctl status sp-stat'
+      # These two fire before any other window is over, so that Alertmanager holds back what only
+      # seems to be resolved. It waits for two minutes before it tells of them.
+      - alert: ClusterUnseen
+        expr: |
+          count by (cluster) (last_over_time(up{job="sp"}[1m]))
+          unless on (cluster) max_over_time(sp_quorum[15s]) == 1
+        labels: {severity: unknown}
+        annotations:
+          summary: 'no node tells how the cluster is'
+          when: 'The figures of the cluster do not come. It is delivered after 2 minutes.'
+          fix: 'sp-status'
+      - alert: NoSeries
+        expr: |
+          sum(absent_over_time(up{job="sp"}[15s]))
+        labels: {severity: unknown}
+        annotations:
+          summary: 'the series ask no node: no alarm can be raised'
+          when: 'Nothing is scraped. It is delivered after 2 minutes.'
+          fix: 'sp-stat targets'
+      - alert: Watchdog
+        expr: |
+          count(max_over_time(up{job="sp"}[2m]) == 1)
+        labels: {severity: none}
+        annotations:
+          summary: 'alarms work'
+          when: 'It fires as long as a node answers, and goes only to a receiver that complains when it stops.'
+          fix: 'sp-check monitor'
+
+  - name: disks
+    interval: 1m
+    rules:
+      - alert: DiskFull
+        expr: |
+          max by (cluster, node, disk) (
+            100 * last_over_time(sp_disk_used_bytes[10m]) / last_over_time(sp_disk_capacity_bytes[10m])
+          ) >= 93
+        labels: {severity: critical, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full, and takes no writes'
+          when: '93 % of the space of a disk is taken.'
+          fix: 'sp-snap space'
+          see: 'DISK-FULL'
+      - alert: ObjectsFull
+        expr: |
+          max by (cluster, node, disk) (
+            100 * last_over_time(sp_disk_objects[10m]) / last_over_time(sp_disk_objects_limit[10m])
+          ) >= 93
+        labels: {severity: critical, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects, and takes no writes'
+          when: 'A disk holds 93 % of the objects that it can.'
+          fix: 'sp-snap space'
+          see: 'DISK-FULL'
+      - alert: DiskNearlyFull
+        expr: |
+          max by (cluster, node, disk) (
+            100 * last_over_time(sp_disk_used_bytes[10m]) / last_over_time(sp_disk_capacity_bytes[10m])
+          ) >= 85
+        for: 2m
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full'
+          when: '85 % of the space of a disk is taken.'
+          fix: 'sp-volume space'
+          see: 'DISK-FULL'
+      - alert: ObjectsNearlyFull
+        expr: |
+          max by (cluster, node, disk) (
+            100 * last_over_time(sp_disk_objects[10m]) / last_over_time(sp_disk_objects_limit[10m])
+          ) >= 85
+        for: 2m
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects'
+          when: 'A disk holds 85 % of the objects that it can.'
+          fix: 'sp-volume space'
+          see: 'DISK-FULL'
+      # Today and three times the growth of a day. Two samples, where a regression would read 86400.
+      - alert: DiskFilling
+        expr: |
+          max by (cluster, node, disk) (
+            100 * (4 * last_over_time(sp_disk_used_bytes[10m]) - 3 * last_over_time(sp_disk_used_bytes[10m] offset 1d))
+              / last_over_time(sp_disk_capacity_bytes[10m])
+          ) >= 93
+          or max by (cluster, node, disk) (
+            100 * (4 * last_over_time(sp_disk_objects[10m]) - 3 * last_over_time(sp_disk_objects[10m] offset 1d))
+              / last_over_time(sp_disk_objects_limit[10m])
+          ) >= 93
+        for: 1h
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is full within 3 days, if it fills as in the last one'
+          when: 'At the pace of the last day, space or objects of a disk reach 93 % within 3 days.'
+          fix: 'sp-volume space'
+          see: 'DISK-FULL'
+      - alert: DiskSlow
+        expr: |
+          max by (cluster, disk) (
+            max by (cluster, disk, group) (last_over_time(sp_cluster_disk_group[30s]))
+            * on (cluster, disk) group_left () (
+              1000 * sum by (cluster, disk) (rate(sp_disk_latency_seconds_sum[5m]))
+                / sum by (cluster, disk) (rate(sp_disk_latency_seconds_count[5m])) > 2
+            )
+            > on (cluster, group) group_left () 5 * quantile by (cluster, group) (0.5,
+              max by (cluster, disk, group) (last_over_time(sp_cluster_disk_group[30s]))
+              * on (cluster, disk) group_left () (
+                1000 * sum by (cluster, disk) (rate(sp_disk_latency_seconds_sum[5m]))
+                  / sum by (cluster, disk) (rate(sp_disk_latency_seconds_count[5m])) > 0
+              )
+            )
+          )
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disk {{ $labels.disk }} takes {{ $value | printf "%.0f" }} ms, far longer than the others of its group'
+          when: 'The latency of a disk is over 2 ms, and over 5 times the median of a placement group that it is in.'
+          fix: 'sp-top disks'
+          see: 'DISK-ERRORS'
+      - alert: BlocksRepaired
+        expr: |
+          max by (cluster, node, disk) (
+            last_over_time(sp_disk_blocks_repaired_total[10m]) - min_over_time(sp_disk_blocks_repaired_total[1h])
+          ) > 10
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} had {{ $value | printf "%.0f" }} damaged blocks within an hour; they are mended'
+          when: 'More than 10 blocks of one disk were mended within an hour.'
+          fix: 'sp-check disk {{ $labels.disk }}'
+          see: 'DISK-ERRORS'
+      - alert: DiskAiling
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DISK-ERRORS", severity="warning"}[30s])) > 0
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a disk serves, and is slow or has needed many repairs: replace it before it fails'
+          when: 'A server complains of one of its disks.'
+          fix: 'sp-status'
+          see: 'DISK-ERRORS'
+      - alert: DrainStuck
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DISK-DRAINED", severity="warning"}[30s])) > 0
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a disk is being drained, and its copies have nowhere to go'
+          when: 'No other disk may take the copies.'
+          fix: 'sp-status'
+          see: 'DISK-DRAINED'
+      - alert: ScrubLate
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="SCRUB-LATE", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disks have not been verified in full for too long'
+          when: 'Scrubbing is paused, or does not get through.'
+          fix: 'sp-scrub status'
+          see: 'SCRUB-LATE'
+      - alert: StateCopyMissing
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="STATE-COPY", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'too few disks keep a copy of the agreed state'
+          when: 'Half of the disks have no copy, or an old one.'
+          fix: 'sp-status'
+          see: 'STATE-COPY'
+
+  - name: copies
+    interval: 1m
+    rules:
+      - alert: Degraded
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="COPIES-MISSING", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disk sets have had fewer copies than they should for half an hour'
+          when: 'Copies are missing, beside those on nodes in maintenance.'
+          fix: 'sp-status'
+          see: 'COPIES-MISSING'
+      - alert: RecoveryStalled
+        expr: |
+          (
+            max by (cluster) (last_over_time(sp_recovery_objects_left[30s])) > 0
+            and on (cluster) max by (cluster) (
+              max_over_time(sp_recovery_objects_left[2m]) - min_over_time(sp_recovery_objects_left[2m])
+            ) == 0
+          )
+          unless on (cluster) max_over_time(sp_recovery_moved_bytes[2m]) > min_over_time(sp_recovery_moved_bytes[2m])
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'recovery stands still with {{ $value | printf "%.0f" }} objects left'
+          when: 'Recovery has objects left, and copies nothing.'
+          fix: 'sp-status'
+          see: 'COPIES-MISSING'
+      - alert: CopiesCrowded
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="COPIES-CROWDED", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'disk sets have two copies in one node or fault set'
+          when: 'A drive has moved, and the copies have not moved apart yet.'
+          fix: 'sp-status'
+          see: 'COPIES-CROWDED'
+      - alert: OneCopyAllowed
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="MIN-COPIES", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a template takes writes with one copy, though it keeps more'
+          when: 'min_copies was lowered to 1, and not raised again.'
+          fix: 'sp-template list'
+          see: 'MIN-COPIES'
+      - alert: PlacementPoor
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="PLACEMENT", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a template cannot place its copies as it should'
+          when: 'Its placement group has too few disks or fault sets.'
+          fix: 'sp-placement list'
+          see: 'PLACEMENT'
+      - alert: UpgradeUnfinished
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="UPGRADE", severity="warning"}[30s])) > 0
+        for: 1h
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'something waits for nodes to be upgraded'
+          when: 'Nodes of an older version hold back a part of the work.'
+          fix: 'sp-status'
+          see: 'UPGRADE'
+      - alert: SnapshotsNearLimit
+        expr: |
+          max by (cluster) (100 * last_over_time(sp_layers[30s]) / last_over_time(sp_layers_limit[30s])) >= 80
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the cluster has {{ $value | printf "%.0f" }} % of the volumes and snapshots that it can have'
+          when: '80 % of the layers are taken.'
+          fix: 'sp-vcctl plan'
+      # Idle minutes have no mean, and are left out.
+      - record: sp:write_seconds:mean5m
+        expr: |
+          sum by (cluster) (rate(sp_client_latency_seconds_sum{op="write"}[5m]))
+            / sum by (cluster) (rate(sp_client_latency_seconds_count{op="write"}[5m])) > 0
+      - alert: WritesSlower
+        expr: |
+          (
+            1000 * sum by (cluster) (rate(sp_client_latency_seconds_sum{op="write"}[5m]))
+              / sum by (cluster) (rate(sp_client_latency_seconds_count{op="write"}[5m]))
+            > 10000 * max by (cluster) (quantile_over_time(0.5, sp:write_seconds:mean5m[7d]))
+          )
+          and on (cluster) count_over_time(sp:write_seconds:mean5m[7d]) >= 45
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'writes take {{ $value | printf "%.1f" }} ms, over ten times as long as usual'
+          when: 'The mean of all writes is over 10 times its median of the week, which needs 45 minutes with writes.'
+          fix: 'sp-top disks'
+
+  # Of prometheus-node-exporter; drives also need prometheus-node-exporter-collectors.
+  - name: hosts
+    interval: 1m
+    rules:
+      - alert: MemoryLow
+        expr: |
+          min by (cluster, node) (
+            100 * last_over_time(node_memory_MemAvailable_bytes[3m]) / last_over_time(node_memory_MemTotal_bytes[3m])
+          ) < 5
+        for: 5m
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'node {{ $labels.node }} has {{ $value | printf "%.1f" }} % of its memory left'
+          when: 'Less than 5 % of the memory of a node is available.'
+          fix: 'ps -eo rss,comm --sort=-rss'
+      - alert: DriveWorn
+        expr: |
+          max by (cluster, node, device) (100 * last_over_time(nvme_percentage_used_ratio[10m])) >= 90
+          or max by (cluster, node, device) (label_replace(
+            100 - last_over_time(smartmon_media_wearout_indicator_value[10m])
+            or 100 - last_over_time(smartmon_wear_leveling_count_value[10m]),
+            "device", "$1", "disk", "(?:/dev/)?(.*)"
+          )) >= 90
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'drive {{ $labels.device }} of node {{ $labels.node }} has used {{ $value | printf "%.0f" }} % of its life'
+          when: 'A solid-state drive says that 90 % of its life is used.'
+          fix: 'smartctl -a /dev/{{ $labels.device }}'
+      - alert: DriveErrors
+        expr: |
+          max by (cluster, node, device) (
+            last_over_time(nvme_media_errors_total[10m]) > min_over_time(nvme_media_errors_total[1d])
+            or last_over_time(nvme_critical_warning_total[10m]) > 0
+            or label_replace(last_over_time(smartmon_device_smart_healthy[10m]) == 0, "device", "$1", "disk", "(?:/dev/)?(.*)")
+          )
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'drive {{ $labels.device }} of node {{ $labels.node }} reports errors'
+          when: 'A drive has counted media errors within a day, warns, or fails its own health check.'
+          fix: 'smartctl -a /dev/{{ $labels.device }}'
+
+  # Entities are counted, not named: one cause makes thousands of them late.
+  - name: care
+    interval: 1m
+    rules:
+      - alert: TwoOwners
+        expr: |
+          max by (cluster, plan) (last_over_time(sp_dr_two_owners[3m])) == 1
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'the other site has taken plan {{ $labels.plan }} over, and its machines may run here too'
+          when: 'The other site has the newer term of a plan, and this one has not given the plan up.'
+          fix: 'sp-dr rejoin {{ $labels.plan }} --dry-run'
+      - alert: CareBrake
+        expr: |
+          max by (cluster) (last_over_time(sp_care_brake[3m])) == 1
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'far more recovery points would be deleted than usual, so none is'
+          when: 'The brake of sp-vcctl holds.'
+          fix: 'sp-vcctl plan'
+      - alert: SiteFarBehind
+        expr: |
+          count by (cluster, site) (
+            min by (cluster, site, entity) (last_over_time(sp_site_lag_seconds[3m]) / last_over_time(sp_site_objective_seconds[3m])) > 4
+          )
+        for: 5m
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'site {{ $labels.site }} is over four times the objective behind, for {{ $value | printf "%.0f" }} machines or volumes'
+          when: 'The newest point at another site is older than 4 times the objective.'
+          fix: 'sp-replicate status {{ $labels.site }}'
+      - alert: SiteLate
+        expr: |
+          count by (cluster, site) (
+            min by (cluster, site, entity) (last_over_time(sp_site_lag_seconds[3m]) / last_over_time(sp_site_objective_seconds[3m])) > 1
+          )
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'site {{ $labels.site }} misses the objective for {{ $value | printf "%.0f" }} machines or volumes'
+          when: 'The newest point at another site is older than the objective.'
+          fix: 'sp-replicate status {{ $labels.site }}'
+      - alert: SiteUnreachable
+        expr: |
+          max by (cluster, site) (last_over_time(sp_site_reachable[3m])) == 0
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'site {{ $labels.site }} does not answer'
+          when: 'No run of sp-replicate reaches a site.'
+          fix: 'sp-replicate site list'
+      - alert: PlanUntested
+        expr: |
+          time() - max by (cluster, plan) (last_over_time(sp_dr_tested_timestamp_seconds[3m]))
+            > max by (cluster, plan) (last_over_time(sp_dr_test_every_seconds[3m]))
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'plan {{ $labels.plan }} has passed no test within its test-every'
+          when: 'At the site that stands by, the last test of a plan is too old or has failed, or there was none.'
+          fix: 'sp-dr test {{ $labels.plan }}'
+      - alert: CareLate
+        expr: |
+          count by (cluster, policy) (max by (cluster, entity, policy) (last_over_time(sp_care_late[3m])) == 1)
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} machines or volumes of policy {{ $labels.policy }} get no recovery points'
+          when: 'The newest point is older than 3 times the interval of its policy.'
+          fix: 'sp-check care'
+      - alert: CareMisconfigured
+        expr: |
+          count by (cluster) (last_over_time(sp_care_misconfigured[3m]) == 1)
+          or max by (cluster) (last_over_time(sp_care_config_valid[3m])) == 0
+        for: 15m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'machines or volumes get no recovery points by mistake'
+          when: 'Volumes of one machine disagree or name an unknown policy, or the policies have faults.'
+          fix: 'sp-check care'
+      - alert: CareStopped
+        expr: |
+          max by (cluster) (last_over_time(sp_care_last_run_failed[3m])) == 1
+          or (
+            time() - max by (cluster) (last_over_time(sp_care_last_run_timestamp_seconds[3m])) > 300
+            and on (cluster) last_over_time(sp_care_entities{state=~"ok|new|late"}[3m]) > 0
+          )
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the runs of sp-vcctl fail, or there are none'
+          when: 'The last run has failed, or is older than 5 minutes while something has a policy.'
+          fix: 'journalctl -u sp-vcctl'
+      - alert: CareUnseen
+        expr: |
+          max by (cluster) (last_over_time(sp_quorum[30s])) == 1
+          unless on (cluster) last_over_time(sp_care_config_valid[3m])
+        for: 10m
+        labels: {severity: unknown, source: management}
+        annotations:
+          summary: 'nothing is heard of recovery points and sites'
+          when: 'The figures of the cluster come, and those of care do not.'
+          fix: 'sp-check care'
