@@ -16,7 +16,7 @@ Verbs:
   configure                   Write the configuration of alarms, and start nothing.
   disable                     Stop all. The series stay on the disk.
   status                      Say what answers.
-  run                         Be one part: second, minute, vmalert, alertmanager, targets, merge.
+  run                         Be one part: second, minute, vmalert, alertmanager, check, targets, merge.
 
 Options:
   -h,--help                   Print this help and exit.
@@ -118,12 +118,17 @@ run() { # part, argument...
     minute) run_series minute "$minute" 2y "${@:2}" ;;
     vmalert)
       exec vmalert -httpListenAddr="$vmalert" -enableTCP6 -rule="$share/rules/sp.yml" -datasource.url="http://$second" \
-        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -loggerLevel=WARN "${@:2}"
+        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -rule.resendDelay=1m -loggerLevel=WARN "${@:2}"
       ;;
     alertmanager)
       [[ $* == *--cluster.listen-address* ]] || set -- "$@" --cluster.listen-address=
       exec prometheus-alertmanager --web.listen-address="$alertmanager" --config.file="$etc/alertmanager.yml" \
         --storage.path="$data/alertmanager" "${@:2}"
+      ;;
+    # A node that keeps no series watches the cluster alone.
+    check)
+      [ ! -e "$etc/alertmanager.yml" ] || set -- "$@" --vmalert "$vmalert" --alertmanager "$alertmanager"
+      exec sp-check monitor "${@:2}"
       ;;
     targets) write_targets ;;
     # What is older than the retention is hidden at once, and leaves the disk at a merge.

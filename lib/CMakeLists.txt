@@ -55,6 +55,7 @@ sp_module(targetctl USES cli api map base)
 sp_module(station USES sites cli io base LIBRARIES Threads::Threads)
 sp_module(compat USES cli api base)
 sp_module(dr USES vcctl station sites keeper care base)
+sp_module(check USES dr vcctl station sites keeper cli care api base)
 
 # g++ 12 takes the storage of an empty std::optional for an uninitialised read once it inlines enough (-O2); clang++ and the sanitizers see nothing there.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -15,7 +15,7 @@ load helper
 @test "an unknown option or verb is wrong usage" {
   for command in $(commands); do
     run "$command" --no-such-option
-    assert_equal "$command $status" "$command 2"
+    assert_equal "$command $status" "$command $([ "$command" = sp-check ] && echo 3 || echo 2)" # a plugin's 2 is CRITICAL
     assert_output --partial "Try: $command"
   done
   run sp-volume frobnicate
