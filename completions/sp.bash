@@ -12,11 +12,11 @@ _sp_options() { # command, verb: its options, one a line
     "sp-bench ") printf '%s\n' '--block=SIZE' '--config=PATH' '--depth=N' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version --yes ;;
     "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-check ") printf '%s\n' '--attempts=N' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--mail=ADDRESS' --no-header '--node=N' --quiet '--sendmail=PATH' --show-config '--state=PATH' '--timeout=DURATION' --version ;;
-    "sp-check cluster") printf '%s\n' Usage: echo [SHORT-OPTION]... [STRING]... ;;
-    "sp-check node") printf '%s\n' Usage: echo [SHORT-OPTION]... [STRING]... ;;
-    "sp-check disk") printf '%s\n' Usage: echo [SHORT-OPTION]... [STRING]... ;;
-    "sp-check care") printf '%s\n' Usage: echo [SHORT-OPTION]... [STRING]... ;;
-    "sp-check sites") printf '%s\n' Usage: echo [SHORT-OPTION]... [STRING]... ;;
+    "sp-check cluster") printf '%s\n' --help ;;
+    "sp-check node") printf '%s\n' --help ;;
+    "sp-check disk") printf '%s\n' --help ;;
+    "sp-check care") printf '%s\n' --help ;;
+    "sp-check sites") printf '%s\n' --help ;;
     "sp-check monitor") printf '%s\n' '--alertmanager=ADDRESS' --help '--vmalert=ADDRESS' ;;
     "sp-compare ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--spin=DURATION' '--timeout=DURATION' --verbose --version ;;
     "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
@@ -177,34 +177,6 @@ _sp_options() { # command, verb: its options, one a line
 
 _sp_verbs() { # command: its verbs
   case "$1" in
-          --help        display this help and exit) echo      ;;
-          --version     output version information and exit) echo      ;;
-      -E             disable interpretation of backslash escapes (default)) echo      ;;
-      -e             enable interpretation of backslash escapes) echo      ;;
-      -n             do not output the trailing newline) echo      ;;
-      \0NNN   byte with octal value NNN (1 to 3 digits)) echo      ;;
-      \\      backslash) echo      ;;
-      \a      alert (BEL)) echo      ;;
-      \b      backspace) echo      ;;
-      \c      produce no further output) echo      ;;
-      \e      escape) echo      ;;
-      \f      form feed) echo      ;;
-      \n      new line) echo      ;;
-      \r      carriage return) echo      ;;
-      \t      horizontal tab) echo      ;;
-      \v      vertical tab) echo      ;;
-      \xHH    byte with hexadecimal value HH (1 to 2 digits)) echo      ;;
-      or:  echo LONG-OPTION) echo      ;;
-    ) echo                               ;;
-    Echo the STRING(s) to standard output.) echo      ;;
-    Full documentation <https://www.gnu.org/software/coreutils/echo>) echo      ;;
-    GNU coreutils online help: <https://www.gnu.org/software/coreutils/>) echo      ;;
-    If -e is in effect, the following sequences are recognized:) echo      ;;
-    NOTE: printf(1) is a preferred alternative,) echo      ;;
-    NOTE: your shell may have its own version of echo, which usually supersedes) echo      ;;
-    Report any translation bugs to <https://translationproject.org/team/>) echo      ;;
-    for details about the options it supports.) echo      ;;
-    or available locally via: info '(coreutils) echo invocation') echo      ;;
     sp-balance) echo plan apply cancel status ;;
     sp-check) echo cluster node disk care sites monitor ;;
     sp-disk) echo list show drain describe eject retest forget ;;
@@ -221,8 +193,6 @@ _sp_verbs() { # command: its verbs
     sp-template) echo list status show create update delete ;;
     sp-vcctl) echo config status plan run take hold release revert clone ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
-    the version described here.  Please refer to your shell's documentation) echo      ;;
-    which does not have issues outputting option-like strings.) echo      ;;
   esac
 }
 
@@ -310,4 +280,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete  --help        display this help and exit --version     output version information and exit -E             disable interpretation of backslash escapes (default) -e             enable interpretation of backslash escapes -n             do not output the trailing newline \0NNN   byte with octal value NNN (1 to 3 digits) \\      backslash \a      alert (BEL) \b      backspace \c      produce no further output \e      escape \f      form feed \n      new line \r      carriage return \t      horizontal tab \v      vertical tab \xHH    byte with hexadecimal value HH (1 to 2 digits) or:  echo LONG-OPTION Echo the STRING(s) to standard output. Full documentation <https://www.gnu.org/software/coreutils/echo> GNU coreutils online help: <https://www.gnu.org/software/coreutils/> If -e is in effect, the following sequences are recognized: NOTE: printf(1) is a preferred alternative, NOTE: your shell may have its own version of echo, which usually supersedes Report any translation bugs to <https://translationproject.org/team/> for details about the options it supports. or available locally via: info '(coreutils) echo invocation' sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume the version described here.  Please refer to your shell's documentation which does not have issues outputting option-like strings.
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume
