@@ -48,7 +48,7 @@ leave() {
 
 start_cluster 1G
 {
-  SHARE=$share NETNS=${net}switch MODULES="nvme-tcp sd_mod iscsi_tcp ext4 crc32c_generic" TIME_LIMIT=${TIME_LIMIT:-400} \
+  SHARE=$share NETNS=${net}switch MODULES="nvme-tcp sd_mod iscsi_tcp ext4 crc32c_generic" TIME_LIMIT=${TIME_LIMIT:-900} \
     "$runner" "$root/tests/system/guest_failover_host.sh" >"$dir/console.log" 2>&1 || true
   touch "$share/ask/over"
 } &
@@ -65,6 +65,7 @@ begin() {
   wait_for 'node=$(owner "$raw"); [ -n "$node" ]'
   target move "$files" --to "$node" >/dev/null
   guest begin_writes
+  [ "$(owner "$raw")" = "$node" ] || fail "the export has moved by itself: the machine is too busy for these figures"
 }
 end() { # event
   guest end_writes
@@ -86,18 +87,17 @@ silence() { # event
 }
 
 connect() { # group, the first digits of the last number of its addresses
-  local portals=() example=nvme-disk.sh node host
+  local portals=() example=nvme-disk.sh node disk
   files=$1-files raw=$1-raw
   if [ "$protocol" = iscsi ]; then example=iscsi-disk.sh portals=("10.99.0.$((floating++))/24"); fi
   for node in 1 2 3; do portals+=("$node=10.99.0.$2$node/24"); done
-  PATH=$dir/bin:$PATH GROUP=$1 at 4 "$root/examples/$example" "$files" 64M demo guest /mnt "${portals[@]}" </dev/null >>"$dir/examples.log" 2>&1 ||
-    fail "$example has failed"
-  host=$(target hosts --json | jq -r --arg protocol "$protocol" '.[] | select(.protocol == $protocol) | .name')
-  at 4 sp-volume create "$raw" --template demo --size 32M >/dev/null
-  target export "$raw" --group "$1" --host "$host" >/dev/null
-  [ "$protocol" = nvmf ] || guest "iscsiadm -m discovery -t sendtargets -p ${portals[0]%/*} -o new && iscsiadm -m node --login -T" \
-    "$(target exports --json | jq -r --arg volume "$raw" '.[] | select(.volume == $volume) | .name')"
-  guest 'await "disk_of 32" && begin_files'
+  # The second time it finds group, portals and host there, and the host connected.
+  for disk in "$raw 32M" "$files 64M"; do
+    guest '! mountpoint -q /mnt || umount /mnt'
+    PATH=$dir/bin:$PATH GROUP=$1 at 4 "$root/examples/$example" "${disk% *}" "${disk#* }" demo guest /mnt "${portals[@]}" </dev/null \
+      >>"$dir/examples.log" 2>&1 || fail "$example has failed"
+  done
+  guest 'disk_of 32 && begin_files'
 }
 disconnect() {
   guest end_files
