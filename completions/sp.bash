@@ -101,6 +101,10 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
     "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;
+    "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-usage volumes") printf '%s\n' --help ;;
+    "sp-usage tag") printf '%s\n' --help ;;
+    "sp-usage templates") printf '%s\n' --help ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-volume list") printf '%s\n' --help ;;
     "sp-volume show") printf '%s\n' --help ;;
@@ -191,6 +195,7 @@ _sp_verbs() { # command: its verbs
     sp-state) echo save show diff rebuild apply ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
     sp-template) echo list status show create update delete ;;
+    sp-usage) echo volumes tag templates ;;
     sp-vcctl) echo config status plan run take hold release revert clone ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
   esac
@@ -280,4 +285,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-usage sp-vcctl sp-volume

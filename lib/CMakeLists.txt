@@ -54,6 +54,7 @@ sp_module(vcctl USES keeper cli care api base)
 sp_module(targetctl USES cli api map base)
 sp_module(station USES sites cli io base LIBRARIES Threads::Threads)
 sp_module(compat USES cli api base)
+sp_module(usage USES cli api io base LIBRARIES cpp-httplib APART form_post.cc)
 sp_module(dr USES vcctl station sites keeper care base)
 sp_module(check USES dr vcctl station sites keeper cli care api base)
 

@@ -1,0 +1,74 @@
+// sp-usage: space and operations of a day or a month, from the series of minutes.
+//   sp-usage [volumes | tag KEY | templates] [--day DAY | --month MONTH] [--csv | --json]
+// Exit codes: sp(7).
+#include <cstdio>
+#include <ctime>
+
+#include "cli/exit_code.h"
+#include "cli/options.h"
+#include "usage/print.h"
+
+using namespace sp;
+
+namespace {
+
+struct Values {
+  cli::ClusterOptions cluster;
+  cli::OutputOptions output;
+  std::string day, month, tag;
+  bool csv = false;
+  std::chrono::milliseconds timeout{60'000};
+  usage::Period period;
+};
+
+Status choose_period(Values& v) {
+  if (!v.day.empty() && !v.month.empty())
+    return Error(Code::invalid, "--day and --month: one is enough");
+  const int64_t seconds = std::time(nullptr);
+  SP_TRY(v.period, v.day.empty() ? usage::parse_month(v.month.empty() ? "this" : v.month, seconds)
+                                 : usage::parse_day(v.day, seconds));
+  return {};
+}
+
+Status print_report(const Values& v, usage::By by) {
+  if (by == usage::By::tag && v.tag.empty()) return Error(Code::invalid, "KEY is empty");
+  if (v.csv && v.output.format != cli::Format::table)
+    return Error(Code::invalid, "--csv contradicts --json and --format");
+  SP_TRY(const auto config, v.cluster.load());
+  const usage::Store store(config.minute_series, config.cluster_name, v.timeout);
+  SP_TRY(const auto report, usage::make_report(store, config.cluster_name, v.period, {by, v.tag}));
+  const auto text =
+      v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);
+  if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() || std::fflush(stdout) != 0)
+    return Error(Code::io, "the report is not whole: writing it failed");
+  std::fputs(usage::gap_warnings(report).c_str(), stderr);
+  return {};
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  Values v;
+  cli::Options options("sp-usage", "Space and operations of a day or a month (UTC).");
+  v.cluster.add(options);
+  v.output.add(options);
+  options.flag("--csv", v.csv, "Print CSV for spreadsheets.");
+  options.text("--day", "DAY", v.day, "Like 2026-12-24, today or yesterday.");
+  options.text("--month", "MONTH", v.month, "Like 2026-12, this (default) or last.");
+  options.duration("--timeout", v.timeout, "How long to wait for each answer of the series.");
+  options.check([&] { return choose_period(v); });
+  const auto report = [&v](usage::By by) {
+    return [&v, by]() -> int {
+      const Status done = print_report(v, by);
+      return done.ok() ? cli::exit_done : cli::fail("sp-usage", done.error());
+    };
+  };
+  options.verb("volumes", "A row for each volume with its snapshots (default).")
+      .run(report(usage::By::volume));
+  options.verb("tag", "A row for each value of a tag, such as tenant.")
+      .argument("KEY", v.tag, "Name of the tag.")
+      .run(report(usage::By::tag));
+  options.verb("templates", "A row for each template.").run(report(usage::By::template_name));
+  options.verb_optional().run(report(usage::By::volume));
+  return options.execute(argc, argv);
+}
