@@ -41,6 +41,7 @@ class NvmfPath final : public WirePath {
   static constexpr size_t io_queues = 2, queue_entries = 32, admin_capsule_bytes = 8192;
   static constexpr uint32_t pdu_bytes_max = 2u << 20, page_bytes = 4096;
   static constexpr uint8_t fabrics = 0x7f, ana_log = 0x0c;
+  static constexpr uint16_t queue_deleted = 0x008;  // a status
 
   struct Completion {
     uint16_t status = 0;  // type and code
@@ -216,6 +217,7 @@ class NvmfPath final : public WirePath {
     const uint64_t opcode = little_at(request.entry.bytes, 0, 1);
     ask(queues_[0], std::move(request), [this, opcode, then](const Completion& done) {
       if (done.status == 0) return then(done);
+      if (done.status == queue_deleted) return lose("the controller has ended");
       fail(fmt::format("admin command {:#x} ends with status {:#x}", opcode, done.status));
     });
   }

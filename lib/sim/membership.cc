@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/client_id.h"
+
 namespace sp::sim {
 
 namespace {
@@ -189,6 +191,10 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
     return;
   }
   if (std::exchange(change.hasty, false) && holds_its_disks(node, map)) return remove(node, change);
+  for (const auto& [address, portal] : map.portals)
+    if (portal.home != 0 && service_of_client(portal.home).node == node.id)
+      return ask(change,
+                 Management::post("SpTargetPortalDelete", R"({"address":")" + address + R"("})"));
   std::vector<DiskId> disks;
   if (node.server) {
     const std::set<DiskId> held = held_by(node, map);
@@ -205,6 +211,7 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
       if (in_a_set(map, disk)) return;
     node.server->retired = true;
     cluster_.end_server(node, io::SimHost::Death::process);
+    if (cluster_.lodgers != nullptr) cluster_.lodgers->end(node.id, io::SimHost::Death::process);
     if (!forget_disks(node, change, map)) return;
   }
   if (let_another_vote(node, change, map) && may_ask(change)) remove(node, change);

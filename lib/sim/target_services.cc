@@ -25,6 +25,8 @@ ClientId target_client_of(const TargetServices::Process& process) {
   return map::target_client(process.protocol, process.node);
 }
 
+bool runs_services(const Cluster::Node& node) { return node.belongs && !node.server->retired; }
+
 }  // namespace
 
 TargetServices::TargetServices(Cluster& cluster, Options options)
@@ -138,7 +140,7 @@ TargetServices::Process* TargetServices::owner_of(VolumeId volume) {
 }
 
 void TargetServices::start(Process& process) {
-  if (process.service || !cluster_.node(process.node).belongs) return;
+  if (process.service || !runs_services(cluster_.node(process.node))) return;
   if (!process.host->alive()) process.host->restart();
   const client::StandaloneOptions node = cluster_.standalone_options(process.node);
   target::ServiceOptions options;
@@ -227,7 +229,7 @@ std::string TargetServices::unsettled() const {
   const map::Map* const map = cluster_.newest_map();
   if (map == nullptr) return "no beacon runs";
   for (const Process& process : processes_)
-    if (cluster_.node(process.node).belongs)
+    if (runs_services(cluster_.node(process.node)))
       if (auto wrong = unserved(*map, process); !wrong.empty()) return wrong;
   for (const auto& [address, portal] : map->portals)
     if (portal.holder == 0 && !portal.fixed) return address + " has no holder";
