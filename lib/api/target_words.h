@@ -28,7 +28,7 @@ struct ServiceWords {
 };
 Result<ServiceWords> parse_service(std::string_view text);  // "NODE[.K]"
 
-// "DHHC-1:HASH:BASE64:" (NVMe Base 2.2, 8.3.4.5.8): its form, the length of the key, its CRC-32.
+// Whether wire::parse_host_key takes it.
 Status check_nvme_secret(std::string_view secret);
 
 }  // namespace sp::api

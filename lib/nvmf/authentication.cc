@@ -1,5 +1,7 @@
 #include "nvmf/authentication.h"
 
+#include "wire/host_key.h"
+
 namespace sp::nvmf {
 namespace {
 
@@ -9,15 +11,6 @@ constexpr uint8_t id_host_success = 4, id_host_failure = 0xf0, id_target_failure
 constexpr size_t message_head_bytes = 16, descriptor_bytes = 64, ids_max = 30;
 constexpr wire::Hash hashes[] = {wire::Hash::sha256, wire::Hash::sha384, wire::Hash::sha512};
 constexpr uint32_t bits_of_groups[] = {0, 2048, 3072, 4096, 6144, 8192};
-
-uint32_t crc32_of_key(Bytes bytes) {  // IEEE 802.3
-  uint32_t crc = ~0u;
-  for (const std::byte byte : bytes) {
-    crc ^= static_cast<uint8_t>(byte);
-    for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ (0xedb88320 & (0 - (crc & 1)));
-  }
-  return ~crc;
-}
 
 // In a time that says nothing of where they differ.
 bool same_response(Bytes one, Bytes other) {
@@ -35,18 +28,10 @@ std::optional<uint8_t> first_offered(Bytes offered, std::initializer_list<uint8_
 }  // namespace
 
 std::optional<wire::Secret> key_of_secret(std::string_view text, std::string_view name) {
-  constexpr std::string_view prefix = "DHHC-1:0";
-  if (!text.starts_with(prefix) || text.size() < 11 || text[9] != ':' || !text.ends_with(':'))
-    return std::nullopt;
-  const int transformation = text[8] - '0';
-  auto key = wire::from_base64(text.substr(10, text.size() - 11));
-  if (transformation < 0 || transformation > 3 || !key) return std::nullopt;
-  const size_t size = key->size() - sizeof(uint32_t);
-  if (size != 32 && size != 48 && size != 64) return std::nullopt;
-  if (field_at<uint32_t>(*key, size) != crc32_of_key(Bytes(*key).first(size))) return std::nullopt;
-  key->resize(size);
-  if (transformation == 0) return key;
-  return wire::hmac(hashes[transformation - 1], *key,
+  const auto parsed = wire::parse_host_key(text);
+  if (!parsed.ok()) return std::nullopt;
+  if (parsed->transformation == 0) return parsed->key;
+  return wire::hmac(hashes[parsed->transformation - 1], parsed->key,
                     {as_bytes(name), as_bytes("NVMe-over-Fabrics")});
 }
 
