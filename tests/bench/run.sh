@@ -183,6 +183,9 @@ echo
 section "Limits and neighbours" "\`limits_bench.sh\`: disks in memory."
 SECONDS_EACH=$seconds "$root/tests/bench/limits_bench.sh"
 echo
+section "NVMe/TCP and iSCSI" "\`targets.sh\`"
+"$root/tests/bench/targets.sh"
+echo
 section "Scrubbing" "\`scrub.sh\`"
 "$root/tests/bench/scrub.sh"
 echo
