@@ -117,10 +117,12 @@ std::vector<HostPath::Options> TargetServices::paths(VolumeId volume, uint32_t h
   const map::Export& row = map.exports.at(volume);
   const map::Protocol protocol = map.target_groups.at(row.group).protocol;
   const bool nvmf = protocol == map::Protocol::nvmf;
+  // A controller of the same host id at the same portal would end that of another volume.
+  const uint64_t id = uint64_t{volume} * hosts_count + host;
   std::vector<HostPath::Options> all;
   for (const auto& [address, portal] : map.portals)
     if (portal.group == row.group && (portal.home != 0) == nvmf)
-      all.push_back({io::Address::parse(address).value(), initiator_name(protocol, host), host + 1,
+      all.push_back({io::Address::parse(address).value(), initiator_name(protocol, host), id,
                      nvmf ? subsystem_name(map, row.group) : row.name, row.number});
   return all;
 }

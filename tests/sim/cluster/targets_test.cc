@@ -217,8 +217,14 @@ TEST_CASE("targets: hosts of both protocols work through faults, and the run rep
   RunOptions options;
   options.pins = {{Knob::targets, 3}, {Knob::nodes, 3},   {Knob::networks, 2}, {Knob::paths, 3},
                   {Knob::holds, 0},   {Knob::cameras, 0}, {Knob::admins, 0},   {Knob::rebuild, 0}};
+  std::string first;  // hosts that end each other's paths would do next to nothing
+  options.line_sink = [&first](std::string_view line) {
+    for (const char* const words : {"tools: fault ", "path lost"})
+      if (first.empty() && line.find(words) != line.npos) first = words;
+  };
   const ClusterRunResult result = run_cluster(options);
   CHECK_EQ(result.failure, "");
+  CHECK_EQ(first, "tools: fault ");
   CHECK_EQ(run_cluster(options).trace_hash, result.trace_hash);
 }
 
