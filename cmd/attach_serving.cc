@@ -45,10 +45,12 @@ Status check(const Serving& serving) {
 // `options` has what all three protocols need.
 Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
                                     target::Lone::Options options, const std::string& names) {
+  const wire::Identity self = options.member.self;
   if (!serving.socket.empty()) {
     SP_TRY(auto service,
            attach::NbdService::start(daemon.host(), std::move(options.member), serving.socket,
                                      options.id_text, options.ended, options.room_wait));
+    daemon.show(self.cluster, self.service, service->follower.get());
     daemon.ready(names + " on " + serving.socket);
     return std::shared_ptr<void>(std::move(service));
   }
@@ -56,6 +58,7 @@ Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
   options.make_front = serving.nvmf.empty() ? iscsi::make_server : nvmf::make_server;
   SP_TRY(options.address, address_of(serving));
   SP_TRY(auto service, target::Lone::start(daemon.host(), std::move(options)));
+  daemon.show(self.cluster, self.service, service.get());
   daemon.ready(names + " on " + serving.nvmf + serving.iscsi);
   return std::shared_ptr<void>(std::move(service));
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "bench_tables.h"
+#include "client/servers.h"
 #include "standalone_options.h"
 
 namespace sp::bench {
@@ -37,6 +38,11 @@ class Run {
       measured_.processes = find_processes(listeners_of(map));
       measured_.processes.push_back({"client", getpid()});
       if (isatty(STDERR_FILENO) != 0) show_progress(0);
+      const wire::Identity& self = session_->client()->servers().self();
+      daemon_.show(self.cluster, self.service, [this](meter::Snapshot& snapshot) {
+        if (client::Standalone* const client = session_->client())
+          client->servers().meters().describe(client->member().map(), snapshot);
+      });
     };
     events.counting = [this] { sample(measured_.usage_before); };
     events.counted = [this] { sample(measured_.usage_after); };

@@ -40,6 +40,11 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   SP_TRY(auto service,
          beacon::Beacon::start(daemon.host(), std::move(options),
                                [&daemon](const Error& why) { daemon.finish(Status(why)); }));
+  daemon.show(config.cluster_id, {ServiceKind::beacon, node.id, 1},
+              [raw = service.get(), self = node.id](meter::Snapshot& snapshot) {
+                const beacon::View view = raw->view();
+                snapshot.service.has_quorum = view.leader == self ? view.leads : view.leader != 0;
+              });
   daemon.ready("node " + std::to_string(node.id) + " of cluster " + config.cluster_name);
   return std::shared_ptr<void>(std::move(service));
 }

@@ -67,6 +67,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   SP_TRY(running->service,
          attach::BlockService::start(daemon.real(), std::move(membership), options,
                                      [&daemon](const std::string& s) { daemon.ready(s); }));
+  daemon.show(config.cluster_id, {ServiceKind::client, node.id, 1}, running->service.get());
   daemon.on_stop = [&daemon, service = running->service.get()] {
     service->stop([&daemon](Status s) { daemon.finish(std::move(s)); });
   };

@@ -44,7 +44,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   };
   auto handle = [service = running->service.get()](api::Request request,
                                                    Callback<void(api::Response)> done) {
-    service->api().handle(std::move(request), std::move(done));
+    service->handle(std::move(request), std::move(done));
   };
   // A service that nobody can ask must not stay the active one.
   api::HttpOptions http{.token = std::move(token),
@@ -55,6 +55,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     SP_TRY(running->floating,
            api::HttpServer::start({config.floating_address, config.api_port}, post, handle, http));
   }
+  daemon.show(config.cluster_id, options.self.service, running->service.get());
   daemon.ready("answers on " + address.text());
   return std::shared_ptr<void>(std::move(running));
 }

@@ -24,8 +24,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   if (!way.empty()) {
     SP_TRY(options.way, attach::parse_way(way));
   }
+  constexpr uint8_t instance = map::target_instance(map::Protocol::nfs, 1);
   if (!release) {
-    constexpr uint8_t instance = map::target_instance(map::Protocol::nfs, 1);
     SP_CHECK(cli::claim_client_instance(config, own.id, instance));
     SP_TRY(options.member,
            cli::member_options(daemon.host(), config, own, ServiceKind::client, instance, {}));
@@ -35,8 +35,9 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
            if (release || !status.ok()) return daemon.finish(std::move(status));
            daemon.ready("serves the shares that it is given");
          }));
-  if (!release)
-    daemon.on_stop = [&daemon, raw = node.get()] { raw->stop([&daemon] { daemon.finish(); }); };
+  if (release) return std::shared_ptr<void>(node);
+  daemon.show(config.cluster_id, {ServiceKind::client, own.id, instance}, node.get());
+  daemon.on_stop = [&daemon, raw = node.get()] { raw->stop([&daemon] { daemon.finish(); }); };
   return std::shared_ptr<void>(node);
 }
 

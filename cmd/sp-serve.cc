@@ -69,6 +69,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   daemon.on_stop = [&daemon, raw = service.get()] {
     raw->server->save_indexes([&daemon](Status status) { daemon.finish(std::move(status)); });
   };
+  daemon.show(config.cluster_id, {ServiceKind::server, node.id, found->first},
+              service->server.get());
   daemon.ready("server " + std::to_string(instance) + " of node " + std::to_string(node.id));
   return std::shared_ptr<void>(std::move(service));
 }

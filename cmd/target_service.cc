@@ -30,6 +30,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   running->addresses = target::make_addresses(daemon.host().log);
   running->service =
       std::make_unique<target::Service>(daemon.host(), std::move(options), *running->addresses);
+  daemon.show(config.cluster_id, {ServiceKind::client, node.id, instance}, running->service.get());
   daemon.ready(name);
   return std::shared_ptr<void>(std::move(running));
 }

@@ -176,6 +176,14 @@ _sp_options() { # command, verb: its options, one a line
     "sp-target hosts") printf '%s\n' --help ;;
     "sp-target exports") printf '%s\n' --help ;;
     "sp-target sessions") printf '%s\n' --help --refused ;;
+    "sp-stat ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--listen=ADDRESS' --no-header '--node=N' '--refresh=DURATION' --show-config '--timeout=DURATION' --version ;;
+    "sp-stat print") printf '%s\n' --help '--parts=LIST' ;;
+    "sp-stat targets") printf '%s\n' --help ;;
+    "sp-top ") printf '%s\n' --batch '--config=PATH' '--count=N' --exact '--format=table|tsv|json' --help '--interval=DURATION' --json --no-header '--node=N' '--rows=N' --show-config '--sort=iops|bytes|latency' --version ;;
+    "sp-top volumes") printf '%s\n' --help ;;
+    "sp-top disks") printf '%s\n' --help ;;
+    "sp-top servers") printf '%s\n' --help ;;
+    "sp-top nodes") printf '%s\n' --help ;;
   esac
 }
 
@@ -192,9 +200,11 @@ _sp_verbs() { # command: its verbs
     sp-scrub) echo start pause continue status ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
+    sp-stat) echo print targets ;;
     sp-state) echo save show diff rebuild apply ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
     sp-template) echo list status show create update delete ;;
+    sp-top) echo volumes disks servers nodes ;;
     sp-usage) echo volumes tag templates ;;
     sp-vcctl) echo config status plan run take hold release revert clone ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
@@ -285,4 +295,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-state sp-status sp-target sp-template sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume

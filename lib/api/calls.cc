@@ -12,6 +12,7 @@
 #include "api/emptier.h"
 #include "api/expiry.h"
 #include "api/prefixes.h"
+#include "api/status_parts.h"
 #include "api/token.h"
 
 namespace sp::api {
@@ -26,6 +27,8 @@ constexpr Call table[] = {
     {"GET", "TasksList", tasks_list},
     {"GET", "FaultSetsList", fault_sets_list},
     {"GET", "SpStatus", status_summary, true},
+    {"GET", "SpFigures", status_figures, true},
+    {"GET", "SpSpaceFigures", space_figures},
     {"GET", "SpStateSave", state_save},
     {"GET", "SpNodesList", nodes_list},
     {"POST", "SpNodeAdd", node_add},

@@ -157,7 +157,7 @@ void put_findings(Json& json, const Findings& findings) {
   json.end_array().put("severity", worst == Severity::note ? "ok" : severity_text(worst));
 }
 
-void report_status(const ContextPtr& context, const Result<Reports>& reports) {
+void report_status(const ContextPtr& context, const Result<Reports>& reports, bool figures) {
   static const Reports none;
   const map::Map& map = context->map();
   const bool quorum =
@@ -189,18 +189,24 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports) {
     disk_warnings(map, known, context->time_ms(), findings);
   }
   put_findings(json, findings);
+  if (figures) put_figures(json, *context, known, findings);
   json.end_object();
   context->reply(json.take());
 }
 
-}  // namespace
-
-void status_summary(const ContextPtr& context) {
+void ask_for_status(const ContextPtr& context, bool figures) {
   if (!context->member().connected())
     return report_status(context,
                          Error(Code::unreachable, service_text(context->self()) + " waits for " +
-                                                      context->member().waits_for()));
-  context->reports([context](Context::Reports reports) { report_status(context, reports); });
+                                                      context->member().waits_for()),
+                         figures);
+  context->reports(
+      [context, figures](Context::Reports reports) { report_status(context, reports, figures); });
 }
+
+}  // namespace
+
+void status_summary(const ContextPtr& context) { ask_for_status(context, false); }
+void status_figures(const ContextPtr& context) { ask_for_status(context, true); }
 
 }  // namespace sp::api

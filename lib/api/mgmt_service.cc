@@ -7,7 +7,8 @@
 namespace sp::api {
 
 MgmtService::MgmtService(io::Host& host, member::Options options, std::string token,
-                         std::chrono::milliseconds keep_deleted) {
+                         std::chrono::milliseconds keep_deleted)
+    : clock_(host.clock), self_(options.self) {
   options.with_buckets = true;
   const ServiceId self = options.self.service;
   const uint64_t start_id = options.self.start_id;
@@ -26,6 +27,30 @@ MgmtService::MgmtService(io::Host& host, member::Options options, std::string to
   std::shared_ptr<UsageCount> usage = UsageCount::make(host, *member_, std::move(servers));
   api_ =
       Api::make(host, *member_, {self, std::move(token), start_id, std::move(usage), keep_deleted});
+}
+
+void MgmtService::handle(Request request, Callback<void(Response)> done) {
+  // VolumesReassignWait and the like take as long as their clients do.
+  if (request.path.find("Wait") != std::string::npos)
+    return api_->handle(std::move(request), std::move(done));
+  const uint64_t id = ++request_last_;
+  pending_.emplace(id, Pending{clock_.now(), std::move(done)});
+  api_->handle(std::move(request), [this, id](Response response) {
+    pending_.extract(id).mapped().done.call_once(std::move(response));
+  });
+}
+
+void MgmtService::describe(meter::Snapshot& snapshot) const {
+  const map::Map& map = member_->map();
+  const auto row = map.services.find(self_.service);
+  const io::Instant now = clock_.now();
+  snapshot.service.is_active = map.cluster.active_mgmt == self_.service &&
+                               row != map.services.end() && row->second.start_id == self_.start_id;
+  snapshot.service.has_quorum = now < member_->lease_until();
+  snapshot.service.requests = pending_.size();
+  if (!pending_.empty())
+    snapshot.service.oldest_request_ns =
+        static_cast<uint64_t>((now - pending_.begin()->second.since).count());
 }
 
 std::string MgmtService::waits_for() const {

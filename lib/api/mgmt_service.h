@@ -1,10 +1,12 @@
 // MgmtService: one management service: a Member with the key-value store, and the Api over it. HTTP
 // is the affair of the program (http_server.h). Thread rule: one reactor.
 #pragma once
+#include <map>
 #include <memory>
 #include <string>
 
 #include "api/api.h"
+#include "meter/snapshot.h"
 
 namespace sp::api {
 
@@ -15,6 +17,9 @@ class MgmtService {
   MgmtService(io::Host& host, member::Options options, std::string token,
               std::chrono::milliseconds keep_deleted);
   Api& api() { return *api_; }
+  // As of the Api, but counted.
+  void handle(Request request, Callback<void(Response)> done);
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
   const member::Member& member() const { return *member_; }
   member::Member& member() { return *member_; }
   Callback<void()> on_map_changed;  // for what else works beside the Api
@@ -22,6 +27,14 @@ class MgmtService {
   std::string waits_for() const;
 
  private:
+  struct Pending {
+    io::Instant since;
+    Callback<void(Response)> done;
+  };
+  const io::Clock& clock_;
+  const wire::Identity self_;
+  std::map<uint64_t, Pending> pending_;  // the oldest first
+  uint64_t request_last_ = 0;
   std::unique_ptr<member::Member> member_;
   // Destroyed first: then the requests that the Member's completions hold need no answer any more.
   // Set in the constructor, before the Member's first event.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,8 @@
 #include "member/member.h"
 
 namespace sp::api {
+
+class Context;
 
 using Reports = std::vector<member::ServiceReport>;
 // Disks that are nearly full or full, in per cent.
@@ -31,5 +34,11 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
 void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& findings);
 void put_waiting(Json& json, const map::Map& map, const Reports& reports, const FullDisks& full,
                  Findings& findings);
+// status_figures.cc
+void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
+
+// The calls for sp-stat.
+void status_figures(const std::shared_ptr<Context>& context);
+void space_figures(const std::shared_ptr<Context>& context);
 
 }  // namespace sp::api

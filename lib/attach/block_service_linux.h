@@ -41,6 +41,9 @@ class BlockService {
                                                      const BlockServiceOptions& options,
                                                      Ready ready);
   void stop(Callback<void(Status)> done);
+  void describe(meter::Snapshot& snapshot) const {
+    if (follower_) follower_->describe(snapshot);
+  }
 
  private:
   explicit BlockService(io::RealHost& real);

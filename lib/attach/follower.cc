@@ -91,6 +91,10 @@ Follower::Follower(io::Host& host, member::Options options, Presenter& presenter
 
 Follower::~Follower() { *alive_ = false; }
 
+void Follower::describe(meter::Snapshot& snapshot) const {
+  servers_->meters().describe(member_->map(), snapshot);
+}
+
 size_t Follower::presented() const {
   size_t count = 0;
   for (const auto& [id, entry] : entries_) count += entry->told;

@@ -22,6 +22,7 @@
 
 #include "client/volume.h"
 #include "member/member.h"
+#include "meter/snapshot.h"
 
 namespace sp::attach {
 
@@ -66,6 +67,7 @@ class Follower {
   size_t presented() const;  // volumes that are ready
   // Volumes that should be, and are not; none before the cluster has told of them.
   std::optional<size_t> missing() const;
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
 
  private:
   struct Entry;

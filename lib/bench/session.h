@@ -32,6 +32,7 @@ class Session {
   void stop();
   // What was counted up to now; null before the load has begun.
   const LoadResult* now() const { return load_ ? &load_->now() : nullptr; }
+  client::Standalone* client() const { return attached_.get(); }  // null while not attached
 
  private:
   void abandon();

@@ -121,6 +121,7 @@ int run_daemon(const std::string& name, const DaemonOptions& options,
   if (!service.ok()) return fail(name, service.error());
   if (!daemon.finished_) (*real)->run();
   daemon.on_stop.reset();
+  daemon.outlet_.reset();
   service = std::shared_ptr<void>();
   return daemon.outcome_.ok() ? exit_done : fail(name, daemon.outcome_.error());
 }

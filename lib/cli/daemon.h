@@ -21,6 +21,7 @@
 #include "base/result.h"
 #include "cli/options.h"
 #include "io/host.h"
+#include "meter/outlet_linux.h"
 
 namespace sp::io {
 class RealHost;
@@ -46,6 +47,14 @@ class Daemon {
   // The service does its work from now on; `status` is shown by systemctl status. Later calls only
   // change the status.
   void ready(const std::string& status);
+  // From now on sp-stat can ask this process, as that service.
+  void show(ClusterId cluster, ServiceId service, meter::Outlet::Describe describe) {
+    outlet_ = meter::Outlet::open(real_, cluster, service, std::move(describe));
+  }
+  template <class Service>
+  void show(ClusterId cluster, ServiceId id, Service* service) {
+    show(cluster, id, [service](meter::Snapshot& snapshot) { service->describe(snapshot); });
+  }
   // Ends the service: with success, or with an error that is printed and decides the exit code.
   void finish(Status status = {});
   // Asked when a signal wants the service to end; it calls finish() in its own time.
@@ -59,6 +68,7 @@ class Daemon {
   std::string name_;
   const bool once_;
   Status outcome_;
+  std::unique_ptr<meter::Outlet> outlet_;
   bool stopping_ = false, ready_ = false, finished_ = false;
 };
 

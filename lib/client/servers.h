@@ -18,6 +18,7 @@
 
 #include "base/callback.h"
 #include "base/turns.h"
+#include "client/meters.h"
 #include "client/volume.h"
 #include "io/host.h"
 #include "map/map.h"
@@ -36,6 +37,7 @@ class Servers {
 
   const wire::Identity& self() const { return self_; }
   const Tuning& tuning() const { return tuning_; }
+  Meters& meters() { return meters_; }
   // message.request is filled in here. `volume`: whose turn it takes, or 0.
   void request(const map::Service& server, VolumeId volume, wire::Message message, Reply reply);
   size_t open_requests() const;  // sent or waiting
@@ -105,6 +107,7 @@ class Servers {
   wire::ClusterKey key_;
   wire::Identity self_;
   Tuning tuning_;
+  Meters meters_{host_.clock};
   std::map<ServiceId, std::unique_ptr<Link>> links_;
   uint64_t detour_last_ = 0;  // number given to one
   io::Timer tick_timer_;

@@ -129,7 +129,12 @@ void VolumeImpl::flush(Done done) {
   });
 }
 
-void VolumeImpl::close() {
+void VolumeImpl::open(const VolumeHandle& handle) {
+  meter_ = &servers_->meters().open(options_.volume, handle);
+}
+
+void VolumeImpl::close(const VolumeHandle& handle) {
+  servers_->meters().close(*std::exchange(meter_, nullptr), handle);
   closed_ = true;
   pieces_.clear();
   waiting_.clear();
@@ -153,7 +158,11 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
   const Kind kind = operation->kind;
   const uint64_t offset = operation->offset;
   const Bytes from = operation->from;
+  const io::Instant now = host_.clock.now();
+  operation->size = size;
+  operation->begun = std::min(now, std::exchange(held_since_, io::Instant::never()));
   operation->error = refusal(kind, offset, size);
+  ++operations_open_;
   if (operation->error || size == 0) return end_later(operation);
   const uint32_t draw = SP_BUGGIFY(client_pieces_small, host_);
   const uint64_t small = (1 + draw % 8) * uint64_t{limits::block_bytes};
@@ -172,7 +181,7 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
     piece.first_block = static_cast<uint16_t>(in_object / limits::block_bytes);
     piece.block_count = static_cast<uint16_t>(length / limits::block_bytes);
     piece.at = at;
-    piece.since = host_.clock.now();
+    piece.since = now;
     if (pieces_.empty()) oldest_since_ = piece.since;
     ++operation->pieces_open;
     enqueue(pieces_.emplace(piece.id, std::move(piece)).first->second);
@@ -183,12 +192,24 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
 
 void VolumeImpl::end_later(const std::shared_ptr<Operation>& operation) {
   host_.reactor.post([self = shared_from_this(), operation] {
-    if (self->closed_) return;
-    if (operation->error)
-      operation->done.call_once(std::move(*operation->error));
-    else
-      operation->done.call_once(Status());
+    if (!self->closed_) self->end(*operation);
   });
+}
+
+void VolumeImpl::end(Operation& operation) {
+  if (operation.kind != Kind::look_up && meter_ != nullptr) {
+    --operations_open_;
+    if (operation.error) ++meter_->figures.errors;
+    if (operation.kind == Kind::discard)
+      ++meter_->figures.discards;
+    else
+      servers_->meters().count(*meter_, changes(operation.kind),
+                               operation.error ? 0 : operation.size, operation.begun);
+  }
+  if (operation.error)
+    operation.done.call_once(std::move(*operation.error));
+  else
+    operation.done.call_once(Status());
 }
 
 void VolumeImpl::enqueue(Piece& piece) {

@@ -5,8 +5,10 @@
 namespace sp::client {
 
 VolumeHandle::VolumeHandle(io::Host& host, std::shared_ptr<VolumeImpl> engine)
-    : host_(host), engine_(std::move(engine)), limits_(engine_->limits()), timer_(host.reactor) {}
-VolumeHandle::~VolumeHandle() { engine_->close(); }
+    : host_(host), engine_(std::move(engine)), limits_(engine_->limits()), timer_(host.reactor) {
+  engine_->open(*this);
+}
+VolumeHandle::~VolumeHandle() { engine_->close(*this); }
 
 uint64_t VolumeHandle::size_bytes() const { return engine_->size_bytes(); }
 bool VolumeHandle::read_only() const { return engine_->read_only(); }
@@ -69,6 +71,7 @@ void VolumeHandle::let_go() {
     const io::Instant at = limiter_.free_at(limits_);
     if (at > now && !engine_->fenced()) return timer_.arm(at - now, [this] { let_go(); });
     limiter_.begin(limits_, held_.front().bytes(), held_.front().since);
+    engine_->held_since(held_.front().since);
     begin(std::move(held_.front()));
     held_.pop_front();
   }
@@ -84,6 +87,8 @@ void VolumeHandle::map_changed() {
   }
   let_go();
 }
+
+uint64_t VolumeHandle::operations_open() const { return held_.size() + engine_->operations_open(); }
 
 VolumeCounters VolumeHandle::counters() const {
   VolumeCounters counters = engine_->counters();

@@ -34,6 +34,7 @@ class VolumeHandle final : public Volume {
   void map_changed() override;
   void detaching() override;
   VolumeCounters counters() const override;
+  uint64_t operations_open() const;  // reads, writes and discards, also those held back
   std::string waits_for() const override;
   void on_fenced(Callback<void()> fenced) override;
 

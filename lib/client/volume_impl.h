@@ -46,7 +46,9 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   VolumeCounters counters() const override;
   std::string waits_for() const override;
   void on_fenced(Callback<void()> fenced) override;
-  void close();  // no completion runs any more
+  void open(const VolumeHandle&handle), close(const VolumeHandle&handle);  // no completion then
+  void held_since(io::Instant asked) { held_since_ = asked; }              // of the next operation
+  uint64_t operations_open() const { return operations_open_; }
 
  private:
   enum class Kind : uint8_t { read, write, write_stored, discard, look_up };
@@ -66,6 +68,8 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     ObjectList* objects = nullptr;
     size_t pieces_open = 0;
     std::optional<Error> error;
+    uint64_t size = 0;
+    io::Instant begun;
   };
   struct Piece {
     std::shared_ptr<Operation> operation;
@@ -105,7 +109,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void start(Operation&& asked, uint64_t size);
   std::optional<Error> refusal(Kind kind, uint64_t offset, uint64_t size) const;
   void end_later(const std::shared_ptr<Operation>& operation);  // nothing is to be asked for it
-  void enqueue(Piece& piece);
+  void end(Operation&operation), enqueue(Piece&piece);
   bool has_waiting() const { return !waiting_.empty() || !again_.empty(); }
   void stop_waiting(uint64_t id);
   void start_waiting();
@@ -175,6 +179,9 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   io::Timer timer_;
   bool detaching_ = false;
   VolumeCounters counters_;
+  Meter* meter_ = nullptr;  // while it is open
+  io::Instant held_since_ = io::Instant::never();
+  uint64_t operations_open_ = 0;
 };
 
 }  // namespace sp::client

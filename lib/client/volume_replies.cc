@@ -114,12 +114,7 @@ void VolumeImpl::finish(Piece& piece, std::optional<Error> error) {
   if (pieces_.empty()) crowded_ = false;
   if (numbered) hurry_oldest(object);
   if (error && !operation->error) operation->error = std::move(error);
-  if (--operation->pieces_open == 0) {
-    if (operation->error)
-      operation->done.call_once(std::move(*operation->error));
-    else
-      operation->done.call_once(Status());
-  }
+  if (--operation->pieces_open == 0) end(*operation);
   if (!closed_ && !fenced_) start_waiting();
 }
 

@@ -11,6 +11,7 @@
 
 #include "io/counted_disk.h"
 #include "member/member.h"
+#include "meter/snapshot.h"
 #include "serve/map_facts.h"
 #include "serve/peers.h"
 #include "serve/replica.h"
@@ -33,6 +34,8 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::unique_ptr<StateKeeper> keeper;           // null: of a store without a disk of ours under it
   std::shared_ptr<const io::DiskCounts> counts;  // null: not counted
   std::shared_ptr<Scrubber> scrubber;            // null: without a keeper
+  decltype(io::DiskCounts::ended) ended_seen{};  // of counts: so much is in `latencies`
+  meter::Latencies latencies;
   // Blocks that were mended, or could not be, lately: until then they are left alone, so that two
   // copies which are damaged in the same block do not make each other mend it without end.
   std::map<std::pair<ObjectId, uint16_t>, io::Instant> mended_until;

@@ -16,6 +16,7 @@
 #include "io/counted_disk.h"
 #include "io/host.h"
 #include "member/member.h"
+#include "meter/snapshot.h"
 #include "serve/tuning.h"
 #include "store/store.h"
 #include "wire/connection.h"
@@ -64,6 +65,7 @@ class Server {
 
   virtual void map_changed(const std::vector<map::Change>& changes) = 0;
   virtual member::Report make_report() = 0;
+  virtual void describe(meter::Snapshot& snapshot) = 0;  // for sp-stat
 
   virtual io::Address address() const = 0;
   virtual bool all_opened() const = 0;            // every disk path was opened, or given up

@@ -25,6 +25,7 @@ class ServerImpl final : public Server {
 
   void map_changed(const std::vector<map::Change>& changes) override;
   member::Report make_report() override;
+  void describe(meter::Snapshot& snapshot) override;
   io::Address address() const override { return context_.links.address(); }
   bool all_opened() const override { return opening_ == 0 && candidates_.empty(); }
   std::vector<DiskId> disks() const override;

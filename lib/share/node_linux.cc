@@ -55,6 +55,11 @@ void Node::clear_mounts(Status devices_cleared) {
       });
 }
 
+void Node::describe(meter::Snapshot& snapshot) const {
+  snapshot.service.is_target = 1;
+  if (service_) service_->describe(snapshot);
+}
+
 void Node::stop(Callback<void()> done) {
   if (!service_) return done();
   service_->stop(std::move(done));

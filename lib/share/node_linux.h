@@ -25,6 +25,7 @@ class Node {
   static Result<std::shared_ptr<Node>> start(io::RealHost& real, NodeOptions options,
                                              Callback<void(Status)> ready);
   void stop(Callback<void()> done);
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
 
  private:
   Node(io::RealHost& real, NodeOptions options, Callback<void(Status)> ready);

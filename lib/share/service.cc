@@ -110,6 +110,11 @@ void Service::stop(Callback<void()> done) {
   for (const auto& [id, kept] : kept_) kept.keeper->leave(false);
 }
 
+void Service::describe(meter::Snapshot& snapshot) const {
+  servers_->meters().describe(member_->map(), snapshot);
+  snapshot.service.exports = kept_.size();
+}
+
 member::Report Service::report() const {
   member::Report report;
   report.fenced_index = member_->map().index;

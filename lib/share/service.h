@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "client/volume.h"
+#include "meter/snapshot.h"
 #include "share/keeper.h"
 
 namespace sp::share {
@@ -31,6 +32,7 @@ class Service {
   bool is_registered() const;  // the map shows this very process as up
   // Takes all shares down. They go to other nodes when this process ends.
   void stop(Callback<void()> done);
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
 
  private:
   struct Kept {

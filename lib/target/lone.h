@@ -26,6 +26,7 @@ class Lone final : public attach::Presenter {
   };
   static Result<std::shared_ptr<Lone>> start(io::Host& host, Options options);
   ~Lone() override;
+  void describe(meter::Snapshot& snapshot) const { follower_->describe(snapshot); }
 
   void present(const Item& item, std::unique_ptr<client::BlockDevice> device,
                Presented done) override;

@@ -204,6 +204,13 @@ void Service::ask_for_home() {
                    });
 }
 
+void Service::describe(meter::Snapshot& snapshot) const {
+  servers_->meters().describe(member_->map(), snapshot);
+  snapshot.service.is_target = 1;
+  snapshot.service.sessions = front_->sessions().size();
+  snapshot.service.exports = owned_.size();
+}
+
 member::Report Service::report() const {
   member::Report report;
   report.fenced_index = member_->map().index;

@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "client/volume.h"
+#include "meter/snapshot.h"
 #include "target/exported_device.h"
 #include "target/portals.h"
 #include "target/sources.h"
@@ -41,6 +42,7 @@ class Service {
   const View& view() const { return view_; }
   bool is_registered() const;  // the map shows this very process as up
   std::vector<std::string> open_portals() const { return portals_.open(); }
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
 
  private:
   struct Owned {

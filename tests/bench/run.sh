@@ -186,6 +186,9 @@ echo
 section "NVMe/TCP and iSCSI" "\`targets.sh\`"
 "$root/tests/bench/targets.sh"
 echo
+section "Metrics" "\`scrape.sh\`"
+SECONDS_EACH=$seconds "$root/tests/bench/scrape.sh"
+
 section "Scrubbing" "\`scrub.sh\`"
 "$root/tests/bench/scrub.sh"
 echo

@@ -5,7 +5,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
 work=$(mktemp -d "${place:-/dev/shm}/sp-bench.XXXXXX")
 export PATH=$build/bin:$PATH SP_CONFIG=$work/cluster/sp.toml SP_NODE=1
-port=$((20000 + RANDOM % 12000))
+port=${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster" --port-base "$port" --devices "$work/dev"; }
 trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
 

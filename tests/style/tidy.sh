@@ -48,7 +48,7 @@ only_in() { # header pattern, path pattern
 only_in 'liburing' '^lib/io/.*uring|^lib/attach/ublk'
 only_in 'sqlite3' '^lib/state/'
 only_in 'openssl' '^lib/wire/.*\.cc'
-only_in 'httplib' '^lib/api/.*\.cc|^lib/usage/form_post\.cc'
+only_in 'httplib' '^lib/api/.*\.cc|^lib/usage/form_post\.cc|^lib/stats/http_linux\.cc'
 only_in 'nlohmann' '^lib/(api|cli)/'
 only_in 'CLI/' '^lib/cli/.*\.cc'
 only_in 'toml' '^lib/cli/.*\.cc'

@@ -39,3 +39,4 @@ set_tests_properties(system_targets system_routed PROPERTIES SKIP_RETURN_CODE 77
 sp_system(iscsi_suite iscsi_suite_test)
 sp_system(iscsi_copy iscsi_copy_test)
 sp_system(usage usage_test)
+sp_system(stat stat_test)

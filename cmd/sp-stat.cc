@@ -1,0 +1,53 @@
+// sp-stat: the metrics of this node, and on the active management node those of the cluster.
+//   sp-stat [--listen ADDRESS:PORT] [--refresh DURATION] | print [--parts LIST] | targets
+// Exit codes: 0 ended by a signal, or printed; others: sp(7).
+#include "cli/exit_code.h"
+#include "stats/verbs.h"
+
+using namespace sp;
+
+namespace {
+
+struct Values {
+  std::string listen, parts;
+  std::optional<io::Address> address;
+  std::chrono::milliseconds refresh = std::chrono::minutes(1);
+};
+
+Status check_values(Values& v) {
+  if (v.refresh < std::chrono::seconds(1) || v.refresh > std::chrono::hours(1))
+    return Error(Code::invalid, "--refresh: 1s to 1h");
+  if (v.listen.empty()) return {};
+  const auto address = io::Address::parse(v.listen);
+  if (!address.ok() || address->port == 0)
+    return Error(Code::invalid, "--listen: write IP:PORT or [IPV6]:PORT");
+  v.address = *address;
+  return {};
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  Values v;
+  cli::Options options("sp-stat", "The metrics of this node, for a scraper.");
+  cli::Remote remote(options);
+  const auto outcome = [&](const Status& s) { return s.ok() ? 0 : remote.failed(s.error()); };
+  options.text("--listen", "ADDRESS", v.listen,
+               "Answer at IP:PORT (default: the node's address and stat_port).");
+  options.duration("--refresh", v.refresh, "How often space and care are read (default 1m).");
+  options.verb_optional().check([&] { return check_values(v); }).run([&] {
+    return cli::run_daemon("sp-stat", {}, [&](cli::Daemon& daemon) {
+      return stats::start_service(daemon, remote, v.address, v.refresh);
+    });
+  });
+  options.verb("print", "Print the metrics once. The service need not run.")
+      .text("--parts", "LIST", v.parts, "Only these of local,cluster,space,care.")
+      .check([&] { return cli::checked(stats::Parts::parse(v.parts)); })
+      .run([&] { return outcome(stats::print(remote, *stats::Parts::parse(v.parts))); });
+  options.verb("targets", "Print where all nodes answer, as JSON for file_sd of a scraper.")
+      .run([&] {
+        const auto config = remote.config();
+        return outcome(config.ok() ? stats::print_targets(*config) : config.error());
+      });
+  return options.execute(argc, argv);
+}
