@@ -34,8 +34,9 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   SP_TRY(member::Options options,
          cli::member_options(daemon.host(), config, node, ServiceKind::mgmt, 1, address));
   auto running = std::make_shared<Running>();
-  running->service =
-      std::make_unique<api::MgmtService>(daemon.host(), options, token, config.keep_deleted);
+  running->service = std::make_unique<api::MgmtService>(
+      daemon.host(), options, token, config.keep_deleted,
+      api::SeriesPlaces{config.second_series, config.minute_series});
   running->mover = std::make_unique<replicate::Mover>(
       daemon.host(), *running->service, options,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
@@ -49,6 +50,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   // A service that nobody can ask must not stay the active one.
   api::HttpOptions http{.token = std::move(token),
                         .ended = [&daemon](Error error) { daemon.finish(std::move(error)); }};
+  if (config.web) http.page = api::installed_page();
   SP_TRY(running->http, api::HttpServer::start(address, post, handle, http));
   if (!config.floating_address.empty()) {
     http.floating = true;

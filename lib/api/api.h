@@ -43,6 +43,11 @@ struct Response {
   std::string active{};  // with `notActive`: where the active service listens
 };
 
+// Where SpSeries asks. Port 0: nowhere.
+struct SeriesPlaces {
+  io::Address second, minute;
+};
+
 struct ApiOptions {
   ServiceId self;
   std::string token;      // what requests must carry
@@ -50,6 +55,7 @@ struct ApiOptions {
   std::shared_ptr<UsageCount> usage;  // null: nobody knows how much is stored
   // What is deleted can be had back for so long, while there is room; 0: it is gone.
   std::chrono::milliseconds keep_deleted{0};
+  SeriesPlaces series{};
 };
 
 class Api {

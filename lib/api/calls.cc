@@ -5,6 +5,7 @@
 #include "api/calls_attachments.h"
 #include "api/calls_buckets.h"
 #include "api/calls_otherwise.h"
+#include "api/calls_page.h"
 #include "api/calls_planned.h"
 #include "api/calls_shares.h"
 #include "api/calls_sites.h"
@@ -186,6 +187,13 @@ constexpr Call table[] = {
     {"POST", "SpShareUpdate/{share}", share_update},
     {"POST", "SpShareMove/{share}", share_move},
     {"POST", "SpShareDelete/{share}", share_delete},
+    {"GET", "SpLayout", layout, true},
+    {"GET", "SpVolumesPage", volumes_page},
+    {"GET", "SpVolumeOverview/{volume}", volume_overview},
+    {"GET", "SpCare", care_overview},
+    {"GET", "SpCarePoints", care_points},
+    {"POST", "SpPointHold", point_hold},
+    {"GET", "SpSeries", series, true},
     {"GET", "KV", buckets_list},
     {"GET", "KV/List/{bucket}", bucket_list},
     {"GET", "KV/Get/{bucket}/{key...}", bucket_get},
@@ -229,6 +237,7 @@ class ApiOverMember : public Api {
     core_->closed = true;
     core_->drop_waits();
     core_->changes.clear();
+    core_->fetches.clear();
     core_->options.usage.reset();
   }
   void handle(Request request, Callback<void(Response)> done) override {

@@ -36,6 +36,7 @@ class Context : public std::enable_shared_from_this<Context> {
   const std::string& from() const { return request_.from; }
   bool careful() const { return request_.careful; }
   std::chrono::milliseconds keep_deleted() const { return core_->options.keep_deleted; }
+  Core& core() { return *core_; }
   bool active() const { return core_->active(); }
   bool in_place() const { return core_->in_place(); }
   std::string move_waits_for(VolumeId volume) const;

@@ -33,21 +33,10 @@ void put_attachment(Json& json, const map::Map& map, const map::Attachment& row)
   json.end_object();
 }
 
-std::string_view state_name(const map::Map& map, const map::Attachment& row) {
-  if (is_abandoned(map, row)) return "gone";
-  switch (row.state) {
-    case map::AttachmentState::requested: return "requested";
-    case map::AttachmentState::ready: return "ready";
-    case map::AttachmentState::offered:
-    case map::AttachmentState::detaching: return "detaching";
-  }
-  SP_UNREACHABLE();
-}
-
 void put_detailed(Json& json, const map::Map& map, const map::Attachment& row) {
   json.begin_object();
   put_attachment(json, map, row);
-  json.put("state", row.client == 0 ? "unserved" : state_name(map, row))
+  json.put("state", row.client == 0 ? "unserved" : attachment_state(map, row))
       .put("device", row.device)
       .put_number("generation", row.generation);
   const auto service = map.services.find(service_of_client(row.client));
@@ -194,6 +183,17 @@ bool gone_again(const map::Map& map, const Plan& asked) {
 }
 
 }  // namespace
+
+std::string_view attachment_state(const map::Map& map, const map::Attachment& row) {
+  if (is_abandoned(map, row)) return "gone";
+  switch (row.state) {
+    case map::AttachmentState::requested: return "requested";
+    case map::AttachmentState::ready: return "ready";
+    case map::AttachmentState::offered:
+    case map::AttachmentState::detaching: return "detaching";
+  }
+  SP_UNREACHABLE();
+}
 
 void attachments_list(const ContextPtr& context) {
   Json json;

@@ -13,4 +13,7 @@ void attachments_detailed(const ContextPtr& context);
 void volumes_reassign(const ContextPtr& context);
 void volumes_reassign_wait(const ContextPtr& context);
 
+// requested, ready, detaching, or gone with its client.
+std::string_view attachment_state(const map::Map& map, const map::Attachment& row);
+
 }  // namespace sp::api

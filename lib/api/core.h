@@ -18,7 +18,7 @@ using ContextPtr = std::shared_ptr<Context>;
 
 // What all requests of one Api share. Contexts hold it, so that a completion of the Member that
 // comes after the Api is gone finds `closed`.
-struct Core {
+struct Core : std::enable_shared_from_this<Core> {
   Core(io::Host& host_in, member::Member& member_in, ApiOptions options_in)
       : host(host_in), member(member_in), options(std::move(options_in)) {}
   struct Wait {
@@ -37,6 +37,9 @@ struct Core {
   std::multiset<VolumeId> updating;               // those whose date is being changed
   std::map<VolumeId, std::string> moves_waiting;  // and why
   VolumeNames names;
+  // By number, those that are asked of the series; see series_fetch.h.
+  std::map<uint64_t, std::shared_ptr<void>> fetches;
+  uint64_t fetches_begun = 0;
 
   bool active() const;    // this service is the active one, under a lease
   bool in_place() const;  // it is the active one as far as its map goes

@@ -162,6 +162,7 @@ class RequestServer : public httplib::Server {
  private:
   // False: the connection is closed after the answer, as where the request ends will not be known.
   static bool prepare(httplib::Request& request) {
+    request.ranges.clear();  // the library would make a copy for each, also without a token
     // Brotli at the library's quality takes a hundred times as long as no compression.
     const bool gzip = request.get_header_value("Accept-Encoding").find("gzip") != std::string::npos;
     request.headers.erase("Accept-Encoding");
@@ -205,6 +206,7 @@ class LibraryServer : public HttpServer {
     });
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
+          if (serve_page(request, response)) return Handled::Handled;
           return refuse_unread(request, response);
         });
     server_.Get(".*", [this](const httplib::Request& request, httplib::Response& response) {
@@ -264,6 +266,17 @@ class LibraryServer : public HttpServer {
 
  private:
   using Handled = httplib::Server::HandlerResponse;
+
+  bool serve_page(const httplib::Request& request, httplib::Response& response) const {
+    if (!options_.page || (request.method != "GET" && request.method != "HEAD")) return false;
+    std::optional<PageFile> file = page_file(*options_.page, request.path);
+    if (!file) return false;
+    response.status = file->status;
+    response.set_header("Content-Type", file->type);
+    for (const auto& [name, value] : page_headers) response.set_header(name, value);
+    response.body = std::move(file->body);
+    return true;
+  }
 
   // What is refused before the body is read: the library would read all of it first.
   Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {

@@ -12,9 +12,11 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "api/api.h"
+#include "api/http_page.h"
 #include "io/net.h"
 
 namespace sp::api {
@@ -26,6 +28,7 @@ struct HttpOptions {
   std::function<void(Error)> ended;
   std::chrono::milliseconds accept_patience{10'000};  // with errors of accept(2)
   bool floating = false;  // the address need not be one of this host yet: IP_FREEBIND of ip(7)
+  std::optional<PagePlaces> page{};  // its files need no token; nothing: they are not served
 };
 
 class HttpServer {

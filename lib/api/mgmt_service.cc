@@ -7,7 +7,7 @@
 namespace sp::api {
 
 MgmtService::MgmtService(io::Host& host, member::Options options, std::string token,
-                         std::chrono::milliseconds keep_deleted)
+                         std::chrono::milliseconds keep_deleted, SeriesPlaces series)
     : clock_(host.clock), self_(options.self) {
   options.with_buckets = true;
   const ServiceId self = options.self.service;
@@ -25,8 +25,9 @@ MgmtService::MgmtService(io::Host& host, member::Options options, std::string to
   };
   member_ = member::Member::start(host, std::move(options), std::move(events));
   std::shared_ptr<UsageCount> usage = UsageCount::make(host, *member_, std::move(servers));
-  api_ =
-      Api::make(host, *member_, {self, std::move(token), start_id, std::move(usage), keep_deleted});
+  api_ = Api::make(
+      host, *member_,
+      {self, std::move(token), start_id, std::move(usage), keep_deleted, std::move(series)});
 }
 
 void MgmtService::handle(Request request, Callback<void(Response)> done) {

@@ -15,7 +15,7 @@ class MgmtService {
   // `options.self.service` names it; `token` is what requests must carry; `keep_deleted`: see
   // ApiOptions.
   MgmtService(io::Host& host, member::Options options, std::string token,
-              std::chrono::milliseconds keep_deleted);
+              std::chrono::milliseconds keep_deleted, SeriesPlaces series = {});
   Api& api() { return *api_; }
   // As of the Api, but counted.
   void handle(Request request, Callback<void(Response)> done);

@@ -2,10 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/limits.h"
 #include "care/sections.h"
+#include "care/standing.h"
 #include "care/times.h"
 #include "vcctl/verbs.h"
 
@@ -65,7 +65,7 @@ void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& t
 }
 
 Result<std::string> hold_tag(const std::string& reason) {
-  std::string value = reason_tag(reason.empty() ? "held" : reason);
+  std::string value = care::reason_tag(reason.empty() ? "held" : reason);
   if (value.size() <= limits::name_bytes_max) return value;
   return Error(Code::invalid, "the reason is too long: a tag holds about 200 letters");
 }
@@ -211,35 +211,6 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
 
 bool wants_json(Cluster& cluster) { return cluster.remote().output.format == cli::Format::json; }
 void warn(const std::string& text) { fmt::print(stderr, "sp-vcctl: {}\n", text); }
-
-// '_' is a blank, ":XX" any other byte that a tag cannot have.
-std::string reason_tag(std::string_view reason) {
-  std::string text;
-  for (const char c : reason) {
-    const bool plain = c == '-' || c == '.' || (c != '_' && care::is_plain_name({&c, 1}));
-    text += c == ' ' ? "_"
-            : plain  ? std::string(1, c)
-                     : fmt::format(":{:02x}", static_cast<unsigned char>(c));
-  }
-  return text;
-}
-
-std::string reason_of(const care::Point& point) {
-  std::string_view text;
-  for (const care::Row& snapshot : point.snapshots)
-    if (text.empty()) text = snapshot.tag(care::tag::hold);
-  std::string reason;
-  for (size_t i = 0; i < text.size(); ++i) {
-    unsigned char byte = 0;
-    const char* const digits = text.data() + i + 1;
-    if (text[i] == ':' && i + 2 < text.size() &&
-        std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2)
-      reason += static_cast<char>(byte), i += 2;
-    else
-      reason += text[i] == '_' ? ' ' : text[i];
-  }
-  return reason;
-}
 
 Status take(Cluster& cluster, const Values& v) {
   care::Tags more;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "care/standing.h"
 #include "care/times.h"
 #include "keeper/run.h"
 #include "vcctl/verbs.h"
@@ -10,61 +11,6 @@
 namespace sp::vcctl {
 
 namespace {
-
-constexpr int64_t late_after_slots = 3;
-
-struct Kept {
-  const care::Point* point = nullptr;
-  care::Why why = care::Why::none;
-};
-
-struct Standing {
-  std::string entity, policy, state, problem;
-  const care::Entity* alive = nullptr;
-  std::vector<Kept> points;             // from all sites, the newest first
-  const care::Point* newest = nullptr;  // whole
-};
-
-std::string state_of(const keeper::View& view, const Standing& standing) {
-  if (!standing.problem.empty()) return "misconfigured";
-  if (standing.alive == nullptr)
-    return standing.points[0].point->site.empty() ? "gone" : "received";
-  const care::Policy* const policy = view.estate.policy_of(*standing.alive);
-  if (policy == nullptr) return "unprotected";
-  const care::Series* const own = view.estate.series(standing.entity);
-  const care::Point* const newest = own == nullptr ? nullptr : care::newest_whole(*own);
-  const int64_t since_s = newest != nullptr ? newest->time_s : standing.alive->volumes[0].created_s;
-  if (view.now.host_s - since_s > late_after_slots * policy->every_s) return "late";
-  return newest != nullptr ? "ok" : "new";
-}
-
-// `chosen`: empty: all.
-std::map<std::string, Standing> standings_of(const keeper::View& view, const std::string& chosen) {
-  std::map<std::string, Standing> all;
-  const auto wanted = [&](const std::string& entity) { return chosen.empty() || entity == chosen; };
-  for (const auto& [name, entity] : view.estate.entities)
-    if (wanted(name)) all[name].alive = &entity;
-  for (const auto& [id, series] : view.estate.points) {
-    if (!wanted(id.entity)) continue;
-    const auto whys = care::judge(view.estate, series, view.now);
-    for (size_t i = 0; i < series.size(); ++i)
-      all[id.entity].points.push_back({&series[i], whys[i]});
-  }
-  for (care::Problem& problem : care::problems_of(view.estate))
-    if (wanted(problem.entity)) all[problem.entity].problem = std::move(problem.text);
-  for (auto& [name, standing] : all) {
-    const auto rank = [](const Kept& kept) {
-      return std::pair(!kept.point->has_tag(care::tag::fetched), kept.point->serial);
-    };
-    std::ranges::sort(standing.points, std::greater(), rank);
-    for (const Kept& kept : standing.points)
-      if (standing.newest == nullptr && kept.point->whole()) standing.newest = kept.point;
-    standing.entity = name;
-    standing.policy = standing.alive ? standing.alive->policy : standing.points[0].point->policy;
-    standing.state = state_of(view, standing);
-  }
-  return all;
-}
 
 // The sites that are known to have a point of this cluster.
 std::vector<const api::Site*> sites_with(const keeper::View& view, const care::Point& point) {
@@ -78,7 +24,8 @@ std::vector<const api::Site*> sites_with(const keeper::View& view, const care::P
   return sites;
 }
 
-void put_entry(api::Json& json, const keeper::View& view, const Kept& kept, const api::Site* at) {
+void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint& kept,
+               const api::Site* at) {
   const care::Point& point = *kept.point;
   const double age_h = static_cast<double>(view.now.host_s - point.time_s) / 3600;
   json.begin_object().key("create_ts").number(point.time_s);
@@ -100,11 +47,11 @@ void put_entry(api::Json& json, const keeper::View& view, const Kept& kept, cons
   json.put("point", care::time_text(point.time_s)).put("policy", point.policy);
   json.put("from", point.site).put("at", at != nullptr ? at->name : "");
   json.put("kept", at != nullptr ? "" : care::why_text(kept.why));
-  json.put("hold", at != nullptr ? "" : reason_of(point)).end_object();
+  json.put("hold", at != nullptr ? "" : care::reason_of(point)).end_object();
 }
 
 // Scripts take the first entry of a location for one to start from: so only whole points are there.
-void print_json(const keeper::View& view, const std::map<std::string, Standing>& all) {
+void print_json(const keeper::View& view, const std::map<std::string, care::Standing>& all) {
   const char* before = "[";
   for (const auto& [name, standing] : all) {
     api::Json json;
@@ -115,7 +62,7 @@ void print_json(const keeper::View& view, const std::map<std::string, Standing>&
     for (size_t i = 0; standing.alive != nullptr && i < standing.alive->volumes.size(); ++i)
       json.text(care::shown_volume(standing.alive->volumes[i]));
     json.end_array().key("history").begin_array();
-    for (const Kept& kept : standing.points) {
+    for (const care::KeptPoint& kept : standing.points) {
       if (!kept.point->whole()) continue;
       put_entry(json, view, kept, nullptr);
       for (const api::Site* const site : sites_with(view, *kept.point))
@@ -127,7 +74,8 @@ void print_json(const keeper::View& view, const std::map<std::string, Standing>&
   fmt::print("{}\n", all.empty() ? "[]" : "\n]");
 }
 
-cli::Table table_of_entities(const keeper::View& view, const std::map<std::string, Standing>& all) {
+cli::Table table_of_entities(const keeper::View& view,
+                             const std::map<std::string, care::Standing>& all) {
   cli::Table table({{"entity", "ENTITY"},
                     {"policy", "POLICY"},
                     {"volumes", "VOLUMES"},
@@ -147,7 +95,7 @@ cli::Table table_of_entities(const keeper::View& view, const std::map<std::strin
   return table;
 }
 
-cli::Table table_of_points(const keeper::View& view, const Standing& standing) {
+cli::Table table_of_points(const keeper::View& view, const care::Standing& standing) {
   cli::Table table({{"point", "POINT"},
                     {"slot", "SLOT"},
                     {"age", "AGE"},
@@ -156,7 +104,7 @@ cli::Table table_of_points(const keeper::View& view, const Standing& standing) {
                     {"alsoAt", "ALSO-AT"},
                     {"kept", "KEPT"},
                     {"hold", "HOLD"}});
-  for (const Kept& kept : standing.points) {
+  for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
     std::string sites;
     for (const api::Site* const site : sites_with(view, point))
@@ -166,7 +114,7 @@ cli::Table table_of_points(const keeper::View& view, const Standing& standing) {
                fmt::format("{}/{}", point.snapshots.size(), point.of),
                point.site.empty() ? "-" : point.site, sites.empty() ? "-" : sites,
                std::string(kept.why == care::Why::none ? "-" : care::why_text(kept.why)),
-               reason_of(point)});
+               care::reason_of(point)});
   }
   return table;
 }
@@ -194,7 +142,7 @@ Status status(Cluster& cluster, const Values& v) {
   if (!v.entity.empty()) {
     SP_TRY(chosen, care::find_entity(view.estate, v.entity));
   }
-  const auto all = standings_of(view, chosen);
+  const auto all = care::standings_of(view.estate, view.now, chosen);
   if (wants_json(cluster)) {
     print_json(view, all);
     return {};

@@ -26,10 +26,6 @@ Status release(Cluster& cluster, const Values& values);
 Status revert(Cluster& cluster, const Values& values);
 Status clone(Cluster& cluster, const Values& values);
 
-// Any text in the characters of a tag, and back.
-std::string reason_tag(std::string_view reason);
-std::string reason_of(const care::Point& point);  // of its hold
-
 bool wants_json(Cluster& cluster);
 void warn(const std::string& text);  // to standard error
 

@@ -50,6 +50,7 @@ sp_fuzz(api SOURCES api/value.cc api/fields.cc api/context.cc api/policy.cc api/
   api/calls_attachments.cc api/calls_buckets.cc api/calls_cluster.cc api/calls_disks.cc api/calls_nodes.cc api/calls_snapshots.cc api/calls_status.cc
   api/prefixes.cc api/calls_vags.cc api/calls_otherwise.cc api/sites.cc api/calls_locations.cc api/calls_backups.cc api/calls_remote.cc
   api/calls_templates.cc api/calls_volume_changes.cc api/calls_volumes.cc api/expiry.cc
+  api/calls_page.cc api/calls_page_care.cc api/calls_page_series.cc api/calls_page_volumes.cc
   api/calls_shares.cc api/calls_iscsi.cc api/calls_iscsi_changes.cc api/calls_target_exports.cc api/calls_target_portals.cc api/target_steps.cc api/target_words.cc
   USES api state RIG unit/api/fake_member.cc unit/api/fake_snapshots.cc)
 sp_fuzz(http SOURCES api/http_server.cc api/http_lobby.cc api/value.cc USES api)

@@ -16,6 +16,7 @@ packages=(
   bird2 libiscsi-dev qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
   victoria-metrics prometheus-alertmanager prometheus prometheus-node-exporter python3-aiosmtpd libjs-dygraphs
+  chromium chromium-driver
   "$@" # what one long test needs beside
 )
 

@@ -1,0 +1,123 @@
+// The overview, and one disk.
+import { feed } from './api.js';
+import { curves, rangeButtons } from './curves.js';
+import { h } from './dom.js';
+import { bytes, count, inUnit, several, shell, span } from './format.js';
+import { healthCard, layoutFeed, statusFeed } from './health.js';
+import { badge, bar, card, commands, empty, facts, fillTone, heading, known, link, table } from './parts.js';
+
+// Without a quorum a management service tells the last that it knew.
+function whileAgreed(one) {
+  if (one.stale || statusFeed().data?.cluster.quorum !== false) return one;
+  return { ...one, stale: true, age: NaN, error: new Error('there is no quorum') };
+}
+
+function diskLook(disk, stale) {
+  if (stale) return ['unknown', 'unknown'];
+  if (disk.state !== 'up') return [{ draining: 'note', testing: 'warning' }[disk.state] ?? 'critical', disk.state];
+  const tone = fillTone(disk.percent);
+  return tone ? [tone, tone === 'critical' ? 'full' : 'filling'] : ['ok', 'up'];
+}
+
+export function diskTile(disk, stale, remark) {
+  const [tone, word] = diskLook(disk, stale);
+  return h('a.disk', { key: disk.id, href: link('disk', disk.id), class: tone, 'data-disk': disk.id },
+    h('span.top', h('b', String(disk.id)), badge(tone, word)), bar(disk.percent ?? 0, fillTone(disk.percent)),
+    h('span.dim', remark ?? (disk.percent === undefined ? bytes(disk.capacity) : `${disk.percent} % of ${bytes(disk.capacity)}`)));
+}
+
+function nodeRow(node, stale) {
+  const active = statusFeed().data?.cluster.activeMgmt === node.id;
+  const [tone, word] = stale ? ['unknown', 'unknown'] : 'maintenance' in node
+    ? ['note', node.up ? 'maintenance' : 'down for maintenance'] : node.up ? ['ok', 'up'] : ['critical', 'down'];
+  const roles = [`node ${node.id}`, node.faultSet, active && 'manages', !node.voting && 'no vote', node.maintenance];
+  return h('li.node', { key: node.id, 'data-node': node.id },
+    h('.about', h('.top', h('b', node.name), badge(tone, word)), h('span.dim', roles.filter(Boolean).join(' · '))),
+    h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')));
+}
+
+function tiles({ nodes, disks, volumes, space, sets }) {
+  const tile = (title, value, rest, remark) =>
+    h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
+  const missing = ({ up, all }) => up === all ? 'all are up' : `${all - up} down`;
+  return h('.tiles',
+    tile('Nodes', count(nodes.up), ` of ${nodes.all}`, missing(nodes)),
+    tile('Disks', count(disks.up), ` of ${count(disks.all)}`, missing(disks)),
+    tile('Disk sets whole', count(sets.all - sets.degraded), ` of ${count(sets.all)}`,
+      sets.waiting ? `${count(sets.waiting)} do not serve` : 'all serve'),
+    tile('Volumes', count(volumes.all), '', `${count(volumes.attached)} attached, ${several(volumes.snapshots, 'snapshot')}`),
+    tile('Space used', bytes(space.used), ` of ${bytes(space.capacity)}`, `${bytes(volumes.size)} provisioned`));
+}
+
+// When each recovery was first seen, and how far it was then.
+let begun = new Map();
+
+function tasksCard(status) {
+  const recoveries = status.data?.tasks.filter(task => task.kind === 'recovery') ?? [];
+  const moves = status.data?.tasks.filter(task => task.kind === 'move') ?? [];
+  begun = new Map(recoveries.map(({ disk, objectsCompleted: done }) =>
+    [disk, begun.get(disk)?.done <= done ? begun.get(disk) : { done, at: Date.now() }]));
+  const left = ({ disk, objectsAll, objectsCompleted }) => {
+    const { done, at } = begun.get(disk), pace = (objectsCompleted - done) / (Date.now() - at) * 1000;
+    return pace > 0 ? `about ${span((objectsAll - objectsCompleted) / pace)}` : 'not known yet';
+  };
+  return recoveries.length + moves.length > 0 && card('tasks', 'Recoveries and moves', null, known(status, () => [
+    recoveries.length > 0 && table([
+      { title: 'Disk', cell: task => h('a', { href: link('disk', task.disk) }, `Disk ${task.disk}`) },
+      { title: 'Progress', class: 'wide', cell: task => bar(100 * task.objectsCompleted / (task.objectsAll || 1)) },
+      { title: 'Objects', class: 'number', cell: task => `${count(task.objectsCompleted)} of ${count(task.objectsAll)}` },
+      { title: 'Copied', class: 'number', cell: task => bytes(task.bytesMoved) },
+      { title: 'Time left', class: 'number', cell: left },
+    ], recoveries, task => task.disk),
+    moves.length > 0 && h('p.padded', 'Moving: ', moves.map(({ volume }, i) =>
+      [i > 0 && ', ', h('a', { href: link('volume', volume) }, volume)])),
+  ]), commands('sp-status', moves.length > 0 && 'sp-volume moving'));
+}
+
+function templateTable(templates) {
+  const percent = ({ stored }) => stored.capacity ? 100 * (1 - stored.free / stored.capacity) : 0;
+  return templates.length === 0 ? empty('There is no template yet.') : table([
+    { title: 'Template', cell: row => h('a', { href: `#/volumes?match=${encodeURIComponent(row.name)}` }, row.name) },
+    { title: 'Its disks', class: 'wide', cell: row => bar(percent(row), fillTone(percent(row))) },
+    { title: 'Copies', class: 'number', cell: row => row.replication },
+    { title: 'Volumes', class: 'number', cell: row => count(row.volumesCount) },
+    { title: 'Provisioned', class: 'number', cell: row => bytes(row.volumesSize) },
+    { title: 'Stored', class: 'number', cell: row => bytes(row.storedSize) },
+    { title: 'Free', class: 'number', cell: row => bytes(row.stored.free) },
+  ], templates, row => row.name);
+}
+
+export function overview() {
+  const status = whileAgreed(statusFeed()), layout = whileAgreed(layoutFeed());
+  return [
+    healthCard(),
+    status.data && h('.known', { class: status.stale && 'stale' }, tiles(status.data)),
+    card('load', 'Load', rangeButtons(), curves('cluster', '', ['iops', 'bytes', 'latency'])),
+    card('nodes', 'Nodes and disks', null,
+      known(layout, ({ nodes }) => h('ul.nodes', nodes.map(node => nodeRow(node, layout.stale)))),
+      commands('sp-node list', 'sp-disk list')),
+    tasksCard(status),
+    card('space', 'Space by template', h('span.dim', 'for one copy'),
+      known(feed('templates', 'VolumeTemplatesStatus', undefined, 30), templateTable),
+      curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
+  ];
+}
+
+export function oneDisk({ name }) {
+  const layout = whileAgreed(layoutFeed());
+  const node = layout.data?.nodes.find(one => one.disks.some(disk => String(disk.id) === name));
+  const disk = node?.disks.find(one => String(one.id) === name);
+  const serves = disk?.percent !== undefined;
+  return [
+    heading(`Disk ${name}`, ['#/', 'Overview'], disk && badge(...diskLook(disk, layout.stale))),
+    card('disk', 'The disk', null, known(layout, () => !disk ? empty('The cluster has no such disk.') : facts([
+      ['Node', `${node.name}, server ${disk.server}`], ['Device', disk.device], ['Model', disk.model],
+      ['Serial number', disk.serial], ['Description', disk.description], ['Why it is out', disk.stateReason],
+      ['Capacity', bytes(disk.capacity)], ['Used', serves ? bytes(disk.used) : 'not known'],
+      ['Latency', disk.latencyUs > 0 && inUnit.seconds(disk.latencyUs / 1e6)],
+      ['Errors', serves && count(disk.ioErrors)], ['Blocks repaired', serves && count(disk.blocksRepaired)],
+      ['Blocks lost', serves && count(disk.blocksLost)],
+    ])), disk && commands(serves ? shell('sp-disk show', name) : 'sp-disk list')),
+    disk && card('load', 'Load', rangeButtons(), curves('disk', name, ['iops', 'bytes', 'latency', 'space'])),
+  ];
+}

@@ -1,0 +1,104 @@
+// Whether all is well: the findings of SpStatus and of SpCare, each with the command to begin with.
+import { feed } from './api.js';
+import { h } from './dom.js';
+import { several, shell, span } from './format.js';
+import { badge, command } from './parts.js';
+
+// By the codes of sp-recovery(7). They only look.
+const firstCommands = {
+  'NO-QUORUM': 'journalctl -u sp-beacon -n 20',
+  'STATE-LOST': 'man sp-state',
+  'STATE-OLD': 'man sp-state',
+  'NODE-DOWN': 'sp-node list',
+  'NODE-TWICE': 'sp-node list',
+  'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
+  'CLIENT-DOWN': 'sp-attach --list',
+  'CLOCK-WRONG': 'timedatectl',
+  'NETWORK': 'sp-node list',
+  'MAINTENANCE': 'sp-node list',
+  'UPGRADE': 'sp-node list',
+  'DISK-DOWN': 'sp-disk list',
+  'DISK-RETIRED': 'sp-disk list',
+  'DISK-TESTED': 'sp-disk list',
+  'DISK-ERRORS': 'sp-disk list',
+  'DISK-REFUSED': 'sp-disk list',
+  'DISK-FULL': 'sp-volume space',
+  'DISK-DRAINED': 'sp-disk drain',
+  'SCRUB-LATE': 'sp-scrub status',
+  'STATE-COPY': 'sp-disk list',
+  'DATA-LOST': 'man sp-recovery',
+  'SETS-DOWN': 'sp-disk list',
+  'WRITES-WAIT': 'sp-disk list',
+  'COPIES-MISSING': 'sp-volume status',
+  'COPIES-CROWDED': 'sp-placement list',
+  'MIN-COPIES': 'sp-template list',
+  'PLACEMENT': 'sp-placement list',
+  'REQUESTS-WAIT': 'sp-status',
+  'EXPORT-UNSERVED': 'sp-target exports',
+  'PORTAL-DOWN': 'sp-target portals',
+  'TARGET-ALONE': 'sp-target portals',
+  'TARGET-TROUBLE': 'sp-target exports',
+};
+
+export const statusFeed = () => feed('status', 'SpStatus', undefined, 1, 'health');
+export const layoutFeed = () => feed('layout', 'SpLayout', undefined, 1, 'health');
+
+export const isOverdue = (plan, now) => plan.state === 'standby' &&
+  (plan.tested ? !plan.passed || (plan.testEvery && now - plan.tested > plan.testEvery) : plan.testEvery > 0);
+
+export function careFindings(care) {
+  const found = [], { states = {}, lastRun } = care;
+  const add = (when, severity, text, fix) => when && found.push({ severity, text, fix });
+  add(care.fault, 'critical', `the policies of VolumeCare have faults: ${care.fault}`, 'sp-vcctl config check');
+  add(lastRun?.braked, 'critical', 'VolumeCare has deleted nothing, as far more would go than usual', 'sp-vcctl plan');
+  add(lastRun?.error, 'warning', `the last run of VolumeCare failed: ${lastRun?.error}`, 'sp-vcctl status');
+  for (const [state, text] of [['late', 'late recovery points'], ['misconfigured', 'no recovery points, by mistake']])
+    add(states[state], 'warning', `${several(states[state] ?? 0, 'machine or volume has', 'machines or volumes have')} ${text}`, 'sp-vcctl status');
+  for (const site of care.sites) {
+    const fix = shell('sp-replicate status', site.name);
+    add(site.error, 'warning', `site ${site.name}: ${site.error}`, fix);
+    add(site.late, 'warning', `site ${site.name} has ${several(site.late ?? 0, 'point')} older than the objective`, fix);
+  }
+  for (const plan of care.plans) {
+    add(plan.state === 'superseded', 'critical', `site ${plan.owner} has taken plan ${plan.name} over, and this one has not given it up`, shell('sp-dr show', plan.name));
+    add(isOverdue(plan, care.time), 'warning', `plan ${plan.name} has not passed a test in time`, shell('sp-dr check', plan.name));
+  }
+  return found;
+}
+
+// {tone, word, sentence, findings}; never "ok" of what is not known.
+export function health() {
+  const status = statusFeed(), care = feed('care of health', 'SpCare', { limit: 1 }, 30);
+  const findings = [
+    ...(status.data?.warnings ?? []).map(one => ({ ...one, fix: firstCommands[one.code] ?? 'sp-status' })),
+    ...care.data ? careFindings(care.data) : [],
+  ];
+  if (care.error && status.data?.cluster.quorum && !status.stale)
+    findings.push({ severity: 'unknown', text: `how care and sites stand is not known: ${care.error.message}`, fix: 'sp-vcctl status' });
+  const order = ['critical', 'warning', 'unknown', 'note'];
+  findings.sort((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity));
+  const worst = findings[0]?.severity, asking = !status.data || (!care.data && !care.error);
+  const [tone, word, sentence] =
+    status.stale ? ['unknown', 'Unknown', 'How the cluster is doing is not known']
+      : worst === 'critical' ? ['critical', 'Critical', 'Something needs you at once']
+        : worst === 'warning' ? ['warning', 'Warning', 'Volumes serve, but something needs a look']
+          : asking ? ['unknown', 'Unknown', 'Asking…']
+            : worst === 'unknown' ? ['unknown', 'Unknown', 'Volumes serve, but not all is known']
+              : ['ok', 'Healthy', 'All is well'];
+  return { tone, word, sentence, findings };
+}
+
+const capital = text => text[0].toUpperCase() + text.slice(1);
+
+export const findingList = findings => findings.length > 0 && h('ul.findings', findings.map(one =>
+  h('li', { key: one.code ?? one.fix }, badge(one.severity, capital(one.severity)),
+    h('p', capital(one.text), one.code && h('span.code', { title: 'The section of man sp-recovery' }, one.code)),
+    command(one.fix))));
+
+export function healthCard() {
+  const { tone, sentence, findings } = health(), status = statusFeed();
+  return h('section.card.health', { id: 'health', class: tone },
+    h('header', h('span.sign', { 'aria-hidden': 'true' }), h('h1', { 'aria-live': 'polite' }, sentence),
+      status.data && h('span.dim', { id: 'age' }, status.age < 2 && !status.stale ? 'as of this moment' : `as of ${span(status.age)} ago`)),
+    h('.known', { class: status.stale && 'stale' }, findingList(findings)));
+}

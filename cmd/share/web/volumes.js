@@ -1,0 +1,165 @@
+// The list of volumes, one volume, and those that are slow.
+import { ask, askAgain, feed } from './api.js';
+import { diskTile } from './cluster.js';
+import { curves, figure, latest, noDygraphs, rangeButtons, seriesFeed, whyNone } from './curves.js';
+import { h } from './dom.js';
+import { bytes, count, inUnit, several, shell, span, time } from './format.js';
+import { layoutFeed } from './health.js';
+import {
+  Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, setQuery, table,
+} from './parts.js';
+
+const tones = { 'up': 'ok', 'moving': 'note', 'degraded': 'warning', 'read-only': 'critical', 'down': 'critical' };
+const stateOf = (volume, stale) => stale ? badge('unknown', 'unknown') : badge(tones[volume.state], volume.state);
+const nodeName = id => layoutFeed().data?.nodes.find(node => node.id === id)?.name ?? `node ${id}`;
+const tagsOf = ({ tags }) => Object.keys(tags).length > 0 &&
+  h('span.tags', Object.entries(tags).map(([name, value]) => h('span.tag', `${name}=${value}`)));
+const volumeLink = name => h('a', { href: link('volume', name) }, name);
+
+export function volumeList({ query }) {
+  const order = { sort: query.get('sort') || 'name', descending: query.has('descending') };
+  const list = feed('volumes', 'SpVolumesPage', { ...paging(query), ...order }, 3);
+  const columns = [
+    { title: 'Name', sort: 'name', class: 'wide', cell: row => [volumeLink(row.name), tagsOf(row)] },
+    { title: 'State', sort: 'state', cell: row => stateOf(row, list.stale) },
+    { title: 'Size', sort: 'size', class: 'number', cell: row => bytes(row.size) },
+    { title: 'Template', sort: 'template', class: 'name', cell: row => row.templateName },
+    { title: 'Attached', sort: 'attached', class: 'name', cell: row => row.attachments.map(one => nodeName(one.node)).join(', ') || '–' },
+    { title: 'Created', sort: 'created', class: 'number', cell: row => time(row.creationTimestamp).slice(0, 10) },
+  ];
+  const { total, all } = list.data ?? {};
+  return [
+    heading('Volumes'),
+    card('volumes', !list.data ? 'Volumes' : total === all ? several(all, 'volume') : `${count(total)} of ${several(all, 'volume')}`,
+      search('Search names, tags, templates', paging(query).match),
+      known(list, page => page.total === 0 ? empty(all ? 'No volume has all of these words.' : 'There is no volume yet.')
+        : [table(columns, page.rows, row => row.globalId, order), pager(page)]),
+      commands('sp-volume list')),
+  ];
+}
+
+function usersCard(one) {
+  const rowsOf = ({ attachments, exports, share }) => [
+    ...attachments.map(row => ({
+      how: `Client ${row.client}, ${row.rights === 'ro' ? 'read-only' : 'read and write'}`, node: nodeName(row.node),
+      where: row.device, state: badge({ ready: 'ok', gone: 'warning' }[row.state] ?? 'note', row.state),
+    })),
+    ...exports.map(row => ({
+      how: `Export by ${row.protocol || 'no group'} to ${row.allHosts ? 'all hosts' : row.hosts.join(', ') || 'no host'}`,
+      node: row.owner && nodeName(row.node), where: `${row.name} at ${row.addresses.join(', ') || 'no address'}`,
+      state: row.serving ? badge('ok', 'served') : badge('critical', 'not served'),
+    })),
+    ...share ? [{ how: 'Share by NFS', where: share }] : [],
+  ];
+  return card('users', 'Attachments and exports', null, known(one, volume => {
+    const rows = rowsOf(volume);
+    return rows.length === 0 ? empty('Nobody has it attached.') : table([
+      { title: 'How', class: 'name', cell: row => row.how }, { title: 'Node', class: 'name', cell: row => row.node || '–' },
+      { title: 'Where', class: 'name', cell: row => row.where || '–' }, { title: 'State', cell: row => row.state ?? '–' },
+    ], rows, row => row.how);
+  }), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
+}
+
+let taking;
+
+function snapshotsCard(one) {
+  const { name, globalId } = one.data;
+  if (taking?.subject !== globalId) taking = new Action(globalId);
+  const wanted = taking.text.trim() && `${name}@${taking.text.trim()}`;
+  const onsubmit = event => {
+    event.preventDefault();
+    taking.run(async () => {
+      const taken = await ask(`VolumeSnapshot/~${globalId}`, wanted ? { name: wanted } : {}, { post: true });
+      askAgain(`volume ${name}`);
+      return `Snapshot ${wanted || taken.autoName} is taken.`;
+    });
+  };
+  const remark = row => row.entity ? h('a', { href: link('entity', row.entity) }, row.held ? 'a recovery point, held' : 'a recovery point')
+    : row.targetDeleteDate ? `until ${time(row.targetDeleteDate)}` : 'until it is deleted';
+  return card('snapshots', 'Snapshots',
+    h('form', { onsubmit }, taking.field('snapshot-name', 'Name (optional)'), h('button.primary', { id: 'take' }, 'Take a snapshot')),
+    taking.told(),
+    known(one, ({ snapshots }) => snapshots.total === 0 ? empty('It has no snapshot.') : [table([
+      { title: 'Name', class: 'wide', cell: row => row.name },
+      { title: 'Size', class: 'number', cell: row => bytes(row.size) },
+      { title: 'Taken', class: 'number', cell: row => time(row.creationTimestamp) },
+      { title: 'Kept', class: 'number', cell: remark },
+    ], snapshots.rows, row => row.name), pager(snapshots)]),
+    commands(shell('sp-snap list', name), shell('sp-snap create', wanted || name)));
+}
+
+function placesCard(one) {
+  const layout = layoutFeed();
+  const tilesOf = volume => (layout.data?.nodes ?? []).flatMap(node => node.disks.map(disk => {
+    const there = volume.disks.find(({ id }) => id === disk.id);
+    return there && diskTile(disk, layout.stale || one.stale, `${node.name}, ${several(there.objects, 'object')}`);
+  }));
+  return card('places', 'Where it lies', null, known(one, volume => h('.disks.padded', tilesOf(volume))),
+    commands(shell('sp-volume info', one.data.name)));
+}
+
+export function oneVolume({ name, query }) {
+  const one = feed(`volume ${name}`, `SpVolumeOverview/${encodeURIComponent(name)}`, paging(query), 2);
+  const there = one.data && one.error?.name !== 'objectDoesNotExist';
+  const limit = (volume, value, text) => value !== '-' && text(value) + (volume.limitType === 'perGiB' ? ' for each GiB' : '');
+  return [
+    heading(name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale)),
+    card('volume', 'The volume', null, known(one, volume => facts([
+      ['Size', bytes(volume.size)], ['Template', volume.templateName], ['Copies', volume.replication],
+      ['Created', time(volume.creationTimestamp)], ['Id', `~${volume.globalId}`],
+      ['Operations a second, at most', limit(volume, volume.iops, count)],
+      ['Throughput, at most', limit(volume, volume.bw, inUnit['bytes/s'])], ['Tags', tagsOf(volume)],
+    ])), there && commands(shell('sp-volume show', name))),
+    there && [
+      card('load', 'Load', rangeButtons(), curves('volume', name, ['iops', 'bytes', 'latency'])),
+      usersCard(one), snapshotsCard(one), placesCard(one),
+    ],
+  ];
+}
+
+// The last stretch of values over the threshold, as [first, last] index. Up to three steps without
+// a value do not end it: nothing has ended in them.
+export function slowStretch(values, threshold) {
+  const last = values.findLastIndex(value => value > threshold);
+  let first = last;
+  for (let i = last - 1; i >= 0 && i >= first - 4 && (values[i] === null || values[i] > threshold); i--)
+    if (values[i] !== null) first = i;
+  return last < 0 ? null : [first, last];
+}
+
+function slowTable(data, threshold, stale) {
+  const at = index => data.from + index * data.step;
+  const rows = data.lines.map(({ name, values }) => ({
+    name, last: latest(values), peak: Math.max(...values), stretch: slowStretch(values, threshold),
+  })).sort((a, b) => (b.last ?? 0) - (a.last ?? 0) || b.peak - a.peak);
+  const state = row => stale ? ['unknown', 'unknown'] : row.last > threshold ? ['warning', 'slow']
+    : row.stretch ? ['note', 'was slow'] : row.last === undefined ? ['unknown', 'no operations'] : ['ok', 'not slow'];
+  const when = ({ stretch, last }) => {
+    if (!stretch) return '–';
+    const [first, end] = stretch, length = span((end - first + 1) * data.step);
+    if (first === 0) return `since before ${time(at(0))}: choose a longer time`;
+    return `${last > threshold ? 'since' : 'from'} ${time(at(first))}, for ${length}`;
+  };
+  return rows.length > 0 && table([
+    { title: 'Volume', class: 'name', cell: row => volumeLink(row.name) },
+    { title: 'State', cell: row => badge(...state(row)) },
+    { title: 'When', class: 'name', cell: when },
+    { title: 'Last', class: 'number', cell: row => row.last === undefined ? '–' : inUnit.seconds(row.last) },
+    { title: 'Peak', class: 'number', cell: row => inUnit.seconds(row.peak) },
+  ], rows, row => row.name);
+}
+
+export function slowVolumes({ query }) {
+  const one = seriesFeed('volumes.slowest', '', 10), over = Number(query.get('over')) || 10;
+  const choices = h('.choices', { role: 'group', 'aria-label': 'Slow is more than' }, [1, 10, 100, 1000].map(ms =>
+    h('button', { id: `over-${ms}`, type: 'button', 'aria-pressed': String(ms === over), onclick: () => setQuery({ over: ms }) },
+      inUnit.seconds(ms / 1000))));
+  return [
+    heading('Slow volumes'),
+    card('load', 'The slowest at the end, and the highest peaks', rangeButtons(),
+      whyNone(one) || noDygraphs() || h('.curves.tall', figure('Mean latency of reads and writes', 'volumes.slowest', one))),
+    !whyNone(one) && card('slow', 'Since when', h('.beside', h('span.dim', 'Slow is more than'), choices),
+      known(one, data => slowTable(data, over / 1000, one.stale) || empty('No volume has read or written in this time.')),
+      commands('sp-top volumes --sort latency')),
+  ];
+}
