@@ -143,7 +143,7 @@ if [ -z "$begun" ]; then
     systemctl restart sp-beacon' </dev/null
 fi
 for ((node = 1; node <= nodes; node++)); do
-  units=(sp-beacon sp-block)
+  units=(sp-beacon sp-block sp-stat)
   [ "$node" -gt 3 ] || units+=(sp-mgmt)
   [ -z "${disks[node]}" ] || units+=(sp-serve@1)
   say "${name[node]}: starts ${units[*]}"

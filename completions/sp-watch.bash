@@ -4,7 +4,7 @@ _sp_watch() { # command, word, the word before
   case $3 in
     --slack-url-file) mapfile -t COMPREPLY < <(compgen -f -- "$2"); return ;;
     --from | --mail | --smtp | --watchdog-url) words= ;;
-    run) words='alertmanager merge minute second targets vmalert' ;;
+    run) words='alertmanager check merge minute second targets vmalert' ;;
     "$1") [[ $2 == -* ]] || words='configure disable enable run status' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$2")

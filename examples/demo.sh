@@ -25,8 +25,17 @@ cleanup() {
     tail -n 5 "$dir"/cluster/log/*.log >&2 2>/dev/null
   fi
   if [ -n "${KEEP:-}" ] && [ "$status" -eq 0 ]; then
-    echo "KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1"
+    echo "KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1 SP_CLUSTER_DIR=$dir/cluster"
     echo "stop it with: umount $mnt; $here/local-cluster.sh down --dir $dir/cluster"
+    cat <<END
+After that export, see it as sp-monitoring(7) says:
+  $here/local-cluster.sh watch    # series and alarms; prints the address of the page
+  sp-volume update demo --tag tenant=acme
+  dd if=$device of=/dev/null bs=64k count=8000 iflag=direct    # for the curves
+  sp-disk eject 201    # the page tells at once, a mail after about three minutes:
+  cat $dir/cluster/mail/new/*
+  sp-usage tag tenant --day today
+END
     exit 0
   fi
   mountpoint -q "$mnt" && umount -l "$mnt"

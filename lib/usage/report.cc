@@ -190,14 +190,14 @@ class Bookkeeper {
         if (!known) known = carried.labels ? carried.labels : own.first_after(minute);
         const Labels labels = known.value_or(Labels{});
         Account& account = account_of(key_of(head, volume.at(minute), labels, labels.tag));
-        if (!own.is_snapshot()) account.volumes.insert(id);
+        if (!labels.is_snapshot) account.volumes.insert(id);
         if (account.row.name.empty()) name(account, labels, false);
         for (size_t i = 0; i < counts.size(); ++i) account.row.counts[i] += counts[i];
       }
     }
     if (auto labels = own.last_by(day_.end - 1)) carried.labels = std::move(labels);
     // Snapshots come and go by the million.
-    if (own.is_snapshot() && carried.readings.empty() && carried.gaps_counted_to < day_.end)
+    if (id != head && carried.readings.empty() && carried.gaps_counted_to < day_.end)
       carried_.erase(id);
   }
 
@@ -222,14 +222,14 @@ class Bookkeeper {
           key_of(head, volume.at(minute), *seen.labels, seen.tag ? *seen.tag : no_tag);
       if (&key != last_key || seen.labels != last_labels) {
         account = &account_of(key);
-        name(*account, *seen.labels, !own.is_snapshot());
-        if (!own.is_snapshot()) account->volumes.insert(id);
+        name(*account, *seen.labels, !seen.labels->is_snapshot);
+        if (!seen.labels->is_snapshot) account->volumes.insert(id);
         last_key = &key;
         last_labels = seen.labels;
       }
       const auto at = static_cast<size_t>(minute - day_.begin);
-      account->add(own.is_snapshot() ? in_snapshots : stored, at, seen.stored);
-      if (!own.is_snapshot()) account->add(provisioned, at, seen.provisioned);
+      account->add(seen.labels->is_snapshot ? in_snapshots : stored, at, seen.stored);
+      if (!seen.labels->is_snapshot) account->add(provisioned, at, seen.provisioned);
       account->row.minutes_in_gaps += gaps_around(minute, carried.gaps_counted_to);
     }
   }

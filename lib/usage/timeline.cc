@@ -55,8 +55,8 @@ Timeline::Timeline(Period minutes, const std::vector<const Series*>& series)
     : period_(minutes), minutes_(static_cast<size_t>(minutes.minutes())) {
   for (const Series* one : series) {
     if (one->label("__name__") != "sp_volume_info") continue;
-    snapshot_ = one->label("kind") == "snapshot";
-    const Labels& labels = labels_[one] = {one->label("name"), one->label("template"), ""};
+    const Labels& labels = labels_[one] = {one->label("name"), one->label("template"), "",
+                                           one->label("kind") == "snapshot"};
     for (const Sample& sample : one->samples)
       if (sample.ms > slot(sample).ms) slot(sample) = {&labels, nullptr, sample.ms, {}, {}};
   }
@@ -91,7 +91,8 @@ const Timeline::Minute& Timeline::at(int64_t minute) const {
 std::optional<Labels> Timeline::labels_at(int64_t minute) const {
   const Minute& seen = at(minute);
   if (seen.labels == nullptr) return {};
-  return Labels{seen.labels->name, seen.labels->template_name, seen.tag ? *seen.tag : ""};
+  return Labels{seen.labels->name, seen.labels->template_name, seen.tag ? *seen.tag : "",
+                seen.labels->is_snapshot};
 }
 
 std::optional<Labels> Timeline::last_by(int64_t minute) const {

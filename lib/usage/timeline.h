@@ -16,6 +16,7 @@ namespace sp::usage {
 // What a volume is called and where it belongs.
 struct Labels {
   std::string name, template_name, tag;
+  bool is_snapshot = false;  // a volume may be frozen into one
 };
 
 // The last that was seen of the counters of one volume in one service.
@@ -35,7 +36,6 @@ class Timeline {
 
   Timeline(Period minutes, const std::vector<const Series*>& series);
 
-  bool is_snapshot() const { return snapshot_; }
   const Minute& at(int64_t minute) const;
   // As it was at that minute or last before it; else as it was first after it.
   std::optional<Labels> last_by(int64_t minute) const;
@@ -51,7 +51,6 @@ class Timeline {
   Minute& slot(const Sample& sample);
   std::optional<Labels> labels_at(int64_t minute) const;
   Period period_;
-  bool snapshot_ = false;
   std::vector<Minute> minutes_;
   std::map<const Series*, Labels> labels_;
   std::map<std::string, std::vector<const Series*>> counters_;  // by node and service

@@ -77,6 +77,8 @@ writes("changed", {minute: (-40 * DAY, minute) for minute in range(DAY - 1, 2 * 
 volume("first", TWO[60:180], size=3, stored=3, name="twice", tags={"tenant": "brief"})
 writes("first", {DAY + 59: (DAY + 58, 5), DAY + 181: (DAY + 58, 12)})
 volume("second", TWO[600:660], size=3, stored=3, name="twice", tags={"tenant": "brief"})
+volume("frozen", TWO[:360])
+volume("frozen", TWO[360:], kind="snapshot")
 volume("half", TWO, counted=TWO[:720])
 volume("never", TWO, counted=[])
 

@@ -59,6 +59,7 @@ holds 'row(.id == "second") | .volume == "twice" and .stored_gib_hours == 3'
 holds 'row(.id == "half") | .stored_gib_hours == 12 and .stored_mean_bytes == (1 | gib) and .space_covered_percent == 50 and .provisioned_gib_hours == 24'
 holds 'row(.id == "never") | .stored_gib_hours == null and .stored_peak_bytes == null and .space_covered_percent == 0'
 holds 'row(.id == "gone") | .volume == "gone@last" and .snapshots_gib_hours == 24 and .provisioned_gib_hours == 0'
+holds 'row(.id == "frozen") | .provisioned_gib_hours == 6 and .stored_gib_hours == 6 and .snapshots_gib_hours == 18'
 holds 'row(.id == "blink") | .volume == null and .write_ops == 9'
 
 exits 0 sp-usage tag tenant --day "$month-02" --json
@@ -67,7 +68,7 @@ holds 'row(.value == "zeta") | .provisioned_gib_hours == 144 and .write_ops == 1
 # Two volumes that never were there together have the peak of one.
 holds 'row(.value == "brief") | .volumes == 2 and .stored_peak_bytes == (3 | gib) and .write_ops == 12'
 holds 'row(.value == "many") | .volumes == 120 and .provisioned_gib_hours == 120'
-holds 'row(.value == null).snapshots_gib_hours == 24'
+holds 'row(.value == null).snapshots_gib_hours == 24 + 18'
 exits 0 sp-usage templates --day "$month-02" --json
 holds 'row(.template == "slow") | .provisioned_gib_hours == 144 and .write_ops == 1080'
 
