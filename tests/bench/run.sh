@@ -211,6 +211,9 @@ section "Size" "\`size_bench.sh\` fills disks with objects and makes many disk s
 "$root/tests/bench/size_bench.sh"
 echo
 "$root/tests/bench/names_bench.sh" "${NAMES:-10000}"
+echo
+section "Series" "\`series.sh\`: both series as \`sp-watch\` runs them. Cores and GB are reckoned from CPU time and bytes a sample."
+"$root/tests/bench/series.sh"
 if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Ways to attach" "\`attach_bench.sh\`: fio on the device or socket, \`sp-bench\` for the client library."
