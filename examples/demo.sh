@@ -32,7 +32,7 @@ After that export, see it as sp-monitoring(7) says:
   $here/local-cluster.sh watch    # series and alarms; prints the address of the page
   sp-volume update demo --tag tenant=acme
   dd if=$device of=/dev/null bs=64k count=8000 iflag=direct    # for the curves
-  sp-disk eject 201    # the page tells at once, a mail after about three minutes:
+  sp-disk eject 201    # the page tells at once, a mail within a minute:
   cat $dir/cluster/mail/new/*
   sp-usage tag tenant --day today
 END
