@@ -217,9 +217,11 @@ TEST_CASE("targets: hosts of both protocols work through faults, and the run rep
   RunOptions options;
   options.pins = {{Knob::targets, 3}, {Knob::nodes, 3},   {Knob::networks, 2}, {Knob::paths, 3},
                   {Knob::holds, 0},   {Knob::cameras, 0}, {Knob::admins, 0},   {Knob::rebuild, 0}};
-  std::string first;  // hosts that end each other's paths would do next to nothing
+  // Hosts that end each other's paths would do next to nothing. Portals at this port never move, so
+  // none of their paths is lost before the first fault.
+  std::string first;
   options.line_sink = [&first](std::string_view line) {
-    for (const char* const words : {"tools: fault ", "path lost"})
+    for (const char* const words : {"tools: fault ", ":4421 why="})
       if (first.empty() && line.find(words) != line.npos) first = words;
   };
   const ClusterRunResult result = run_cluster(options);
