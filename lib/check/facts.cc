@@ -87,7 +87,8 @@ void add_plans(const care::Estate& estate, const vcctl::Bucket& bucket, CareFact
                          tested["time"].integer_or_zero(),
                          ledger->plan.test_every_s,
                          tested["passed"].boolean_or_false(),
-                         ledger->term.site};
+                         ledger->term.site,
+                         ledger->is_superseded()};
     if (ledger->is_superseded())
       for (const dr::Member& member : dr::live_members(estate, *ledger))
         for (const care::Row& volume : member.alive->volumes)

@@ -46,7 +46,8 @@ struct CareFacts {
     int64_t tested_s = 0, test_every_s = 0;  // 0: never; no test is demanded
     bool test_passed = false;
     std::string owner;
-    uint64_t attached_unowned = 0;  // volumes in use here though the term is the other site's
+    bool superseded = false;  // the term is the other site's, and the plan is not given up here
+    uint64_t attached_unowned = 0;  // its volumes that are in use here meanwhile
   };
 
   int64_t now_s = 0;

@@ -49,6 +49,11 @@ void add_plan(Verdict& verdict, const CareFacts& facts, const CareFacts::Plan& p
                 fmt::format("plan {0} runs at {1}, and its volumes are attached here: stop their "
                             "machines, then 'sp-dr rejoin {0}'",
                             plan.name, plan.owner));
+  else if (plan.superseded)
+    verdict.add(
+        Level::warning, "NotRejoined",
+        fmt::format("plan {0} runs at {1}, and nothing protects it here: 'sp-dr rejoin {0}'",
+                    plan.name, plan.owner));
   if (!plan.stands_by || plan.test_every_s == 0) return;
   const int64_t age_s = facts.now_s - plan.tested_s;
   if (plan.test_passed && age_s <= plan.test_every_s) return;

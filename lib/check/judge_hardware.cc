@@ -122,6 +122,14 @@ Verdict judge_cluster(const Hardware& hardware) {
   const api::Value& status = hardware.status;
   Verdict verdict;
   for (const api::Value& finding : status["warnings"].elements()) add_finding(verdict, finding);
+  // That the quorum is thin is known to whoever has announced the maintenance.
+  const auto is_planned = [&hardware](const auto& member) {
+    return member.second["status"].text_or_empty() != "down" ||
+           in_maintenance(hardware, member.second);
+  };
+  if (!hardware.nodes.is_null() && std::ranges::all_of(hardware.nodes.members(), is_planned))
+    for (Item& item : verdict.items)
+      if (item.code == "NODE-DOWN") item.level = Level::ok;
   if (!status["cluster"]["quorum"].boolean_or_false()) {  // all figures are of an earlier time
     if (verdict.level() != Level::call) verdict.add(Level::call, "NO-QUORUM", "no quorum");
     return verdict;

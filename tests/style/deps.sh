@@ -12,7 +12,7 @@ packages=(
   openssh-client openssh-server
   fio qemu-utils libnbd-bin zstd jq curl sqlite3 e2fsprogs fdisk util-linux procps psmisc iproute2
   dpkg-dev confget keepalived
-  libiscsi-bin
+  libiscsi-bin libmonitoring-plugin-perl
   bird2 libiscsi-dev qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
   victoria-metrics prometheus-alertmanager prometheus prometheus-node-exporter python3-aiosmtpd libjs-dygraphs

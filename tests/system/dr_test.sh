@@ -65,7 +65,11 @@ for site in here there; do
     "$slot" "the newest point in Rome, as scripts find it $site"
 done
 expect 4 there sp-dr check shop
+alarms() { "$@" sp-check sites --json | jq -r '[.findings[] | select(.state != "OK").code] | unique | join(" ")' || true; }
+same "$(alarms env), $(alarms there)" ", PlanUntested" "alarms before a test"
 expect 0 there sp-dr test shop
+same "$(alarms there)" "" "alarms in Rome after a test"
+same "$(alarms faketime -f +40m), $(alarms there faketime -f +3h)" "SiteLate SiteUnreachable, SiteFarBehind" "alarms when nothing is sent"
 same "$(hooks)" "start:test:db:db-drtest,log-drtest check:test:db:db-drtest,log-drtest start:test:web:web-drtest check:test:web:web-drtest \
 stop:test:web:web-drtest stop:test:db:db-drtest,log-drtest" "hooks of a test"
 expect 137 there env "LD_PRELOAD=$build/tests/system/libdie_at_change.so" SP_DIE_AT=3 sp-dr test shop
@@ -128,6 +132,7 @@ says "sp-dr rejoin shop"
 expect 5 there sp-dr switch shop --yes
 says "berlin does not stand by"
 sp-volume export db db.lost
+same "$(alarms env)" "NotRejoined" "alarms of a site that is superseded"
 in_steps here 2 rejoin shop --yes
 same "$(state here) $(volumes here)" "standby new" "Berlin after rejoin"
 sp-volume export db@lost-1 | cmp - db.lost
