@@ -118,7 +118,8 @@ run() { # part, argument...
     minute) run_series minute "$minute" 2y "${@:2}" ;;
     vmalert)
       exec vmalert -httpListenAddr="$vmalert" -enableTCP6 -rule="$share/rules/sp.yml" -datasource.url="http://$second" \
-        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -rule.resendDelay=1m -loggerLevel=WARN "${@:2}"
+        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -rule.resendDelay=1m \
+        -datasource.queryStep=10s -loggerLevel=WARN "${@:2}"
       ;;
     alertmanager)
       [[ $* == *--cluster.listen-address* ]] || set -- "$@" --cluster.listen-address=

@@ -2,13 +2,13 @@
 add_executable(attach_tool attach_tool.cc)
 target_link_libraries(attach_tool PRIVATE sp_attach)
 
-# sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time.
+# sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 32768, where those of clients begin.
 set(port 20000)
 function(sp_system name script)
   add_test(NAME system_${name} COMMAND ${CMAKE_COMMAND} -E env BUILD=${CMAKE_BINARY_DIR} SP_TEST_PORT=${port}
     ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh ${ARGN})
   set_tests_properties(system_${name} PROPERTIES LABELS system TIMEOUT 300)
-  math(EXPR next "${port} + 400")
+  math(EXPR next "${port} + 340")
   set(port ${next} PARENT_SCOPE)
 endfunction()
 
@@ -41,3 +41,7 @@ sp_system(iscsi_copy iscsi_copy_test)
 sp_system(usage usage_test)
 sp_system(stat stat_test)
 sp_system(watch watch_test)
+sp_system(check check_test)
+sp_system(alarm_rules ../alarms/rules_test)
+sp_system(alarms alarms_test)
+set_tests_properties(system_alarms PROPERTIES SKIP_RETURN_CODE 77)

@@ -128,7 +128,8 @@ groups:
           max by (cluster) (last_over_time(sp_beacon_quorum[15s])) == 1
           unless on (cluster) last_over_time(sp_mgmt_active[15s]) == 1
           unless on (cluster) (
-            last_over_time(sp_mgmt_active[15s]) and on (cluster) max_over_time(up{job="sp"}[15s]) == 0
+            last_over_time(sp_service_up{kind="mgmt"}[15s]) == 1
+            and on (cluster) max_over_time(up{job="sp"}[15s]) == 0
           )
         for: 1m
         labels: {severity: critical}
@@ -670,8 +671,8 @@ groups:
           max by (cluster, plan) (last_over_time(sp_dr_two_owners[3m])) == 1
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
-          summary: 'the other site has taken plan {{ $labels.plan }} over, and its machines may run here too'
-          when: 'The other site has the newer term of a plan, and this one has not given the plan up.'
+          summary: 'the other site has taken plan {{ $labels.plan }} over, and its volumes are attached here'
+          when: 'The other site has the newer term of a plan, and volumes of the plan are attached here.'
           fix: 'sp-dr rejoin {{ $labels.plan }} --dry-run'
       - alert: CareBrake
         expr: |
@@ -724,11 +725,11 @@ groups:
           fix: 'sp-dr test {{ $labels.plan }}'
       - alert: CareLate
         expr: |
-          count by (cluster, policy) (max by (cluster, entity, policy) (last_over_time(sp_care_late[3m])) == 1)
+          count by (cluster) (max by (cluster, entity) (last_over_time(sp_care_late[3m])) == 1)
         for: 5m
         labels: {severity: warning, source: management}
         annotations:
-          summary: '{{ $value | printf "%.0f" }} machines or volumes of policy {{ $labels.policy }} get no recovery points'
+          summary: '{{ $value | printf "%.0f" }} machines or volumes get no recovery points'
           when: 'The newest point is older than 3 times the interval of its policy.'
           fix: 'sp-check care'
       - alert: CareMisconfigured
@@ -746,7 +747,7 @@ groups:
           max by (cluster) (last_over_time(sp_care_last_run_failed[3m])) == 1
           or (
             time() - max by (cluster) (last_over_time(sp_care_last_run_timestamp_seconds[3m])) > 300
-            and on (cluster) last_over_time(sp_care_entities{state=~"ok|new|late"}[3m]) > 0
+            and on (cluster) last_over_time(sp_care_entities{state=~"ok|late"}[3m]) > 0
           )
         for: 10m
         labels: {severity: warning, source: management}
