@@ -3,9 +3,9 @@
 # shellcheck disable=SC1091,SC2154,SC2016,SC2034,SC2120 # what one_cluster.sh sets; conditions are evaluated later
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-attach='' bench='' stopped=''
+attach='' bench=''
 # shellcheck disable=SC2086
-leave() { kill -CONT $stopped 2>/dev/null; kill $attach $bench 2>/dev/null; wait; }
+leave() { kill -9 $attach $bench 2>/dev/null; wait 2>/dev/null; }
 
 "$root/tests/style/metrics_page.sh" | diff - "$root/man/sp-stat.8" || fail "sp-stat(8) is not what tests/style/metrics_page.sh prints"
 
@@ -20,7 +20,8 @@ is() { wait_for "[ \"\$($1)\" = '$2' ]"; }
 
 sp-volume create web --size 64M --template demo --tag 'tenant=a:b-c' >/dev/null
 id=$(sp-volume show web --json | jq -r '.. | .globalId? // empty')
-sp-attach web --socket "$dir/nbd" >/dev/null 2>"$dir/attach.log" &
+sp-volume create spare --size 4M --template demo >/dev/null
+sp-attach web spare --socket "$dir/nbd" >/dev/null 2>"$dir/attach.log" &
 attach=$!
 is "at 1 'sp_volume_open.*name=.web'" 1
 io() { timeout 60 qemu-io -f raw "$@" "nbd+unix:///web?socket=$dir/nbd" >/dev/null; }
@@ -33,6 +34,9 @@ for wanted in write_ops:2 write_bytes:16384 read_ops:3 read_bytes:1056768 discar
 done
 is "at 1 'sp_client_latency_seconds_count.*op=.read'" 3
 is "at 1 sp_volume_inflight" 0
+# What a limit holds back is slow.
+sp-volume update web --iops 1 >/dev/null
+wait_for 'io -c "read 0 4k" -c "read 0 4k" && [ "$(at 1 "sp_volume_slow_total.*op=.read.,over=.0.1\"")" -gt 0 ]'
 sp-snap create web@one >/dev/null
 sp-volume rename web shop >/dev/null
 is "at 1 'sp_volume_open.*id=.$id.,name=.shop'" 1
@@ -41,15 +45,16 @@ is "everywhere 'sp_volume_stored_bytes.*kind=.snapshot'" 16384
 is "everywhere 'sp_volume_provisioned_bytes.*id=.$id'" 67108864
 
 # One node speaks for the cluster.
-active=$(sp-status --json | jq '.. | .activeMgmt? // empty')
 is "everywhere sp_quorum" 1
 is "everywhere sp_care_config_valid" 1
-is "at $active sp_cluster_disk_up" 3
+is "everywhere sp_cluster_disk_up" 3
 is "everywhere sp_beacon_quorum" 3
 for node in 1 2 3; do scrape "$node" | promtool check metrics || fail "promtool finds fault with node $node"; done
-[ "$(sp-stat print --node "$active" --parts space --json | jq -r 'first(.[] | select(.name == "sp_volume_tag")).labels.value')" = 'a:b-c' ] ||
-  fail "a tag does not come back as it was typed"
-[ -z "$(scrape "$active" '?parts=local,cluster' | sum sp_volume_info)" ] || fail "a part that was not asked for"
+tags() { for node in 1 2 3; do sp-stat print --node "$node" --parts space --json; done | jq -r --arg id "$id" '.[].labels | select(.id == $id).value // empty'; }
+is tags a:b-c
+for node in 1 2 3; do
+  [ -z "$(scrape "$node" '?parts=local,cluster' | sum sp_volume_info)" ] || fail "a part that was not asked for"
+done
 curl -s --noproxy '*' -H 'Accept: application/openmetrics-text' "$(url 1)/metrics" >"$dir/open"
 grep -qx '# TYPE sp_volume_read_ops counter' "$dir/open" || fail "no OpenMetrics for who asks for it"
 for asked in '/metrics?parts=all 400' '/ 404'; do
@@ -76,22 +81,24 @@ looks=60 wait_for 'top servers | jq -e "length == 3 and .[0].reads > 0" >/dev/nu
 looks=60 wait_for 'top disks -n 2 | jq -e "length == 2" >/dev/null'
 kill "$bench"
 wait "$bench" || true
+bench=''
 
 # What stands still does not hold a scrape up, and what was killed leaves no numbers.
-stopped=$attach
-kill -STOP "$stopped"
+kill -STOP "$attach"
 is "at 1 'sp_service_up.*kind=.attach'" 0
 [ -z "$(at 1 sp_volume_write_ops_total)" ] || fail "numbers of a service that stands still"
-kill -CONT "$stopped"
-is "at 1 sp_volume_write_ops_total" 2
+kill -CONT "$attach"
+# Who looks once a minute still gets the last numbers of a volume that is detached.
 sp-attach shop --detach --client 65 --force >/dev/null
+is "at 1 sp_volume_open" 1
+is "at 1 'sp_volume_write_ops_total.*id=.$id'" 2
 cluster kill 3 --only serve
 is "at 3 'sp_service_up.*kind=.server'" 0
 [ -z "$(at 3 'sp_(disk|server)_')" ] || fail "numbers of a killed server"
 is "everywhere 'sp_cluster_disk_up.*disk=.301'" 0
 is "everywhere 'sp_findings.*SERVICE-DOWN'" 1
 
-active=$(sp-status --json | jq '.. | .activeMgmt? // empty' || true)
+active=$(sp-status --json | jq .cluster.activeMgmt || true)
 cluster kill "$active" --only mgmt
 [ -z "$(at "$active" 'sp_(health|quorum|volume_info)')" ] || fail "a node without management speaks for the cluster"
 is "everywhere sp_quorum" 1
