@@ -22,7 +22,10 @@ Round ask_nodes(const cli::Config& config) {
   std::vector<io::Address> addresses;
   addresses.reserve(config.nodes.size());
   for (const auto& [id, node] : config.nodes) addresses.push_back({node.address, node.stat_port});
+  // A node that hangs up does not end the command; the end of a pipe does.
+  const auto before = std::signal(SIGPIPE, SIG_IGN);
   Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience)};
+  std::signal(SIGPIPE, before);
   auto answer = round.nodes.begin();
   for (const auto& [id, node] : config.nodes) {
     Result<std::vector<Sample>>& samples = *answer++;
@@ -64,7 +67,6 @@ Status show_top(const cli::Config& config, TopOptions options) {
   const bool redraws =
       !options.batch && options.output.format == cli::Format::table && isatty(STDOUT_FILENO) != 0;
   if (!redraws && !options.batch && !options.count) options.count = 1;
-  std::signal(SIGPIPE, SIG_IGN);  // of a node that hangs up; standard output is looked at below
   Round before = ask_nodes(config);
   bool has_answers = false;
   for (uint64_t shown = 0; shown < options.count.value_or(UINT64_MAX); ++shown) {
