@@ -54,7 +54,7 @@ cluster start 2
 sp-status --wait healthy --quiet
 cluster watch >/dev/null
 
-slack() { jq -e --arg title "$1" '.attachments[0] | select(.title == $title)' "$dir/slack" 2>/dev/null; }
+slack() { jq -en --arg title "$1" '[inputs.attachments[0] | select(.title == $title)][0]' "$dir/slack" 2>/dev/null; }
 # As a mail program shows it.
 read_mail() {
   /usr/bin/python3 -c 'import email, email.policy, sys
@@ -118,7 +118,7 @@ wait_for '[ "$(monitor)" = "OK - the cluster answers, vmalert works, Alertmanage
 # --- nobody is left who could speak for the cluster ---------------------------------------------------------
 since=$SECONDS
 cluster kill all --only mgmt
-told 'CRITICAL demo: no management service is active: volumes are served, and nothing can be changed'
+told 'CRITICAL demo: no management service is active: nothing can be changed'
 since=$SECONDS
 cluster kill 2 --only beacon
 cluster kill 3 --only beacon
@@ -127,4 +127,6 @@ told '[SC] CRITICAL demo: no quorum: all reads and writes stand still'
 # --- vmalert runs, and has no series --------------------------------------------------------------------
 kill -9 "$(cat "$c/run/watch-second.pid")"
 wait_for '[[ $("$dir/cmd/sp-watch.sh" run check --timeout 300ms) == *"CRITICAL vmalert: no alarm is raised: vmalert: rule "* ]]'
+! has_mail 'RESOLVED demo: no management service is active: nothing can be changed' ||
+  fail "the loss of the quorum is taken for a cure of management"
 ! grep -q Watchdog "$dir"/read.* "$dir/slack" || fail "people are told of the Watchdog"

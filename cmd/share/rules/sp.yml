@@ -125,7 +125,10 @@ groups:
       # A standby that lives would take over: so beside one, the active service is on a silent node.
       - alert: ManagementInactive
         expr: |
-          max by (cluster) (last_over_time(sp_beacon_quorum[15s])) == 1
+          (
+            max by (cluster) (last_over_time(sp_beacon_quorum[15s])) == 1
+            or max by (cluster) (last_over_time(sp_service_up{kind="mgmt"}[15s])) == 0
+          )
           unless on (cluster) last_over_time(sp_mgmt_active[15s]) == 1
           unless on (cluster) (
             last_over_time(sp_service_up{kind="mgmt"}[15s]) == 1
@@ -134,8 +137,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'no management service is active: volumes are served, and nothing can be changed'
-          when: 'There is a quorum, and no node that answers has an active management service.'
+          summary: 'no management service is active: nothing can be changed'
+          when: 'On the nodes that answer, all management services are dead, or none is active in spite of a quorum.'
           fix: 'systemctl start sp-mgmt'
           see: 'SERVICE-DOWN'
       - alert: ManagementStuck
