@@ -91,9 +91,13 @@ export function feed(slot, call, json, every, lane = 'lists') {
   }
   one.every = every;
   const age = (Date.now() - one.at) / 1000;
+  // A list that is seldom asked for is in doubt as soon as the health is.
+  const status = lane === 'lists' ? feeds.get('status') : undefined;
+  const error = one.error ?? status?.error ??
+    (status?.data?.cluster.quorum === false ? new Error('there is no quorum') : null);
   return {
-    data: one.data, error: one.error, age, pending: one.answered !== question,
-    stale: Boolean(one.error) || age > Math.max(10, 3 * every),
+    data: one.data, error, age, pending: one.answered !== question,
+    stale: Boolean(error) || age > Math.max(10, 3 * every),
   };
 }
 

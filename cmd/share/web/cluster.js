@@ -27,7 +27,7 @@ export function diskTile(disk, stale, remark) {
 }
 
 function nodeRow(node, stale) {
-  const active = statusFeed().data?.cluster.activeMgmt === node.id;
+  const active = !stale && statusFeed().data?.cluster.activeMgmt === node.id;
   const [tone, word] = stale ? ['unknown', 'unknown'] : 'maintenance' in node
     ? ['note', node.up ? 'maintenance' : 'down for maintenance'] : node.up ? ['ok', 'up'] : ['critical', 'down'];
   const roles = [`node ${node.id}`, node.faultSet, active && 'manages', !node.voting && 'no vote', node.maintenance];
@@ -36,7 +36,7 @@ function nodeRow(node, stale) {
     h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')));
 }
 
-function tiles({ nodes, disks, volumes, space, sets }) {
+function tiles({ cluster, nodes, disks, volumes, space, sets }) {
   const tile = (title, value, rest, remark) =>
     h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
   const missing = ({ up, all }) => up === all ? 'all are up' : `${all - up} down`;
@@ -46,14 +46,25 @@ function tiles({ nodes, disks, volumes, space, sets }) {
     tile('Disk sets whole', count(sets.all - sets.degraded), ` of ${count(sets.all)}`,
       sets.waiting ? `${count(sets.waiting)} do not serve` : 'all serve'),
     tile('Volumes', count(volumes.all), '', `${count(volumes.attached)} attached, ${several(volumes.snapshots, 'snapshot')}`),
-    tile('Space used', bytes(space.used), ` of ${bytes(space.capacity)}`, `${bytes(volumes.size)} provisioned`));
+    tile('Space used', cluster.quorum ? bytes(space.used) : '?', ` of ${bytes(space.capacity)}`, `${bytes(volumes.size)} provisioned`));
 }
 
 // When each recovery was first seen, and how far it was then.
 let begun = new Map();
 
+// Each server that fills a disk tells its own part.
+function recoveriesByDisk(tasks) {
+  const sums = new Map();
+  for (const task of tasks.filter(({ kind }) => kind === 'recovery')) {
+    const sum = sums.get(task.disk) ?? { disk: task.disk, objectsAll: 0, objectsCompleted: 0, bytesMoved: 0 };
+    for (const name of ['objectsAll', 'objectsCompleted', 'bytesMoved']) sum[name] += task[name];
+    sums.set(task.disk, sum);
+  }
+  return [...sums.values()].sort((a, b) => a.disk - b.disk);
+}
+
 function tasksCard(status) {
-  const recoveries = status.data?.tasks.filter(task => task.kind === 'recovery') ?? [];
+  const recoveries = recoveriesByDisk(status.data?.tasks ?? []);
   const moves = status.data?.tasks.filter(task => task.kind === 'move') ?? [];
   begun = new Map(recoveries.map(({ disk, objectsCompleted: done }) =>
     [disk, begun.get(disk)?.done <= done ? begun.get(disk) : { done, at: Date.now() }]));
@@ -78,7 +89,7 @@ function templateTable(templates) {
   const percent = ({ stored }) => stored.capacity ? 100 * (1 - stored.free / stored.capacity) : 0;
   return templates.length === 0 ? empty('There is no template yet.') : table([
     { title: 'Template', cell: row => h('a', { href: `#/volumes?match=${encodeURIComponent(row.name)}` }, row.name) },
-    { title: 'Its disks', class: 'wide', cell: row => bar(percent(row), fillTone(percent(row))) },
+    { title: 'Fill', class: 'wide', cell: row => bar(percent(row), fillTone(percent(row))) },
     { title: 'Copies', class: 'number', cell: row => row.replication },
     { title: 'Volumes', class: 'number', cell: row => count(row.volumesCount) },
     { title: 'Provisioned', class: 'number', cell: row => bytes(row.volumesSize) },

@@ -92,7 +92,7 @@ const capital = text => text[0].toUpperCase() + text.slice(1);
 
 export const findingList = findings => findings.length > 0 && h('ul.findings', findings.map(one =>
   h('li', { key: one.code ?? one.fix }, badge(one.severity, capital(one.severity)),
-    h('p', capital(one.text), one.code && h('span.code', { title: 'The section of man sp-recovery' }, one.code)),
+    h('p', capital(one.text), ' ', one.code && h('span.code', { title: 'The section of man sp-recovery' }, one.code)),
     command(one.fix))));
 
 export function healthCard() {

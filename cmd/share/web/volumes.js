@@ -151,6 +151,7 @@ function slowTable(data, threshold, stale) {
 
 export function slowVolumes({ query }) {
   const one = seriesFeed('volumes.slowest', '', 10), over = Number(query.get('over')) || 10;
+  one.data?.lines.sort((a, b) => a.name.localeCompare(b.name));  // so each keeps its colour
   const choices = h('.choices', { role: 'group', 'aria-label': 'Slow is more than' }, [1, 10, 100, 1000].map(ms =>
     h('button', { id: `over-${ms}`, type: 'button', 'aria-pressed': String(ms === over), onclick: () => setQuery({ over: ms }) },
       inUnit.seconds(ms / 1000))));
