@@ -51,7 +51,8 @@ constexpr Curve curves[] = {
     // the end are shown, and those that had the highest peaks.
     {"volumes.slowest", "seconds",
      R"(with (slow = max((label_set(
-             sum(rate(sp_volume_read_seconds_total@) + rate(sp_volume_write_seconds_total@)) by (id) /
+             sum(rate(sp_volume_read_seconds_total@) + rate(sp_volume_write_seconds_total@))
+               by (id) /
              sum(rate(sp_volume_read_ops_total@) + rate(sp_volume_write_ops_total@)) by (id),
              "of", "ended"), max_over_time(sp_volume_oldest_request_seconds@) > 1)) by (id))
         topk_last(4, slow) or topk_max(4, slow))"},

@@ -115,7 +115,7 @@ Result<std::string> read_state(const std::string& path) {
 }
 
 Status write_state(const std::string& path, const std::string& text) {
-  std::string fresh = path + ".XXXXXX";
+  std::string fresh = path + '.' + std::string(6, 'X');  // mkostemp fills them in
   const Descriptor file(::mkostemp(fresh.data(), O_CLOEXEC));
   if (file.fd() < 0) return system_failure(path);
   if (write_all(file.fd(), text) && ::rename(fresh.c_str(), path.c_str()) == 0) return {};

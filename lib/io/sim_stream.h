@@ -108,7 +108,6 @@ struct SimNet::State {
     Callback<void(Result<std::unique_ptr<Socket>>)> done;
   };
   using ListenKey = std::tuple<uint32_t, std::string, uint16_t>;  // node, IP or path, port
-
   SimCore& core;
   const SimNetOptions defaults;
   SimNetOptions options;
@@ -121,7 +120,6 @@ struct SimNet::State {
   std::map<uint64_t, std::unique_ptr<SimConnection>> connections;
   std::map<uint64_t, ConnectAttempt> attempts;
   uint64_t next_id = 1;
-
   uint32_t node_named(const std::string& ip) const;
   Link& link(uint32_t from, uint32_t to) { return links[from * nodes.size() + to]; }
   bool link_up(uint32_t from, uint32_t to) { return from == to || link(from, to).up; }

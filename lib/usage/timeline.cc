@@ -55,8 +55,8 @@ Timeline::Timeline(Period minutes, const std::vector<const Series*>& series)
     : period_(minutes), minutes_(static_cast<size_t>(minutes.minutes())) {
   for (const Series* one : series) {
     if (one->label("__name__") != "sp_volume_info") continue;
-    const Labels& labels = labels_[one] = {one->label("name"), one->label("template"), "",
-                                           one->label("kind") == "snapshot"};
+    const Labels& labels = labels_.emplace_back(
+        Labels{one->label("name"), one->label("template"), "", one->label("kind") == "snapshot"});
     for (const Sample& sample : one->samples)
       if (sample.ms > slot(sample).ms) slot(sample) = {&labels, nullptr, sample.ms, {}, {}};
   }

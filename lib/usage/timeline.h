@@ -2,6 +2,7 @@
 // It points into the series that it was made of.
 #pragma once
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -52,7 +53,7 @@ class Timeline {
   std::optional<Labels> labels_at(int64_t minute) const;
   Period period_;
   std::vector<Minute> minutes_;
-  std::map<const Series*, Labels> labels_;
+  std::deque<Labels> labels_;                                   // which minutes point to
   std::map<std::string, std::vector<const Series*>> counters_;  // by node and service
 };
 

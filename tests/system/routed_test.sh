@@ -6,6 +6,7 @@ set -euo pipefail
 daemon=${1:-bird}
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"
+: "${root:?}" "${dir:?}"
 yours() { sed "s/10\.0\.0\.254/10.99.0.4/; s/10\.0\.0\.1\b/10.99.0.$1/" "$root/examples/$daemon.conf"; }
 start() { at "$1" "${@:2}" >>"$dir/routing$1.log" 2>&1 & disown; }
 start_bird() { start "$1" bird -f -c "$dir/bird$1.conf" -s "$dir/bird$1.ctl"; }
