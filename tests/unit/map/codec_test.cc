@@ -27,6 +27,14 @@ Map full_map() {
   map.maintenance[1] = {1, "new fan", 10, 20};
   map.trash[3] = {3, "old", 1, 2};
   map.losses[{1, 3}] = {{1, 3}, 3, 10, 5};
+  map.target_names[0] = {0, "iqn.x", 1, 2};
+  map.target_groups["g"] = {"g", Protocol::iscsi, 1, 3};
+  map.portals["10.1.0.1:3260"] = {"10.1.0.1:3260", "g", 1, 24, 3393, true, 3394};
+  map.target_hosts["iqn.a"] = {"iqn.a", 2, "10.0.0.0/8", "u", "t"};
+  map.host_secrets["iqn.a"] = {"iqn.a", "one", "other"};
+  map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394};
+  map.reservations[3] = {3, 4, 2, 1, "a", {{"a", 5}}};
+  map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};

@@ -67,7 +67,7 @@ check::CareFacts some_care() {
           .last_run = check::CareFacts::Run{100, true, ""},
           .sites = {{"paris", true, 50, "no route"}, {"rome", true, 0, ""}},
           .lags = {{"paris", "vm1", false, 70, 60}, {"paris", "vm1", true, 5, 60}},
-          .plans = {{"shop", true, 40, 86400, false, "paris", 1}}};
+          .plans = {{"shop", true, 40, 86400, false, "paris", true, 1}}};
 }
 
 }  // namespace
