@@ -4,6 +4,7 @@
 # Ours serve a volume of three copies on a local cluster, and a null device; the peers serve one file. Disks and file are on tmpfs, connections are TCP on
 # loopback, places are taken in order. `qemu-img bench` makes the load of iSCSI and NBD, targets_bench that of NVMe/TCP, sp-bench that of the client library.
 # CPU is user and system time of the target's process for each operation; ours includes the client library, and not the servers.
+# qemu-nbd has a unix socket, which favours it: over TCP it stalls when several requests are open.
 # tgt is left out unless it is installed (tgt, qemu-block-extra). SCALE=1: so many times the operations.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -109,7 +110,7 @@ if command -v tgtd >/dev/null; then
   measure "tgt $(tgtd --version), one file" by_qemu
 fi
 
-launch qemu-nbd --persistent --format raw --bind 127.0.0.1 --port $((++port)) "$work/file"
-image=nbd://127.0.0.1:$port
+launch qemu-nbd --persistent --format raw --socket "$work/nbd" "$work/file"
+image="nbd+unix:///?socket=$work/nbd"
 await qemu-img info "$image"
 measure "qemu-nbd $(qemu-nbd --version | awk 'NR == 1 { print $2 }'), one file" by_qemu
