@@ -71,12 +71,21 @@ void Atlas::doubt_newcomers(const std::vector<DiskId>& newcomers, SetId set) {
 }
 
 void Atlas::replace(DiskId disk, uint64_t uuid) {
+  marks_.erase(disk);
+  expect(disk, uuid);
+}
+
+void Atlas::put_back(DiskId disk, std::set<Mark> marks) {
+  lose(disk);
+  marks_[disk] = std::move(marks);
+}
+
+void Atlas::expect(DiskId disk, uint64_t uuid) {
   const auto known = uuids_.find(disk);
   if (known != uuids_.end() && known->second == uuid)
     lost_.erase(disk);
   else
     lost_[disk] = uuid;
-  marks_.erase(disk);
 }
 
 std::vector<DiskId> Atlas::sound(const map::DiskSet& set, DiskId but) const {

@@ -50,8 +50,12 @@ class Atlas {
   // Its content is gone, or no part of it can be relied on.
   void lose(DiskId disk) { lost_[disk] = 0; }
   void find_sound(DiskId disk) { lost_.erase(disk); }  // what was doubted of it is overwritten
-  // An empty one, or the right one again, is under its id now. It is lost until the map knows it.
+  // An empty one is under its id now. It is lost until the map knows it.
   void replace(DiskId disk, uint64_t uuid);
+  // The right one is under its id again, with the damage that it had. It is lost until `expect`.
+  void put_back(DiskId disk, std::set<Mark> marks);
+  // It counts once the map knows it by this uuid, with all the damage that it has got by then.
+  void expect(DiskId disk, uint64_t uuid);
   void lose_log(NodeId node) { logs_.insert(node); }
   void log_is_back(NodeId node) { logs_.erase(node); }  // votes again
 

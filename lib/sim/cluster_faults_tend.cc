@@ -187,16 +187,14 @@ void ClusterFaults::bring_right_disk_back(DiskId disk) {
   SP_ASSERT(moved.ok());
   // What troubled it for a while has passed on the shelf, where nobody looked after it.
   disks.set_options(slot->path(), cluster_.setup.world.disk);
-  const auto right = std::make_shared<const Shelved>(std::move(shelved->second));
+  const uint64_t uuid = shelved->second.uuid;
+  atlas_.put_back(disk, std::move(shelved->second.marks));
   shelf_.erase(shelved);
-  atlas_.lose(disk);
   returning_.insert(disk);
   cluster_.start_server(node);
-  cluster_.world.at(registrations_end, [this, disk, right] {
+  cluster_.world.at(registrations_end, [this, disk, uuid] {
     returning_.erase(disk);
-    if (!slot_of(disk) || !atlas_.is_lost(disk)) return;
-    atlas_.replace(disk, right->uuid);
-    for (const Atlas::Mark& mark : right->marks) atlas_.spoil(disk, mark);
+    if (slot_of(disk) && atlas_.is_lost(disk)) atlas_.expect(disk, uuid);
   });
 }
 

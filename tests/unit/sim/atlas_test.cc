@@ -114,8 +114,26 @@ TEST_CASE("a disk in whose place another one was refused is sound as soon as it 
   scene.atlas.lose(2);
   scene.atlas.replace(2, 999);
   CHECK(scene.atlas.is_lost(2));
-  scene.atlas.replace(2, 102);
+  scene.atlas.put_back(2, {});
+  CHECK(scene.atlas.is_lost(2));
+  scene.atlas.expect(2, 102);
   CHECK_FALSE(scene.atlas.is_lost(2));
+}
+
+// It was taken for a valid copy, and the last one was damaged (sp-sim seed 7202324).
+TEST_CASE("a disk keeps the damage that it gets between its return and the time when it counts") {
+  Scene scene;
+  scene.spoil(1, 6);
+  const auto shelved = scene.atlas.marks(1);
+  scene.atlas.replace(1, 999);
+  scene.spoil(1, 8);  // of the one that stands in
+  scene.atlas.put_back(1, shelved);
+  scene.spoil(1, 7);
+  scene.atlas.expect(1, 101);
+  for (const uint16_t block : {uint16_t{6}, uint16_t{7}, uint16_t{8}}) {
+    scene.spoil(2, block);
+    CHECK(scene.may_spoil(3, block) == (block == 8));
+  }
 }
 
 TEST_CASE("a disk may be lost as long as others have all of it") {
