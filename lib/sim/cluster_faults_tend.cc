@@ -128,8 +128,10 @@ void ClusterFaults::follow_refusals() {
       const auto slot = slot_of(stranger.disk);
       const auto row = map->disks.find(stranger.disk);
       if (!slot || slot->node != &node || shelf_.contains(stranger.disk)) continue;
+      // With the same uuid it is the disk itself, which has moved: its server has an old map.
       if (stranger.kind == wire::StrangerKind::twice && row != map->disks.end() &&
-          !row->second.up && row->second.server.node != node.id)
+          row->second.uuid != stranger.uuid && !row->second.up &&
+          row->second.server.node != node.id)
         superseded_[stranger.disk] = row->second.uuid;
       if (stranger.kind != wire::StrangerKind::unknown) continue;
       atlas_.lose(stranger.disk);
