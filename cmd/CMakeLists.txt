@@ -25,7 +25,7 @@ target_sources(sp-disk-scan PRIVATE disk_scan_table.cc rescue_places.cc whole_fi
 sp_command(sp-state USES rescue api)
 target_sources(sp-state PRIVATE state_verbs.cc state_rebuild.cc rescue_places.cc whole_file.cc)
 sp_command(sp-beacon USES beacon)
-sp_command(sp-serve USES serve)
+sp_command(sp-serve USES server)
 # A server allocates some small things for each request: with this it takes a twentieth less CPU for a write, a tenth less for a read.
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)

@@ -7,7 +7,7 @@
 #include "cli/sandbox.h"
 #include "disk/discover.h"
 #include "member/member.h"
-#include "serve/server.h"
+#include "server/server.h"
 
 using namespace sp;
 
@@ -16,7 +16,7 @@ namespace {
 // The two halves that know each other: the server, and its tie to the cluster.
 struct Service {
   std::unique_ptr<member::Member> member;
-  std::unique_ptr<serve::Server> server;
+  std::unique_ptr<server::Server> server;
 };
 
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
@@ -29,7 +29,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                                       std::to_string(instance) + " in " + config.path);
 
   cli::name_hidden_paths(daemon.host().log, "sp-serve@", found->second.disks);
-  serve::ServerOptions options;
+  server::ServerOptions options;
   SP_TRY(options.key.bytes, cli::load_key(config));
   options.self.cluster = config.cluster_id;
   options.self.service = {ServiceKind::server, node.id, static_cast<uint8_t>(instance)};
@@ -65,7 +65,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   };
   service->member = member::Member::start(daemon.host(), std::move(membership), std::move(events));
   SP_TRY(service->server,
-         serve::Server::start(daemon.host(), std::move(options), *service->member));
+         server::Server::start(daemon.host(), std::move(options), *service->member));
   daemon.on_stop = [&daemon, raw = service.get()] {
     raw->server->save_indexes([&daemon](Status status) { daemon.finish(std::move(status)); });
   };

@@ -3,7 +3,7 @@
 //
 // Why nothing is in it any more: of each set of its group the primary that the applied state shows
 // has said, under a map that has all changes of sets up to this moment and nothing that this state
-// lacks, that the ghost is empty there (serve/merger.h). That is a fact about what the set has
+// lacks, that the ghost is empty there (upkeep/merger.h). That is a fact about what the set has
 // decided, and a set that may decide has no copy outside that could bring anything back. Nothing is
 // written to such a ghost ever again, as it stays one until it goes. So it does not matter who
 // leads the set or the beacons later, nor when the command is applied. Copies that were away and

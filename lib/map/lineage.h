@@ -13,7 +13,7 @@
 // volume: a volume of which no snapshot was ever taken has no row here at all.
 //
 // A layer that no volume and no snapshot has, but other layers have as their parent, is a *ghost*:
-// what all of them have written over is given back by the servers (serve/sweeper.h). With the last
+// what all of them have written over is given back by the servers (upkeep/sweeper.h). With the last
 // of its children it goes. Of ghosts in a row one remains (map/merges.h).
 #pragma once
 #include <concepts>

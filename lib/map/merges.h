@@ -3,7 +3,7 @@
 //
 // A ghost whose parent is a ghost too, and has no other child, is *merged*: nobody sees either but
 // through its own children. Servers move what it holds down into the lowest layer of such a row of
-// ghosts (serve/merger.h); when nothing is left in it at any set, it is taken out of the chain
+// ghosts (upkeep/merger.h); when nothing is left in it at any set, it is taken out of the chain
 // (SpliceLayers). So of all ghosts between two layers that somebody has, one remains.
 //
 //   12 --> 9 (ghost) --> 7 (ghost) --> 5 (ghost) --> 3 (snapshot)     9 and 7 are merged into 5

@@ -2,9 +2,9 @@
 // may the volume grow again: so nobody ever sees it. Row type like those in map/map.h, from feature
 // level 6 on.
 //
-// The primaries of the volume's sets discard it (serve/trimmer.h), and say when nothing is left, as
-// they do of merged layers: a trim has an id of its own among those of layers, and goes as they do
-// (SpliceLayers). Snapshots keep what they have: it is the volume alone that loses it.
+// The primaries of the volume's sets discard it (upkeep/trimmer.h), and say when nothing is left,
+// as they do of merged layers: a trim has an id of its own among those of layers, and goes as they
+// do (SpliceLayers). Snapshots keep what they have: it is the volume alone that loses it.
 #pragma once
 #include <concepts>
 #include <type_traits>

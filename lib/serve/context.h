@@ -18,11 +18,10 @@
 #include "serve/space.h"
 #include "serve/state_keeper.h"
 #include "serve/tuning.h"
+#include "serve/upkeep.h"
 #include "store/store.h"
 
 namespace sp::serve {
-
-class Scrubber;
 
 // Whoever keeps a reference to one beyond the call that gave it keeps the disk, too
 // (shared_from_this): one that has failed is opened anew, and then the old one goes.
@@ -33,7 +32,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::unique_ptr<store::Store> store;
   std::unique_ptr<StateKeeper> keeper;           // null: of a store without a disk of ours under it
   std::shared_ptr<const io::DiskCounts> counts;  // null: not counted
-  std::shared_ptr<Scrubber> scrubber;            // null: without a keeper
+  std::shared_ptr<Scrubbing> scrubber;           // null: without a keeper
   decltype(io::DiskCounts::ended) ended_seen{};  // of counts: so much is in `latencies`
   meter::Latencies latencies;
   // Blocks that were mended, or could not be, lately: until then they are left alone, so that two

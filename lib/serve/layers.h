@@ -8,7 +8,7 @@
 // layer lives: content written later is above them, and a discard takes that content away again.
 //
 // Layers below that of a volume do not change, but for deleted snapshots: sweeps and merges
-// (serve/ghosts.h). So which of them has which block of an object (a View) is found once, and
+// (upkeep/ghosts.h). So which of them has which block of an object (a View) is found once, and
 // remembered for some hundred objects, until something is decided in a deleted snapshot there.
 //
 // What was lost for good (map/loss.h) is a layer below all others: damaged blocks, which holes hide

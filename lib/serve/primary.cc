@@ -5,8 +5,6 @@
 #include "base/client_id.h"
 #include "base/planted.h"
 #include "base/probe.h"
-#include "serve/ghosts.h"
-#include "serve/joiner.h"
 
 namespace sp::serve {
 
@@ -21,13 +19,15 @@ Primary::Primary(Context& context, LocalDisk& disk, const map::DiskSet& row, uin
       fenced_volumes_(std::move(earlier.fenced)),
       knows_fences_(earlier.knows_fences) {
   layers_ = std::make_shared<Layers>(context_, disk_, set(), [this] { retry_parked(); });
-  ghosts_ = std::make_unique<Ghosts>(*this);
   for (const DiskId id : row_.acting) copies_.add(id, true);
 }
 
 Primary::~Primary() = default;
 
-void Primary::start() { drive(); }
+void Primary::start(std::unique_ptr<SetUpkeep> upkeep) {
+  upkeep_ = std::move(upkeep);
+  drive();
+}
 
 bool Primary::may_decide() const {
   if (SP_PLANTED_BUG(serve_decides_below_min_copies)) return row_.activated;
@@ -56,28 +56,10 @@ void Primary::update_row(const map::DiskSet& row, uint32_t min_copies) {
   const bool same_row = row.revision == row_.revision;
   row_ = row;
   min_copies_ = min_copies;
-  if (!same_row) {
-    for (auto& joiner : joiners_) joiner->row_changed();
-  }
+  if (!same_row) upkeep_->row_revised();
   if (activated_now) become_active();
   if (phase_ != Phase::active) return;
-  // Joining copies follow the row.
-  for (auto it = joiners_.begin(); it != joiners_.end();) {
-    const bool listed = std::find(row_.recovering.begin(), row_.recovering.end(), (*it)->disk()) !=
-                        row_.recovering.end();
-    if (listed) {
-      ++it;
-      continue;
-    }
-    (*it)->stop();
-    it = joiners_.erase(it);
-  }
-  for (const DiskId id : row_.recovering) {
-    const bool known = std::any_of(joiners_.begin(), joiners_.end(),
-                                   [&](const auto& joiner) { return joiner->disk() == id; });
-    if (!known) joiners_.push_back(std::make_unique<Joiner>(*this, id));
-  }
-  for (auto& joiner : joiners_) joiner->tick();
+  upkeep_->follow_row();
   advance();
   retry_parked();
 }
@@ -196,7 +178,7 @@ void Primary::peer_ready(ServiceId server) {
   }
   context_.decisions.arm();
   drive();
-  for (auto& joiner : joiners_) joiner->tick();
+  upkeep_->peer_ready();
 }
 
 void Primary::tick() {
@@ -204,11 +186,7 @@ void Primary::tick() {
   drive();
   if (phase_ == Phase::active || phase_ == Phase::equalizing) check_overdue();
   retry_evict_self();
-  for (auto& joiner : joiners_) joiner->tick();
-  if (phase_ == Phase::active && leads() && may_decide() && !inherits())
-    ghosts_->tick();
-  else
-    ghosts_->interrupt();
+  upkeep_->tick();
   layers_->tick();  // after those who have asked since the last tick have seen what failed
   retry_parked();
   expire_parked();
@@ -250,14 +228,10 @@ void Primary::pass_tombstones() {
   }
 }
 
-void Primary::discards_forgotten() {
-  for (auto& joiner : joiners_) joiner->discards_forgotten();
-}
-
 SetMemory Primary::stop() {
   if (phase_ == Phase::stopped) return {};
   phase_ = Phase::stopped;
-  for (auto& joiner : joiners_) joiner->stop();
+  upkeep_->stop();
   if (!undecided_.empty()) SP_PROBE(serve_epoch_ends_with_writes_open);
   if (!parked_.empty()) SP_PROBE(serve_epoch_ends_with_requests_waiting);
   for (Write* write : undecided_) {
@@ -280,11 +254,7 @@ SetMemory Primary::stop() {
 }
 
 bool Primary::is_empty(VolumeId merged) const {
-  return phase_ == Phase::active && leads() && may_decide() && ghosts_->is_empty(merged);
-}
-
-void Primary::add_tasks(std::map<DiskId, member::TaskReport>& tasks) const {
-  for (const auto& joiner : joiners_) joiner->add_task(tasks[joiner->disk()]);
+  return phase_ == Phase::active && leads() && may_decide() && upkeep_->is_empty(merged);
 }
 
 }  // namespace sp::serve

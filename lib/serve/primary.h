@@ -27,22 +27,20 @@
 #include "serve/context.h"
 #include "serve/copy_list.h"
 #include "serve/layers.h"
-#include "serve/operations.h"
 #include "serve/ordered_write.h"
 #include "serve/records.h"
+#include "serve/set_memory.h"
 #include "wire/usage_messages.h"
 
-namespace sp::serve {
-
-class Ghosts;
+namespace sp::upkeep {
+class SetWork;
 class Joiner;
+class Merger;
+class Sweeper;
+class Trimmer;
+}  // namespace sp::upkeep
 
-// What one leadership leaves to the next of the same process.
-struct SetMemory {
-  Operations operations;
-  std::set<VolumeId> fenced;  // lost by force while the set could not decide
-  bool knows_fences = false;  // all of them since the set had last decided everything
-};
+namespace sp::serve {
 
 class Primary : public std::enable_shared_from_this<Primary> {
  public:
@@ -50,7 +48,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
           SetMemory earlier);
   ~Primary();
 
-  void start();
+  void start(std::unique_ptr<SetUpkeep> upkeep);
   void update_row(const map::DiskSet& row, uint32_t min_copies);  // same epoch
   // A client has lost the volume by force. While the set may not decide, a copy that is away may
   // bring back a write of that client: the volume is not read till then.
@@ -70,7 +68,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void tell_decided();  // copies, as far as no Prepare has
   SetMemory stop();     // the epoch is over; answers everybody
   // Its disk remembers no discards any more: copies that need those begin anew.
-  void discards_forgotten();
+  void discards_forgotten() { upkeep_->discards_forgotten(); }
 
   uint32_t epoch() const { return row_.epoch; }
   SetId set() const { return row_.id; }
@@ -79,13 +77,14 @@ class Primary : public std::enable_shared_from_this<Primary> {
   uint64_t requests_waiting() const { return parked_.size(); }
   std::string waits_for() const;  // empty when nothing does
   std::string open_work() const;  // requests and records that have not ended; empty: none
-  void add_tasks(std::map<DiskId, member::TaskReport>& tasks) const;
+  const SetUpkeep& upkeep() const { return *upkeep_; }
 
  private:
-  friend class Joiner;
-  friend class Merger;
-  friend class Sweeper;
-  friend class Trimmer;
+  friend upkeep::SetWork;
+  friend upkeep::Joiner;
+  friend upkeep::Merger;
+  friend upkeep::Sweeper;
+  friend upkeep::Trimmer;
   using Write = OrderedWrite;
   enum class Phase : uint8_t { collecting, equalizing, asking, active, stopped };
   using Begin = Copy::Begin;
@@ -98,6 +97,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
     return !undecided_.empty() && undecided_.front()->prepare.record.version.epoch() < epoch();
   }
   bool leads() const;
+  // It knows all that was decided, and nobody else can decide anything.
+  bool is_sure() const { return phase_ == Phase::active && leads() && may_decide() && !inherits(); }
   bool holds_reads() const { return open_commands_ > 0; }
   void remove_copy(Copy& copy);
   void become_active();
@@ -192,9 +193,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool evicting_self_ = false, evict_self_open_ = false, self_lost_ = false;
   Version tombstones_told_, decided_before_;  // the latter when they were looked at last
   std::shared_ptr<Layers> layers_;
-  std::unique_ptr<Ghosts> ghosts_;  // never null
-  std::vector<std::unique_ptr<Joiner>> joiners_;
-  uint32_t joiner_round_last_ = 0;  // given to any of them
+  std::unique_ptr<SetUpkeep> upkeep_;  // from start() on
 };
 
 }  // namespace sp::serve

@@ -5,7 +5,6 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "serve/copies.h"
-#include "serve/joiner.h"
 #include "serve/primary.h"
 #include "serve/trace.h"
 

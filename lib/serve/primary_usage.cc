@@ -2,7 +2,7 @@
 //
 // A block belongs to the layer (map/lineage.h) that has it. Who sees it are the holders of that
 // layer, and those of the layers above, where nothing covers it on the way. What only one of them
-// sees is given back when that one is deleted (serve/sweeper.h); what nobody sees already is.
+// sees is given back when that one is deleted (upkeep/sweeper.h); what nobody sees already is.
 #include "serve/primary.h"
 
 namespace sp::serve {

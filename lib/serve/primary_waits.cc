@@ -1,7 +1,6 @@
 // What a leadership waits for, in words, and what it has open.
 #include <algorithm>
 
-#include "serve/joiner.h"
 #include "serve/primary.h"
 
 namespace sp::serve {
@@ -77,13 +76,12 @@ std::string Primary::overdue() const {
 }
 
 std::string Primary::open_work() const {
-  std::string text;
+  std::string text = upkeep_->open_work();
   const auto add = [&text](size_t count, const char* what) {
     if (count > 0) text += (text.empty() ? "" : ", ") + std::to_string(count) + " " + what;
   };
   add(undecided_.size(), "undecided writes");
   add(parked_.size(), "requests that wait");
-  add(joiners_.size(), "recoveries");
   add(open_commands_, "commands");
   add(writes_.in_use() - undecided_.size(), "records of writes that nobody gave back");
   return text;

@@ -6,7 +6,6 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "serve/copies.h"
-#include "serve/joiner.h"
 #include "serve/primary.h"
 #include "serve/trace.h"
 
@@ -200,6 +199,7 @@ OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, 
 
 void Primary::send_ordered(Write& write) {
   trace(context_.host, "ordered", write.prepare.record);
+  upkeep_->ordered(write.prepare.record);
   for (Copy& copy : copies_) {
     begin_count(copy, write);
     pump(copy);
@@ -416,10 +416,7 @@ void Primary::prepared(size_t index, uint32_t round, Version version,
     superseded_ = true;
     SP_PROBE(serve_superseded_while_active);
   }
-  const DiskId disk = copy.disk;
-  for (auto& joiner : joiners_) {
-    if (joiner->disk() == disk && !joiner->promotion_open()) return joiner->fail(why);
-  }
+  if (upkeep_->copy_failed(copy.disk, why)) return;
   // A lost connection: everything unacknowledged is sent again, in order, when there is a new one.
   // A refusal: it is taken out, unless it only had no room, which there may be with the next tick.
   copy.sent_to = {};
@@ -471,7 +468,7 @@ void Primary::advance() {
     else if (!parked_.empty())
       retry_parked();
   }
-  for (auto& joiner : joiners_) joiner->progress();
+  upkeep_->progress();
 }
 
 void Primary::answer(Write& write) {

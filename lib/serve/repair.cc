@@ -10,7 +10,6 @@
 #include "base/probe.h"
 #include "serve/copies.h"
 #include "serve/records.h"
-#include "serve/scrubber.h"
 
 namespace sp::serve {
 

@@ -199,7 +199,7 @@ void Cluster::start_server(Node& node) {
   member.registration.id = member.self.service;
   member.registration.start_id = member.self.start_id;
   member.registration.address = node.ip + ":" + std::to_string(server_port);
-  serve::ServerOptions server;
+  server::ServerOptions server;
   server.key = key_;
   server.self = member.self;
   server.listen = {node.ip, server_port};
@@ -210,10 +210,10 @@ void Cluster::start_server(Node& node) {
   const uint32_t position = node.id - 1u;
   server.open_disk = [this, position, store = server.store](
                          io::Host& host, const std::string& path,
-                         std::function<void(Result<serve::OpenedDisk>)> done) {
+                         std::function<void(Result<server::OpenedDisk>)> done) {
     const bool anew = nodes[position].server->server != nullptr;
     if (!anew || !may_open_anew || may_open_anew(path))
-      return serve::open_formatted_disk(host, path, store, std::move(done));
+      return server::open_formatted_disk(host, path, store, std::move(done));
     host.reactor.post([box = std::make_shared<decltype(done)>(std::move(done))] {
       (*box)(Error(Code::not_found, "somebody has taken it out"));
     });
@@ -228,7 +228,7 @@ void Cluster::start_server(Node& node) {
   };
   process.member =
       member::Member::start(process.host->host(), std::move(member), std::move(events));
-  auto started = serve::Server::start(process.host->host(), std::move(server), *process.member);
+  auto started = server::Server::start(process.host->host(), std::move(server), *process.member);
   SP_ASSERT(started.ok());
   process.server = std::move(started).value();
 }

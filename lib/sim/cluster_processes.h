@@ -9,7 +9,7 @@
 #include "beacon/beacon.h"
 #include "client/standalone.h"
 #include "io/sim_world.h"
-#include "serve/server.h"
+#include "server/server.h"
 #include "sim/work.h"
 
 namespace sp::sim {
@@ -27,7 +27,7 @@ struct ClusterProcesses {
     std::vector<std::string> paths;
     std::vector<DiskId> disks;
     std::unique_ptr<member::Member> member;
-    std::unique_ptr<serve::Server> server;
+    std::unique_ptr<server::Server> server;
     uint32_t held = 0;     // not to be started: somebody works on its disks
     bool retired = false;  // not to be started: its node is leaving
     Versions versions;

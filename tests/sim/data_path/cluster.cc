@@ -146,14 +146,14 @@ void DataCluster::start_server(ServerProcess& process) {
   };
   events.make_report = [p] { return p->server ? p->server->make_report() : member::Report(); };
   process.member = control.join(process.host->host(), options_of_member, std::move(events));
-  serve::ServerOptions server;
+  server::ServerOptions server;
   server.key = cluster_key();
   server.self = options_of_member.self;
   server.listen = {process.ip, server_port};
   server.disk_paths = process.paths;
   server.tuning = options.serve;
   server.store = options.store;
-  auto started = serve::Server::start(process.host->host(), std::move(server), *process.member);
+  auto started = server::Server::start(process.host->host(), std::move(server), *process.member);
   SP_ASSERT(started.ok());
   process.server = std::move(started).value();
 }

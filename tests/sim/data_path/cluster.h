@@ -7,7 +7,7 @@
 
 #include "client/volume.h"
 #include "io/sim_world.h"
-#include "serve/server.h"
+#include "server/server.h"
 #include "sim/fake_control.h"
 #include "sim/linearizability.h"
 #include "sim/workload.h"
@@ -45,7 +45,7 @@ struct ServerProcess {
   std::vector<DiskId> disks;
   bool up = false;
   std::unique_ptr<member::Member> member;
-  std::unique_ptr<serve::Server> server;
+  std::unique_ptr<server::Server> server;
 };
 
 struct ClientProcess {

@@ -4,10 +4,10 @@
 #include "base/probe.h"
 #include "map/field_codec.h"
 #include "map/rows.h"
-#include "serve/joiner.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
+#include "upkeep/set_work.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   bool peers = changes.empty(), all_sets = changes.empty(), fences = changes.empty();
@@ -199,7 +199,7 @@ void ServerImpl::update_set(SetId set) {
     auto primary =
         std::make_shared<Primary>(context_, *disk, *row, min_copies, std::exchange(memory, {}));
     primaries_.emplace(set, primary);
-    primary->start();
+    primary->start(std::make_unique<upkeep::SetWork>(*primary));
   }
 }
 
@@ -209,4 +209,4 @@ void ServerImpl::each_served(const std::function<void(SetId)>& visit) const {
   }
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -6,15 +6,16 @@
 // has acknowledged all that was decided before, it is told that it is complete and its promotion is
 // asked for. Any failure before that last request drops the copy and begins again after a pause.
 // After it the copy is counted until the row changes, since it may have been agreed. A copy that is
-// still in base is complete: it is asked for its promise only. Owned by Primary; callbacks find it
+// still in base is complete: it is asked for its promise only. Owned by SetWork; callbacks find it
 // through the primary and a round number.
 #pragma once
 #include <memory>
 #include <vector>
 
 #include "serve/primary.h"
+#include "upkeep/serving.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 class Joiner {
  public:
@@ -93,4 +94,4 @@ class Joiner {
   uint64_t promote_revision_ = 0;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

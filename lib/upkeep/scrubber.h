@@ -15,22 +15,20 @@
 #include <memory>
 #include <vector>
 
-#include "serve/context.h"
+#include "upkeep/serving.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
-class Scrubber {
+class Scrubber final : public Scrubbing {
  public:
   // The disk has a keeper.
   Scrubber(Context& context, LocalDisk& disk);
-  ~Scrubber() { *alive_ = false; }
+  ~Scrubber() override { *alive_ = false; }
 
-  void tick();                        // often
-  uint64_t bytes_per_second() const;  // 0: no pass is under way
-  // Somebody has read this block, and no copy that could be asked has it whole.
-  void found_lost(SetId set, ObjectId object, uint16_t block);
-  // Damaged here, and no other copy that could be asked has it: at most so many.
-  std::vector<wire::LostRange> lost(size_t count_max) const;
+  void tick() override;
+  uint64_t bytes_per_second() const override;
+  void found_lost(SetId set, ObjectId object, uint16_t block) override;
+  std::vector<wire::LostRange> lost(size_t count_max) const override;
 
  private:
   struct Piece {  // of one object
@@ -85,4 +83,4 @@ class Scrubber {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

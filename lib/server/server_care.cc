@@ -1,8 +1,7 @@
 // Disks that are tested, opened anew and scrubbed, and what is told of them.
-#include "serve/scrubber.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 namespace {
 
@@ -83,4 +82,4 @@ void ServerImpl::report_care(member::Report& report) const {
   }
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -1,4 +1,4 @@
-#include "serve/scrubber.h"
+#include "upkeep/scrubber.h"
 
 #include <algorithm>
 #include <utility>
@@ -7,7 +7,7 @@
 #include "base/probe.h"
 #include "serve/repair.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 namespace {
 
@@ -311,4 +311,4 @@ std::vector<wire::LostRange> Scrubber::lost(size_t count_max) const {
   return ranges;
 }
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -1,11 +1,11 @@
-#include "serve/trimmer.h"
+#include "upkeep/trimmer.h"
 
 #include <algorithm>
 
 #include "base/planted.h"
 #include "base/probe.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 namespace {
 constexpr uint32_t looks_max = 4;  // into the store, with one tick
@@ -149,4 +149,4 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   return Step::done;
 }
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

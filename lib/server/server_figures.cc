@@ -1,8 +1,8 @@
 // What a server tells sp-stat.
 #include "serve/primary.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 namespace {
 
@@ -59,4 +59,4 @@ void ServerImpl::describe(meter::Snapshot& snapshot) {
     if (!disk->failed) snapshot.disks.push_back(figures_of_disk(*disk, host_.clock.now()));
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -1,9 +1,9 @@
 // Disks that were opened and are not used yet: whether they are what they say (serve/strangers.h).
 #include <algorithm>
 
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 namespace {
 
@@ -96,4 +96,4 @@ void ServerImpl::report_strangers(member::Report& report) {
   }
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

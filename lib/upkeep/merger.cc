@@ -1,4 +1,4 @@
-#include "serve/merger.h"
+#include "upkeep/merger.h"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "base/probe.h"
 #include "serve/repair.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 namespace {
 constexpr uint32_t objects_looked_at = 256;  // in one step
@@ -304,4 +304,4 @@ void Merger::discard(ObjectId object, uint16_t first, uint16_t count) {
   primary_.send_upkeep(write);
 }
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

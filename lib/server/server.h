@@ -23,8 +23,10 @@
 #include "wire/data_messages.h"
 
 namespace sp::serve {
-
 struct Counters;
+}
+
+namespace sp::server {
 
 struct OpenedDisk {
   DiskId id = 0;
@@ -52,7 +54,7 @@ struct ServerOptions {
   std::function<void(const std::string& path, map::Disk& row)> describe_disk;
   store::Options store;  // of every disk
   OpenDisk open_disk;    // none: open_formatted_disk with them
-  Tuning tuning;
+  serve::Tuning tuning;
 };
 
 class Server {
@@ -70,7 +72,7 @@ class Server {
   virtual io::Address address() const = 0;
   virtual bool all_opened() const = 0;            // every disk path was opened, or given up
   virtual std::vector<DiskId> disks() const = 0;  // that serve
-  virtual const Counters& counters() const = 0;
+  virtual const serve::Counters& counters() const = 0;
   virtual store::Store* store(DiskId disk) = 0;  // for checks; nullptr when not held
   // The sets that this server would serve as their primary at this moment.
   virtual void each_served(const std::function<void(SetId)>& visit) const = 0;
@@ -83,4 +85,4 @@ class Server {
   virtual void save_indexes(Callback<void(Status)> done) = 0;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -9,8 +9,9 @@
 
 #include "serve/layers.h"
 #include "serve/primary.h"
+#include "upkeep/serving.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 class Sweeper {
  public:
@@ -42,4 +43,4 @@ class Sweeper {
   io::Instant next_;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -1,13 +1,13 @@
 // Ghosts: what deleted snapshots have left at one set, for its primary: what nobody sees is given
-// back (serve/sweeper.h), and rows of ghosts become one (serve/merger.h). In turns: each looks only
-// when all that the other has ordered is decided, as both go by what covers what. Beside them goes
-// what lies behind the end of volumes that have become smaller (serve/trimmer.h).
+// back (upkeep/sweeper.h), and rows of ghosts become one (upkeep/merger.h). In turns: each looks
+// only when all that the other has ordered is decided, as both go by what covers what. Beside them
+// goes what lies behind the end of volumes that have become smaller (upkeep/trimmer.h).
 #pragma once
-#include "serve/merger.h"
-#include "serve/sweeper.h"
-#include "serve/trimmer.h"
+#include "upkeep/merger.h"
+#include "upkeep/sweeper.h"
+#include "upkeep/trimmer.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 class Ghosts {
  public:
@@ -32,4 +32,4 @@ class Ghosts {
   bool mergers_turn_ = false;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -11,10 +11,10 @@
 #include <set>
 #include <vector>
 
-#include "serve/merger.h"
-#include "serve/sweeper.h"
+#include "upkeep/merger.h"
+#include "upkeep/sweeper.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 class Trimmer {
  public:
@@ -53,4 +53,4 @@ class Trimmer {
   Version ordered_to_;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

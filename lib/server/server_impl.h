@@ -11,10 +11,12 @@
 #include "serve/detours.h"
 #include "serve/disk_guard.h"
 #include "serve/primary.h"
-#include "serve/server.h"
 #include "serve/strangers.h"
+#include "server/server.h"
 
-namespace sp::serve {
+namespace sp::server {
+
+using namespace serve;  // NOLINT(google-build-using-namespace)
 
 class ServerImpl final : public Server {
  public:
@@ -123,4 +125,4 @@ class ServerImpl final : public Server {
   io::Timer tick_timer_;
 };
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -25,7 +25,7 @@
 //    One that goes on to repair damage finds the block gone, and begins again (serve/layers.cc).
 //  - What is remembered of who has which block is forgotten with each decision (Layers::forget),
 //    before anything else is read.
-//  - Sweeps go by what covers what, and wait while blocks are on their way (serve/ghosts.h): one
+//  - Sweeps go by what covers what, and wait while blocks are on their way (upkeep/ghosts.h): one
 //    could take the new copy for covered, which it is not when the discard is decided.
 //
 // Once a whole pass has found nothing, the ghost is empty at this set and stays so: every later
@@ -37,9 +37,9 @@
 #include <vector>
 
 #include "serve/layers.h"
-#include "serve/sweeper.h"
+#include "upkeep/sweeper.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 class Merger {
  public:
@@ -99,4 +99,4 @@ class Merger {
   uint32_t round_ = 0, open_reads_ = 0;   // of pieces_
 };
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -1,11 +1,11 @@
-#include "serve/server.h"
+#include "server/server.h"
 
 #include "base/probe.h"
 #include "serve/records.h"
 #include "serve/repair.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& member)
     : host_(host),
@@ -131,7 +131,7 @@ member::Report ServerImpl::make_report() {
   }
   report_care(report);
   for (const auto& [set, primary] : primaries_) {
-    primary->add_tasks(tasks);
+    primary->upkeep().add_tasks(tasks);
     if (const std::string text = primary->waits_for(); !text.empty())
       report.sets.push_back({set, primary->requests_waiting(), text});
   }
@@ -226,4 +226,4 @@ void ServerImpl::save_indexes(Callback<void(Status)> done) {
   host_.reactor.post([end] { end({}); });
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -1,11 +1,11 @@
-#include "serve/sweeper.h"
+#include "upkeep/sweeper.h"
 
 #include <algorithm>
 
 #include "base/planted.h"
 #include "base/probe.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 namespace {
 constexpr uint32_t tries_max = 50;  // of one object, one each tick
@@ -141,4 +141,4 @@ bool Sweeper::discard(ObjectId object, const BlockSet& blocks) {
   return true;
 }
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -1,4 +1,4 @@
-#include "serve/joiner.h"
+#include "upkeep/joiner.h"
 
 #include <algorithm>
 
@@ -8,8 +8,9 @@
 #include "serve/records.h"
 #include "serve/repair.h"
 #include "serve/trace.h"
+#include "upkeep/set_work.h"
 
-namespace sp::serve {
+namespace sp::upkeep {
 
 namespace {
 constexpr io::Duration pause_min = std::chrono::milliseconds(100);
@@ -46,7 +47,7 @@ Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t r
                      std::shared_ptr<Primary>& keep) {
   keep = weak.lock();
   if (!keep || keep->phase_ != Primary::Phase::active) return nullptr;
-  for (auto& joiner : keep->joiners_) {
+  for (auto& joiner : SetWork::of(*keep).joiners_) {
     if (joiner->disk_ == disk && joiner->round_ == round) return joiner.get();
   }
   return nullptr;
@@ -84,7 +85,7 @@ bool Joiner::stands_still() const {
 
 // Never the number of another joiner of this leadership: what a stopped one has on its way finds
 // nobody, also when the same copy is being joined again.
-void Joiner::next_round() { round_ = ++primary_.joiner_round_last_; }
+void Joiner::next_round() { round_ = ++SetWork::of(primary_).joiner_round_last_; }
 
 void Joiner::leave() {
   if (holds_place_) --primary_.context_.recoveries;
@@ -555,4 +556,4 @@ void Joiner::add_task(member::TaskReport& task) const {
 
 #undef SP_JOINER_OR_RETURN
 
-}  // namespace sp::serve
+}  // namespace sp::upkeep

@@ -4,12 +4,11 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "serve/copies.h"
-#include "serve/joiner.h"
 #include "serve/repair.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
 #include "wire/block_messages.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 using wire::MessageType;
 
@@ -270,4 +269,4 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
   }
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server

@@ -4,10 +4,10 @@
 
 #include "disk/superblock.h"
 #include "io/counted_disk.h"
-#include "serve/scrubber.h"
-#include "serve/server_impl.h"
+#include "server/server_impl.h"
+#include "upkeep/scrubber.h"
 
-namespace sp::serve {
+namespace sp::server {
 
 namespace {
 
@@ -125,7 +125,7 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   row.device = path;
   if (options_.describe_disk) options_.describe_disk(path, row);
   disk->counts = std::move(opened.counts);
-  if (disk->keeper) disk->scrubber = std::make_shared<Scrubber>(context_, *disk);
+  if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
   broken_.erase(disk->id);
   // Replicas of all sets it knows: they hold the promised epochs.
   for (const auto& record : disk->store->sets()) disk->replica(host_, record.set);
@@ -276,4 +276,4 @@ void ServerImpl::remove_if_deleted(LocalDisk& disk, VolumeId volume) {
   });
 }
 
-}  // namespace sp::serve
+}  // namespace sp::server
