@@ -93,6 +93,8 @@ SP_FIELDS(MoveExport, F(volume), F(to))
 SP_FIELDS(PutShare, F(row), F(create), F(force))
 SP_FIELDS(SetReservation, F(row), F(client), F(generation))
 SP_FIELDS(ReturnHome, F(client), F(start_id))
+SP_FIELDS(SetCoding, F(group), F(data), F(after_ms), F(bytes_per_second))
+SP_FIELDS(ColumnFilled, F(band), F(revision), F(position), F(disk))
 #undef F
 #undef SP_FIELDS
 
@@ -241,6 +243,10 @@ constexpr CommandKind kind_of() {
     return {101, "SetReservation"};
   else if constexpr (std::is_same_v<C, ReturnHome>)
     return {102, "ReturnHome"};
+  else if constexpr (std::is_same_v<C, SetCoding>)
+    return {110, "SetCoding"};
+  else if constexpr (std::is_same_v<C, ColumnFilled>)
+    return {111, "ColumnFilled"};
   else if constexpr (std::is_same_v<C, CreateBucket>)
     return {60, "CreateBucket"};
   else if constexpr (std::is_same_v<C, DeleteBucket>)
@@ -356,6 +362,8 @@ uint32_t feature_level_of(const Command& command) {
   if (is_of_healing(command)) return level_of_care;
   if (is_of_clouds(command)) return level_of_clouds;
   if (is_of_targets(command)) return level_of_targets;
+  if (std::holds_alternative<SetCoding>(command) || std::holds_alternative<ColumnFilled>(command))
+    return level_of_coding;
   if (has_newer_field(command)) return level_of_moves;
   if (std::holds_alternative<FreezeVolume>(command)) return 5;
   if (std::holds_alternative<SpliceLayers>(command)) return level_of_merges;

@@ -16,6 +16,7 @@
 #include "base/ids.h"
 #include "base/limits.h"
 #include "map/clock.h"
+#include "map/coding.h"
 #include "map/disk_care.h"
 #include "map/era.h"
 #include "map/lineage.h"
@@ -158,6 +159,8 @@ struct Map : TargetTables {
   std::map<NodeId, Maintenance> maintenance;
   std::map<VolumeId, Trashed> trash;
   std::map<SetId, Loss> losses;
+  std::map<GroupId, Coding> codings;
+  std::map<SetId, Band> bands;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

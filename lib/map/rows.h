@@ -65,6 +65,8 @@ SP_ROWS(HostSecret, std::string, Table::host_secret, host_secrets, 1, row.name)
 SP_ROWS(Export, VolumeId, Table::export_, exports, 1, row.volume)
 SP_ROWS(Reservation, VolumeId, Table::reservation, reservations, 1, row.volume)
 SP_ROWS(Share, VolumeId, Table::share, shares, 1, row.volume)
+SP_ROWS(Coding, GroupId, Table::coding, codings, 1, row.group)
+SP_ROWS(Band, SetId, Table::band, bands, 2, row.id)
 #undef SP_ROWS
 
 // Calls f(std::type_identity<Row>{}) for every row type that is kept in a std::map, in the order of
@@ -101,6 +103,8 @@ void for_each_row_type(F&& f) {
   f(std::type_identity<Export>{});
   f(std::type_identity<Reservation>{});
   f(std::type_identity<Share>{});
+  f(std::type_identity<Coding>{});
+  f(std::type_identity<Band>{});
 }
 
 // The row as a change: how it goes over the wire and what its hash is of.

@@ -37,7 +37,9 @@ enum class Table : uint8_t {
   export_,
   reservation,
   share,
+  coding,
+  band,
 };
-constexpr Table table_last = Table::share;
+constexpr Table table_last = Table::band;
 
 }  // namespace sp::map

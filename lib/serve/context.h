@@ -12,6 +12,7 @@
 #include "io/counted_disk.h"
 #include "member/member.h"
 #include "meter/snapshot.h"
+#include "serve/exchange.h"
 #include "serve/map_facts.h"
 #include "serve/peers.h"
 #include "serve/replica.h"
@@ -86,6 +87,7 @@ struct Context {
   Tuning tuning;
   Links links;
   Peers peers;
+  Exchange exchange{host, links, peers, self.service};
   std::map<DiskId, std::shared_ptr<LocalDisk>> disks;
   Space space;                 // of disks of other servers
   uint32_t other_servers = 1;  // with disks

@@ -22,6 +22,18 @@ struct Tuning {
   io::Duration scrub_period = std::chrono::hours(14 * 24);  // of each disk; 0: when asked for only
   // Disks are judged and tested in so many times shorter times (serve/disk_guard.h).
   int64_t disk_haste = 1;
+
+  // Erasure coding.
+  uint32_t stripes_at_a_time = 2;         // that one server makes; as many objects it thaws
+  uint32_t stripe_rows = 32;              // coded, or made anew, at a time
+  uint32_t listed_objects = 256;          // of an answer that says which stripes are needed
+  uint32_t parity_checked_one_in = 1000;  // of the stripes that are scrubbed
+  bool codes_what_saves_nothing = false;
+  io::Duration loan_max = std::chrono::seconds(30);  // without progress
+  io::Duration coder_rest_max = std::chrono::seconds(20);
+  io::Duration walk_rest_least = std::chrono::seconds(1);  // between two looks at all objects
+  io::Duration keeper_period = std::chrono::hours(6);
+  io::Duration thaw_within = std::chrono::minutes(10);  // what is computed twice; 0: never
 };
 
 }  // namespace sp::serve

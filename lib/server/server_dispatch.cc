@@ -265,7 +265,8 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
             reply.blocks_free = context_.room_on(disk).for_each;
             answer(link, request, MessageType::ask_space_reply, reply);
           });
-    default: return context_.links.close(link);
+    default:
+      if (!context_.exchange.received(link, std::move(message))) context_.links.close(link);
   }
 }
 

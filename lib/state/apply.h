@@ -95,6 +95,9 @@ SP_APPLY(MoveExport);
 SP_APPLY(PutShare);
 SP_APPLY(SetReservation);
 SP_APPLY(ReturnHome);
+// apply_coding.cc
+SP_APPLY(SetCoding);
+SP_APPLY(ColumnFilled);
 #undef SP_APPLY
 
 // shared by the groups

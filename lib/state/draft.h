@@ -116,7 +116,7 @@ class Draft {
              Slot<map::Clock>, Slot<map::Era>, Slot<map::DiskCare>, Slot<map::Maintenance>,
              Slot<map::Trashed>, Slot<map::Loss>, Slot<map::TargetNames>, Slot<map::TargetGroup>,
              Slot<map::Portal>, Slot<map::TargetHost>, Slot<map::HostSecret>, Slot<map::Export>,
-             Slot<map::Reservation>, Slot<map::Share>>
+             Slot<map::Reservation>, Slot<map::Share>, Slot<map::Coding>, Slot<map::Band>>
       before_;
 };
 

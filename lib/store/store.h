@@ -18,7 +18,6 @@
 // Thread rule: one reactor. Completions never run inside the call. Buffers are shared, not copied;
 // the caller must not change them. On-disk format: sp-disk-format(5).
 #pragma once
-#include <array>
 #include <bitset>
 #include <cstdint>
 #include <functional>
@@ -163,6 +162,7 @@ class Store {
   // `cursor`; at most `count_max`.
   virtual std::vector<ObjectId> changed_objects(SetId set, Version after, ObjectId cursor,
                                                 size_t count_max) const = 0;
+  virtual Version changed(ObjectId object) const = 0;  // as ObjectState says; zero: there is none
   // As it is when `done` is called. An error only when the store has failed.
   virtual void object_state(ObjectId object, Callback<void(Result<ObjectState>)> done) = 0;
   // Brings one object to what `source` says: stores the given blocks (data: the content of the

@@ -257,6 +257,11 @@ std::vector<ObjectId> StoreImpl::changed_objects(SetId set, Version after, Objec
   return changed;
 }
 
+Version StoreImpl::changed(ObjectId id) const {
+  const Object* const object = state_.find(id);
+  return object == nullptr ? Version{} : object->changed;
+}
+
 uint64_t digest_share(ObjectId object, const BlockState& block) {
   return mix64(mix64(mix64(object.packed()) ^ block.block) ^ block.version.packed()) ^
          mix64(block.crc);

@@ -5,7 +5,6 @@
 // (waits.cc). More of it: rounds.cc, removals.cc, reads.cc, reclaim.cc, saving.cc.
 #pragma once
 #include <deque>
-#include <memory>
 #include <unordered_map>
 
 #include "io/host.h"
@@ -35,6 +34,7 @@ class StoreImpl final : public Store {
   void read(ObjectId object, uint16_t first_block, uint16_t block_count, MutableBytes into,
             Callback<void(Result<std::vector<BlockRead>>)> done) override;
   bool has_undecided(ObjectId object, uint16_t first_block, uint16_t block_count) const override;
+  Version changed(ObjectId object) const override;
   void add_present(ObjectId object, uint16_t first_block, uint16_t block_count,
                    BlockSet& into) const override;
   std::optional<SetRecord> set_record(SetId set) const override;

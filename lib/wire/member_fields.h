@@ -58,10 +58,24 @@ SP_FIELDS(TargetNews) {
   c.list(m.serving, limits::attachments_per_client_max), c.list(m.troubles, report_troubles_max);
 }
 
+SP_FIELDS(CodedNews) {
+  c(m.group), c(m.sets), c(m.blocks_plain), c(m.blocks_warm), c(m.blocks_coded);
+  c(m.blocks_wasted), c(m.blocks_noted), c.text(m.trouble, report_text_max);
+}
+
+SP_FIELDS(ColumnNews) {
+  c(m.disk), c(m.group), c(m.blocks), c(m.stripes_all), c(m.stripes_made), c(m.bytes_made);
+  c(m.stripes_lost), c(m.stripes_wrong), c.text(m.waits_for, report_text_max);
+}
+
+SP_FIELDS(CodingNews) {
+  c.list(m.groups, report_codings_max), c.list(m.columns, report_columns_max);
+}
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
-  c(m.target);
+  c(m.target), c(m.coding);
 }
 
 constexpr uint32_t address_max = 300;

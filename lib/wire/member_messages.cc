@@ -68,6 +68,12 @@ void trim(Report& report) {
   cut(report.news.disks, report_disks_max);
   cut(report.news.lost, report_lost_max);
   cut(report.requests_waiting, report_waiting_max);
+  CodingNews& coding = report.news.coding;
+  cut(coding.groups, report_codings_max);
+  cut(coding.columns, report_columns_max);
+  for (CodedNews& group : coding.groups) group.trouble = group.trouble.substr(0, report_text_max);
+  for (ColumnNews& column : coding.columns)
+    column.waits_for = column.waits_for.substr(0, report_text_max);
   TargetNews& target = report.news.target;
   cut(target.sessions, report_sessions_max);
   cut(target.serving, limits::attachments_per_client_max);

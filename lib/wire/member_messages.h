@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "map/map.h"
+#include "wire/coding_news.h"
 #include "wire/message.h"
 #include "wire/target_news.h"
 
@@ -69,6 +70,7 @@ struct ServerNews {  // from protocol version 9 on
   std::vector<DiskNews> disks;
   std::vector<LostRange> lost;
   TargetNews target;
+  CodingNews coding;
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older

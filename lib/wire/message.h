@@ -39,6 +39,8 @@ enum class MessageType : uint8_t {
   ask_blocks_reply = 41,
   ask_objects = 42,
   ask_objects_reply = 43,
+  check_column = 44,
+  check_column_reply = 45,
   // 64..: between the copies of a set
   begin_epoch = 64,
   begin_epoch_reply = 65,
@@ -56,6 +58,18 @@ enum class MessageType : uint8_t {
   ask_space = 77,
   ask_space_reply = 78,
   speaks_here = 79,  // no body; see serve::Links::speak_over
+  // 80..: of stripes (wire/stripe_messages.h)
+  propose = 80,
+  lend = 81,
+  lend_reply = 82,
+  seal = 83,
+  look_at = 84,
+  put_column = 85,
+  put_column_reply = 86,
+  fetch_column = 87,
+  fetch_column_reply = 88,
+  list_stripes = 89,
+  list_stripes_reply = 90,
   // 96..: services and their beacon (wire/member_messages.h)
   register_ = 96,
   map_full = 97,
@@ -87,6 +101,8 @@ enum class MessageType : uint8_t {
 // The version of the protocol that brought a request: to a peer with an older one it is not sent.
 constexpr uint8_t protocol_of(MessageType type) {
   if (type >= MessageType::detour_open && type <= MessageType::detour_closed) return 9;
+  if (type >= MessageType::propose && type <= MessageType::list_stripes_reply) return 9;
+  if (type == MessageType::check_column) return 9;
   if (type == MessageType::ask_objects) return 7;
   if (type == MessageType::ask_usage) return 6;
   return type == MessageType::ask_blocks ? 4 : 1;
@@ -101,6 +117,10 @@ constexpr bool is_reply(MessageType type) {
     case MessageType::recover_begin_reply:
     case MessageType::recover_object_reply:
     case MessageType::fetch_block_reply:
+    case MessageType::lend_reply:
+    case MessageType::put_column_reply:
+    case MessageType::fetch_column_reply:
+    case MessageType::list_stripes_reply:
     case MessageType::ask_space_reply: return true;
     default: return false;
   }

@@ -124,7 +124,9 @@ std::vector<Command> samples() {
       MoveExport{1, 2},
       PutShare{{1, "s", "10.0.0.2", 24, "10.0.0.0/24", {{"a", "b"}}, 3}, true, true},
       SetReservation{{1, 2, 3, 4, "h", {{"h", 5}, {"i", 6}}}, 7, 8},
-      ReturnHome{1, 2}};
+      ReturnHome{1, 2},
+      SetCoding{1, 4, 5, 6},
+      ColumnFilled{{1, 2}, 3, 4, 5}};
   for (Command& command : all)
     if (auto* up = std::get_if<ServiceUp>(&command)) up->disks[1].id = 7;
   for (Command& command : all)
