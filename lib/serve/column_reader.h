@@ -6,11 +6,13 @@
 // Thread rule: one reactor. A read ends once, in a later turn, unless the server ends first.
 #pragma once
 #include <functional>
+#include <map>
+#include <memory>
 #include <vector>
 
 #include "base/buffer.h"
 #include "base/result.h"
-#include "stripe/names.h"
+#include "stripe/head.h"
 
 namespace sp::serve {
 
@@ -35,6 +37,35 @@ class ColumnReader {
   // `blocks`: ascending, at least one and at most limits::io_blocks_max.
   void read(map::Column column, const stripe::Stripe& stripe, std::vector<uint16_t> blocks,
             Done done);
+
+  // The same for those who mend and make columns: nothing is put right.
+  struct Wish {
+    map::Column column;
+    stripe::Stripe stripe;
+    bool head = false;  // of a column of parity: not its rows
+    std::vector<uint16_t> blocks;
+    // A head that both columns of parity lack is made of what the columns of data say that they
+    // have. It is believed when that is `all` blocks. Else it serves only for blocks of which their
+    // own column still knows the checksum.
+    uint16_t shift = 0, all = 0;
+    DiskId damaged_on = 0;  // it is not asked for these blocks
+  };
+  void read(Wish wish, Done done);
+
+  size_t reads_open() const { return reads_open_; }
+
+ private:
+  class Read;
+  using HeadKey = std::pair<GroupId, Version>;
+  void begin(Wish wish, bool mends, Done done);
+  std::shared_ptr<const stripe::Head> known_head(HeadKey key);
+  void remember(HeadKey key, std::shared_ptr<const stripe::Head> head);
+
+  Context& context_;
+  // When the newer ones are many they become the older ones; what is used is among the newer.
+  std::map<HeadKey, std::shared_ptr<const stripe::Head>> heads_, older_heads_;
+  size_t reads_open_ = 0;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
 }  // namespace sp::serve

@@ -1,6 +1,8 @@
 #include "serve/context.h"
 
 #include "base/planted.h"
+#include "serve/column_reader.h"
+#include "serve/columns.h"
 
 namespace sp::serve {
 
@@ -13,6 +15,20 @@ void Decisions::arm() {
   const uint32_t late = SP_BUGGIFY(serve_decided_told_late, host_) % 1000;
   timer_.arm(decided_delay + std::chrono::milliseconds(late), [this] { on_due(); });
 }
+
+Context::Context(io::Host& host_, member::Member& member_, const wire::ClusterKey& key,
+                 const wire::Identity& self_, const Tuning& tuning_)
+    : host(host_),
+      member(member_),
+      self(self_),
+      tuning(tuning_),
+      links(host_, key, self_),
+      peers(host_, links, self_.service),
+      decisions(host_),
+      columns(std::make_unique<Columns>(*this)),
+      column_reader(std::make_unique<ColumnReader>(*this)) {}
+
+Context::~Context() = default;
 
 bool Context::holds(DiskId id) const {
   const auto service = map().services.find(self.service);

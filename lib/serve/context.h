@@ -24,6 +24,9 @@
 
 namespace sp::serve {
 
+class ColumnReader;
+class Columns;
+
 // Whoever keeps a reference to one beyond the call that gave it keeps the disk, too
 // (shared_from_this): one that has failed is opened anew, and then the old one goes.
 struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
@@ -97,16 +100,12 @@ struct Context {
   size_t upkeep = 0;     // records of what is given back and merged that are not decided yet
   Counters counters;
   Decisions decisions;
+  std::unique_ptr<Columns> columns;
+  std::unique_ptr<ColumnReader> column_reader;
 
   Context(io::Host& host_, member::Member& member_, const wire::ClusterKey& key,
-          const wire::Identity& self_, const Tuning& tuning_ = {})
-      : host(host_),
-        member(member_),
-        self(self_),
-        tuning(tuning_),
-        links(host_, key, self_),
-        peers(host_, links, self_.service),
-        decisions(host_) {}
+          const wire::Identity& self_, const Tuning& tuning_ = {});
+  ~Context();
 
   io::Instant now() const { return host.clock.now(); }
   const map::Map& map() const { return member.map(); }

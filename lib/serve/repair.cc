@@ -8,8 +8,11 @@
 #include "base/checksum.h"
 #include "base/planted.h"
 #include "base/probe.h"
+#include "serve/column_reader.h"
 #include "serve/copies.h"
+#include "serve/places.h"
 #include "serve/records.h"
+#include "serve/seat.h"
 
 namespace sp::serve {
 
@@ -43,8 +46,26 @@ void note_repaired(Context& context, LocalDisk& disk, ObjectId object, uint16_t 
     disk.keeper->note(notes);
   }
   SP_PROBE(serve_block_repaired);
-  context.host.log.warning("block repaired from another copy",
-                           {{"disk", disk.id}, {"block", block_text(object, block)}});
+  const bool computed = stripe::kind_of(object) >= stripe::Kind::data;
+  context.host.log.warning(
+      computed ? "block repaired from other columns" : "block repaired from another copy",
+      {{"disk", disk.id}, {"block", block_text(object, block)}});
+}
+
+// False: it was, lately.
+bool may_mend(Context& context, LocalDisk& disk, ObjectId object, uint16_t block) {
+  const io::Instant now = context.now();
+  auto& until = disk.mended_until;
+  if (until.size() >= mends_remembered_max)
+    std::erase_if(until, [now](const auto& entry) { return entry.second <= now; });
+  if (until.size() >= mends_remembered_max) return false;
+  const auto [entry, first] = until.try_emplace({object, block}, now + mend_pause);
+  if (!first && now < entry->second) {
+    SP_PROBE(serve_mend_left_alone);
+    return false;
+  }
+  entry->second = now + mend_pause;
+  return true;
 }
 
 // One careful read: first as a whole; on damage block by block, each damaged one from the other
@@ -131,6 +152,7 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
   void ask_others() {
     others.clear();
     unasked = leaving = false;
+    if (map::is_column(set)) return comparing ? advance() : compute();
     if (const map::DiskSet* row = context.row(set)) {
       for (const auto* list : {&row->acting, &row->recovering, &row->base, &row->target}) {
         for (const DiskId id : *list) {
@@ -174,6 +196,36 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
       return ask_next();
     }
     if (comparing) return advance();
+    repair(data);
+  }
+
+  void compute() {
+    const auto seat = seat_of(context, disk, set);
+    if (!seat) return finish(Error(Code::transient, "the disk is not that column, or not now"));
+    ColumnReader::Wish wish{seat->column, stripe::stripe_of(object, wanted.version, seat->k())};
+    wish.head = stripe::kind_of(object) == stripe::Kind::head;
+    wish.blocks = {wanted.block};
+    wish.damaged_on = disk.id;
+    if (wish.head) wish.shift = shift_of_layer(context.map(), wish.stripe.unit.layer).value_or(0);
+    context.column_reader->read(
+        std::move(wish), [self = shared_from_this()](const Result<ColumnReader::Blocks>& blocks) {
+          self->computed(blocks);
+        });
+  }
+
+  // Of a block that came as lost no checksum may have been known: it has 0.
+  void computed(const Result<ColumnReader::Blocks>& blocks) {
+    if (disk.failed) return finish(Error(Code::io, "the disk has failed"));
+    if (!blocks.ok()) return finish(blocks.error());
+    if (blocks->lost.any() || (wanted.crc != 0 && wanted.crc != blocks->crcs.front())) {
+      attempts = context.tuning.repair_attempts;  // what lies under a number never changes
+      return again_or(why);
+    }
+    wanted.crc = blocks->crcs.front();
+    repair(blocks->data);
+  }
+
+  void repair(const Buffer& data) {
     std::memcpy(slice().data(), data.data(), limits::block_bytes);
     reads.push_back({wanted.version, wanted.crc});
     note_repaired(context, disk, object, wanted.block);
@@ -207,12 +259,16 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
   // `changed`: since it was asked for.
   void give_up(const std::string& text, bool changed) {
     if (changed || (unasked && (lost == nullptr || lost->wait_for_absent || leaving)))
-      return finish(Error(Code::transient, block_text(object, first_block + index) +
-                                               " is damaged here, and copies that may have it do "
-                                               "not answer, or it keeps being written"));
+      return finish(
+          Error(Code::transient, place_text(context.map(), set, object, first_block + index) +
+                                     " is damaged here, and copies that may have it do "
+                                     "not answer, or it keeps being written"));
     ++context.counters.blocks_lost;
-    const std::string what = block_text(object, first_block + index) +
-                             " is damaged on every copy that can be reached: " + text;
+    const std::string what =
+        place_text(context.map(), set, object, first_block + index) +
+        (map::is_column(set) ? " is damaged, and cannot be computed: "
+                             : " is damaged on every copy that can be reached: ") +
+        text;
     context.host.log.error("block damaged on every copy", {{"disk", disk.id}, {"what", what}});
     if (disk.scrubber) disk.scrubber->found_lost(set, object, wanted.block);
     if (lost == nullptr && SP_PLANTED_BUG(serve_answers_lost_as_zeros)) {
@@ -297,20 +353,18 @@ void careful_read(Context& context, LocalDisk& disk, SetId set, ObjectId object,
 }
 
 void mend_block(Context& context, LocalDisk& disk, SetId set, ObjectId object, uint16_t block) {
-  const io::Instant now = context.now();
-  auto& until = disk.mended_until;
-  if (until.size() >= mends_remembered_max)
-    std::erase_if(until, [now](const auto& entry) { return entry.second <= now; });
-  if (until.size() >= mends_remembered_max) return;
-  const auto [entry, first] = until.try_emplace({object, block}, now + mend_pause);
-  if (!first && now < entry->second) {
-    SP_PROBE(serve_mend_left_alone);
-    return;
-  }
-  entry->second = now + mend_pause;
+  if (!may_mend(context, disk, object, block)) return;
   const Buffer data = Buffer::allocate(limits::block_bytes);
   careful_read(context, disk, set, object, block, 1, data.mutable_bytes(), false, nullptr,
                [data](Result<std::vector<store::BlockRead>>) {});
+}
+
+void mend_with(Context& context, LocalDisk& disk, ObjectId object, const store::BlockState& block,
+               Bytes content) {
+  if (!may_mend(context, disk, object, block.block)) return;
+  note_repaired(context, disk, object, block.block);
+  disk.store->repair(object, block.block, block.version, block.crc, Buffer::copy_of(content),
+                     [](Status) {});
 }
 
 void take_lost_block(Context& context, LocalDisk& disk, const Place& from,

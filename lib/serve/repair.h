@@ -3,7 +3,8 @@
 // used, and written back.
 //
 // The local version and checksum decide what is right: content of another copy counts only if it
-// has both. Each finding is logged and counted.
+// has both. A block of a column (map/coding.h) has no other copy, and is computed. Each finding is
+// logged and counted.
 #pragma once
 #include <vector>
 
@@ -33,6 +34,10 @@ void careful_read(Context& context, LocalDisk& disk, SetId set, ObjectId object,
 // another copy. Of one block at most once a second: the other copies are asked, and where they are
 // damaged too they would ask back.
 void mend_block(Context& context, LocalDisk& disk, SetId set, ObjectId object, uint16_t block);
+
+// The same for who has the content already.
+void mend_with(Context& context, LocalDisk& disk, ObjectId object, const store::BlockState& block,
+               Bytes content);
 
 // Of a block that came to this disk as lost: takes the content from that copy, if it has exactly
 // this version whole, for a copy that is to be cleared. Once done it is durable here. An error only

@@ -1,7 +1,9 @@
 #include "server/server.h"
 
 #include "base/probe.h"
-#include "serve/records.h"
+#include "serve/column_reader.h"
+#include "serve/columns.h"
+#include "serve/places.h"
 #include "serve/repair.h"
 #include "server/server_impl.h"
 
@@ -141,12 +143,14 @@ member::Report ServerImpl::make_report() {
 }
 
 // Blocks that came here without their content wait to be written anew.
-void ServerImpl::report_lost(const LocalDisk& disk, member::Report& report) {
+void ServerImpl::report_lost(const LocalDisk& disk, member::Report& report) const {
   constexpr size_t counted_max = 1000, named_max = 3;
   std::map<SetId, std::pair<size_t, std::string>> sets;
   for (const auto& block : disk.store->lost(0, counted_max)) {
-    auto& [count, text] = sets[block.set];
-    if (count < named_max) text += (count > 0 ? ", " : "") + block_text(block.object, block.block);
+    const auto place = user_place(context_.map(), block.set, block.object, block.block);
+    if (!place) continue;
+    auto& [count, text] = sets[place->set];
+    if (count < named_max) text += (count > 0 ? ", " : "") + place_text(*place);
     ++count;
   }
   for (auto& [set, found] : sets) {
@@ -172,6 +176,9 @@ std::string ServerImpl::open_work() const {
     if (const uint64_t calls = disk->store->stats().calls_open; calls > 0)
       add("store of disk " + std::to_string(id), std::to_string(calls) + " calls");
   }
+  add("columns", context_.columns->open_work());
+  if (const size_t open = context_.column_reader->reads_open(); open > 0)
+    add("reader of columns", std::to_string(open) + " reads");
   if (const size_t open = context_.peers.open_requests(); open > 0)
     add("other servers", std::to_string(open) + " requests");
   if (context_.recoveries > 0)

@@ -4,6 +4,7 @@
 
 #include "disk/superblock.h"
 #include "io/counted_disk.h"
+#include "serve/columns.h"
 #include "server/server_impl.h"
 #include "upkeep/scrubber.h"
 
@@ -128,7 +129,8 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
   broken_.erase(disk->id);
   // Replicas of all sets it knows: they hold the promised epochs.
-  for (const auto& record : disk->store->sets()) disk->replica(host_, record.set);
+  for (const auto& record : disk->store->sets())
+    if (!map::is_column(record.set)) disk->replica(host_, record.set);
   host_.log.info("disk opened",
                  {{"disk", disk->id}, {"path", path}, {"sets", disk->replicas.size()}});
   context_.disks.emplace(disk->id, std::move(disk));
@@ -224,12 +226,14 @@ void ServerImpl::sweep() {
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed || !context_.holds(id)) continue;
     sweep_sets(*disk);
+    context_.columns->sweep(*disk);
     sweep_volumes(*disk, deleted);
   }
 }
 
 void ServerImpl::sweep_sets(LocalDisk& disk) {
   for (const auto& record : disk.store->sets()) {
+    if (map::is_column(record.set)) continue;
     const map::DiskSet* row = context_.row(record.set);
     Replica& replica = disk.replica(host_, record.set);
     if (row == nullptr) {

@@ -89,7 +89,7 @@ class ServerImpl final : public Server {
               Buffer data = {});
   void tick();
   void bound_discards(LocalDisk& disk);
-  static void report_lost(const LocalDisk& disk, member::Report& report);
+  void report_lost(const LocalDisk& disk, member::Report& report) const;
 
   io::Host& host_;
   ServerOptions options_;

@@ -48,6 +48,7 @@ uint32_t row_of(const BlockSet& member, uint32_t block) {
 
 std::optional<uint16_t> block_in_row(const BlockSet& member, uint32_t row) {
   if (row >= member.count()) return std::nullopt;
+  if (member.all()) return static_cast<uint16_t>(row);
   uint32_t low = row, high = limits::blocks_per_object;  // it is in [low, high)
   while (high - low > 1) {
     const uint32_t middle = (low + high) / 2;

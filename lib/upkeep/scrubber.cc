@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
+#include "serve/places.h"
 #include "serve/repair.h"
 
 namespace sp::upkeep {
@@ -295,18 +296,21 @@ uint64_t Scrubber::bytes_per_second() const {
 
 std::vector<wire::LostRange> Scrubber::lost(size_t count_max) const {
   std::vector<wire::LostRange> ranges;
-  for (const auto& [place, left] : left_) {
-    if (!left.lost) continue;
-    const uint64_t offset = uint64_t{place.first.index} * limits::object_bytes +
-                            uint64_t{place.second} * limits::block_bytes;
-    const VolumeId layer = map::layer_of_holes(place.first.volume);
+  for (const auto& [at, left] : left_) {
+    const auto place =
+        left.lost ? user_place(context_.map(), left.piece.set, at.first, at.second) : std::nullopt;
+    if (!place) continue;
+    const uint64_t offset = uint64_t{place->object.index} * limits::object_bytes +
+                            uint64_t{place->first_block} * limits::block_bytes;
+    const uint32_t length = place->block_count * limits::block_bytes;
+    const VolumeId layer = map::layer_of_holes(place->object.volume);
     if (!ranges.empty() && ranges.back().layer == layer &&
         ranges.back().offset + ranges.back().length == offset) {
-      ranges.back().length += limits::block_bytes;
+      ranges.back().length += length;
       continue;
     }
     if (ranges.size() == count_max) break;
-    ranges.push_back({layer, offset, limits::block_bytes});
+    ranges.push_back({layer, offset, length});
   }
   return ranges;
 }
