@@ -16,7 +16,7 @@ function(sp_command name)
 endfunction()
 
 sp_command(sp-disk-init USES disk store)
-sp_command(sp-disk-check USES store)
+sp_command(sp-disk-check USES store stripe)
 target_sources(sp-disk-check PRIVATE disk_check_tables.cc)
 sp_command(sp-disk-read USES bare)
 target_sources(sp-disk-read PRIVATE disk_read.cc disk_read_notes.cc damage_report.cc)

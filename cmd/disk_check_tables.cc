@@ -2,10 +2,31 @@
 
 #include <fmt/format.h>
 
+#include "stripe/names.h"
+
 namespace sp {
 
 namespace {
 constexpr const char* severities[] = {"note", "warning", "damage"};
+
+// The store knows nothing of stripes, and takes every block for one of several copies.
+store::Finding with_stripes(store::Finding finding) {
+  using stripe::Kind;
+  const Kind kind = finding.object ? stripe::kind_of(*finding.object) : Kind::content;
+  if (kind == Kind::content || kind == Kind::unknown) return finding;
+  const char* const what = kind == Kind::holes    ? "holes"
+                           : kind == Kind::notes  ? "notes"
+                           : kind == Kind::data   ? "coded data"
+                           : kind == Kind::parity ? "parity"
+                                                  : "head of a stripe";
+  finding.place +=
+      fmt::format(" ({} of layer {})", what, map::layer_of_holes(finding.object->volume));
+  if (kind != Kind::holes && kind != Kind::notes)
+    finding.advice =
+        "the cluster computes it from the other columns when it is read or scrubbed: start the "
+        "server, and scrub the disk with sp-scrub";
+  return finding;
+}
 }  // namespace
 
 void print_report(const std::string& device, const store::Report& report, bool summary_only,
@@ -14,9 +35,11 @@ void print_report(const std::string& device, const store::Report& report, bool s
                        {"place", "PLACE"},
                        {"explanation", "EXPLANATION"},
                        {"advice", "WHAT TO DO"}});
-  for (const store::Finding& finding : report.findings)
+  for (const store::Finding& found : report.findings) {
+    const store::Finding finding = with_stripes(found);
     findings.add({std::string(severities[static_cast<int>(finding.severity)]), finding.place,
                   finding.explanation, finding.advice});
+  }
   const bool people = output.format == cli::Format::table;
   if (!summary_only && (!people || findings.rows() > 0)) findings.print(output);
   if (!summary_only && !people) return;
@@ -42,10 +65,12 @@ void print_digests(const store::Report& report, const cli::OutputOptions& output
                     {"recovering", "RECOVERING"},
                     {"blocks", "BLOCKS"},
                     {"digest", "DIGEST"}});
-  for (const store::SetDigest& digest : report.digests)
+  for (const store::SetDigest& digest : report.digests) {
+    if (map::is_column(digest.set)) continue;  // it has no copies to be compared with
     table.add({fmt::format("{}.{}", digest.set.group, digest.set.index),
                uint64_t{report.superblock.disk}, digest.recovering, digest.blocks,
                fmt::format("{:016x}", digest.hash)});
+  }
   table.print(output);
 }
 

@@ -216,6 +216,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
     report_.blocks_verified++;
     if (status.ok() && crc64(content) == owner.crc) return;
     report_.blocks_damaged++;
+    const size_t finding = report_.findings.size();
     report_.add(Severity::damage,
                 std::string(blocks_[index].undecided ? "undecided " : "") + "block " +
                     std::to_string(owner.block()) + " of object " + std::to_string(owner.object) +
@@ -228,6 +229,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
                     ? "write the block anew, or bring back a disk that may still hold it"
                     : "the cluster repairs it when this copy is read, as the first one of each set "
                       "is; to have all repaired, make the disk anew");
+    if (finding < report_.findings.size()) report_.findings[finding].object = owner.object_id();
   }
 
   void digest() {

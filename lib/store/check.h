@@ -26,6 +26,7 @@ struct Finding {
   std::string place;  // "block 3 of object 7 of volume 12, device offset 1069056"
   std::string explanation;
   std::string advice;
+  std::optional<ObjectId> object = {};  // of a damaged block
 };
 
 // What a copy of a set holds, as if every write that is on this disk were decided: of copies that
