@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/units.h"
+#include "stripe/note.h"
 
 namespace sp::bare {
 
@@ -11,19 +12,36 @@ namespace {
 
 constexpr size_t objects_at_a_time = 4096;
 
-// Calls visit(object, set) for all objects of these layers that the disk has.
-template <class Visit>
-void each_object(const BareDisk& disk, VolumeId layer, const Visit& visit) {
-  for (const store::SetRecord& record : disk.store->sets()) {
-    ObjectId cursor{layer - 1, UINT32_MAX};
+// Adds all objects with this id that the disk has.
+void add_objects(const store::Store& store, VolumeId id, std::vector<Sighting>& seen) {
+  for (const store::SetRecord& record : store.sets()) {
+    ObjectId cursor{id - 1, UINT32_MAX};
     for (bool more = true; more;) {
-      const auto objects = disk.store->changed_objects(record.set, {}, cursor, objects_at_a_time);
-      more = objects.size() == objects_at_a_time && objects.back().volume == layer;
-      for (const ObjectId object : objects)
-        if (object.volume == layer) visit(object, record.set);
+      const auto objects = store.changed_objects(record.set, {}, cursor, objects_at_a_time);
+      more = objects.size() == objects_at_a_time && objects.back().volume == id;
+      for (const ObjectId object : objects) {
+        if (object.volume != id) break;
+        if (stripe::kind_of(object) != stripe::Kind::notes) {
+          seen.push_back({object, record.set});
+          continue;
+        }
+        store::BlockSet notes;
+        store.add_present(object, 0, limits::blocks_per_object, notes);
+        for (const uint16_t block : stripe::numbers_of(notes))
+          seen.push_back({object, record.set, block});
+      }
       if (!objects.empty()) cursor = objects.back();
     }
   }
+}
+
+std::vector<Sighting> sightings_of(const Disks& disks, const std::vector<VolumeId>& layers) {
+  std::vector<Sighting> seen;
+  for (const BareDisk& disk : disks.disks)
+    for (const VolumeId layer : layers)
+      for (const VolumeId id : {layer, layer | map::hole_bit})
+        if (disk.store) add_objects(*disk.store, id, seen);
+  return seen;
 }
 
 std::optional<std::vector<VolumeId>> layers_in(const std::string& text) {
@@ -59,17 +77,26 @@ void place(Content& content, const map::Map& map, const map::Volume& volume) {
   if (map.groups.contains(volume.group)) content.striping = map::striping_of(map, volume);
 }
 
-void look_for_objects(Content& content, const Disks& disks) {
-  for (const BareDisk& disk : disks.disks) {
-    if (!disk.store) continue;
-    for (const VolumeId layer : content.layers)
-      for (const VolumeId part : {layer, layer | map::hole_bit})
-        each_object(disk, part, [&](ObjectId object, SetId set) {
-          content.objects.emplace(object.index, set);
-        });
+struct Extent {
+  uint64_t objects = 0, size_bytes = 0;
+};
+
+// Of the layers that have content, plain or coded.
+std::map<VolumeId, Extent> extents_of(const Disks& disks) {
+  std::set<VolumeId> layers;
+  for (const BareDisk& disk : disks.disks)
+    if (disk.store)
+      for (const VolumeId id : disk.store->volumes()) layers.insert(map::layer_of_holes(id));
+  std::map<VolumeId, Extent> extents;
+  for (const VolumeId layer : layers) {
+    std::vector<Sighting> seen = sightings_of(disks, {layer});
+    std::erase_if(seen, [](const Sighting& one) {
+      return stripe::kind_of(one.object) == stripe::Kind::holes;
+    });
+    const Spread spread = spread_of(disks, seen);
+    if (!spread.objects.empty()) extents[layer] = {spread.objects.size(), spread.end_bytes()};
   }
-  if (!content.objects.empty())
-    content.size_bytes = (uint64_t{content.objects.rbegin()->first} + 1) * limits::object_bytes;
+  return extents;
 }
 
 }  // namespace
@@ -93,7 +120,10 @@ Result<Content> find_content(const Disks& disks, const std::string& name,
                                       (disks.map ? "" : ", which have none") +
                                       "; --list names what is there");
   }
-  if (!content.striping) look_for_objects(content, disks);
+  if (!content.striping) {
+    content.spread = spread_of(disks, sightings_of(disks, content.layers));
+    if (!content.spread.objects.empty()) content.size_bytes = content.spread.end_bytes();
+  }
   if (size_bytes) content.size_bytes = *size_bytes;
   if (content.size_bytes == 0 && !deleted)
     return Error(Code::not_found, "no disk has anything of " + content.name);
@@ -101,14 +131,7 @@ Result<Content> find_content(const Disks& disks, const std::string& name,
 }
 
 std::vector<Listed> list_content(const Disks& disks) {
-  std::map<VolumeId, std::set<uint32_t>> objects;
-  for (const BareDisk& disk : disks.disks) {
-    if (!disk.store) continue;
-    for (const VolumeId layer : disk.store->volumes())
-      if ((layer & map::hole_bit) == 0)
-        each_object(disk, layer,
-                    [&](ObjectId object, SetId) { objects[layer].insert(object.index); });
-  }
+  const std::map<VolumeId, Extent> extents = extents_of(disks);
   std::vector<Listed> all;
   std::set<VolumeId> named;
   if (disks.map) {
@@ -122,19 +145,19 @@ std::vector<Listed> list_content(const Disks& disks) {
       row.layers = map::chain_of(map, map::layer_of(map, id));
       row.size_bytes = volume.size_bytes;
       row.is_snapshot = map::is_snapshot(map, id);
-      const auto held = objects.find(row.layers.front());
-      row.objects = held == objects.end() ? 0 : held->second.size();
+      const auto held = extents.find(row.layers.front());
+      row.objects = held == extents.end() ? 0 : held->second.objects;
       named.insert(row.layers.begin(), row.layers.end());
       all.push_back(std::move(row));
     }
   }
-  for (const auto& [layer, held] : objects) {
+  for (const auto& [layer, held] : extents) {
     if (named.contains(layer)) continue;
     Listed row;
     row.id = layer;
     row.layers = {layer};
-    row.size_bytes = (uint64_t{*held.rbegin()} + 1) * limits::object_bytes;
-    row.objects = held.size();
+    row.size_bytes = held.size_bytes;
+    row.objects = held.objects;
     row.is_deleted = disks.map.has_value();
     all.push_back(std::move(row));
   }

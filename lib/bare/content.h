@@ -2,12 +2,11 @@
 // (map/lineage.h), by the newest state that the disks have, or as they are given. Pure but for what
 // the stores have in memory.
 #pragma once
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "bare/disks.h"
+#include "bare/spread.h"
 #include "map/striping.h"
 
 namespace sp::bare {
@@ -19,7 +18,7 @@ struct Content {
   // Where its objects are; none: no state tells. Then only objects that some disk has are known to
   // have been there.
   std::optional<map::Striping> striping;
-  std::map<uint32_t, SetId> objects;  // without striping: those that some disk has
+  Spread spread;  // without striping
 };
 
 // `name`: of a volume or snapshot, also of one in the trash; ~ID; or the numbers of layers, the

@@ -21,8 +21,16 @@ struct Candidate {
 std::string listed(const std::vector<DiskId>& disks, const Disks& here) {
   std::string text;
   for (const DiskId disk : disks)
-    if (here.find(disk) == nullptr) text += (text.empty() ? "disk " : ", ") + std::to_string(disk);
+    if (disk != 0 && here.find(disk) == nullptr)
+      text += (text.empty() ? "disk " : ", ") + std::to_string(disk);
   return text;
+}
+
+std::string columns_away(const Disks& disks, SetId set) {
+  const auto coding = disks.map->codings.find(set.group);
+  if (coding == disks.map->codings.end()) return {};
+  const auto band = disks.map->bands.find(map::column_of_set(set, coding->second.data).band);
+  return band == disks.map->bands.end() ? "" : listed(band->second.columns, disks);
 }
 
 }  // namespace
@@ -52,6 +60,7 @@ Copies copies_of(const Disks& disks, SetId set) {
                    [](const Candidate& a, const Candidate& b) { return a.rank() > b.rank(); });
   Copies copies;
   if (row != nullptr) copies.newer = listed(row_counts ? row->base : row->target, disks);
+  if (row != nullptr) copies.columns = columns_away(disks, set);
   if (candidates.empty()) return copies;
   copies.truth = candidates.front().disk;
   copies.is_complete = candidates.front().is_complete;

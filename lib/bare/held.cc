@@ -1,5 +1,6 @@
 #include "bare/held.h"
 
+#include <algorithm>
 #include <map>
 
 #include "bare/copies.h"
@@ -54,6 +55,31 @@ struct OneBlock : std::enable_shared_from_this<OneBlock> {
   }
 };
 
+// Blocks of a column: a disk that it has left, or is on its way to, is as good as any.
+struct OfColumn : std::enable_shared_from_this<OfColumn> {
+  std::vector<store::Store*> stores;  // that are still to be asked
+  ObjectId object;
+  Version number;
+  uint16_t first = 0, count = 0;
+  MutableBytes into;
+  Callback<void(bool)> done;
+
+  void ask_next() {
+    if (stores.empty()) return done.call_once(false);
+    store::Store* const store = stores.back();
+    stores.pop_back();
+    store->read(object, first, count, into,
+                [self = shared_from_this()](const Result<std::vector<store::BlockRead>>& read) {
+                  const auto is_of_it = [&](const store::BlockRead& block) {
+                    return block.version == self->number || SP_PLANTED_BUG(bare_takes_any_stripe);
+                  };
+                  if (read.ok() && std::ranges::all_of(*read, is_of_it))
+                    return self->done.call_once(true);
+                  self->ask_next();
+                });
+  }
+};
+
 class HeldByCopies final : public Held {
  public:
   HeldByCopies(std::shared_ptr<Disks> disks, Content content, bool outdated)
@@ -64,26 +90,19 @@ class HeldByCopies final : public Held {
     if (content_.striping) {
       set = content_.striping->set_of(index);
     } else {
-      const auto found = content_.objects.find(index);
-      if (found == content_.objects.end()) return {false, Piece::Kind::unknown, ""};
+      const auto found = content_.spread.objects.find(index);
+      if (found == content_.spread.objects.end()) return {false, Piece::Kind::unknown, ""};
       set = found->second;
     }
     auto known = copies_.find(set);
     if (known == copies_.end()) known = copies_.emplace(set, copies_of(*disks_, set)).first;
     here_ = &known->second;
-    if (here_->truth == nullptr)
-      return {false, Piece::Kind::lost,
-              "none of these disks has a copy" +
-                  (here_->newer.empty() ? "" : "; bring one of " + here_->newer)};
-    if (!here_->is_complete && !outdated_)
-      return {false, Piece::Kind::lost,
-              here_->truth->path + " has an old copy only, which --outdated takes" +
-                  (here_->newer.empty() ? "" : "; newer ones are on " + here_->newer)};
-    if (here_->is_partial)
-      return {true, Piece::Kind::lost, here_->truth->path + " was still being filled"};
-    if (disks_->map && index < map::lost_objects(*disks_->map, set, content_.layers.back()))
-      return {true, Piece::Kind::lost, "it was given up with the disks that had it"};
-    return {};
+    Footing footing = footing_of(index, set);
+    footing.set = set;
+    footing.set_count =
+        content_.striping ? content_.striping->set_count : content_.spread.set_count;
+    footing.columns = here_->columns;
+    return footing;
   }
 
   void add_present(ObjectId object, uint16_t count, store::BlockSet& into) override {
@@ -103,7 +122,38 @@ class HeldByCopies final : public Held {
             const Result<std::vector<store::BlockRead>>& read) { box->call_once(read.ok()); });
   }
 
+  void read_column(ObjectId object, Version number, uint16_t first, uint16_t count,
+                   MutableBytes into, Callback<void(bool)> done) override {
+    auto read = std::make_shared<OfColumn>();
+    for (const BareDisk& disk : disks_->disks)
+      if (disk.store && !disk.store->changed(object).is_zero())
+        read->stores.push_back(disk.store.get());
+    read->object = object;
+    read->number = number;
+    read->first = first;
+    read->count = count;
+    read->into = into;
+    read->done = std::move(done);
+    read->ask_next();
+  }
+
  private:
+  Footing footing_of(uint32_t index, SetId set) const {
+    if (here_->truth == nullptr)
+      return {false, Piece::Kind::lost,
+              "none of these disks has a copy" +
+                  (here_->newer.empty() ? "" : "; bring one of " + here_->newer)};
+    if (!here_->is_complete && !outdated_)
+      return {false, Piece::Kind::lost,
+              here_->truth->path + " has an old copy only, which --outdated takes" +
+                  (here_->newer.empty() ? "" : "; newer ones are on " + here_->newer)};
+    if (here_->is_partial)
+      return {true, Piece::Kind::lost, here_->truth->path + " was still being filled"};
+    if (disks_->map && index < map::lost_objects(*disks_->map, set, content_.layers.back()))
+      return {true, Piece::Kind::lost, "it was given up with the disks that had it"};
+    return {};
+  }
+
   std::shared_ptr<Disks> disks_;
   Content content_;
   bool outdated_;

@@ -28,6 +28,9 @@ class Held {
     bool is_readable = true;                  // false: all of it is as what nobody has
     Piece::Kind absent = Piece::Kind::zeros;  // what a block is that nobody has
     std::string why;                          // if that is lost
+    SetId set = {};
+    uint32_t set_count = 1;    // of its group
+    std::string columns = {};  // disks that should have columns of its band, and are not here
   };
   // Of the object with this index, which the calls below are about until the next one.
   virtual Footing look(uint32_t index) = 0;
@@ -36,6 +39,10 @@ class Held {
   // inside the call. `into` lives until then.
   virtual void read(ObjectId object, uint16_t first, uint16_t count, MutableBytes into,
                     Callback<void(bool)> done) = 0;
+  // Likewise of a column (stripe/names.h), from any disk that has them under this number. When none
+  // has the object `done` may run inside the call.
+  virtual void read_column(ObjectId object, Version number, uint16_t first, uint16_t count,
+                           MutableBytes into, Callback<void(bool)> done) = 0;
 };
 
 // `outdated`: copies that were not up to date any more count where there are no others.

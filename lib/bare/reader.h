@@ -1,12 +1,14 @@
 // Reader: a content out of bare disks, piece by piece in order of offset: of each block what the
-// highest layer has that has it; a hole ends the chain as zeros (map/lineage.h). What is not to be
-// had is said to be lost, never given as zeros. One call at a time; `done` runs in a later turn.
+// highest layer has that has it, plain or else coded (coded.h); a hole ends the chain as zeros
+// (map/lineage.h). What is not to be had is said to be lost, never given as zeros. One call at a
+// time; `done` runs in a later turn.
 #pragma once
 #include <array>
 #include <memory>
 #include <optional>
 
-#include "bare/held.h"
+#include "bare/coded.h"
+#include "stripe/note.h"
 
 namespace sp::bare {
 
@@ -20,17 +22,26 @@ class Reader : public std::enable_shared_from_this<Reader> {
 
  private:
   using Blocks = store::BlockSet;
-  static constexpr uint16_t nobody = 0, zeros = 0xfffe, lost = 0xffff;  // else layers, from 1
+  // Who has a block. Else one of sources_, from 1.
+  static constexpr uint16_t nobody = 0, zeros = 0xfffd, note_lost = 0xfffe, holes_lost = 0xffff;
+  struct Source {
+    VolumeId layer = 0;
+    std::optional<Coded::Place> coded;
+  };
 
   void step();
   void plan_layers();
+  void take_note(const std::optional<stripe::Note>& note);
+  bool read_holes();
   void take(const Blocks& blocks, uint16_t owner);
+  void take(const Blocks& blocks, const Source& source);
   void give_run();
   void read_run(uint32_t first, uint32_t count);
   void give(Piece::Kind kind, uint64_t blocks, Buffer data = {}, std::string why = {});
 
   io::Host& host_;
   std::unique_ptr<Held> held_;
+  Coded coded_;
   std::vector<VolumeId> layers_;
   uint64_t size_bytes_, at_ = 0, end_;  // the latter in blocks
   Done done_;
@@ -38,6 +49,7 @@ class Reader : public std::enable_shared_from_this<Reader> {
   // The object at hand.
   std::optional<uint32_t> index_;
   Held::Footing footing_;
+  std::vector<Source> sources_;
   std::array<uint16_t, limits::blocks_per_object> owners_{};
   Blocks open_;               // nobody has had them yet
   Blocks doubtful_;           // holes that cannot be read may hide what is below

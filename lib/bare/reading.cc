@@ -27,9 +27,9 @@ void Reading::opened() {
   find_remains(host_, disks_, content_.layers,
                [this, weak = std::weak_ptr<char>(alive_)](std::shared_ptr<Remains> remains) {
                  if (!weak.lock()) return;
-                 if (content_.size_bytes == 0)
-                   content_.size_bytes = end_of(*remains, content_.layers);
-                 begin(held_by_records(disks_, std::move(remains)));
+                 Spread spread = spread_of(*disks_, *remains);
+                 if (content_.size_bytes == 0) content_.size_bytes = spread.end_bytes();
+                 begin(held_by_records(disks_, std::move(remains), std::move(spread)));
                });
 }
 

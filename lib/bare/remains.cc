@@ -1,11 +1,13 @@
 #include "bare/remains.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 #include "store/log_page.h"
 #include "store/record_views.h"
 #include "store/slot_table.h"
+#include "stripe/names.h"
 
 namespace sp::bare {
 
@@ -77,8 +79,9 @@ struct Search : std::enable_shared_from_this<Search> {
     for (uint32_t i = 0; i < disk::slots_per_table_page; ++i) {
       const store::Descriptor entry = home->at(i);
       if (entry.used() && !entry.lost())
-        add(entry.object_id(), entry.block(), number * disk::slots_per_table_page + i,
-            Version::from_packed(entry.version), entry.crc);
+        add(entry.object_id(), SetId::from_packed(entry.set), entry.block(),
+            number * disk::slots_per_table_page + i, Version::from_packed(entry.version),
+            entry.crc);
     }
   }
 
@@ -87,7 +90,7 @@ struct Search : std::enable_shared_from_this<Search> {
       const store::WriteRecord write = store::write_record_of(record);
       const bool data = write.kind == store::WriteKind::data;
       for (uint16_t i = 0; i < write.block_count; ++i)
-        add(write.object, static_cast<uint16_t>(write.first_block + i),
+        add(write.object, write.set, static_cast<uint16_t>(write.first_block + i),
             data ? store::write_slot(record, i) : store::no_slot, write.version,
             data ? store::write_crc(record, i) : 0);
     } else if (record.kind == store::RecordKind::recovered ||
@@ -97,7 +100,7 @@ struct Search : std::enable_shared_from_this<Search> {
           record.kind == store::RecordKind::recovered && (record.flags & store::flag_lost) != 0;
       for (uint32_t i = 0; i < head.count && !lost; ++i) {
         const auto entry = record.entry<store::ObjectBody, store::RecoveredEntry>(i);
-        add({head.volume, head.object}, entry.block, entry.slot,
+        add({head.volume, head.object}, SetId::from_packed(head.set), entry.block, entry.slot,
             Version::from_packed(entry.version), entry.crc);
       }
     } else if (record.kind == store::RecordKind::tombstone) {
@@ -105,16 +108,18 @@ struct Search : std::enable_shared_from_this<Search> {
       for (uint32_t i = 0; i < head.count; ++i) {
         const auto range = record.entry<store::ObjectBody, store::RangeEntry>(i);
         for (uint16_t block = 0; block < range.block_count; ++block)
-          add({head.volume, head.object}, static_cast<uint16_t>(range.first_block + block),
-              store::no_slot, Version::from_packed(range.version), 0);
+          add({head.volume, head.object}, SetId::from_packed(head.set),
+              static_cast<uint16_t>(range.first_block + block), store::no_slot,
+              Version::from_packed(range.version), 0);
       }
     }
   }
 
-  void add(ObjectId object, uint16_t block, uint32_t slot, Version version, uint64_t crc) {
+  void add(ObjectId object, SetId set, uint16_t block, uint32_t slot, Version version,
+           uint64_t crc) {
     const VolumeId layer = map::layer_of_holes(object.volume);
     if (!layers.empty() && std::find(layers.begin(), layers.end(), layer) == layers.end()) return;
-    found->blocks.push_back({object, block, at, slot, version, crc});
+    found->blocks.push_back({object, set, block, at, slot, version, crc});
   }
 
   void finish() {
@@ -133,10 +138,16 @@ struct Search : std::enable_shared_from_this<Search> {
 
 class HeldByRecords final : public Held {
  public:
-  HeldByRecords(std::shared_ptr<Disks> disks, std::shared_ptr<Remains> remains)
-      : disks_(std::move(disks)), remains_(std::move(remains)) {}
+  HeldByRecords(std::shared_ptr<Disks> disks, std::shared_ptr<Remains> remains, Spread spread)
+      : disks_(std::move(disks)), remains_(std::move(remains)), spread_(std::move(spread)) {}
 
-  Footing look(uint32_t) override { return {true, Piece::Kind::unknown, ""}; }
+  Footing look(uint32_t index) override {
+    Footing footing{true, Piece::Kind::unknown, ""};
+    if (const auto found = spread_.objects.find(index); found != spread_.objects.end())
+      footing.set = found->second;
+    footing.set_count = spread_.set_count;
+    return footing;
+  }
 
   void add_present(ObjectId object, uint16_t count, store::BlockSet& into) override {
     for (auto at = find(object, 0); at != remains_->blocks.end() && at->object == object; ++at)
@@ -150,6 +161,17 @@ class HeldByRecords final : public Held {
     reading->at = find(object, first);
     reading->count = count;
     reading->start();
+  }
+
+  void read_column(ObjectId object, Version number, uint16_t first, uint16_t count,
+                   MutableBytes into, Callback<void(bool)> done) override {
+    for (uint16_t block = first; block < first + count; ++block) {
+      const auto at = find(object, block);
+      if (at == remains_->blocks.end() || place_of(*at) != std::tuple(object, block) ||
+          at->version != number)
+        return done.call_once(false);
+    }
+    read(object, first, count, into, std::move(done));
   }
 
  private:
@@ -199,7 +221,16 @@ class HeldByRecords final : public Held {
 
   std::shared_ptr<Disks> disks_;
   std::shared_ptr<Remains> remains_;
+  Spread spread_;
 };
+
+// One for each object will do, but for notes.
+void add_sighting(const Block& block, std::vector<Sighting>& seen) {
+  const stripe::Kind kind = stripe::kind_of(block.object);
+  if (kind == stripe::Kind::holes) return;
+  if (kind == stripe::Kind::notes || seen.empty() || seen.back().object != block.object)
+    seen.push_back({block.object, block.set, block.block});
+}
 
 }  // namespace
 
@@ -212,35 +243,35 @@ void find_remains(io::Host& host, std::shared_ptr<Disks> disks, std::vector<Volu
 }
 
 std::unique_ptr<Held> held_by_records(std::shared_ptr<Disks> disks,
-                                      std::shared_ptr<Remains> remains) {
-  return std::make_unique<HeldByRecords>(std::move(disks), std::move(remains));
+                                      std::shared_ptr<Remains> remains, Spread spread) {
+  return std::make_unique<HeldByRecords>(std::move(disks), std::move(remains), std::move(spread));
 }
 
 std::vector<Listed> list_remains(const Disks& disks, const Remains& remains) {
-  std::vector<Listed> all;
+  std::map<VolumeId, std::vector<Sighting>> layers;
   for (const Block& block : remains.blocks) {
-    const VolumeId layer = block.object.volume;
-    const bool known = !disks.map || !disks.map->is_deleted(layer);
-    if ((layer & map::hole_bit) != 0 || known || block.slot == store::no_slot) continue;
-    if (all.empty() || all.back().id != layer) {
-      Listed& row = all.emplace_back();
-      row.id = layer;
-      row.layers = {layer};
-      row.is_deleted = true;
-    }
-    const uint64_t end = (uint64_t{block.object.index} + 1) * limits::object_bytes;
-    if (all.back().size_bytes < end) ++all.back().objects;
-    all.back().size_bytes = end;
+    const VolumeId layer = map::layer_of_holes(block.object.volume);
+    if (disks.map && disks.map->is_deleted(layer) && block.slot != store::no_slot)
+      add_sighting(block, layers[layer]);
+  }
+  std::vector<Listed> all;
+  for (const auto& [layer, seen] : layers) {
+    const Spread spread = spread_of(disks, seen);
+    if (spread.objects.empty()) continue;
+    Listed& row = all.emplace_back();
+    row.id = layer;
+    row.layers = {layer};
+    row.is_deleted = true;
+    row.objects = spread.objects.size();
+    row.size_bytes = spread.end_bytes();
   }
   return all;
 }
 
-uint64_t end_of(const Remains& remains, const std::vector<VolumeId>& layers) {
-  uint64_t end = 0;
-  for (const Block& block : remains.blocks)
-    if (std::find(layers.begin(), layers.end(), block.object.volume) != layers.end())
-      end = std::max(end, (uint64_t{block.object.index} + 1) * limits::object_bytes);
-  return end;
+Spread spread_of(const Disks& disks, const Remains& remains) {
+  std::vector<Sighting> seen;
+  for (const Block& block : remains.blocks) add_sighting(block, seen);
+  return spread_of(disks, seen);
 }
 
 }  // namespace sp::bare

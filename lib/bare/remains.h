@@ -12,6 +12,7 @@ namespace sp::bare {
 struct Remains {
   struct Block {
     ObjectId object;
+    SetId set;
     uint16_t block = 0;
     uint16_t disk = 0;  // of Disks::disks
     uint32_t slot = 0;  // store::no_slot: it was discarded
@@ -26,11 +27,11 @@ void find_remains(io::Host& host, std::shared_ptr<Disks> disks, std::vector<Volu
                   Callback<void(std::shared_ptr<Remains>)> done);
 
 std::unique_ptr<Held> held_by_records(std::shared_ptr<Disks> disks,
-                                      std::shared_ptr<Remains> remains);
+                                      std::shared_ptr<Remains> remains, Spread spread);
 
 // Layers that the newest state does not know any more; `objects` is how many have a block.
 std::vector<Listed> list_remains(const Disks& disks, const Remains& remains);
-// Behind the last block of these layers, in whole objects.
-uint64_t end_of(const Remains& remains, const std::vector<VolumeId>& layers);
+// Of all the layers that were looked for.
+Spread spread_of(const Disks& disks, const Remains& remains);
 
 }  // namespace sp::bare

@@ -152,6 +152,7 @@ struct TwoDisks {
     std::vector<std::byte> image;
     replicate::DamageMap damage;
     std::vector<std::string> problems;  // of each disk
+    std::vector<bare::Listed> listed;
     bool holds(uint32_t block, uint64_t stamp) const {
       const Buffer expected = block_of(stamp);
       return (block + 1) * 4096 <= image.size() &&
@@ -164,14 +165,19 @@ struct TwoDisks {
   };
   // Both disks, or those named, once they are stopped.
   Outcome read(bare::ReadRequest request, std::vector<std::string> disks = {"a", "b"}) {
-    for (TestDisk* disk : {&a, &b})
-      if (disk->rig.store) disk->stop();
+    request.disks = std::move(disks);
+    return read_from({{"a", &a}, {"b", &b}}, std::move(request));
+  }
+  static Outcome read_from(const std::map<std::string, TestDisk*>& disks,
+                           bare::ReadRequest request) {
     FakeMachine machine(3);
     MediumOpener opener(machine.reactor);
-    opener.media = {{"a", &a.medium}, {"b", &b.medium}};
+    for (const auto& [path, disk] : disks) {
+      if (disk->rig.store) disk->stop();
+      opener.media[path] = &disk->medium;
+    }
     io::Host host{machine.reactor, machine.reactor, machine.random,
                   opener,          machine.net,     machine.log};
-    request.disks = std::move(disks);
     Outcome outcome;
     bare::Reading reading(
         host, std::move(request),
@@ -182,9 +188,10 @@ struct TwoDisks {
         [&](Status status) { outcome.status = std::move(status); });
     machine.reactor.run_until([&] { return outcome.status.has_value(); });
     outcome.damage = reading.damage();
-    if (reading.disks() != nullptr)
-      for (const bare::BareDisk& disk : reading.disks()->disks)
-        outcome.problems.push_back(disk.problem);
+    if (reading.disks() == nullptr) return outcome;
+    for (const bare::BareDisk& disk : reading.disks()->disks)
+      outcome.problems.push_back(disk.problem);
+    outcome.listed = bare::list_content(*reading.disks());
     return outcome;
   }
 };
