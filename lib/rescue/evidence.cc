@@ -26,7 +26,13 @@ void put(Writer& out, const DiskFacts& disk) {
     out.number(set.set.packed())
         .number(set.epoch)
         .number(uint8_t{set.recovering})
-        .number(set.newest.packed());
+        .number(set.newest.packed())
+        .number(set.noted);
+  out.number(static_cast<uint32_t>(disk.columns.size()));
+  for (const ColumnFacts& column : disk.columns) {
+    out.number(column.stored.packed()).number(column.k).number(column.made);
+    out.number(uint8_t{column.filling}).number(column.newest.packed());
+  }
 }
 
 void put(Writer& out, const LogFacts& log) {
@@ -66,6 +72,16 @@ DiskFacts take_disk(Reader& in) {
     set.epoch = in.number<uint32_t>();
     set.recovering = in.boolean();
     set.newest = Version::from_packed(in.number<uint64_t>());
+    set.noted = in.number<VolumeId>();
+  }
+  const uint32_t columns = in.count(UINT32_MAX);
+  for (uint32_t i = 0; i < columns && !in.failed(); ++i) {
+    ColumnFacts& column = disk.columns.emplace_back();
+    column.stored = SetId::from_packed(in.number<uint32_t>());
+    column.k = in.number<uint32_t>();
+    column.made = in.number<uint64_t>();
+    column.filling = in.boolean();
+    column.newest = Version::from_packed(in.number<uint64_t>());
   }
   return disk;
 }

@@ -19,8 +19,18 @@ struct SetFacts {  // what a disk knows of a set
   SetId set;
   uint32_t epoch = 0;
   bool recovering = false;
-  Version newest;  // of the writes that it has, decided or not
+  Version newest;      // of the writes that it has, decided or not
+  VolumeId noted = 0;  // the newest layer with notes (stripe/note.h); 0: there are none
   bool operator==(const SetFacts&) const = default;
+};
+
+struct ColumnFacts {  // what a disk knows of a column (map/coding.h)
+  SetId stored;
+  uint32_t k = 0;
+  uint64_t made = 0;     // of its Coding
+  bool filling = false;  // the disk has not heard that it is the column
+  Version newest;        // of the numbers of its stripes; zero: it has none
+  bool operator==(const ColumnFacts&) const = default;
 };
 
 struct DiskFacts {
@@ -29,6 +39,7 @@ struct DiskFacts {
   bool closed = false;      // in order: its log has nothing that its saved index lacks
   VolumeId layer_last = 0;  // the newest of which it holds something
   std::vector<SetFacts> sets;
+  std::vector<ColumnFacts> columns;
   bool operator==(const DiskFacts&) const = default;
 };
 

@@ -7,6 +7,7 @@
 
 #include "base/client_id.h"
 #include "base/units.h"
+#include "map/band_rules.h"
 #include "map/target_rules.h"
 
 namespace sp::rescue {
@@ -80,11 +81,14 @@ std::vector<Item> items_of(const map::Map& map) {
     items.push_back({"disk", id, std::to_string(id), disk.capacity_bytes,
                      fmt::format("server {} on node {}, {}", disk.server.instance, disk.server.node,
                                  disk.device)});
-  for (const auto& [name, row] : map.templates)
+  for (const auto& [name, row] : map.templates) {
+    const map::Coding* const coding = map::coding_of(map, row.group);
     items.push_back(
         {"template", row.group, name, row.size_bytes,
-         fmt::format("{} copies, {} disk sets", row.copies,
-                     map.groups.count(row.group) != 0 ? map.groups.at(row.group).set_count : 0)});
+         fmt::format("{} copies, {} disk sets{}", row.copies,
+                     map.groups.count(row.group) != 0 ? map.groups.at(row.group).set_count : 0,
+                     coding == nullptr ? "" : ", erasure " + map::scheme_text(coding->data))});
+  }
   for (const bool snapshots : {false, true})
     for (const auto& [id, volume] : map.volumes)
       if (is_snapshot(map, id) == snapshots) items.push_back(item_of(map, volume));

@@ -6,6 +6,7 @@
 #include "disk/state_copy.h"
 #include "disk/superblock.h"
 #include "store/closed.h"
+#include "stripe/names.h"
 
 namespace sp::rescue {
 
@@ -21,6 +22,32 @@ Version newest_of(const store::Store& store, SetId set) {
   return newest;
 }
 
+// Notes and columns are among these.
+std::vector<ObjectId> objects_with_hole_bit(const store::Store& store, SetId set) {
+  return store.changed_objects(set, {}, {map::hole_bit, 0}, SIZE_MAX);
+}
+
+VolumeId newest_noted(const store::Store& store, SetId set) {
+  VolumeId layer = 0;
+  for (const ObjectId object : objects_with_hole_bit(store, set)) {
+    if (stripe::kind_of(object) != stripe::Kind::notes) continue;
+    store::BlockSet notes;
+    store.add_present(object, 0, limits::blocks_per_object, notes);
+    // One with an undecided record may have been discarded.
+    for (uint16_t block = 0; block < notes.size(); ++block)
+      if (notes.test(block) && !store.has_undecided(object, block, 1))
+        layer = map::layer_of_holes(object.volume);
+  }
+  return layer;
+}
+
+ColumnFacts column_facts(const store::Store& store, const store::SetRecord& record) {
+  ColumnFacts facts{record.set, record.epoch, record.complete_to.packed(), record.recovering, {}};
+  for (const ObjectId object : objects_with_hole_bit(store, record.set))
+    facts.newest = std::max(facts.newest, store.changed(object));
+  return facts;
+}
+
 DiskFacts facts_of(const disk::Superblock& superblock, const store::Store& store) {
   DiskFacts facts;
   facts.id = superblock.disk;
@@ -28,11 +55,15 @@ DiskFacts facts_of(const disk::Superblock& superblock, const store::Store& store
   facts.closed = store::closed_in_order(store);
   for (const VolumeId layer : store.volumes())
     facts.layer_last = std::max(facts.layer_last, map::layer_of_holes(layer));
-  for (const store::SetRecord& record : store.sets())
-    facts.sets.push_back(
-        {record.set, record.epoch, record.recovering, newest_of(store, record.set)});
-  std::sort(facts.sets.begin(), facts.sets.end(),
-            [](const SetFacts& a, const SetFacts& b) { return a.set < b.set; });
+  std::vector<store::SetRecord> records = store.sets();
+  std::ranges::sort(records, {}, &store::SetRecord::set);
+  for (const store::SetRecord& record : records) {
+    if (map::is_column(record.set))
+      facts.columns.push_back(column_facts(store, record));
+    else
+      facts.sets.push_back({record.set, record.epoch, record.recovering,
+                            newest_of(store, record.set), newest_noted(store, record.set)});
+  }
   return facts;
 }
 
@@ -174,7 +205,7 @@ struct Looking : std::enable_shared_from_this<Looking> {
   void open_store() {
     store::Options options;
     options.verify_only = true;
-      store::Store::open(host, std::move(disk), options, [self = shared_from_this()](auto opened) {
+    store::Store::open(host, std::move(disk), options, [self = shared_from_this()](auto opened) {
       if (opened.ok())
         self->store = std::move(opened).value();
       else

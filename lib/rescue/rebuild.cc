@@ -8,13 +8,12 @@
 #include "base/planted.h"
 #include "map/set_rules.h"
 #include "map/target_rules.h"
+#include "rescue/bands.h"
 #include "rescue/complete.h"
 
 namespace sp::rescue {
 
 namespace {
-
-constexpr size_t named_max = 5;
 
 class Work {
  public:
@@ -32,6 +31,8 @@ class Work {
     for (auto& [id, disk] : map_.disks) disk.up = false;
     map_.cluster.active_mgmt.reset();
     free_exports();
+    map_.index += indexes_skipped;
+    SP_CHECK(follow_bands());
     SP_CHECK(wake_sets());
     skip_ids();
     begin_era();
@@ -133,12 +134,11 @@ class Work {
                                       source.log->lost_from));
   }
 
-  static std::string listed(const std::vector<std::string>& names) {
-    std::string text;
-    for (size_t i = 0; i < std::min(names.size(), named_max); ++i)
-      text += (i == 0 ? "" : ", ") + names[i];
-    if (names.size() > named_max) text += fmt::format(" and {} more", names.size() - named_max);
-    return text;
+  Status follow_bands() {
+    if (SP_PLANTED_BUG(rescue_believes_old_bands)) return {};
+    SP_TRY(const auto remarks, follow_columns(map_, old_.index, disks_, evidence_.sources));
+    remarks_.insert(remarks_.end(), remarks.begin(), remarks.end());
+    return {};
   }
 
   Status wake_sets() {
@@ -209,6 +209,8 @@ class Work {
                                     source->name(), disk.layer_last));
       for (const SetFacts& set : disk.sets)
         cluster.group_last = std::max(cluster.group_last, set.set.group);
+      for (const ColumnFacts& column : disk.columns)
+        cluster.group_last = std::max(cluster.group_last, column.stored.group);
     }
     cluster.volume_last += volumes_skipped;
     if (cluster.group_last < UINT16_MAX / 2) cluster.group_last += 1;
@@ -216,13 +218,11 @@ class Work {
   }
 
   void begin_era() {
-    const uint64_t index = map_.index;
     ++map_.cluster.incarnation;
-    map_.index += indexes_skipped;
     if (map_.cluster.feature_level < map::level_of_eras) return;
     const uint32_t number = map_.eras.empty() ? 1 : map_.eras.rbegin()->first + 1;
     if (map_.eras.size() >= map::eras_max) map_.eras.erase(map_.eras.begin());
-    map_.eras[number] = {number, how_.era_id, index, map_.cluster.incarnation, how_.now_ms};
+    map_.eras[number] = {number, how_.era_id, old_.index, map_.cluster.incarnation, how_.now_ms};
   }
 
   Rebuilt finish(NodeId voter) {

@@ -16,6 +16,7 @@
 //  - Nobody is up. Each set waits for its complete copies (rescue/complete.h) as after a loss of
 //    power, in an epoch far above any that a disk may have promised, not activated. So the
 //    activation finds what the copies hold, and writes of the old life are refused everywhere.
+//  - Bands are where the disks say (rescue/bands.h), under new revisions.
 // All else stays, attachments too: what waits on a client goes on. A device that was moved by force
 // in the last moment may be back where it was; writes of the newer attachment are then refused.
 #pragma once
@@ -46,8 +47,8 @@ struct Rebuilt {
   std::vector<Remark> remarks;
 };
 
-// Code::not_found: no source has a state; Code::refused: sources contradict each other;
-// Code::invalid: there is no such node.
+// Code::not_found: no source has a state; Code::refused: sources contradict each other,
+// or have coded data that the state cannot be made to know; Code::invalid: there is no such node.
 Result<Rebuilt> rebuild(Evidence evidence, const Rebuilding& how);
 
 }  // namespace sp::rescue

@@ -27,7 +27,7 @@ Evidence disk_of(const map::Map& map, DiskId disk, std::vector<SetFacts> sets = 
   source.path = "/disk" + std::to_string(disk);
   source.cluster = map.cluster.id;
   source.mark = mark_of(map);
-  source.disk = DiskFacts{disk, 1000u + disk, true, 1, std::move(sets)};
+  source.disk = DiskFacts{disk, 1000u + disk, true, 1, std::move(sets), {}};
   evidence.state = map;
   return evidence;
 }
