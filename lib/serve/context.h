@@ -96,8 +96,9 @@ struct Context {
   uint32_t other_servers = 1;  // with disks
   MapFacts facts;
   uint32_t recoveries = 0;
-  uint32_t merging = 0;  // sets with blocks of ghosts on their way
-  size_t upkeep = 0;     // records of what is given back and merged that are not decided yet
+  uint32_t merging = 0;        // sets with blocks of ghosts on their way
+  size_t upkeep = 0;           // records of what is given back and merged that are not decided yet
+  uint32_t notes_fetched = 0;  // at this moment
   Counters counters;
   Decisions decisions;
   std::unique_ptr<Columns> columns;

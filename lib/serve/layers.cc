@@ -16,26 +16,6 @@ namespace {
 
 constexpr size_t holes_bytes = limits::blocks_per_object / 8;
 
-// Several reads that are answered together.
-struct Joint {
-  std::vector<store::BlockRead> blocks;
-  size_t open = 0;
-  std::optional<Error> error;
-  Layers::Done done;
-
-  void end(size_t at, Result<std::vector<store::BlockRead>> read) {
-    if (!read.ok())
-      error = read.error();
-    else
-      std::copy(read->begin(), read->end(), blocks.begin() + static_cast<std::ptrdiff_t>(at));
-    if (--open != 0) return;
-    if (error)
-      done(*error);
-    else
-      done(std::move(blocks));
-  }
-};
-
 // Which objects are lost is said by volume: a view of nothing else is under the holes of that one's
 // layer.
 ObjectId key_of(const Stand& stand, uint32_t index) {
@@ -87,8 +67,12 @@ BlockSet decode_holes(Bytes block) {
   return holes;
 }
 
-Layers::Layers(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded)
-    : context_(context), disk_(disk), set_(set), loaded_(std::move(loaded)) {}
+Layers::Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded)
+    : context_(context),
+      disk_(disk),
+      set_(set),
+      loaded_(std::move(loaded)),
+      content_(std::make_shared<Content>(context, disk, set, loaded_)) {}
 
 bool Layers::has(ObjectId object, uint16_t block) const {
   BlockSet present;
@@ -97,7 +81,8 @@ bool Layers::has(ObjectId object, uint16_t block) const {
 }
 
 bool Layers::ready(const Stand& stand, uint32_t index) {
-  if (stand.below.empty()) return true;
+  bool noted = content_->ready({stand.layer, index});
+  if (stand.below.empty()) return noted;
   std::vector<ObjectId> missing;
   const auto want = [&](ObjectId holes, bool known) {
     if (!known && failed_.count(holes) == 0 && has(holes, 0)) missing.push_back(holes);
@@ -109,17 +94,23 @@ bool Layers::ready(const Stand& stand, uint32_t index) {
     for (const VolumeId layer : stand.below) {
       const ObjectId holes = holes_of({layer, index});
       want(holes, below_.count(holes) != 0);
+      noted &= content_->ready({layer, index});
     }
   }
-  return missing.empty() || load_holes(missing);
+  return (missing.empty() || load_holes(missing)) && noted;
 }
 
 bool Layers::readable(const Stand& stand, uint32_t index) const {
-  return failed_.count(holes_of({stand.layer, index})) == 0;
+  return unreadable({stand.layer, index}) == nullptr;
+}
+
+const Error* Layers::unreadable(ObjectId object) const {
+  const auto found = failed_.find(holes_of(object));
+  return found != failed_.end() ? &found->second : content_->unreadable(object);
 }
 
 void Layers::tick() {
-  if (failed_.empty()) return;
+  if (!content_->notes().tick() && failed_.empty()) return;
   failed_.clear();
   const auto lacks = [](const auto& known) { return !known.second->is_whole; };
   std::erase_if(views_, lacks);
@@ -128,11 +119,11 @@ void Layers::tick() {
 
 // Not readable(), or something below is unknown.
 Error Layers::why_unreadable(const Stand& stand, uint32_t index) const {
-  auto found = failed_.find(holes_of({stand.layer, index}));
-  for (size_t i = 0; i < stand.below.size() && found == failed_.end(); ++i)
-    found = failed_.find(holes_of({stand.below[i], index}));
-  SP_ASSERT(found != failed_.end());
-  return found->second;
+  const Error* why = unreadable({stand.layer, index});
+  for (size_t i = 0; i < stand.below.size() && why == nullptr; ++i)
+    why = unreadable({stand.below[i], index});
+  SP_ASSERT(why != nullptr);
+  return *why;
 }
 
 bool Layers::load_holes(const std::vector<ObjectId>& missing) {
@@ -198,11 +189,10 @@ const Layers::View* Layers::view(const Stand& stand, uint32_t index) {
       break;
     }
     const ObjectId object{layer, index};
-    BlockSet present;
-    disk_.store->add_present(object, 0, limits::blocks_per_object, present);
+    const BlockSet present = content_->present(object);
     place->take(layer, present & open, 0);
     open &= ~present;
-    if (failed_.count(holes_of(object)) != 0) {
+    if (unreadable(object) != nullptr) {
       SP_PROBE(serve_holes_below_unknown);
       place->take(layer, open, View::unknown);
       place->is_whole = open.none();
@@ -234,8 +224,7 @@ void Layers::read(const Stand& stand, uint32_t index, uint16_t first, uint16_t c
   const ObjectId top{stand.layer, index};
   const Holes* const holes = top_holes(top);
   const View* const below = view(stand, index);
-  BlockSet present;
-  disk_.store->add_present(top, first, count, present);
+  const BlockSet present = content_->present(top, first, count);
   if (lacks(stand, index, first, count, holes == nullptr ? present : present | holes->shown)) {
     const auto joint = std::make_shared<Joint>();
     joint->open = 1;
@@ -269,11 +258,7 @@ void Layers::read(const Stand& stand, uint32_t index, uint16_t first, uint16_t c
     const MutableBytes part =
         into.subspan(size_t{run.first - uint32_t{first}} * limits::block_bytes,
                      size_t{run.count} * limits::block_bytes);
-    if (careful)
-      careful_read(context_, disk_, set_, object, run.first, run.count, part, compare, nullptr,
-                   std::move(run_done));
-    else
-      disk_.store->read(object, run.first, run.count, part, std::move(run_done));
+    content_->read(object, run.first, run.count, part, careful, compare, std::move(run_done));
   };
   if (runs.size() == 1 && runs.front().layer == stand.layer)
     return read_run(runs.front(), std::move(done));
@@ -294,12 +279,12 @@ void Layers::read(const Stand& stand, uint32_t index, uint16_t first, uint16_t c
 Result<Layers::Held> Layers::held(const Stand& stand, uint32_t index, size_t depth) {
   const ObjectId top{stand.layer, index};
   Held held;
-  disk_.store->add_present(top, 0, limits::blocks_per_object, held.content);
+  held.content = content_->present(top);
+  if (!readable(stand, index)) return why_unreadable(stand, index);
   if (stand.below.empty()) {
     if (depth > 0) held.decided = held.content;
     return held;
   }
-  if (!readable(stand, index)) return why_unreadable(stand, index);
   BlockSet own = held.content;
   if (const Holes* const holes = top_holes(top);
       holes != nullptr && !SP_PLANTED_BUG(serve_diff_misses_discards))
@@ -371,7 +356,8 @@ std::optional<BlockSet> Layers::shown_holes(ObjectId object) {
 std::optional<BlockSet> Layers::covered(ObjectId object) {
   auto blocks = shown_holes(object);
   if (failed_.count(holes_of(object)) != 0) blocks.emplace();
-  if (blocks) disk_.store->add_present(object, 0, limits::blocks_per_object, *blocks);
+  if (!content_->ready(object)) return std::nullopt;
+  if (blocks) *blocks |= content_->present(object);
   return blocks;
 }
 
@@ -388,6 +374,7 @@ void Layers::forget(ObjectId object) {
 }
 
 void Layers::forget_all() {
+  content_->notes().forget_all();
   views_.clear();
   older_views_.clear();
   holes_.clear();

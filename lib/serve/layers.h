@@ -25,12 +25,10 @@
 #include <vector>
 
 #include "base/callback.h"
-#include "serve/context.h"
+#include "serve/content.h"
 #include "serve/map_facts.h"
 
 namespace sp::serve {
-
-using store::BlockSet;
 
 constexpr ObjectId holes_of(ObjectId object) {
   return {object.volume | map::hole_bit, object.index};
@@ -41,15 +39,17 @@ BlockSet decode_holes(Bytes block);
 class Layers : public std::enable_shared_from_this<Layers> {
  public:
   // `loaded`: what ready() has found missing is there.
-  Layers(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded);
+  Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded);
+
+  Content& content() { return *content_; }  // of each layer by itself
 
   // Whether all that a read of this object, or a discard in it, has to know is in memory. If not,
   // it is being fetched.
   bool ready(const Stand& stand, uint32_t index);
-  // False: the holes of the highest layer could not be read just now, so nothing is known of what
-  // it does not have. Those of others are unknown block by block.
+  // False: holes or note of the highest layer could not be read just now, so nothing is known of
+  // what it does not have. Those of others are unknown block by block.
   bool readable(const Stand& stand, uint32_t index) const;
-  using Done = Callback<void(Result<std::vector<store::BlockRead>>)>;
+  using Done = ReadDone;
   // As Store::read, through all layers. Needs ready() just before. `careful`: as careful_read.
   void read(const Stand& stand, uint32_t index, uint16_t first, uint16_t count, MutableBytes into,
             bool careful, bool compare, Done done);
@@ -76,8 +76,8 @@ class Layers : public std::enable_shared_from_this<Layers> {
   void forget_all();
   // Those of any layer that were decided; nothing while they are fetched.
   std::optional<BlockSet> shown_holes(ObjectId object);
-  // What the layer itself says of the blocks of this object: those with content or holes; only the
-  // former where holes cannot be read just now. Nothing while they are fetched.
+  // What the layer itself says of the blocks of this object: those with content or holes, as far
+  // as these can be read just now. Nothing while they are fetched.
   std::optional<BlockSet> covered(ObjectId object);
   void tick();  // what could not be read is tried again
 
@@ -87,7 +87,7 @@ class Layers : public std::enable_shared_from_this<Layers> {
     static constexpr uint16_t hole = 0x8000, unknown = 0x4000;
     std::vector<VolumeId> layers;
     // 0: none; else layers[owner - 1], and `hole` where that has no content, or `unknown` where its
-    // holes cannot be read.
+    // holes or its note cannot be read.
     std::array<uint16_t, limits::blocks_per_object> owner{};
     bool is_whole = true;  // nothing is unknown
     bool has(uint32_t block) const { return owner[block] != 0 && (owner[block] & hole) == 0; }
@@ -104,6 +104,7 @@ class Layers : public std::enable_shared_from_this<Layers> {
              const BlockSet& decided);
   Holes* top_holes(ObjectId object);
   Holes& remember(ObjectId holes);
+  const Error* unreadable(ObjectId object) const;
   Error why_unreadable(const Stand& stand, uint32_t index) const;
   bool load_holes(const std::vector<ObjectId>& missing);
   void holes_read(ObjectId holes, uint64_t load, const Buffer& data,
@@ -114,7 +115,8 @@ class Layers : public std::enable_shared_from_this<Layers> {
   LocalDisk& disk_;
   std::shared_ptr<LocalDisk> keep_ = disk_.weak_from_this().lock();
   SetId set_;
-  Callback<void()> loaded_;
+  std::function<void()> loaded_;
+  std::shared_ptr<Content> content_;
   // Those used lately, and those before them.
   std::unordered_map<Key, std::unique_ptr<View>> views_, older_views_;
   std::unordered_map<ObjectId, Holes> holes_;       // of highest layers

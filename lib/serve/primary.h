@@ -32,14 +32,6 @@
 #include "serve/set_memory.h"
 #include "wire/usage_messages.h"
 
-namespace sp::upkeep {
-class SetWork;
-class Joiner;
-class Merger;
-class Sweeper;
-class Trimmer;
-}  // namespace sp::upkeep
-
 namespace sp::serve {
 
 class Primary : public std::enable_shared_from_this<Primary> {
@@ -81,6 +73,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
 
  private:
   friend upkeep::SetWork;
+  friend upkeep::Orders;
   friend upkeep::Joiner;
   friend upkeep::Merger;
   friend upkeep::Sweeper;
@@ -131,6 +124,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   }
   bool holes_known(const Stand& stand, uint32_t index);
   void order_holes(ObjectId top, const store::BlockSet& uncovered, bool upkeep = false);
+  bool note_known(ObjectId object);
+  Write& new_note(ObjectId object, const stripe::Note& note);
   void layer_decided(const Write& write);
   void pump(Copy& copy);
   bool load(Write& write);
@@ -148,6 +143,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // primary_read.cc
   void admit_read(ClientRequest request);
   bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;
+  bool changes_open_to(ObjectId object, uint16_t first, uint16_t count) const;
   bool writes_open_below(const Stand& stand, const wire::ReadRequest& request) const;
   void start_read(std::unique_ptr<ReadCall> call, bool compare);
   bool writes_open_to(ObjectId object, uint32_t first, uint32_t count) const;

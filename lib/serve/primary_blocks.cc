@@ -58,9 +58,8 @@ std::optional<std::pair<wire::DataStatus, const char*>> incomparable(const map::
 }
 
 // Of these layers, from an object on. From `known_to` on there may be anything.
-wire::AskObjectsReply list_objects(const store::Store& store, SetId set,
-                                   const std::vector<VolumeId>& layers, uint32_t from,
-                                   uint64_t known_to) {
+wire::AskObjectsReply list_objects(Content& content, const std::vector<VolumeId>& layers,
+                                   uint32_t from, uint64_t known_to) {
   wire::AskObjectsReply body;
   body.any_behind = known_to < UINT32_MAX;
   known_to = std::max<uint64_t>(known_to, from);
@@ -73,7 +72,7 @@ wire::AskObjectsReply list_objects(const store::Store& store, SetId set,
   for (const VolumeId part : parts) {
     if (known_to <= from) break;
     const ObjectId before = from > 0 ? ObjectId{part, from - 1} : ObjectId{part - 1, UINT32_MAX};
-    const auto objects = store.changed_objects(set, {}, before, count);
+    const auto objects = content.changed_objects({}, before, count);
     for (const ObjectId object : objects)
       if (object.volume == part) body.objects.push_back(object.index);
     const bool has_more = objects.size() == count && objects.back().volume == part;
@@ -167,7 +166,7 @@ void Primary::admit_objects(ClientRequest request) {
                     stand.below.back() == map::layer_of_lost && map.losses.contains(set());
   if (unsure || lost || layers.size() > listed_layers_max) known_to = 0;
   wire::AskObjectsReply body =
-      list_objects(*disk_.store, set(), layers, request.read.object.index, known_to);
+      list_objects(layers_->content(), layers, request.read.object.index, known_to);
   body.stride = map.groups.at(map.volumes.at(volume).group).set_count;
   answer_question(request, wire::MessageType::ask_objects_reply, encode(body));
 }

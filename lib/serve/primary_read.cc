@@ -4,10 +4,16 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "serve/primary.h"
-#include "serve/repair.h"
 #include "serve/trace.h"
 
 namespace sp::serve {
+
+namespace {
+bool touches(const wire::CopyRecord& record, ObjectId object, uint32_t first, uint32_t count) {
+  return record.object == object && record.first_block < first + count &&
+         first < uint32_t{record.first_block} + record.block_count;
+}
+}  // namespace
 
 struct Primary::ReadCall {
   ClientRequest request;
@@ -20,20 +26,31 @@ struct Primary::ReadCall {
 bool Primary::writes_open_to(ObjectId object, uint32_t first, uint32_t count) const {
   if (SP_PLANTED_BUG(serve_open_writes_not_seen)) return false;
   return std::any_of(undecided_.begin(), undecided_.end(), [&](const Write* write) {
-    const wire::CopyRecord& record = write->prepare.record;
-    return record.object == object && record.first_block < first + count &&
-           first < uint32_t{record.first_block} + record.block_count;
+    return touches(write->prepare.record, object, first, count);
   });
+}
+
+// Whose outcome a reader would see.
+bool Primary::changes_open_to(ObjectId object, uint16_t first, uint16_t count) const {
+  bool neutral = false;
+  for (const Write* write : undecided_) {
+    const wire::CopyRecord& record = write->prepare.record;
+    if (!touches(record, object, first, count) || SP_PLANTED_BUG(serve_open_writes_not_seen))
+      continue;
+    if (!is_neutral(record)) return true;
+    neutral = true;
+  }
+  return !neutral && disk_.store->has_undecided(object, first, count);
 }
 
 // To any layer that the read may look at. Writes to the lower ones were decided when the snapshot
 // was taken, but it may be that only the primary of that time knew.
 bool Primary::writes_open_below(const Stand& stand, const wire::ReadRequest& r) const {
   const auto open_to = [&](VolumeId layer) {
-    const ObjectId object{layer, r.object.index}, holes = holes_of(object);
-    return writes_open_to(object, r.first_block, r.block_count) || writes_open_to(holes, 0, 1) ||
-           disk_.store->has_undecided(object, r.first_block, r.block_count) ||
-           disk_.store->has_undecided(holes, 0, 1);
+    const ObjectId object{layer, r.object.index};
+    const stripe::NotePlace note = layers_->content().notes().place(object);
+    return changes_open_to(object, r.first_block, r.block_count) ||
+           changes_open_to(holes_of(object), 0, 1) || changes_open_to(note.object, note.block, 1);
   };
   if (open_to(stand.layer)) return true;
   return !SP_PLANTED_BUG(serve_reads_undecided_parents) &&
@@ -111,10 +128,7 @@ void Primary::start_read(std::unique_ptr<ReadCall> call, bool compare) {
   if (!stand.below.empty())
     return layers_->read(stand, object.index, first, count, into, careful, compare,
                          std::move(done));
-  if (careful)
-    return careful_read(context_, disk_, set(), object, first, count, into, compare, nullptr,
-                        std::move(done));
-  disk_.store->read(object, first, count, into, std::move(done));
+  layers_->content().read(object, first, count, into, careful, compare, std::move(done));
 }
 
 void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> read) {

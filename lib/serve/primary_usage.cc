@@ -29,19 +29,20 @@ wire::UsageReply Primary::usage(ObjectId after) {
   }
   Blocks held, alone;
   uint32_t looks = 0;
-  const auto objects = disk_.store->changed_objects(set(), {}, after, limits::usage_objects_max);
+  Content& contents = layers_->content();
+  const auto objects = contents.changed_objects({}, after, limits::usage_objects_max);
+  for (const ObjectId object : objects) contents.notes().ready_soon(object);  // side by side
   reply.last = objects.size() < limits::usage_objects_max;
   for (const ObjectId object : objects) {
     if (!add_alone(object, alone, looks)) {
       reply.last = false;
       if (reply.next == ObjectId()) {
         reply.status = wire::DataStatus::not_ready;
-        reply.text = "it is being read what was discarded";
+        reply.text = "it is being read what was discarded or coded";
       }
       break;
     }
-    BlockSet content;
-    disk_.store->add_present(object, 0, limits::blocks_per_object, content);
+    const BlockSet content = contents.present(object);
     if (content.any())
       held[map::layer_of_holes(object.volume)] += static_cast<uint32_t>(content.count());
     reply.next = object;
@@ -57,8 +58,8 @@ wire::UsageReply Primary::usage(ObjectId after) {
 bool Primary::add_alone(ObjectId object, Blocks& alone, uint32_t& looks) {
   const map::Map& map = context_.map();
   MapFacts& facts = context_.facts;
-  BlockSet content;
-  disk_.store->add_present(object, 0, limits::blocks_per_object, content);
+  if (!layers_->content().ready(object)) return false;
+  const BlockSet content = layers_->content().present(object);
   if (content.none()) return true;
   const VolumeId layer = map::layer_of_holes(object.volume);
   const bool has_rows = map.layers.count(layer) != 0 || map.lineages.count(layer) != 0;

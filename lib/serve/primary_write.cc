@@ -42,9 +42,10 @@ void Primary::admit_write(ClientRequest request) {
       known.add(w.operation, decided_to_);
     return reply(request, wire::DataStatus::ok, "");
   }
-  // A discard may need a record for holes before it.
+  // A discard may need records for holes and for the note before it.
   const uint32_t most = context_.tuning.undecided_max;
-  const size_t records = w.discard && most > 1 ? 2 : 1;
+  Notes& notes = layers_->content().notes();
+  const size_t records = w.discard ? std::min(most, notes.any() ? 3u : 2u) : 1;
   if (!may_decide() || !leads() || undecided_.size() + records > most)
     return park(std::move(request));
   if (is_held(w.object.volume)) {
@@ -64,9 +65,18 @@ void Primary::admit_write(ClientRequest request) {
     if (!holes_known(stand, w.object.index)) return park(std::move(request));
     uncovered = layers_->uncovered(stand, w.object.index, w.first_block, w.block_count);
   }
-  if (!w.discard || uncovered.any()) {
+  const ObjectId top{stand.layer, w.object.index};
+  std::optional<stripe::Note> note;
+  if (w.discard) {
+    if (!note_known(top)) return park(std::move(request));
+    const BlockSet range = run_of(w.first_block, w.block_count);
+    if ((notes.ordered(top)->blocks() & range).any())
+      note.emplace(*notes.ordered(top)).remove(range);
+  }
+  const uint32_t marks = (uncovered.any() ? 1 : 0) + (note && !note->parts.empty() ? 1 : 0);
+  if (!w.discard || marks > 0) {
     DiskId disk = 0;
-    const Space::Answer room = room_for(w.discard ? 1 : w.block_count, disk, w.discard);
+    const Space::Answer room = room_for(w.discard ? marks : w.block_count, disk, w.discard);
     if (room == Space::Answer::unknown) {
       SP_PROBE(serve_write_waits_to_know_of_room);
       return park(std::move(request));
@@ -78,7 +88,12 @@ void Primary::admit_write(ClientRequest request) {
                        " is full: delete volumes, add disks, or move disk sets to other disks");
     }
   }
-  if (uncovered.any()) order_holes({stand.layer, w.object.index}, uncovered);
+  if (uncovered.any()) order_holes(top, uncovered);
+  if (note) {
+    // In this order no step shows what lies under the newest content.
+    SP_PROBE(serve_coded_blocks_discarded);
+    send_ordered(new_note(top, *note));
+  }
   order(std::move(request), stand.layer);
 }
 
@@ -105,9 +120,8 @@ bool Primary::discards_nothing(const wire::WriteRequest& w) {
   if (!SP_PLANTED_BUG(serve_skips_discards_behind_writes) &&
       (writes_open_to(top, w.first_block, w.block_count) || writes_open_to(holes_of(top), 0, 1)))
     return false;
-  store::BlockSet present;
-  disk_.store->add_present(top, w.first_block, w.block_count, present);
-  if (present.any()) return false;
+  if (!note_known(top) || layers_->content().present(top, w.first_block, w.block_count).any())
+    return false;
   if (stand.below.empty() || SP_PLANTED_BUG(serve_skips_discards_of_parents)) return true;
   return holes_known(stand, w.object.index) &&
          layers_->uncovered(stand, w.object.index, w.first_block, w.block_count).none();
@@ -231,15 +245,41 @@ void Primary::order_holes(ObjectId top, const store::BlockSet& uncovered, bool u
   upkeep ? send_upkeep(write) : send_ordered(write);
 }
 
+// Whether the note of this object can be changed now.
+bool Primary::note_known(ObjectId object) {
+  Notes& notes = layers_->content().notes();
+  const stripe::NotePlace place = notes.place(object);
+  if (inherits() && (notes.any() || writes_open_to(place.object, place.block, 1))) return false;
+  return notes.ready(object) && notes.unreadable(object) == nullptr;
+}
+
+// One without parts is a discard: a layer that has nothing leaves nothing.
+OrderedWrite& Primary::new_note(ObjectId object, const stripe::Note& note) {
+  Notes& notes = layers_->content().notes();
+  const stripe::NotePlace place = notes.place(object);
+  notes.order(object, note);
+  Write& write = new_write(note.parts.empty(), place.object, place.block, 1);
+  if (note.parts.empty()) return write;
+  write.data = encode(note);
+  write.prepare.crcs = {crc64(write.data.bytes())};
+  return write;
+}
+
 // What is remembered of layers has to follow.
 void Primary::layer_decided(const Write& write) {
   const wire::CopyRecord& record = write.prepare.record;
-  const ObjectId object = record.object;
+  ObjectId object = record.object;
   if (record.version.epoch() < epoch())
     return layers_
         ->forget_all();  // of an earlier primary: it may be of any layer, and without content here
-  if ((object.volume & map::hole_bit) != 0) layers_->holes_decided(object, write.data.bytes());
-  if (record.attachment.client == servers_client &&
+  const stripe::Kind kind = stripe::kind_of(object);
+  if (kind == stripe::Kind::holes) layers_->holes_decided(object, write.data.bytes());
+  if (kind == stripe::Kind::notes) {
+    Notes& notes = layers_->content().notes();
+    object = stripe::noted_by({object, record.first_block}, notes.set_count());
+    notes.decided(object, record.discard ? Bytes() : write.data.bytes());
+  }
+  if (record.attachment.client == servers_client && !is_neutral(record) &&
       map::is_ghost(context_.map(), map::layer_of_holes(object.volume)))
     layers_->forget(object);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/checksum.h"
+#include "base/client_id.h"
 #include "base/planted.h"
 
 namespace sp::serve {
@@ -30,6 +31,12 @@ wire::CopyRecord to_wire(const store::WriteRecord& record) {
   out.attachment = {record.operation.client, record.operation.generation};
   out.operation = record.operation.number;
   return out;
+}
+
+void make_neutral(wire::CopyRecord& record) { record.operation = ~record.version.packed(); }
+
+bool is_neutral(const wire::CopyRecord& record) {
+  return record.attachment.client == servers_client && record.operation == ~record.version.packed();
 }
 
 Version newest_known(const wire::BeginEpochReply& reply, Version decided_to) {

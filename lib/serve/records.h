@@ -13,6 +13,12 @@ namespace sp::serve {
 store::WriteRecord to_store(const wire::CopyRecord& record);
 wire::CopyRecord to_wire(const store::WriteRecord& record);
 
+// A record of the primary's own that changes where content is, and nothing of what a reader sees:
+// whether it was decided or not, the same may be answered. Its operation says so to later
+// primaries.
+void make_neutral(wire::CopyRecord& record);
+bool is_neutral(const wire::CopyRecord& record);
+
 // The newest write up to `decided_to` of which a copy knows by itself; zero when of none.
 Version newest_known(const wire::BeginEpochReply& reply, Version decided_to);
 // Whether a complete copy that has answered so holds this decided write.

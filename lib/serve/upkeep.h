@@ -10,6 +10,15 @@
 #include "wire/copy_messages.h"
 #include "wire/member_messages.h"
 
+namespace sp::upkeep {
+class SetWork;
+class Orders;
+class Joiner;
+class Merger;
+class Sweeper;
+class Trimmer;
+}  // namespace sp::upkeep
+
 namespace sp::serve {
 
 class Primary;

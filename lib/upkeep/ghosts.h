@@ -12,7 +12,7 @@ namespace sp::upkeep {
 class Ghosts {
  public:
   explicit Ghosts(Primary& primary)
-      : sweeper_(primary), merger_(primary, sweeper_), trimmer_(primary, sweeper_, merger_) {}
+      : sweeper_(primary), merger_(primary, sweeper_), trimmer_(primary, merger_) {}
 
   // While the primary may decide, and everything of earlier epochs is decided.
   void tick() {

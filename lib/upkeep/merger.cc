@@ -4,7 +4,6 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
-#include "serve/repair.h"
 
 namespace sp::upkeep {
 
@@ -131,10 +130,10 @@ void Merger::look() {
   const VolumeId holes = at_.from | map::hole_bit;
   const bool first_part = cursor_ < before(holes);
   const VolumeId part = first_part ? at_.from : holes;
-  const store::Store& store = *primary_.disk_.store;
-  auto objects = store.changed_objects(primary_.set(), {}, cursor_, 1);
+  Content& content = orders_.content();
+  auto objects = content.changed_objects({}, cursor_, 1);
   if (!objects.empty() && objects.front().volume == part)  // not those of other layers
-    objects = store.changed_objects(primary_.set(), {}, cursor_, objects_looked_at);
+    objects = content.changed_objects({}, cursor_, objects_looked_at);
   for (const ObjectId object : objects) {
     if (object.volume != part) break;
     if (!visit(object.index)) return;  // from here again
@@ -150,10 +149,12 @@ void Merger::look() {
 // Orders the next step of this object, if it can. False: for more there is no room now.
 bool Merger::visit(uint32_t index) {
   const ObjectId upper{at_.from, index};
-  const BlockSet content = present(upper);
-  const bool has_holes = present(holes_of(upper), 1).any();
-  if (content.none() && !has_holes) return true;
+  const std::optional<BlockSet> known = present(upper);
+  const bool has_holes = orders_.content().plain(holes_of(upper), 0, 1).any();
+  if (known && known->none() && !has_holes) return true;
   found_ = true;
+  if (!known) return true;
+  const BlockSet& content = *known;
   const auto unseen = sweeper_.unseen(at_.from, index);
   if (!unseen) return true;
   if ((content & *unseen).any()) return discard(upper, content & *unseen);
@@ -171,14 +172,16 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
     if (!layers.ready(lower_, lower.index) || !layers.readable(lower_, lower.index)) return true;
     uncovered = layers.uncovered(lower_, lower.index, 0, limits::blocks_per_object) & zeros;
   }
-  const BlockSet covered = present(lower) & zeros;
+  const std::optional<BlockSet> below = zeros.any() ? present(lower) : zeros;
+  if (!below) return true;
+  const BlockSet covered = *below & zeros;
   if (uncovered.none() && covered.none()) {
     SP_PROBE(serve_holes_merged);
     return discard(holes_of(upper), BlockSet(1));
   }
   if (uncovered.any()) {
     DiskId disk = 0;
-    if (sweeper_.room() == 0) return false;
+    if (orders_.room() == 0) return false;
     if (primary_.room_for(1, disk, true) != Space::Answer::enough) return true;
     primary_.order_holes(lower, uncovered, true);
     ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
@@ -195,7 +198,7 @@ bool Merger::move_content(ObjectId upper, const BlockSet& content) {
   for (const Piece& piece : pieces_) blocks += piece.count;
   for (uint32_t first = 0; first < content.size(); ++first) {
     if (!content.test(first)) continue;
-    if (blocks >= blocks_moved_max || pieces_.size() >= sweeper_.room_of_set()) return false;
+    if (blocks >= blocks_moved_max || pieces_.size() >= orders_.room_of_set()) return false;
     uint32_t end = first + 1;
     while (end < content.size() && content.test(end) && end - first < longest &&
            blocks + (end - first) < blocks_moved_max)
@@ -215,19 +218,20 @@ void Merger::read(size_t number) {
   Piece& piece = pieces_[number];
   piece.data = Buffer::allocate(size_t{piece.count} * limits::block_bytes);
   ++open_reads_;
-  careful_read(primary_.context_, primary_.disk_, primary_.set(), {at_.from, piece.index},
-               piece.first, piece.count, piece.data.mutable_bytes(), false, nullptr,
-               [weak = primary_.weak_from_this(), this, number, round = round_,
-                data = piece.data](const Result<std::vector<store::BlockRead>>& read) {
-                 const auto alive = weak.lock();
-                 if (!alive || round != round_) return;
-                 --open_reads_;
-                 if (!read.ok()) return;
-                 std::vector<uint64_t> crcs;
-                 for (const auto& block : *read)
-                   if (!block.version.is_zero()) crcs.push_back(block.crc);
-                 if (crcs.size() == pieces_[number].count) pieces_[number].crcs = std::move(crcs);
-               });
+  orders_.content().read({at_.from, piece.index}, piece.first, piece.count,
+                         piece.data.mutable_bytes(), true, false,
+                         [weak = primary_.weak_from_this(), this, number, round = round_,
+                          data = piece.data](const Result<std::vector<store::BlockRead>>& read) {
+                           const auto alive = weak.lock();
+                           if (!alive || round != round_) return;
+                           --open_reads_;
+                           if (!read.ok()) return;
+                           std::vector<uint64_t> crcs;
+                           for (const auto& block : *read)
+                             if (!block.version.is_zero()) crcs.push_back(block.crc);
+                           if (crcs.size() == pieces_[number].count)
+                             pieces_[number].crcs = std::move(crcs);
+                         });
   if (SP_PLANTED_BUG(serve_merge_takes_away_first))
     discard({at_.from, piece.index}, piece.first, piece.count);
 }
@@ -248,7 +252,7 @@ void Merger::write_below() {
     cursor_ = std::max(cursor_, ObjectId{at_.from, last});
     return end_pieces();
   }
-  if (sweeper_.room_of_set() < pieces_.size()) return;
+  if (orders_.room_of_set() < pieces_.size()) return;
   for (Piece& piece : pieces_) {
     OrderedWrite& write =
         primary_.new_write(false, {at_.into, piece.index}, piece.first, piece.count);
@@ -263,7 +267,14 @@ void Merger::write_below() {
 }
 
 void Merger::take_away() {
-  while (!pieces_.empty() && sweeper_.room_of_set() > 0) {
+  while (!pieces_.empty() && orders_.room_of_set() > 0) {
+    const uint32_t index = pieces_.back().index;
+    BlockSet blocks;
+    for (const Piece& piece : pieces_)
+      if (piece.index == index) blocks |= run_of(piece.first, piece.count);
+    const Space::Answer room = uncode({at_.from, index}, blocks);
+    if (room == Space::Answer::full) return end_pieces();
+    if (room == Space::Answer::unknown || orders_.room_of_set() == 0) return;
     const Piece piece = std::move(pieces_.back());
     pieces_.pop_back();
     discard({at_.from, piece.index}, piece.first, piece.count);
@@ -278,23 +289,32 @@ void Merger::end_pieces() {
   ++round_;
 }
 
-BlockSet Merger::present(ObjectId object, uint16_t count) const {
-  BlockSet blocks;
-  primary_.disk_.store->add_present(object, 0, count, blocks);
-  return blocks;
+std::optional<BlockSet> Merger::present(ObjectId object) const {
+  Content& content = orders_.content();
+  if (!content.notes().ready_soon(object) || content.unreadable(object) != nullptr)
+    return std::nullopt;
+  return content.present(object);
+}
+
+Space::Answer Merger::uncode(ObjectId object, const BlockSet& blocks) {
+  const Version before = orders_.ordered_to();
+  const Space::Answer room = orders_.uncode(object, blocks);
+  if (orders_.ordered_to() == before) return room;
+  ordered_to_ = orders_.ordered_to();
+  moved_ = true;
+  return room;
 }
 
 // False: not all of them could be ordered.
 bool Merger::discard(ObjectId object, const BlockSet& blocks) {
-  for (uint32_t first = 0; first < blocks.size(); ++first) {
-    if (!blocks.test(first)) continue;
-    if (sweeper_.room() == 0) return false;
-    uint32_t end = first + 1;
-    while (end < blocks.size() && blocks.test(end)) ++end;
-    discard(object, static_cast<uint16_t>(first), static_cast<uint16_t>(end - first));
-    first = end;
-  }
-  return true;
+  if (blocks.none()) return true;
+  if (const Space::Answer room = uncode(object, blocks); room != Space::Answer::enough)
+    return room == Space::Answer::full;  // then it waits for the next pass
+  return each_run(blocks, [&](uint16_t first, uint16_t count) {
+    if (orders_.room() == 0) return false;
+    discard(object, first, count);
+    return true;
+  });
 }
 
 void Merger::discard(ObjectId object, uint16_t first, uint16_t count) {

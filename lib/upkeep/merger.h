@@ -8,6 +8,8 @@
 //  3. All its holes are discarded.
 //  4. Its blocks are written into the lowest one, and
 //  5. discarded.
+// Coded blocks go the same way: they leave the note as they are discarded, and arrive as plain
+// ones.
 //
 // Why no reader ever sees a wrong block: all readers of the two, and of the ghosts between them,
 // which are empty here by then, come through the upper one. It is the only child, and a ghost gets
@@ -43,7 +45,8 @@ namespace sp::upkeep {
 
 class Merger {
  public:
-  Merger(Primary& primary, Sweeper& sweeper) : primary_(primary), sweeper_(sweeper) {}
+  Merger(Primary& primary, Sweeper& sweeper)
+      : primary_(primary), orders_(primary), sweeper_(sweeper) {}
   ~Merger() { end_pieces(); }
 
   bool tick();                        // false: there was nothing to do
@@ -78,11 +81,13 @@ class Merger {
   void write_below();
   void take_away();
   void end_pieces();
-  BlockSet present(ObjectId object, uint16_t count = limits::blocks_per_object) const;
+  std::optional<BlockSet> present(ObjectId object) const;  // nothing: not known now
+  Space::Answer uncode(ObjectId object, const BlockSet& blocks);
   bool discard(ObjectId object, const BlockSet& blocks);
   void discard(ObjectId object, uint16_t first, uint16_t count);
 
   Primary& primary_;
+  Orders orders_;
   Sweeper& sweeper_;
   uint64_t ghosts_ = 0;                 // MapFacts::ghosts_hash
   bool finished_ = false;               // there is nothing to do until they are others

@@ -9,7 +9,6 @@ namespace sp::upkeep {
 
 namespace {
 constexpr uint32_t tries_max = 50;  // of one object, one each tick
-constexpr size_t records_of_server_max = 512;
 
 // All sets of a large disk at once would look at hundreds of thousands of objects in one turn.
 io::Duration turn_of(SetId set) {
@@ -40,13 +39,13 @@ void Sweeper::tick() {
     cursor_ = {};
     sweeping_to_ = primary_.decided_to_;
   }
-  const auto objects = primary_.disk_.store->changed_objects(primary_.set(), swept_to_, cursor_,
-                                                             limits::sweep_objects_max);
+  const auto objects =
+      orders_.content().changed_objects(swept_to_, cursor_, limits::sweep_objects_max);
   for (const ObjectId object : objects) {
-    if (room() == 0) return;
+    if (orders_.room() == 0) return;
     if (!step(object)) {  // with the next tick
       // Holes that no copy can give keep nothing else from being given back.
-      if (++tries_ < tries_max || room() == 0) return;
+      if (++tries_ < tries_max || orders_.room() == 0) return;
       left_out_ = true;
     }
     tries_ = 0;
@@ -57,19 +56,6 @@ void Sweeper::tick() {
   if (std::exchange(again_, false)) return;
   if (!left_out_) swept_to_ = sweeping_to_;
   next_ = now + limits::sweep_interval;
-}
-
-// Half of them are left to clients.
-size_t Sweeper::room_of_set() const {
-  const size_t most = std::max<size_t>(primary_.context_.tuning.undecided_max / 2, 1);
-  return most - std::min(most, primary_.undecided_.size());
-}
-
-// Else all sets together could order so many that what clients ask waits long behind them. One may
-// always be ordered, whatever other sets do.
-size_t Sweeper::room() const {
-  const size_t upkeep = std::min(records_of_server_max - 1, primary_.context_.upkeep);
-  return std::min(room_of_set(), records_of_server_max - upkeep);
 }
 
 // What an object that has changed hides of the ghosts below it. False: not all is known yet.
@@ -85,8 +71,8 @@ bool Sweeper::step(ObjectId object) {
     const auto gone = hidden(parent, object, *above);
     if (!gone) return false;
     const ObjectId ghost{parent, object.index};
-    BlockSet present;
-    primary_.disk_.store->add_present(ghost, 0, limits::blocks_per_object, present);
+    if (!orders_.content().ready(ghost)) return false;
+    const BlockSet present = orders_.content().present(ghost);
     // Another child of it may have come before, in this tick.
     if (!discard(ghost, present & *gone & ~ordered_[ghost])) return false;
     auto own = primary_.layers_->covered(ghost);
@@ -125,20 +111,19 @@ std::optional<BlockSet> Sweeper::unseen(VolumeId ghost, uint32_t index) const {
 
 // False: not all of them could be ordered.
 bool Sweeper::discard(ObjectId object, const BlockSet& blocks) {
-  for (uint32_t first = 0; first < blocks.size(); ++first) {
-    if (!blocks.test(first)) continue;
-    if (room() == 0 && !SP_PLANTED_BUG(serve_sweeps_without_bound)) return false;
-    uint32_t end = first + 1;
-    while (end < blocks.size() && blocks.test(end)) ++end;
+  if (blocks.none()) return true;
+  const Version before = orders_.ordered_to();
+  if (orders_.uncode(object, blocks) != Space::Answer::enough) return false;
+  if (orders_.ordered_to() != before) ordered_to_ = orders_.ordered_to();
+  return each_run(blocks, [&](uint16_t first, uint16_t count) {
+    if (orders_.room() == 0 && !SP_PLANTED_BUG(serve_sweeps_without_bound)) return false;
     SP_PROBE(serve_ghost_swept);
-    OrderedWrite& write = primary_.new_write(true, object, static_cast<uint16_t>(first),
-                                             static_cast<uint16_t>(end - first));
+    OrderedWrite& write = primary_.new_write(true, object, first, count);
     ordered_to_ = write.prepare.record.version;
-    for (uint32_t block = first; block < end; ++block) ordered_[object].set(block);
+    ordered_[object] |= run_of(first, count);
     primary_.send_upkeep(write);
-    first = end;
-  }
-  return true;
+    return true;
+  });
 }
 
 }  // namespace sp::upkeep

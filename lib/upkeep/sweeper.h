@@ -8,22 +8,19 @@
 #include <map>
 
 #include "serve/layers.h"
-#include "serve/primary.h"
-#include "upkeep/serving.h"
+#include "upkeep/orders.h"
 
 namespace sp::upkeep {
 
 class Sweeper {
  public:
-  explicit Sweeper(Primary& primary) : primary_(primary) {}
+  explicit Sweeper(Primary& primary) : primary_(primary), orders_(primary) {}
 
   void tick();                                                      // while the primary may decide
   bool busy() const { return primary_.decided_to_ < ordered_to_; }  // not all of it is decided
   // The blocks of this object that none of the ghost's children shows. Nothing: not all is known
   // yet.
   std::optional<BlockSet> unseen(VolumeId ghost, uint32_t index) const;
-  size_t room() const;         // records that may be ordered now
-  size_t room_of_set() const;  // by what is bounded otherwise
 
  private:
   bool step(ObjectId object);
@@ -31,6 +28,7 @@ class Sweeper {
   bool discard(ObjectId object, const BlockSet& blocks);
 
   Primary& primary_;
+  Orders orders_;
   bool running_ = false, again_ = false;  // at once after this pass, as ghosts have changed
   bool due_ = false;                      // the next pass has its time, for the same reason
   uint64_t ghosts_ = 0;                   // MapFacts::ghosts_hash

@@ -53,8 +53,7 @@ void Trimmer::begin_pass() {
   layers_ = stand_.below;
   layers_.push_back(stand_.layer);
   std::sort(layers_.begin(), layers_.end());
-  const auto& open = primary_.undecided_;
-  ordered_to_ = open.empty() ? primary_.decided_to_ : open.back()->prepare.record.version;
+  ordered_to_ = orders_.ordered_to();
   layer_ = 0;
   cursor_ = {};
   batch_.clear();
@@ -86,8 +85,8 @@ void Trimmer::look() {
     for (; !batch_.empty(); --objects) {
       if (objects == 0) return;
       const ObjectId object = batch_.back();
-      const Step step = sweeper_.room() == 0 ? Step::later : trim(object.index);
-      if (step == Step::later && (sweeper_.room() == 0 || ++tries_ < tries_max)) return;
+      const Step step = orders_.room() == 0 ? Step::later : trim(object.index);
+      if (step == Step::later && (orders_.room() == 0 || ++tries_ < tries_max)) return;
       if (step != Step::done) found_ = failed_ = true;
       tries_ = 0;
       cursor_ = object;
@@ -103,8 +102,8 @@ bool Trimmer::find_next() {
   const VolumeId layer = layers_[layer_];
   const auto first = static_cast<uint32_t>(end_ / limits::blocks_per_object);
   const ObjectId before = first == 0 ? ObjectId{layer - 1, UINT32_MAX} : ObjectId{layer, first - 1};
-  const auto objects = primary_.disk_.store->changed_objects(
-      primary_.set(), {}, std::max(cursor_, before), objects_looked_at);
+  const auto objects =
+      orders_.content().changed_objects({}, std::max(cursor_, before), objects_looked_at);
   for (const ObjectId object : objects)
     if (object.volume == layer) batch_.push_back(object);
   std::reverse(batch_.begin(), batch_.end());
@@ -125,10 +124,14 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   if (count == 0) return Step::done;
   const ObjectId top{stand_.layer, index};
   // Nobody can read there: its own content may go before the holes are written.
-  store::BlockSet own;
-  primary_.disk_.store->add_present(top, first, count, own);
-  if (own.any()) {
+  Content& content = orders_.content();
+  if (!content.ready(top)) return Step::later;
+  if (content.unreadable(top) != nullptr) return Step::failed;
+  if (content.present(top, first, count).any()) {
     found_ = true;
+    const Space::Answer room = orders_.uncode(top, run_of(first, count));
+    if (room != Space::Answer::enough)
+      return room == Space::Answer::full ? Step::failed : Step::later;
     primary_.send_upkeep(primary_.new_write(true, top, first, count));
     ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
   }
@@ -143,7 +146,7 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   found_ = true;
   DiskId disk = 0;
   if (primary_.room_for(1, disk, true) != Space::Answer::enough) return Step::failed;
-  if (sweeper_.room() == 0) return Step::later;
+  if (orders_.room() == 0) return Step::later;
   primary_.order_holes(top, uncovered, true);
   ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
   return Step::done;

@@ -12,14 +12,13 @@
 #include <vector>
 
 #include "upkeep/merger.h"
-#include "upkeep/sweeper.h"
 
 namespace sp::upkeep {
 
 class Trimmer {
  public:
-  Trimmer(Primary& primary, const Sweeper& sweeper, const Merger& merger)
-      : primary_(primary), sweeper_(sweeper), merger_(merger) {}
+  Trimmer(Primary& primary, const Merger& merger)
+      : primary_(primary), orders_(primary), merger_(merger) {}
 
   void tick();  // while the primary may decide, and everything of earlier epochs is decided
   bool is_over(VolumeId trim) const { return over_.count(trim) != 0; }
@@ -35,7 +34,7 @@ class Trimmer {
   Step trim(uint32_t index);
 
   Primary& primary_;
-  const Sweeper& sweeper_;  // how many records may be ordered now
+  Orders orders_;
   const Merger& merger_;
   std::set<VolumeId> over_;
   std::map<VolumeId, io::Instant> resting_;  // trims, until then
