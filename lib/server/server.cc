@@ -19,6 +19,7 @@ ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& me
       context_(host, member, options_.key, options_.self, options_.tuning),
       guard_(context_, [this](DiskId id, const DiskGuard::Opened& done) { open_anew(id, done); }),
       detours_(host, context_.links),
+      coder_(context_, [this](SetId set) { return work_of(set); }),
       tick_timer_(host.reactor) {
   context_.links.on_ready = [this](const Links::Peer& peer) { context_.peers.link_ready(peer); };
   context_.links.on_message = [this](const Links::Peer& from, wire::Message message) {
@@ -60,6 +61,7 @@ void ServerImpl::tick() {
   context_.peers.tick();
   take_candidates();
   check_disks();
+  coder_.tick();
   // A copy: a tick may end a leadership only by way of the map, never inside, but commands of tests
   // may do anything.
   // Another one is the first each time: they share what may be given back at once.
@@ -132,6 +134,7 @@ member::Report ServerImpl::make_report() {
     report_lost(*disk, report);
   }
   report_care(report);
+  report_coding(report);
   for (const auto& [set, primary] : primaries_) {
     primary->upkeep().add_tasks(tasks);
     if (const std::string text = primary->waits_for(); !text.empty())
@@ -181,6 +184,7 @@ std::string ServerImpl::open_work() const {
     add("reader of columns", std::to_string(open) + " reads");
   if (const size_t open = context_.peers.open_requests(); open > 0)
     add("other servers", std::to_string(open) + " requests");
+  if (coder_.at_work() > 0) add("coder", std::to_string(coder_.at_work()) + " units");
   if (context_.recoveries > 0)
     add("recoveries", std::to_string(context_.recoveries) + " places taken");
   return text;

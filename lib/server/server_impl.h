@@ -13,6 +13,7 @@
 #include "serve/primary.h"
 #include "serve/strangers.h"
 #include "server/server.h"
+#include "upkeep/coder.h"
 
 namespace sp::server {
 
@@ -69,6 +70,8 @@ class ServerImpl final : public Server {
   // server_sets.cc
   void update_peers();
   void update_set(SetId set);
+  upkeep::SetWork* work_of(SetId set);
+  void report_coding(member::Report& report);
   void fence(const std::vector<map::Change>& changes);
   uint64_t settled_index();
   wire::MergedReport merged();
@@ -99,6 +102,7 @@ class ServerImpl final : public Server {
   Context context_;
   DiskGuard guard_;
   Detours detours_;
+  upkeep::Coder coder_;
   std::map<SetId, std::shared_ptr<Primary>> primaries_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
   uint32_t opening_ = 0;

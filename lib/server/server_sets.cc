@@ -199,7 +199,22 @@ void ServerImpl::update_set(SetId set) {
     auto primary =
         std::make_shared<Primary>(context_, *disk, *row, min_copies, std::exchange(memory, {}));
     primaries_.emplace(set, primary);
-    primary->start(std::make_unique<upkeep::SetWork>(*primary));
+    primary->start(std::make_unique<upkeep::SetWork>(*primary, coder_.pace()));
+  }
+}
+
+upkeep::SetWork* ServerImpl::work_of(SetId set) {
+  const auto found = primaries_.find(set);
+  return found == primaries_.end() ? nullptr : &upkeep::SetWork::of(*found->second);
+}
+
+void ServerImpl::report_coding(member::Report& report) {
+  for (const auto& [group, coding] : context_.map().codings) {
+    wire::CodedNews news{.group = group, .trouble = coder_.trouble(group)};
+    for (auto at = primaries_.lower_bound({group, 0});
+         at != primaries_.end() && at->first.group == group; ++at)
+      upkeep::SetWork::of(*at->second).census().add_to(news);
+    if (news.sets > 0) report.news.coding.groups.push_back(std::move(news));
   }
 }
 

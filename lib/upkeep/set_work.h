@@ -3,14 +3,17 @@
 #include <memory>
 #include <vector>
 
+#include "upkeep/census.h"
 #include "upkeep/ghosts.h"
 #include "upkeep/joiner.h"
+#include "upkeep/loans.h"
 
 namespace sp::upkeep {
 
 class SetWork final : public SetUpkeep {
  public:
-  explicit SetWork(Primary& primary) : primary_(primary), ghosts_(primary) {}
+  SetWork(Primary& primary, CodingPace& pace)
+      : primary_(primary), ghosts_(primary), member_(primary, pace) {}
   static SetWork& of(Primary& primary) { return static_cast<SetWork&>(*primary.upkeep_); }
 
   void row_revised() override;
@@ -26,11 +29,24 @@ class SetWork final : public SetUpkeep {
   void add_tasks(std::map<DiskId, wire::TaskReport>& tasks) const override;
   std::string open_work() const override;
 
+  // For upkeep/coder.h.
+  void lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& answer);
+  Loans& loans() { return loans_; }
+  Version next_number();  // of a stripe that this set is the coder of; zero: none now
+  const Census& census() const { return census_; }
+
  private:
   friend class Joiner;
 
+  void tell_keepers();
+
   Primary& primary_;
   Ghosts ghosts_;
+  MemberSet member_;
+  Loans loans_{member_};
+  Thaw thaw_{member_};
+  Census census_{member_, thaw_};
+  uint64_t numbers_ = 0;
   std::vector<std::unique_ptr<Joiner>> joiners_;
   uint32_t joiner_round_last_ = 0;  // given to any of them
 };

@@ -1,0 +1,44 @@
+// CodingPace: what the sets of one server share while they code and thaw: since when their content
+// is quiet, how many bytes they may still move, and places for work. Thread rule: one reactor.
+#pragma once
+#include <deque>
+#include <map>
+
+#include "upkeep/serving.h"
+
+namespace sp::upkeep {
+
+class CodingPace {
+ public:
+  explicit CodingPace(Context& context) : context_(context), ticked_(context.now()) {}
+
+  void tick();
+
+  // What has no newer version has not changed for Coding::after_ms. Each copy of a set remembers
+  // that, but in memory only: a server that starts waits so long anew.
+  Version quiet_to(SetId set, Version decided_to) const;
+
+  // By Coding::bytes_per_second.
+  bool may_move(GroupId group) const;
+  void moved(GroupId group, uint64_t blocks) {
+    owed_[group] += double(blocks) * limits::block_bytes;
+  }
+
+  uint32_t looks = 0;    // at objects, that are left in this tick
+  uint32_t thawing = 0;  // objects
+
+ private:
+  struct Mark {
+    io::Instant at;
+    Version decided_to;
+  };
+  io::Duration after(GroupId group) const;
+  void mark();
+
+  Context& context_;
+  std::map<SetId, std::deque<Mark>> marks_;  // ascending
+  std::map<GroupId, double> owed_;           // bytes that were moved ahead of the rate
+  io::Instant ticked_, marked_;
+};
+
+}  // namespace sp::upkeep
