@@ -40,6 +40,22 @@ std::string text_of(const map::Map& map, const map::StopCheck::Hanging& hanging)
   return text + "; bring those back first";
 }
 
+std::string text_of(const map::StopCheck::HangingBands& hanging) {
+  std::string text = fmt::format("{} bands of template {} would have fewer than {} of {} columns",
+                                 hanging.bands.size(), hanging.template_name, hanging.needed,
+                                 hanging.data + map::parity_columns);
+  if (!hanging.away.empty())
+    return text + fmt::format(", as disk{} {} {} away; bring those back first",
+                              hanging.away.size() == 1 ? "" : "s", listed(hanging.away),
+                              hanging.away.size() == 1 ? "is" : "are");
+  if (hanging.filling > 0)
+    return text + fmt::format("; {} of them are being filled: wait for 'sp-status --wait healthy'",
+                              hanging.filling);
+  return text + (hanging.crowded > 0 ? ", as the node has several of them; add disks of another "
+                                       "fault set, or accept that with --force"
+                                     : "; accept that with --force");
+}
+
 }  // namespace
 
 std::vector<std::string> volumes_on(const map::Map& map, const std::vector<SetId>& sets) {
@@ -60,6 +76,7 @@ std::vector<std::string> volumes_on(const map::Map& map, const std::vector<SetId
 StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::StopCheck& check) {
   StopTexts texts;
   for (const auto& hanging : check.hanging) texts.reasons.push_back(text_of(map, hanging));
+  for (const auto& hanging : check.hanging_bands) texts.reasons.push_back(text_of(hanging));
   if (check.quorum_hangs()) {
     std::string text = fmt::format("{} of {} voting nodes would be left, and {} are needed",
                                    check.voters_left, check.voters, check.voters_needed);

@@ -1,5 +1,5 @@
 // Merges: when a ghost that is merged (map/merges.h) is taken out of its chain, and when a trim
-// (map/trim.h) is over, which is known in the same way.
+// (map/trim.h) or the undoing of a coding (map/coding.h) is over, which is known in the same way.
 //
 // Why nothing is in it any more: of each set of its group the primary that the applied state shows
 // has said, under a map that has all changes of sets up to this moment and nothing that this state
@@ -27,7 +27,7 @@ constexpr auto propose_again_after = std::chrono::milliseconds(500);
 void Leader::splice_layers() {
   const io::Instant now = host_.clock.now();
   const map::Map& map = consensus_.state().map();
-  const bool none = map.layers.empty() && map.trims.empty();
+  const bool none = map.layers.empty() && map.trims.empty() && map.codings.empty();
   if (none || map.cluster.feature_level < map::level_of_merges || now < merges_next_) return;
   merges_next_ = now + io::Duration(look_every);
   if (!layers_) layers_.emplace().build(map);
@@ -36,6 +36,8 @@ void Leader::splice_layers() {
   for (const map::Merge& merge : *merges_) left[merge.group].push_back(merge.from);
   for (const auto& [volume, trim] : map.trims)
     left[map.volumes.at(volume).group].push_back(trim.id);
+  for (const auto& [group, coding] : map.codings)
+    if (coding.ending != 0) left[group].push_back(coding.ending);
   map::SpliceLayers command;
   for (auto& [group, layers] : left) {
     if (!SP_PLANTED_BUG(leader_splices_layers_unheard)) keep_empty(group, layers);

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/planted.h"
+#include "map/band_rules.h"
 #include "map/fault_sets.h"
 #include "map/group_placement.h"
 
@@ -107,8 +108,10 @@ class Balancer {
     const bool wanted =
         request_.template_name.empty() || group->second.template_name == request_.template_name;
     if (!wanted || bytes == 0 || !is_settled(set)) return;
-    for (const DiskId disk : set.target)
-      if (const auto at = disks_.find(disk); at != disks_.end()) at->second.sets.push_back(id);
+    for (size_t place = 0; place < set.target.size(); ++place)
+      if (const auto at = disks_.find(set.target[place]);
+          at != disks_.end() && !is_bound_to_column(map_, id, place))
+        at->second.sets.push_back(id);
   }
 
   // Of those that could take part at all.

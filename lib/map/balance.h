@@ -5,6 +5,7 @@
 // Each move takes one copy of one set from the fullest disk that it helps to the emptiest one that
 // may have it, so there are few, and each counts. Copies stay on different fault sets and where
 // their template places them. All that comes to a disk has room there before anything has left it.
+// The leader of a coded set stays with its column, and columns go by weight (map/bands.h).
 #pragma once
 #include <cstdint>
 #include <map>

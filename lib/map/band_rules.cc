@@ -154,10 +154,8 @@ std::vector<SetId> bands_lost_with(const Map& map, DiskId disk) {
   return found;
 }
 
-Band without_disk(Band band, DiskId disk) {
-  std::replace(band.columns.begin(), band.columns.end(), disk, DiskId{0});
-  ++band.revision;
-  return band;
+uint64_t next_revision(const Map& map, const Band& band) {
+  return band.revision > map.index + 1 ? band.revision + 1 : map.index + 1;
 }
 
 int column_in_the_way(const Map& map, const Band& band, uint32_t position) {

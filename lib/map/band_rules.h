@@ -40,8 +40,8 @@ std::vector<Column> columns_on(const Map& map, DiskId disk);
 // The bands that would have fewer than k columns if this disk never came back.
 std::vector<SetId> bands_lost_with(const Map& map, DiskId disk);
 
-// What the disk held is gone, and so is what it was being filled with.
-Band without_disk(Band band, DiskId disk);
+// What the row gets when the next command changes it: that command's index.
+uint64_t next_revision(const Map& map, const Band& band);
 // The column that has to leave a fault set before this one may arrive there; -1: none. So a move
 // never puts two columns into one fault set, unless each waits for the other.
 int column_in_the_way(const Map& map, const Band& band, uint32_t position);

@@ -20,11 +20,22 @@ constexpr uint32_t row_count_max() {
     return limits::services_max;
   else if constexpr (std::is_same_v<Row, Disk> || std::is_same_v<Row, DiskCare>)
     return limits::disks_max;
-  else if constexpr (std::is_same_v<Row, AllocationGroup>)
+  else if constexpr (std::is_same_v<Row, AllocationGroup> || std::is_same_v<Row, Coding>)
     return limits::allocation_groups_max;
   else
     return uint32_t{1} << 27;  // volumes, sets, attachments and names are bounded by the state;
                                // here by the bytes given
+}
+
+// Readers of these rows divide by k, and go through both lists by one position.
+bool is_scheme(size_t data) { return data == 2 || data == 4 || data == 8; }
+bool is_sound(const Coding& row) { return is_scheme(row.data); }
+bool is_sound(const Band& row) {
+  return is_scheme(row.columns.size() - parity_columns) && row.wanted.size() == row.columns.size();
+}
+template <class Row>
+bool is_sound(const Row&) {
+  return true;
 }
 
 template <class Row>
@@ -52,7 +63,7 @@ bool decode_rows(Reader& in, std::map<typename Rows<Row>::Key, Row>& rows) {
   for (uint32_t i = 0; i < count; ++i) {
     Row row;
     decoder.get(row);
-    if (decoder.failed()) return false;
+    if (decoder.failed() || !is_sound(row)) return false;
     const auto key = Rows<Row>::key(row);
     if (!rows.empty() && !(rows.rbegin()->first < key)) return false;
     rows.emplace_hint(rows.end(), key, std::move(row));
@@ -70,7 +81,7 @@ bool apply_row(Map& map, const Change& change) {
     return true;
   }
   auto row = decode_value<Row>(*change.row);
-  if (!row || Rows<Row>::key(*row) != *key) return false;
+  if (!row || Rows<Row>::key(*row) != *key || !is_sound(*row)) return false;
   rows.insert_or_assign(*key, std::move(*row));
   return true;
 }

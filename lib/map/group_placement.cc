@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "map/band_rules.h"
+#include "map/bands.h"
 #include "map/fault_sets.h"
 
 namespace sp::map {
@@ -71,6 +73,18 @@ bool is_balanced(const Map& map, const PlacementRequest& now) {
   return !before.current.empty() && !follows_weights(before);
 }
 
+// Columns first, then each set around its leader.
+PlacementResult place_coded(const Map& map, const Coding& coding, PlacementRequest& request) {
+  Leads leads = lead(map, coding, request.all, request.current, request.anew);
+  for (const Disks& wanted : leads.wanted)
+    request.primaries.insert(request.primaries.end(), wanted.begin(), wanted.begin() + coding.data);
+  PlacementResult result = place(request);
+  result.columns = std::move(leads.wanted);
+  if (!leads.warning.empty())
+    result.warning = leads.warning + (result.warning.empty() ? "" : "; " + result.warning);
+  return result;
+}
+
 }  // namespace
 
 bool may_hold(const Map& map, const AllocationGroup& group, size_t place, DiskId disk) {
@@ -112,6 +126,7 @@ std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
     if (contains(target, disk) || !stays(disk)) continue;
     for (size_t place = target.size(); place-- > 0;) {
       if (contains(set.acting, target[place]) || !may_hold(map, group, place, disk)) continue;
+      if (is_bound_to_column(map, set.id, place)) continue;
       Disks kept = target;
       kept[place] = disk;
       if (is_crowded(map, kept) && !is_crowded(map, target)) continue;
@@ -138,10 +153,15 @@ PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_wei
   };
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const auto set = map.sets.find({id, static_cast<uint16_t>(index)});
-    if (set != map.sets.end()) request.current.push_back(without_moves(map, set->second, stays));
+    if (set == map.sets.end()) continue;
+    Disks target = final_target(map, set->second);
+    if (target == set->second.target || stays(set->second.target.front()))
+      target = without_moves(map, set->second, stays);
+    request.current.push_back(std::move(target));
   }
   request.keep_shares = !by_weight && is_balanced(map, request);
-  return place(request);
+  const Coding* const coding = coding_of(map, id);
+  return coding == nullptr ? place(request) : place_coded(map, *coding, request);
 }
 
 std::vector<SetTarget> drained(const Map& map, DiskId disk) {
@@ -153,6 +173,9 @@ std::vector<SetTarget> drained(const Map& map, DiskId disk) {
   then.groups = map.groups;
   then.sets = map.sets;
   then.disk_care = map.disk_care;
+  then.services = map.services;
+  then.codings = map.codings;
+  then.bands = map.bands;
   then.disk_care[disk].drain = Drain::on;
   std::vector<SetTarget> changed;
   for (const auto& [id, group] : map.groups) {

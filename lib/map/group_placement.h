@@ -12,6 +12,7 @@
 
 namespace sp::map {
 
+// Of a coded group: the targets once all columns are where they are wanted.
 // `back`: a disk whose draining was cancelled. What has not left it stays, and it gets its share.
 // `by_weight`: disks stand elsewhere than they did, so shares that fitted that do not count.
 PlacementResult place_group(const Map& map, GroupId group, DiskId back = 0, bool by_weight = false);

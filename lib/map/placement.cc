@@ -75,6 +75,7 @@ class Placer {
   uint64_t hash(uint32_t set, int disk) const {
     return mix64(mix64(uint64_t{request_.group} << 32 | set) ^ candidates_[disk].id);
   }
+  bool is_given(int position) const { return position == 0 && !request_.primaries.empty(); }
   Class& class_of(int position) { return classes_[class_of_[position]]; }
   const Class& class_of(int position) const { return classes_[class_of_[position]]; }
 
@@ -301,6 +302,9 @@ void Placer::keep_current() {
     if (a.useful != b.useful) return b.useful;
     return std::tie(a.order, a.set, a.position) < std::tie(b.order, b.set, b.position);
   });
+  for (uint32_t set = 0; set < request_.primaries.size(); ++set)
+    if (const auto found = index.find(request_.primaries[set]); found != index.end())
+      put(set, 0, found->second);
   for (const Place& place : places) {
     const auto fits = [&](int position) {
       const Class& c = class_of(position);
@@ -345,7 +349,7 @@ bool Placer::fill_by_exchange(uint32_t set, int position) {
       const auto other = static_cast<uint32_t>((start + i) & (request_.set_count - 1));
       if (other == set) continue;
       for (const int place : c.positions) {
-        const int member = sets_[other][place];
+        const int member = is_given(place) ? none : sets_[other][place];
         if (member == none || member == disk || worst_conflict(set, position, member) > 0) continue;
         if (worst_conflict(other, place, disk) > 0) continue;
         take(other, place);
@@ -378,7 +382,7 @@ void Placer::level_out() {
     for (int position = 0; position < copies_; ++position) {
       const int disk = sets_[set][position];
       Class& c = class_of(position);
-      if (disk == none || c.left[disk] >= 0) continue;
+      if (disk == none || c.left[disk] >= 0 || is_given(position)) continue;
       take(set, position);
       const int better = best(set, position, worst_conflict(set, position, disk), true);
       put(set, position, better == none ? disk : better);
@@ -426,7 +430,7 @@ bool Placer::shift_primary(int over) {
 
 void Placer::choose_primaries() {
   const Class& c = class_of(0);
-  if (c.positions.size() < 2) return;
+  if (c.positions.size() < 2 || is_given(0)) return;
   primaries_left_.assign(candidates_.size(), 0);
   std::vector<uint64_t> held(c.disks.size());
   for (size_t i = 0; i < c.disks.size(); ++i)

@@ -31,12 +31,15 @@ struct PlacementRequest {
   // by weight. `anew`: likewise, though it holds some.
   bool keep_shares = false;
   DiskId anew = 0;
+  // By set, or empty: these lead, whatever their shares are (map/bands.h). 0: any.
+  std::vector<DiskId> primaries;
 };
 
 struct PlacementResult {
   std::vector<std::vector<DiskId>>
       sets;  // by index; [0] is the primary; fewer than `copies` when there are too few disks
   std::string warning;  // degraded: too few fault sets, nodes or disks; empty when all is well
+  std::vector<std::vector<DiskId>> columns;  // of a coded group, by band: where they are wanted
 };
 
 PlacementResult place(const PlacementRequest& request);

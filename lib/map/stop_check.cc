@@ -25,6 +25,8 @@ class Check {
     for (const auto& [id, volume] : map_.volumes) in_use.insert(volume.group);
     for (const auto& [id, group] : map_.groups)
       if (in_use.contains(id)) look_at_sets(group);
+    for (const auto& [id, coding] : map_.codings)
+      if (in_use.contains(id)) look_at_bands(coding);
     for (const auto& [key, row] : map_.attachments) {
       const bool there = service_of_client(row.client).node == node_;
       const bool named = std::find(result_.attached.begin(), result_.attached.end(), row.volume) !=
@@ -106,6 +108,34 @@ class Check {
       if (node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk)))) away.insert(disk);
   }
   bool serves(DiskId disk) const { return map_.disk_serves(disk); }
+
+  void look_at_bands(const Coding& coding) {
+    StopCheck::HangingBands found;
+    found.template_name = map_.groups.at(coding.group).template_name;
+    found.data = coding.data;
+    found.needed = coding.data + parity_columns - std::min(limits_.copies_away_max, parity_columns);
+    std::set<DiskId> away;
+    for (auto at = map_.bands.lower_bound({coding.group, 0});
+         at != map_.bands.end() && at->first.group == coding.group; ++at)
+      look_at_band(at->second, found, away);
+    found.away.assign(away.begin(), away.end());
+    if (!found.bands.empty()) result_.hanging_bands.push_back(std::move(found));
+  }
+
+  void look_at_band(const Band& band, StopCheck::HangingBands& found, std::set<DiskId>& away) {
+    uint32_t here = 0, left = 0;
+    for (const DiskId disk : band.columns) {
+      here += serves(disk) && node_of(disk) == node_ ? 1 : 0;
+      left += serves(disk) && stays(node_of(disk)) ? 1 : 0;
+    }
+    if (here == 0 || left >= found.needed) return;
+    found.bands.push_back(band.id);
+    found.filling += band.columns != band.wanted ? 1 : 0;
+    found.crowded += here > 1 ? 1 : 0;
+    for (const DiskId disk : band.columns)
+      if (disk != 0 && node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk))))
+        away.insert(disk);
+  }
 
   void look_at_management() {
     bool here = false, elsewhere = false;

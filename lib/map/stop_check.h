@@ -4,7 +4,8 @@
 // Counted as away, beside the node: disks and voters that are down, and those of nodes in
 // maintenance, which may be stopped at any moment. A disk set hangs on the node when it would be
 // left with fewer complete copies than it needs. Copies that are still being filled do not count,
-// so while a set recovers the answer is not yet.
+// so while a set recovers the answer is not yet. A band (map/coding.h) hangs on the node when fewer
+// than k of its columns would be left, or more would be away than copies of a set may be.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -36,7 +37,16 @@ struct StopCheck {
     uint32_t recovering = 0;   // of them: waiting helps
     std::vector<DiskId> away;  // other disks that they miss
   };
+  struct HangingBands {  // of one coded template that has volumes
+    std::string template_name;
+    uint32_t data = 0, needed = 0;  // k, and how many columns have to stay
+    std::vector<SetId> bands;       // that need a column on the node
+    uint32_t filling = 0;           // of them: waiting helps
+    uint32_t crowded = 0;           // of them: the node has more than one of their columns
+    std::vector<DiskId> away;       // other disks that they miss
+  };
   std::vector<Hanging> hanging;
+  std::vector<HangingBands> hanging_bands;
   bool votes = false;
   uint32_t voters = 0, voters_left = 0, voters_needed = 0;
   std::vector<NodeId> voters_away;     // without the node itself
@@ -47,7 +57,7 @@ struct StopCheck {
   bool management_ends = false;        // no other one is up
 
   bool quorum_hangs() const { return votes && voters_left < voters_needed; }
-  bool may_stop() const { return hanging.empty() && !quorum_hangs(); }
+  bool may_stop() const { return hanging.empty() && hanging_bands.empty() && !quorum_hangs(); }
 };
 
 // The node is known.

@@ -133,6 +133,8 @@ wire::MergedReport ServerImpl::merged() {
     left[merge.group].push_back(merge.from);
   for (const auto& [volume, trim] : map.trims)
     left[map.volumes.at(volume).group].push_back(trim.id);
+  for (const auto& [group, coding] : map.codings)
+    if (coding.ending != 0) left[group].push_back(coding.ending);
   for (auto& [group, layers] : left) {
     bool leads = false;
     for (auto at = led_.lower_bound({group, 0});

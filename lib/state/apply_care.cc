@@ -2,7 +2,9 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "map/band_rules.h"
 #include "state/apply.h"
+#include "state/coding.h"
 #include "state/place.h"
 
 namespace sp::state {
@@ -20,6 +22,16 @@ std::string needed_by(const Draft& draft, DiskId disk) {
     const bool acts = std::find(set.acting.begin(), set.acting.end(), disk) != set.acting.end();
     const uint32_t least = draft.find<AllocationGroup>(id.group)->min_copies;
     if (acts && set.acting.size() <= std::max(least, 1u)) return text(id);
+  }
+  return {};
+}
+
+// A band whose stripes could not be read without the disk, which serves, or nothing.
+std::string read_by(const Draft& draft, DiskId disk) {
+  for (const auto& [id, band] : draft.map().bands) {
+    const auto held = std::count(band.columns.begin(), band.columns.end(), disk);
+    if (held > 0 && columns_serving(draft.map(), band) < data_columns(band) + held)
+      return band_text(id);
   }
   return {};
 }
@@ -60,9 +72,12 @@ Status apply_one(Draft& draft, const CareForDisk& command) {
   const Drain drain_before = known == nullptr ? Drain::off : known->drain;
   if (command.drain == Drain::paused && drain_before == Drain::off)
     return Error(Code::refused, disk_text(id) + " is not being drained");
+  const auto room = room_for_columns(draft);
   DiskCare& row = draft.edit<DiskCare>(id);
   row.disk = id;
   if (command.drain) row.drain = *command.drain;
+  if (draft.map().disk_serves(id))
+    SP_CHECK(check_room_for_columns(draft, disk_text(id) + " cannot be drained", room));
   if (command.scrub_paused && *command.scrub_paused != row.scrub_paused) {
     row.scrub_paused = *command.scrub_paused;
     row.scrub_paused_ms = row.scrub_paused ? command.now_ms : 0;
@@ -98,6 +113,10 @@ Status apply_one(Draft& draft, const TakeDiskOut& command) {
       return Error(Code::refused, disk_text(id) + " is needed: without it " + set +
                                       " would have too few copies to take writes; wait until "
                                       "recovery is over");
+    if (const std::string band = read_by(draft, id); !band.empty())
+      return Error(Code::refused, disk_text(id) + " is needed: without it " + band +
+                                      " would have too few columns to be read; bring its other "
+                                      "disks back, or wait until their columns are filled");
   }
   take_disk_down(draft, id);
   DiskCare& row = draft.edit<DiskCare>(id);

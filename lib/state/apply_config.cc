@@ -1,8 +1,10 @@
 // Placement groups and templates.
 #include <algorithm>
 
+#include "map/band_rules.h"
 #include "map/set_rules.h"
 #include "state/apply.h"
+#include "state/coding.h"
 #include "state/trash.h"
 
 namespace sp::state {
@@ -114,6 +116,8 @@ Status update_template(Draft& draft, const PutTemplate& command) {
     return Error(Code::refused,
                  "template '" + before + "' has " + std::to_string(old_group.set_count) +
                      " disk sets, and that number never changes; make another template");
+  const bool moves = known->copies != command.row.copies ||
+                     placement_groups_of(*known) != placement_groups_of(command.row);
   if (before != command.row.name) rename_template(draft, before, command.row.name);
   Template& row = draft.edit<Template>(command.row.name);
   row = command.row;
@@ -121,6 +125,11 @@ Status update_template(Draft& draft, const PutTemplate& command) {
   AllocationGroup& group = draft.edit<AllocationGroup>(id);
   group.copies = row.copies;
   group.min_copies = row.min_copies;
+  if (const Coding* const coding = draft.find<Coding>(id); coding != nullptr && moves)
+    if (const std::string why = why_not_scheme(draft.map(), id, coding->data); !why.empty())
+      return Error(Code::refused, "template '" + row.name + "' is coded as " +
+                                      scheme_text(coding->data) + ": " + why +
+                                      ", or bring it back to copies first ('--erasure none')");
   place_group(draft, id);
   if (group.min_copies == old_group.min_copies) return {};
   for (uint32_t index = 0; index < group.set_count; ++index) {
@@ -149,11 +158,11 @@ Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
                                         " is not known; a server has to open it first");
     row.disks.insert(id);
   }
+  const auto serves = [&](DiskId id) { return draft.map().disk_serves(id); };
   for (const auto& [name, user] : draft.map().templates) {
     if (!placement_groups_of(user).contains(command.name) || !had_disks || command.remove.empty())
       continue;
     const size_t least = user.place_all == command.name ? user.min_copies : 1;
-    const auto serves = [&](DiskId id) { return draft.map().disk_serves(id); };
     const bool drops_copies = is_careful(draft) && user.place_all == command.name &&
                               row.disks.size() < user.copies &&
                               std::any_of(command.remove.begin(), command.remove.end(), serves);
@@ -167,7 +176,10 @@ Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
                                       " disks, but template '" + name + "' needs at least " +
                                       std::to_string(least) + "; add others first");
   }
+  const auto room = room_for_columns(draft);
   draft.edit<PlacementGroup>(command.name) = std::move(row);
+  if (std::any_of(command.remove.begin(), command.remove.end(), serves))
+    SP_CHECK(check_room_for_columns(draft, who + " cannot do without these disks", room));
   std::string name = command.name;
   if (command.rename && *command.rename != command.name) {
     SP_CHECK(check_name("placement group", *command.rename, NameStyle::plain));
@@ -220,6 +232,7 @@ Status apply_one(Draft& draft, const DeleteTemplate& command) {
     draft.erase<DiskSet>(set);
     if (draft.find<Loss>(set) != nullptr) draft.erase<Loss>(set);
   }
+  erase_coding(draft, id);
   draft.erase<AllocationGroup>(id);
   draft.erase<Template>(command.name);
   return {};

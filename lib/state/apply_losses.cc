@@ -6,6 +6,7 @@
 #include "base/probe.h"
 #include "map/set_rules.h"
 #include "state/apply.h"
+#include "state/coding.h"
 #include "state/layers.h"
 
 namespace sp::state {
@@ -46,6 +47,7 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     const Disk* const row = draft.find<Disk>(disk);
     return row != nullptr && row->up;
   };
+  lose_columns(draft, command.disk, command.group);
   leave_placement(draft, command.disk);
   std::vector<DiskSet> changed;
   for (const auto& [id, set] : draft.map().sets) {

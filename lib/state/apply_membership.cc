@@ -8,6 +8,8 @@
 #include "map/set_rules.h"
 #include "map/target_rules.h"
 #include "state/apply.h"
+#include "state/coding.h"
+#include "state/place.h"
 #include "state/targets.h"
 
 namespace sp::state {
@@ -321,9 +323,15 @@ Status apply_one(Draft& draft, const ForgetDisk& command) {
                                       "; its data would be lost: bring the disk back");
     events.push_back(std::move(event));
   }
+  if (const std::string bands = bands_that_need(draft, id); !bands.empty())
+    return Error(Code::refused, disk_text(id) + " has a column that " + bands +
+                                    " cannot do without; coded data would "
+                                    "be lost: bring the disk back");
   for (const SetEvent& event : events) draft.edit<DiskSet>(event.set.id) = event.set;
   draft.erase<DiskCare>(id);
-  place_groups_of(draft, groups);
+  std::set<GroupId> placed = lose_columns(draft, id);
+  placed.merge(groups_placed_in(draft, groups));
+  for (const GroupId group : placed) place_group(draft, group);
   draft.erase<Disk>(id);
   return {};
 }

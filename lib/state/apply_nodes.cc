@@ -5,6 +5,7 @@
 #include "base/client_id.h"
 #include "base/planted.h"
 #include "base/probe.h"
+#include "map/band_rules.h"
 #include "state/apply.h"
 
 namespace sp::state {
@@ -55,6 +56,8 @@ std::string use_of(const Draft& draft, DiskId disk) {
   for (const auto& [id, set] : draft.map().sets)
     if (has(set.acting) || has(set.recovering) || has(set.base) || has(set.target))
       return "in " + text(id);
+  if (const auto columns = columns_on(draft.map(), disk); !columns.empty())
+    return "in " + band_text(columns.front().band);
   return {};
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/probe.h"
+#include "map/band_rules.h"
 #include "map/fault_sets.h"
 #include "map/stop_check.h"
 #include "state/apply.h"
@@ -20,12 +21,14 @@ Status place_drained(Draft& draft, DiskId disk) {
     if (group.disks.contains(disk)) groups.insert(name);
   std::map<SetId, std::vector<DiskId>> before;
   if (drain == Drain::on)
-    for (const auto& [id, set] : draft.map().sets)
-      if (std::find(set.target.begin(), set.target.end(), disk) != set.target.end())
-        before.emplace(id, set.target);
+    for (const auto& [id, set] : draft.map().sets) {
+      std::vector<DiskId> target = final_target(draft.map(), set);
+      if (std::find(target.begin(), target.end(), disk) != target.end())
+        before.emplace(id, std::move(target));
+    }
   place_groups_with(draft, groups, drain == Drain::off ? disk : DiskId{0});
   for (const auto& [id, target] : before) {
-    const std::vector<DiskId>& now = draft.find<DiskSet>(id)->target;
+    const std::vector<DiskId> now = final_target(draft.map(), *draft.find<DiskSet>(id));
     const bool stays = std::find(now.begin(), now.end(), disk) != now.end();
     const bool crowded = is_crowded(draft.map(), now) && !is_crowded(draft.map(), target);
     if (!stays && !crowded && now.size() >= target.size()) continue;

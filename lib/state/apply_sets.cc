@@ -4,10 +4,12 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
+#include "map/band_rules.h"
 #include "map/fault_sets.h"
 #include "map/group_placement.h"
 #include "map/set_rules.h"
 #include "state/apply.h"
+#include "state/coding.h"
 #include "state/place.h"
 
 namespace sp::state {
@@ -67,6 +69,7 @@ void disks_went_down(Draft& draft, const std::set<DiskId>& disks) {
   const DiskUp up = up_in(draft);
   tell_sets(draft, disks,
             [&up](const DiskSet& set, DiskId disk) { return disk_down(set, disk, up); });
+  leave_columns_behind(draft, disks);
 }
 
 void disks_came_up(Draft& draft, const std::set<DiskId>& disks) {
@@ -94,7 +97,10 @@ std::string replace_disk(Draft& draft, DiskId disk) {
     const std::string others = " and " + std::to_string(lost_count - 1) + " more";
     return text(*lost) + (lost_count > 1 ? others : "");
   }
+  if (const std::string bands = bands_that_need(draft, disk); !bands.empty())
+    return "a column that " + bands + " cannot do without";
   SP_PROBE(state_disk_replaced);
+  lose_columns(draft, disk);
   for (DiskSet& set : changed) {
     const SetId id = set.id;
     draft.edit<DiskSet>(id) = std::move(set);
@@ -114,12 +120,15 @@ void place_group(Draft& draft, GroupId id) { place_with(draft, id, 0); }
 void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight) {
   const AllocationGroup group = *draft.find<AllocationGroup>(id);
   const PlacementResult result = map::place_group(draft.map(), id, back, by_weight);
+  want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
     const DiskSet* set = draft.find<DiskSet>(set_id);
-    const auto& target = result.sets[index];
-    if (target.empty() || (set != nullptr && set->target == target)) continue;
+    std::vector<DiskId> target = result.sets[index];
+    if (target.empty()) continue;
+    if (set != nullptr) target = target_meanwhile(draft.map(), *set, std::move(target));
+    if (set != nullptr && set->target == target) continue;
     DiskSet next =
         set == nullptr ? new_set(set_id, target, up) : retarget(*set, target, up, group.copies).set;
     draft.edit<DiskSet>(set_id) = std::move(next);
@@ -131,13 +140,19 @@ void place_groups_of(Draft& draft, const std::set<std::string>& placement_groups
   place_groups_with(draft, placement_groups, 0);
 }
 
-void place_groups_with(Draft& draft, const std::set<std::string>& placement_groups, DiskId back,
-                       bool by_weight) {
+std::set<GroupId> groups_placed_in(const Draft& draft,
+                                   const std::set<std::string>& placement_groups) {
   std::set<GroupId> groups;
   for (const auto& [name, row] : draft.map().templates)
     for (const std::string& used : placement_groups_of(row))
       if (placement_groups.contains(used)) groups.insert(row.group);
-  for (const GroupId id : groups) place_with(draft, id, back, by_weight);
+  return groups;
+}
+
+void place_groups_with(Draft& draft, const std::set<std::string>& placement_groups, DiskId back,
+                       bool by_weight) {
+  for (const GroupId id : groups_placed_in(draft, placement_groups))
+    place_with(draft, id, back, by_weight);
 }
 
 void place_all_groups(Draft& draft) {
@@ -232,6 +247,12 @@ Status apply_one(Draft& draft, const RetargetSets& command) {
     if (const std::string why = check_target(draft.map(), group, wanted.before, wanted.after);
         !why.empty())
       return Error(Code::refused, text(wanted.set) + ": " + why);
+    for (size_t place = 0; place < wanted.after.size(); ++place)
+      if (wanted.after[place] != wanted.before[place] &&
+          is_bound_to_column(draft.map(), wanted.set, place))
+        return Error(Code::refused, text(wanted.set) +
+                                        " is coded: its leader stays with its column, and while "
+                                        "that moves the other copies stay too");
     draft.edit<DiskSet>(wanted.set) = retarget(*set, wanted.after, up, group.copies).set;
   }
   SP_PROBE(state_sets_retargeted);

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "state/apply.h"
+#include "state/coding.h"
 #include "state/layers.h"
 #include "state/trash.h"
 
@@ -255,8 +256,8 @@ Status apply_one(Draft& draft, const UpdateSnapshot& command) {
 }
 
 Status apply_one(Draft& draft, const SpliceLayers& command) {
-  const size_t trims = end_trims(draft, command.layers);
-  if (splice_layers(draft, command.layers) + trims > 0) return {};
+  const size_t ended = end_trims(draft, command.layers) + end_codings(draft, command.layers);
+  if (splice_layers(draft, command.layers) + ended > 0) return {};
   return Error(Code::stale, "none of these layers is to be merged; look at the newest map");
 }
 

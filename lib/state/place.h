@@ -15,6 +15,10 @@ Status place_drained(Draft& draft, DiskId disk);
 // Servers that are down and whose disks others have: nobody is to miss them.
 void forget_idle_servers(Draft& draft);
 
+// The allocation groups whose templates name one of these placement groups.
+std::set<GroupId> groups_placed_in(const Draft& draft,
+                                   const std::set<std::string>& placement_groups);
+
 // place_group and place_groups_of; the rest as of map::place_group.
 void place_with(Draft& draft, GroupId group, DiskId back, bool by_weight = false);
 void place_groups_with(Draft& draft, const std::set<std::string>& placement_groups, DiskId back,
