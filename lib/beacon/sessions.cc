@@ -89,7 +89,7 @@ bool may_propose(ServiceId service, const map::Command& command) {
                                   map::ServiceUp, map::ServiceDown, map::CloseCut,
                                   map::SpliceLayers, map::NoteTime, map::BeginEra>;
   using Server = std::variant<map::DiskFailed, map::DiskReturned, map::SetActivated,
-                              map::SetPromote, map::SetEvict, map::TakeDiskOut>;
+                              map::SetPromote, map::SetEvict, map::TakeDiskOut, map::ColumnFilled>;
   using Client = std::variant<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>;
   const auto* const out = std::get_if<map::TakeDiskOut>(&command);
   const bool own_disk = out != nullptr && out->start_id != 0;

@@ -7,6 +7,7 @@
 #include "map/field_codec.h"
 #include "sim/fake_member.h"
 #include "state/apply.h"
+#include "state/coding.h"
 
 namespace sp::sim {
 
@@ -99,6 +100,16 @@ GroupId FakeControl::add_group(uint8_t copies, uint8_t min_copies,
   return group.id;
 }
 
+GroupId FakeControl::add_template(const std::vector<DiskId>& disks, uint32_t set_count) {
+  map::PutTemplate put;
+  put.row.name = put.row.place_all = "t" + std::to_string(map_.cluster.group_last + 1);
+  put.set_count = set_count;
+  const bool made =
+      agree(map::UpdatePlacementGroup{put.row.place_all, {}, disks, {}}).ok() && agree(put).ok();
+  SP_ASSERT(made);
+  return map_.cluster.group_last;
+}
+
 VolumeId FakeControl::add_volume(GroupId group, uint64_t size_bytes) {
   map::Volume volume;
   volume.id = volume.root = ++map_.cluster.volume_last;
@@ -157,8 +168,12 @@ void FakeControl::detach(VolumeId volume, ClientId client) {
 
 void FakeControl::put_set(const map::SetEvent& event) {
   if (!event.changed) return;
-  const map::DiskSet before = map_.sets.at(event.set.id);
-  const auto& acting = event.set.acting;
+  note_primary(map_.sets.at(event.set.id), event.set);
+  change(map::to_change(event.set));
+}
+
+void FakeControl::note_primary(const map::DiskSet& before, const map::DiskSet& now) {
+  const auto& acting = now.acting;
   // Earlier primaries that are copies of an epoch that is not activated: nobody has told them yet.
   std::set<DiskId>& untold = untold_[before.id];
   if (before.activated) untold.clear();
@@ -168,7 +183,6 @@ void FakeControl::put_set(const map::SetEvent& event) {
     if (disk_up(primary)) dropped_[before.id][map_.disks.at(primary).server] = map_.index + 1;
     return true;
   });
-  change(map::to_change(event.set));
 }
 
 // Without a lease it does not serve, and it gets none again before it has put the map in force.
@@ -205,6 +219,19 @@ void FakeControl::disk_goes_down(DiskId id) {
   each_set([&](const map::DiskSet& set) {
     return map::disk_down(set, id, [this](DiskId disk) { return disk_up(disk); });
   });
+  if (map_.bands.empty()) return;
+  (void)edit(
+      [id](state::Draft& draft) { return state::leave_columns_behind(draft, {id}), Status(); });
+}
+
+Status FakeControl::replace_disk(DiskId disk) {
+  SP_ASSERT(!disk_up(disk));
+  SP_CHECK(edit([disk](state::Draft& draft) -> Status {
+    const std::string lost = state::replace_disk(draft, disk);
+    return lost.empty() ? Status() : Error(Code::refused, "it has the only copy of " + lost);
+  }));
+  publish();
+  return {};
 }
 
 void FakeControl::disk_comes_up(const map::Disk& disk) {
@@ -363,7 +390,9 @@ Status FakeControl::apply(const map::Command& command) {
     disk_comes_up(c->disk);
     return {};
   }
-  if (std::holds_alternative<map::CareForDisk>(command)) return agree(command);
+  if (std::holds_alternative<map::CareForDisk>(command) ||
+      std::holds_alternative<map::ColumnFilled>(command))
+    return agree(command);
   return Error(Code::invalid, "the simulated control does not know this command");
 }
 
@@ -482,17 +511,27 @@ Status FakeControl::would_agree(const map::Command& command) {
 }
 
 Status FakeControl::agree(const map::Command& command) {
+  SP_CHECK(edit([&command](state::Draft& draft) { return state::apply(draft, command); }));
+  publish();
+  return {};
+}
+
+Status FakeControl::edit(const std::function<Status(state::Draft&)>& how) {
   std::map<std::string, VolumeId, std::less<>> names;
   for (const auto& [id, volume] : map_.volumes) names[volume.name] = id;
+  const auto before = map_.sets;
   state::Draft draft(map_, names);
-  Status status = state::apply(draft, command);
+  Status status = how(draft);
   if (!status.ok()) {
     draft.roll_back();
     return status;
   }
   uint64_t hash_change = 0;
   for (map::Change& row : draft.changes(hash_change)) pending_.push_back(std::move(row));
-  publish();
+  for (const auto& [id, set] : before)
+    if (const auto now = map_.sets.find(id);
+        now != map_.sets.end() && now->second.epoch != set.epoch)
+      note_primary(set, now->second);
   return {};
 }
 

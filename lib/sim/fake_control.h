@@ -20,6 +20,10 @@
 #include "map/set_rules.h"
 #include "member/member.h"
 
+namespace sp::state {
+class Draft;
+}
+
 namespace sp::sim {
 
 struct FakeControlOptions {
@@ -40,6 +44,9 @@ class FakeControl {
   // configuration, applied at once
   GroupId add_group(uint8_t copies, uint8_t min_copies,
                     const std::vector<std::vector<DiskId>>& sets);
+  // With a template of three copies, placed by the state on these disks, which servers have
+  // registered. Such a group can be coded, drained and repaired by `agree`.
+  GroupId add_template(const std::vector<DiskId>& disks, uint32_t set_count);
   VolumeId add_volume(GroupId group, uint64_t size_bytes);
   void resize_volume(VolumeId volume, uint64_t size_bytes);
   void remove_volume(VolumeId volume);
@@ -50,6 +57,8 @@ class FakeControl {
   void retarget(SetId set, std::vector<DiskId> target);
 
   // faults
+  // Another, empty disk will come under this id, which is down: its copies and columns are lost.
+  Status replace_disk(DiskId disk);
   void set_reachable(ServiceId service, bool reachable);  // its tie to the beacons
   void set_quorum(bool quorum);                           // without: no leases, no commands
   void process_ended(ServiceId service,
@@ -78,6 +87,7 @@ class FakeControl {
   void deliver(Session& session);
   bool disk_up(DiskId disk) const;
   void put_set(const map::SetEvent& event);
+  void note_primary(const map::DiskSet& before, const map::DiskSet& now);
   bool stopped(ServiceId server, uint64_t index);
   void each_set(const std::function<map::SetEvent(const map::DiskSet&)>& rule);
   void disk_goes_down(DiskId disk);
@@ -85,7 +95,8 @@ class FakeControl {
   void service_up(const map::Service& service, const std::vector<map::Disk>& disks);
   void service_down(ServiceId service);
   Status apply(const map::Command& command);
-  Status would_agree(const map::Command& command);  // changes nothing
+  Status edit(const std::function<Status(state::Draft&)>& how);  // published like a change
+  Status would_agree(const map::Command& command);               // changes nothing
   void command(const std::shared_ptr<Session>& session, const map::Command& command,
                Callback<void(Result<uint64_t>)> done);
   void lease_request(const std::shared_ptr<Session>& session, io::Instant sent,
@@ -99,7 +110,7 @@ class FakeControl {
   map::Map map_;
   std::vector<map::Change> pending_;
   std::map<ServiceId, std::shared_ptr<Session>> sessions_;
-  std::map<SetId, std::set<DiskId>> untold_;  // see put_set
+  std::map<SetId, std::set<DiskId>> untold_;  // see note_primary
   std::map<SetId, std::map<ServiceId, uint64_t>>
       dropped_;  // live primaries that are copies no more: until they say so, the set is not
                  // activated
