@@ -11,7 +11,7 @@ namespace {
 
 constexpr char columns[] =
     "id DISK number, softEject DRAINED, empty EMPTY boolean, setsLeft SETS_LEFT number, "
-    "bytesLeft BYTES_LEFT size, secondsLeft SECONDS_LEFT number";
+    "bytesLeft BYTES_LEFT size, secondsLeft SECONDS_LEFT number, columnsLeft COLUMNS_LEFT number";
 
 int drain(Remote& remote, const DrainValues& v) {
   if (v.disk.empty()) return remote.list("SpDisksDraining", columns);

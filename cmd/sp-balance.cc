@@ -86,12 +86,14 @@ int show_status(cli::Remote& remote) {
   const auto data = remote.get("SpBalanceStatus");
   if (!data.ok()) return remote.failed(data.error());
   if (remote.output.format != cli::Format::table)
-    return remote.print(*data, "sets SETS number, bytes BYTES size, seconds SECONDS number");
-  const int64_t sets = (*data)["sets"].integer_or_zero();
-  if (sets == 0)
-    fmt::print("nothing moves\n");
-  else
-    fmt::print("{} disk sets move: {}\n", sets, amount_text(*data));
+    return remote.print(
+        *data,
+        "sets SETS number, bytes BYTES size, seconds SECONDS number, columns COLUMNS number");
+  const int64_t sets = (*data)["sets"].integer_or_zero(),
+                columns = (*data)["columns"].integer_or_zero();
+  if (sets + columns == 0) fmt::print("nothing moves\n");
+  if (sets > 0) fmt::print("{} disk sets move: {}\n", sets, amount_text(*data));
+  if (columns > 0) fmt::print("{} columns are being filled: see sp-status\n", columns);
   return cli::exit_done;
 }
 

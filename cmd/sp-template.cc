@@ -1,10 +1,11 @@
-// sp-template: templates, that is how volumes are kept: copies, placement, limits.
+// sp-template: templates, that is how volumes are kept: copies, erasure coding, placement, limits.
 //   sp-template list | show NAME | status | create NAME | update NAME | delete NAME NAME
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
 #include "cli/exit_code.h"
 #include "cli/volume_options.h"
+#include "erasure_options.h"
 
 using namespace sp;
 
@@ -14,6 +15,7 @@ struct Values {
   std::string name, rename, place_all, place_tail, place_head;
   std::optional<uint64_t> copies, min_copies, size;
   cli::LimitOptions limits;
+  cli::ErasureOptions erasure;
   bool propagate = false, exist_ok = false;
   cli::Confirmation confirmation;
 
@@ -32,6 +34,7 @@ void add_policy(cli::Options& verb, Values& v) {
   verb.room("--size", v.size, "Size of volumes made without one.");
   v.limits.add(verb, "of each volume");
   v.limits.add_kinds(verb);
+  v.erasure.add(verb);
 }
 
 std::string policy(const Values& v, bool named) {
@@ -54,9 +57,7 @@ std::string policy(const Values& v, bool named) {
 }
 
 int create(cli::Remote& remote, const Values& v) {
-  const int code = remote.create("VolumeTemplateCreate", policy(v, true),
-                                 fmt::format("template {} created", v.name),
-                                 v.call("VolumeTemplateDescribe"), v.exist_ok);
+  const int code = v.erasure.create(remote, v.name, policy(v, true), v.exist_ok);
   const uint64_t copies = v.copies.value_or(3), least = v.min_copies.value_or(2);
   if (code == cli::exit_done && copies > 1 && least >= copies)
     fmt::print(stderr,
@@ -100,10 +101,7 @@ int main(int argc, char** argv) {
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
   });
-  updating.run([&] {
-    return remote.change(v.call("VolumeTemplateUpdate"), policy(v, false),
-                         fmt::format("template {} updated", v.name));
-  });
+  updating.run([&] { return v.erasure.update(remote, v.name, v.rename, policy(v, false)); });
   auto& deleting = verb("delete", "Delete a template that no volume uses.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] {

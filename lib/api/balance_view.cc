@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/planned_warnings.h"
 
@@ -108,7 +109,9 @@ void put_moving(Json& json, const map::Map& map, const std::map<SetId, uint64_t>
     seconds = std::max(seconds, seconds_to_copy(row, found->second));
   }
   json.begin_object().put_number("sets", sets).put_number("bytes", all);
-  json.put_number("seconds", seconds).end_object();
+  uint64_t columns = 0;
+  for (const auto& [disk, task] : column_tasks(map, {})) columns += task.columns;
+  json.put_number("seconds", seconds).put_number("columns", columns).end_object();
 }
 
 void put_disk_targets(Json& json, const map::Map& map,

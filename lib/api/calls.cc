@@ -11,6 +11,7 @@
 #include "api/calls_sites.h"
 #include "api/calls_targets.h"
 #include "api/emptier.h"
+#include "api/erasure.h"
 #include "api/expiry.h"
 #include "api/prefixes.h"
 #include "api/status_parts.h"
@@ -63,6 +64,7 @@ constexpr Call table[] = {
     {"POST", "VolumeTemplateCreate", template_create},
     {"POST", "VolumeTemplateUpdate/{template}", template_update},
     {"POST", "VolumeTemplateDelete/{template}", template_delete},
+    {"POST", "SpTemplateErasure/{template}", template_erasure},
     {"GET", "VolumesList", volumes_list},
     {"GET", "Volume/{volume}", volume_list_one},
     {"GET", "VolumeDescribe/{volume}", volume_describe},

@@ -7,6 +7,7 @@
 
 #include "api/balance_view.h"
 #include "api/calls_planned.h"
+#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/planned_warnings.h"
 #include "base/units.h"
@@ -28,7 +29,10 @@ void measure(const ContextPtr& context,
       return context->fail(names::try_again, "not everything can be counted now: " + usage.missing);
     context->reports([context, usage, then](Context::Reports reports) {
       if (!reports.ok()) return context->fail(reports.error());
-      then(usage, *reports);
+      Usage of_copies = usage;
+      of_copies.sets =
+          bytes_that_move(context->map(), codings_of(context->map(), *reports), usage, false);
+      then(of_copies, *reports);
     });
   });
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/calls.h"
+#include "api/erasure.h"
 #include "api/target_views.h"
 #include "api/views.h"
 #include "base/client_id.h"
@@ -70,6 +71,7 @@ void services_list(const ContextPtr& context) {
   group(json, "mgmt", ServiceKind::mgmt, [&](const map::Service& service) {
     json.put_boolean("active", map.cluster.active_mgmt == service.id);
   });
+  const auto filling = column_tasks(map, {});
   group(json, "servers", ServiceKind::server, [&](const map::Service& service) {
     std::set<DiskId> missing, pending;
     for (const auto& [id, disk] : map.disks) {
@@ -82,6 +84,8 @@ void services_list(const ContextPtr& context) {
           pending.insert(disk);
       }
     }
+    for (const auto& [disk, task] : filling)
+      if (map.disks.at(disk).server == service.id) pending.insert(disk);
     json.put_numbers("missingDisks", missing).put_numbers("pendingDisks", pending);
   });
   json.end_object();
@@ -120,6 +124,12 @@ void tasks_list(const ContextPtr& context) {
             .put_number("completedObjects", task.objects_completed);
         json.put_number("dispatchedObjects", task.objects_in_flight).end_object();
       }
+    }
+    for (const auto& [disk, task] : column_tasks(context->map(), *reports)) {
+      json.begin_object().put_number("diskId", disk).put_number("transactionId", 0);
+      json.put_number("allObjects", task.stripes_all)
+          .put_number("completedObjects", task.stripes_made);
+      json.put_number("dispatchedObjects", 0).end_object();
     }
     json.end_array();
     context->reply(json.take());

@@ -7,6 +7,7 @@
 #include "api/disk_state.h"
 #include "api/down_reasons.h"
 #include "api/fields.h"
+#include "api/room.h"
 #include "api/views.h"
 #include "base/units.h"
 
@@ -16,15 +17,6 @@ namespace {
 
 // Drivers take the size of a disk from agCount, agAllocated and agFree, which count these.
 constexpr uint64_t allocation_unit_bytes = 512u << 20;
-
-// Usage by disk, of the newest report that has it.
-std::map<DiskId, member::DiskReport> usage_of(const std::vector<member::ServiceReport>& reports) {
-  std::map<DiskId, member::DiskReport> usage;
-  for (const auto& service : reports) {
-    for (const auto& disk : service.report.disks) usage[disk.disk] = disk;
-  }
-  return usage;
-}
 
 // The members of DiskSummaryBase; "description" holds to its form also when the map does not.
 void put_base(Json& json, const map::Disk& disk, std::string_view drained, bool up) {
@@ -89,7 +81,7 @@ template <class Function>
 void list_disks(const ContextPtr& context, Function chosen) {
   context->reports([context, chosen](Context::Reports reports) {
     if (!reports.ok()) return context->fail(reports.error());
-    const auto usage = usage_of(*reports);
+    const auto usage = disk_usage(*reports);
     const DiskStates states(context->map(), *reports, context->time_ms());
     Json json;
     json.begin_object();
@@ -115,7 +107,7 @@ void reply_disk(const ContextPtr& context, DiskId id) {
           fmt::format("disk {} ({} on node {}) is down: {}", id, at->second.device,
                       at->second.server.node, why_down(context->map(), *reports, id).text));
     Json json;
-    put_disk(json, context->map(), at->second, usage_of(*reports),
+    put_disk(json, context->map(), at->second, disk_usage(*reports),
              DiskStates(context->map(), *reports, context->time_ms()), true);
     context->reply(json.take());
   });

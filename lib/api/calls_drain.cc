@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "api/calls_planned.h"
+#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/planned_warnings.h"
 #include "base/units.h"
@@ -35,7 +36,8 @@ void set_drain(const ContextPtr& context, DiskId disk, map::Drain drain) {
 // A disk that would have no room for what comes to it, or nothing.
 std::string find_full(const map::Map& map, DiskId drained, const Usage& usage,
                       const std::vector<member::ServiceReport>& reports) {
-  for (const auto& [disk, bytes] : map::room_needed(map, map::drained(map, drained), usage.sets)) {
+  const auto sets = bytes_that_move(map, codings_of(map, reports), usage, true);
+  for (const auto& [disk, bytes] : map::room_needed(map, map::drained(map, drained), sets)) {
     const map::DiskFill fill = fill_of(reports, disk);
     if (fill.capacity == 0 || fill.used + bytes <= fill.capacity / 100 * fill_percent_max) continue;
     return fmt::format(
@@ -94,7 +96,8 @@ void disks_draining(const ContextPtr& context) {
       json.begin_object().put_number("id", id);
       json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
       json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
-      json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds).end_object();
+      json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
+      json.put_number("columnsLeft", left.columns).end_object();
     }
     context->reply(json.end_array().take());
   });

@@ -6,6 +6,7 @@
 #include "api/calls.h"
 #include "api/fields.h"
 #include "api/views.h"
+#include "map/band_rules.h"
 #include "map/striping.h"
 
 namespace sp::api {
@@ -21,19 +22,30 @@ const map::Disk* disk_of(Context& context, uint64_t number) {
   return nullptr;
 }
 
-bool is_only_copy(const map::Map& map, SetId set, DiskId disk) {
-  const auto row = map.sets.find(set);
-  return row != map.sets.end() && row->second.base == std::vector<DiskId>{disk};
+// Those that have their only copy there, and those whose coded blocks could not be computed any
+// more.
+std::set<SetId> sets_lost_with(const map::Map& map, DiskId disk) {
+  std::set<SetId> sets;
+  for (const auto& [id, set] : map.sets)
+    if (set.base == std::vector<DiskId>{disk}) sets.insert(id);
+  for (const SetId id : map::bands_lost_with(map, disk)) {
+    const map::Band& band = map.bands.at(id);
+    const uint32_t k = map::data_columns(band);
+    for (uint32_t position = 0; position < k; ++position)
+      if (band.columns[position] == 0 || band.columns[position] == disk)
+        sets.insert(map::set_of_band(id, k, position));
+  }
+  return sets;
 }
 
 // Objects in a row are one range.
-size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume, DiskId disk,
-                size_t room) {
+size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume,
+                const std::set<SetId>& sets, size_t room) {
   const map::Striping striping = map::striping_of(map, volume);
   std::vector<bool> lost(striping.set_count);
   bool any = false;
   for (uint32_t i = 0; i < striping.set_count; ++i)
-    any |= lost[i] = is_only_copy(map, striping.set_of(i), disk);
+    any |= lost[i] = sets.contains(striping.set_of(i));
   size_t ranges = 0;
   const uint64_t objects = (volume.size_bytes + limits::object_bytes - 1) / limits::object_bytes;
   for (uint64_t index = 0; any && index < objects && ranges < room; ++index) {
@@ -65,9 +77,10 @@ void disk_losses(const ContextPtr& context) {
   const map::Map& map = context->map();
   Json json;
   json.begin_array();
+  const std::set<SetId> sets = sets_lost_with(map, disk->id);
   size_t ranges = 0;
   for (const auto& [id, volume] : map.volumes)
-    ranges += put_lost(json, map, volume, disk->id, ranges_listed_max - ranges);
+    ranges += put_lost(json, map, volume, sets, ranges_listed_max - ranges);
   context->reply(json.end_array().take());
 }
 

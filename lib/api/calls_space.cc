@@ -1,5 +1,6 @@
 // Calls about the space that volumes and snapshots take.
 #include "api/calls.h"
+#include "api/erasure.h"
 #include "api/views.h"
 
 namespace sp::api {
@@ -33,6 +34,30 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
   });
 }
 
+void reply_total(Context& context, const Usage& usage, const Codings& codings) {
+  const map::Map& map = context.map();
+  uint64_t volumes = 0, snapshots = 0, trash = 0, all = 0, on_disks = 0;
+  for (const auto& [id, volume] : map.volumes)
+    (map::is_in_trash(map, id)   ? trash
+     : map::is_snapshot(map, id) ? snapshots
+                                 : volumes) += stored_by(usage, map, id);
+  for (const auto& [id, bytes] : usage.groups) {
+    all += bytes;
+    const auto group = map.groups.find(id);
+    const auto coded = codings.find(id);
+    if (coded != codings.end() && coded->second.raw)
+      on_disks += *coded->second.raw;
+    else if (group != map.groups.end())
+      on_disks += bytes * group->second.copies;
+  }
+  Json json;
+  json.begin_object().put_number("volumes", volumes).put_number("snapshots", snapshots);
+  json.put_number("deleted", all - std::min(all, volumes + snapshots + trash));
+  json.put_number("storedSize", all).put_number("onDiskSize", on_disks);
+  json.put_number("trash", trash).end_object();
+  context.reply(json.take());
+}
+
 }  // namespace
 
 void volumes_space(const ContextPtr& context) { reply_space(context, false); }
@@ -59,23 +84,11 @@ void volumes_and_snapshots_list(const ContextPtr& context) {
 void space_total(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     if (!is_whole(context, usage)) return;
-    const map::Map& map = context->map();
-    uint64_t volumes = 0, snapshots = 0, trash = 0, all = 0, on_disks = 0;
-    for (const auto& [id, volume] : map.volumes)
-      (map::is_in_trash(map, id)   ? trash
-       : map::is_snapshot(map, id) ? snapshots
-                                   : volumes) += stored_by(usage, map, id);
-    for (const auto& [id, bytes] : usage.groups) {
-      all += bytes;
-      const auto group = map.groups.find(id);
-      if (group != map.groups.end()) on_disks += bytes * group->second.copies;
-    }
-    Json json;
-    json.begin_object().put_number("volumes", volumes).put_number("snapshots", snapshots);
-    json.put_number("deleted", all - std::min(all, volumes + snapshots + trash));
-    json.put_number("storedSize", all).put_number("onDiskSize", on_disks);
-    json.put_number("trash", trash).end_object();
-    context->reply(json.take());
+    if (context->map().codings.empty()) return reply_total(*context, usage, {});
+    context->reports([context, usage](Context::Reports reports) {
+      if (!reports.ok()) return context->fail(reports.error());
+      reply_total(*context, usage, codings_of(context->map(), *reports));
+    });
   });
 }
 

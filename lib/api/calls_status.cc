@@ -7,6 +7,7 @@
 #include "api/calls.h"
 #include "api/client_warnings.h"
 #include "api/disk_warnings.h"
+#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/node_warnings.h"
 #include "api/planned_warnings.h"
@@ -133,6 +134,13 @@ void put_tasks(Json& json, const map::Map& map, const Reports& reports) {
       json.put_number("bytesMoved", task.bytes_moved).end_object();
     }
   }
+  for (const auto& [disk, task] : column_tasks(map, reports)) {
+    json.begin_object().put("kind", "columns").put_number("disk", disk);
+    json.put_number("columns", task.columns).put_number("objectsAll", task.stripes_all);
+    json.put_number("objectsCompleted", task.stripes_made)
+        .put_number("bytesMoved", task.bytes_made);
+    json.put("waitsFor", task.waits_for).end_object();
+  }
   for (const auto& [volume, move] : map.moves)  // more of them: SpVolumesMoving
     json.begin_object()
         .put("kind", "move")
@@ -179,6 +187,7 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
   put_targets(json, map, known, now_ms, findings);
   const FullDisks full = put_disks(json, map, known, findings);
   put_sets(json, map, now_ms, findings);
+  put_bands(json, map, known, now_ms, findings);
   put_volumes(json, map);
   put_tasks(json, map, known);
   put_waiting(json, map, known, full, findings);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/calls.h"
+#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/policy.h"
 #include "api/room.h"
@@ -21,7 +22,7 @@ const map::Template* template_argument(Context& context) {
   return nullptr;
 }
 
-void put_template(Json& json, const map::Template& row) {
+void put_template(Json& json, const map::Map& map, const map::Template& row) {
   json.begin_object();
   put_limits(json, row.limits);
   json.put("name", row.name).put("parentName", "").put("placeAll", row.place_all);
@@ -32,6 +33,7 @@ void put_template(Json& json, const map::Template& row) {
     json.put("size", "-");
   else
     json.put_number("size", row.size_bytes);
+  put_erasure(json, map, row.group, nullptr);
   json.end_object();
 }
 
@@ -78,7 +80,7 @@ Room space_of(const map::Map& map, std::string_view group, const DiskUsage& usag
 }
 
 void put_status(Json& json, const map::Map& map, const map::Template& row, const DiskUsage& usage,
-                const Usage& stored) {
+                const Usage& stored, const Codings& codings) {
   const std::pair<const char*, std::string_view> places[] = {
       {"PlaceAll", row.place_all},
       {"PlaceHead", policy_group(row.place_head, row)},
@@ -96,8 +98,18 @@ void put_status(Json& json, const map::Map& map, const map::Template& row, const
         .put_number(std::string("capacity") + suffix, space.capacity);
     json.put(std::string("place") + suffix[5] + std::string(suffix + 6), group);
   }
+  uint64_t bytes = 0;
+  for (const auto& [id, group] : map.groups) {
+    const auto held = stored.groups.find(id);
+    if (group.template_name == row.name && held != stored.groups.end()) bytes += held->second;
+  }
+  const auto coding = codings.find(row.group);
+  const CodedFigures* const coded = coding == codings.end() ? nullptr : &coding->second;
+  const DiskUsage promised = after_undoing(map, codings, usage, 0);
   const auto put_room = [&](std::string_view group) {
-    const Room room = room_for(map, row, group, usage);
+    // New data take three copies, whatever becomes of them; what is coded has made room for more.
+    Room room = room_for(map, row, group, promised);
+    if (coded != nullptr) room.capacity = std::max(room.capacity, bytes + room.free);
     json.put_number("capacity", room.capacity).put_number("free", room.free);
     // Room beside what is free, which drivers may add to it: there is none.
     json.key("internal").raw(R"({"u1":0,"u2":0,"u3":0})");
@@ -110,19 +122,16 @@ void put_status(Json& json, const map::Map& map, const map::Template& row, const
     json.end_object();
   }
   json.end_object();
-  uint64_t bytes = 0;
-  for (const auto& [id, group] : map.groups) {
-    const auto held = stored.groups.find(id);
-    if (group.template_name == row.name && held != stored.groups.end()) bytes += held->second;
-  }
-  json.put_number("onDiskSize", bytes * row.copies)
+  json.put_number("onDiskSize", coded != nullptr && coded->raw ? *coded->raw : bytes * row.copies)
       .put_number("storedSize", bytes)
       .put_number("removingSnapshotsCount", 0)
       .put_number("snapshotsCount", snapshots);
   json.put_number("replication", row.copies)
       .put_number("size", row.size_bytes)
       .put_number("totalSize", size);
-  json.put_number("volumesCount", volumes).put_number("volumesSize", size).end_object();
+  json.put_number("volumesCount", volumes).put_number("volumesSize", size);
+  put_erasure(json, map, row.group, coded);
+  json.end_object();
 }
 
 }  // namespace
@@ -130,7 +139,7 @@ void put_status(Json& json, const map::Map& map, const map::Template& row, const
 void templates_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
-  for (const auto& [name, row] : context->map().templates) put_template(json, row);
+  for (const auto& [name, row] : context->map().templates) put_template(json, context->map(), row);
   json.end_array();
   context->reply(json.take());
 }
@@ -138,15 +147,13 @@ void templates_list(const ContextPtr& context) {
 void templates_status(const ContextPtr& context) {
   context->reports([context](Context::Reports reports) {
     if (!reports.ok()) return context->fail(reports.error());
-    DiskUsage usage;
-    for (const auto& service : *reports) {
-      for (const auto& disk : service.report.disks) usage[disk.disk] = disk;
-    }
-    context->count_usage([context, usage](const Usage& stored) {
+    context->count_usage([context, reports = std::move(reports).value()](const Usage& stored) {
+      const DiskUsage usage = disk_usage(reports);
+      const Codings codings = codings_of(context->map(), reports);
       Json json;
       json.begin_array();
       for (const auto& [name, row] : context->map().templates)
-        put_status(json, context->map(), row, usage, stored);
+        put_status(json, context->map(), row, usage, stored, codings);
       json.end_array();
       context->reply(json.take());
     });
@@ -157,7 +164,7 @@ void template_describe(const ContextPtr& context) {
   const map::Template* row = template_argument(*context);
   if (row == nullptr) return;
   Json json;
-  put_template(json, *row);
+  put_template(json, context->map(), *row);
   context->reply(json.take());
 }
 

@@ -47,6 +47,12 @@ void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
   }
 }
 
+std::string sets_and_columns(uint64_t sets, uint64_t columns) {
+  if (columns == 0) return fmt::format("{} disk sets", sets);
+  return fmt::format("{}{} columns", sets == 0 ? "" : fmt::format("{} disk sets and ", sets),
+                     columns);
+}
+
 }  // namespace
 
 bool is_expected_down(const map::Map& map, NodeId node, int64_t now_ms) {
@@ -75,7 +81,15 @@ Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
     ++left.sets;
     left.stuck += contains(set.target, disk) ? 1 : 0;
   }
-  if (left.sets == 0) return left;
+  for (const auto& [id, band] : map.bands) {
+    for (size_t position = 0; position < band.columns.size(); ++position) {
+      const DiskId wanted = band.wanted[position];
+      if (band.columns[position] != disk && wanted != disk) continue;
+      ++left.columns;
+      left.columns_stuck += wanted == disk || wanted == 0 ? 1 : 0;
+    }
+  }
+  if (left.empty()) return left;
   left.bytes = used;
   const auto row = map.disks.find(disk);
   if (row != map.disks.end()) left.seconds = seconds_to_copy(row->second, used);
@@ -94,7 +108,8 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     const Draining left = draining(map, id, used[id]);
     const std::string who = fmt::format("disk {}", id);
     const std::string rest =
-        fmt::format("{} disk sets, {} are left there", left.sets, format_size(left.bytes));
+        fmt::format("{}, {} are left there", sets_and_columns(left.sets, left.columns),
+                    format_size(left.bytes));
     if (left.empty() && !map.disk_serves(id))
       findings.note(FindingCode::disk_drained,
                     fmt::format("{} was drained and is away: sp-disk forget {} {}", who, id, id));
@@ -106,11 +121,11 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     else if (care.drain == map::Drain::paused)
       findings.note(FindingCode::disk_drained,
                     fmt::format("{} is being drained, which is paused: {}", who, rest));
-    else if (left.stuck > 0)
+    else if (left.stuck + left.columns_stuck > 0)
       findings.warn(FindingCode::disk_drained,
-                    fmt::format("{} is being drained, and {} disk sets have nowhere to go: add "
+                    fmt::format("{} is being drained, and {} have nowhere to go: add "
                                 "disks of another fault set",
-                                who, left.stuck));
+                                who, sets_and_columns(left.stuck, left.columns_stuck)));
     else
       findings.note(FindingCode::disk_drained,
                     fmt::format("{} is being drained: {}, about {}", who, rest,

@@ -21,11 +21,12 @@ bool lacks_only_expected(const map::Map& map, const map::DiskSet& set, int64_t n
 
 // How far a disk is that is being drained; `used`: bytes that it holds.
 struct Draining {
-  uint64_t sets = 0;   // that still have a copy there
-  uint64_t stuck = 0;  // of them: they have nowhere to go
+  uint64_t sets = 0;                        // that still have a copy there
+  uint64_t stuck = 0;                       // of them: they have nowhere to go
+  uint64_t columns = 0, columns_stuck = 0;  // likewise, of bands
   uint64_t bytes = 0;
   uint64_t seconds = 0;  // about, from now
-  bool empty() const { return sets == 0; }
+  bool empty() const { return sets == 0 && columns == 0; }
 };
 Draining draining(const map::Map& map, DiskId disk, uint64_t used);
 

@@ -27,6 +27,13 @@ uint64_t spread(uint64_t bytes, uint64_t sets, uint64_t copies) {
 
 }  // namespace
 
+DiskUsage disk_usage(const std::vector<member::ServiceReport>& reports) {
+  DiskUsage usage;
+  for (const auto& service : reports)
+    for (const auto& disk : service.report.disks) usage[disk.disk] = disk;
+  return usage;
+}
+
 Room room_for(const map::Map& map, const map::Template& row, std::string_view placement_group,
               const DiskUsage& usage) {
   std::map<DiskId, uint64_t> copies;  // of how many sets a disk holds one

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <string_view>
+#include <vector>
 
 #include "map/map.h"
 #include "member/member.h"
@@ -21,6 +22,7 @@ struct Room {
 };
 
 using DiskUsage = std::map<DiskId, member::DiskReport>;
+DiskUsage disk_usage(const std::vector<member::ServiceReport>& reports);
 
 // As far as the disks of a placement group allow; with an empty name all disks do.
 Room room_for(const map::Map& map, const map::Template& row, std::string_view placement_group,

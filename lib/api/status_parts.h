@@ -34,6 +34,9 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
 void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& findings);
 void put_waiting(Json& json, const map::Map& map, const Reports& reports, const FullDisks& full,
                  Findings& findings);
+// status_bands.cc
+void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+               Findings& findings);
 // status_figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 

@@ -4,11 +4,13 @@
 
 #include <algorithm>
 
+#include "api/band_state.h"
 #include "api/fields.h"
 #include "api/sites.h"
 #include "api/snapshot_names.h"
 #include "api/target_views.h"
 #include "base/limits.h"
+#include "map/band_rules.h"
 
 namespace sp::api {
 
@@ -59,7 +61,25 @@ SetStates::SetStates(const map::Map& map) : map_(map) {
     states.resize(group->second.set_count);
     states[id.index] = state_of(map, set, group->second.copies);
   }
+  for (const auto& [id, band] : map.bands) add_band(band);
   for (const auto& [group, states] : groups_) find_troubles(group);
+}
+
+// Whether a volume has anything coded there is not in the map.
+void SetStates::add_band(const map::Band& band) {
+  const BandState of_band = state_of(map_, band);
+  const uint32_t k = map::data_columns(band);
+  auto& states = groups_[band.id.group];
+  for (uint32_t position = 0; of_band.lacks > 0 && position < k; ++position) {
+    const SetId set = map::set_of_band(band.id, k, position);
+    if (set.index >= states.size()) continue;
+    SetState& state = states[set.index];
+    state.degraded = true;
+    state.recovering = state.recovering || !of_band.filling.empty();
+    state.band = &band;
+    if (of_band.down && !map_.disk_serves(band.columns[position]))
+      state.serves = state.soon = false;
+  }
 }
 
 const std::vector<SetState>& SetStates::group(GroupId group) const {
@@ -103,6 +123,11 @@ void SetStates::find_troubles(GroupId group) {
     Trouble& trouble = troubles_[group].emplace_back();
     trouble.index = static_cast<uint16_t>(index);
     if (state.set == nullptr || (state.serves && !state.degraded)) continue;
+    if (state.band != nullptr) {
+      const BandState of_band = state_of(map_, *state.band);
+      trouble.down = of_band.away;
+      if (of_band.down) trouble.missing = of_band.away;
+    }
     for (const auto* disks : {&state.set->acting, &state.set->base, &state.set->target}) {
       for (const DiskId disk : *disks) {
         if (map_.disk_serves(disk)) continue;

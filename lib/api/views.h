@@ -29,6 +29,7 @@ struct SetState {
   bool migrating = false;   // a complete copy is not where placement wants it
   bool recovering = false;  // a copy is being brought up to date
   const map::DiskSet* set = nullptr;
+  const map::Band* band = nullptr;  // where that lacks columns; SetStates alone looks
 };
 SetState state_of(const map::Map& map, const map::DiskSet& set, uint32_t copies);
 
@@ -54,6 +55,7 @@ class SetStates {
     uint16_t index = 0;
     std::set<DiskId> down, missing, missing_target;  // as of Summary
   };
+  void add_band(const map::Band& band);
   void find_troubles(GroupId group);
   const map::Map& map_;
   std::map<GroupId, std::vector<SetState>> groups_;

@@ -1,7 +1,8 @@
 // Columns: which members of the API's objects the commands print, and how. One line a table:
 // "member TITLE kind, ..."; kinds: text (the default), number, size, boolean, numbers, time, tags,
-// and up: yes for -1 in tables, the number for programs. "key=object.member": a member of a member,
-// under the name that programs know the column by. The order of columns is promised to
+// percent, milliseconds, and up: yes for -1 in tables, the number for programs.
+// "key=object.member": a member of a member, under the name that programs know the column by; "-"
+// without the object, "unknown" where the member is null. The order of columns is promised to
 // scripts: new ones are added at the end.
 #pragma once
 
@@ -48,11 +49,15 @@ inline constexpr char chains[] = "count OBJECTS number, disks DISKS numbers";
 inline constexpr char templates[] =
     "name NAME, replication COPIES number, placeAll PLACE_ALL, placeTail PLACE_TAIL, "
     "placeHead PLACE_HEAD, size SIZE size, iops IOPS number, bw BANDWIDTH size, "
-    "limitType LIMITS, guaranteedIops GUARANTEED number";
+    "limitType LIMITS, guaranteedIops GUARANTEED number, erasure=erasure.scheme ERASURE, "
+    "erasureAfterMs=erasure.afterMs AFTER milliseconds, erasureRate=erasure.rate RATE size";
 inline constexpr char template_status[] =
     "name NAME, volumesCount VOLUMES number, volumesSize VOLUMES_SIZE size, "
     "capacityPlaceAll=stored.capacity CAPACITY size, availablePlaceAll=stored.free FREE size, "
-    "replication COPIES number";
+    "replication COPIES number, erasure=erasure.scheme ERASURE, "
+    "codedPercent=erasure.codedPercent CODED percent, rawPerByte=erasure.rawPerByte RAW/BYTE, "
+    "warm=erasure.warm WARM size, wasted=erasure.wasted WASTED size, "
+    "stands=erasure.stands STANDS number, waits=erasure.waits WAITS";
 inline constexpr char placement_groups[] = "name NAME, disks DISKS numbers";
 inline constexpr char nodes[] =
     "id NODE number, name NAME, address ADDRESS, faultSet FAULT_SET, voting VOTING boolean, "

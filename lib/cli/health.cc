@@ -32,6 +32,18 @@ std::string sets_text(const api::Value& sets) {
   return text;
 }
 
+std::string bands_text(const api::Value& bands) {
+  std::string text = bands["all"].text_or_empty();
+  for (const char* state : {"down", "degraded", "crowded", "filling"})
+    if (const int64_t count = bands[state].integer_or_zero(); count > 0)
+      text += fmt::format(", {} {}", count, state);
+  if (bands["down"].integer_or_zero() > 0) return text;
+  const int64_t stands = bands["stands"].integer_or_zero();
+  return text + (stands == 0
+                     ? fmt::format("; {} stand no more loss", bands["noSpare"].integer_or_zero())
+                     : fmt::format("; all stand {} more loss{}", stands, stands == 1 ? "" : "es"));
+}
+
 std::string volumes_text(const api::Value& volumes, const OutputOptions& output) {
   std::string text =
       fmt::format("{}, {} attachments, {}", volumes["all"].integer_or_zero(),
@@ -42,8 +54,14 @@ std::string volumes_text(const api::Value& volumes, const OutputOptions& output)
 }
 
 std::string tasks_text(const api::Value& tasks) {
-  int64_t all = 0, done = 0, recoveries = 0, moves = 0;
+  int64_t all = 0, done = 0, recoveries = 0, moves = 0, columns = 0, stripes = 0, stripes_done = 0;
   for (const auto& task : tasks.elements()) {
+    if (task["kind"].text_or_empty() == "columns") {
+      columns += task["columns"].integer_or_zero();
+      stripes += task["objectsAll"].integer_or_zero();
+      stripes_done += task["objectsCompleted"].integer_or_zero();
+      continue;
+    }
     const bool moves_volume = task["kind"].text_or_empty() == "move";
     ++(moves_volume ? moves : recoveries);
     all += task["objectsAll"].integer_or_zero();
@@ -52,6 +70,9 @@ std::string tasks_text(const api::Value& tasks) {
   std::string text;
   if (recoveries > 0)
     text = fmt::format("{} recoveries, {} of {} objects done", recoveries, done, all);
+  if (columns > 0)
+    text += fmt::format("{}{} columns are filled, {} of {} stripes done", text.empty() ? "" : "; ",
+                        columns, stripes_done, stripes);
   if (moves > 0) text += fmt::format("{}{} volumes are moved", text.empty() ? "" : "; ", moves);
   return text.empty() ? "none" : text;
 }
@@ -116,6 +137,8 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
     text += fmt::format("{:<12}{}\n", name, value);
     if (name == std::string_view("clients") && status["targets"]["all"].integer_or_zero() > 0)
       text += fmt::format("{:<12}{} up{}\n", "targets", counts(status["targets"]), then);
+    if (name == std::string_view("disk sets") && status["bands"]["all"].integer_or_zero() > 0)
+      text += fmt::format("{:<12}{}\n", "bands", bands_text(status["bands"]));
   }
   std::set<std::string> referred;
   for (const auto& warning : status["warnings"].elements()) {

@@ -18,14 +18,17 @@ constexpr const char* for_good = R"({"now":true})";  // of what deletes
 
 // A column made of one member of the API's objects.
 struct Field {
-  enum class Kind { text, number, size, boolean, numbers, time, tags, up };
+  enum class Kind { text, number, size, boolean, numbers, time, tags, up, percent, milliseconds };
   std::string key, title;
   Kind kind = Kind::text;
   std::string member;  // where its value is, "stored.free" within another; else by its key
   const api::Value& of(const api::Value& object) const {
     if (member.empty()) return object[key];
+    static const api::Value none(std::string("-")), unknown(std::string("unknown"));
     const size_t dot = member.find('.');
-    return object[member.substr(0, dot)][member.substr(dot + 1)];
+    const api::Value& outer = object[member.substr(0, dot)];
+    const api::Value& inner = outer[member.substr(dot + 1)];
+    return outer.is_null() ? none : inner.is_null() ? unknown : inner;
   }
 };
 
@@ -34,7 +37,8 @@ Field::Kind kind_of(std::string_view word) {
       {"", Field::Kind::text},           {"number", Field::Kind::number},
       {"size", Field::Kind::size},       {"boolean", Field::Kind::boolean},
       {"numbers", Field::Kind::numbers}, {"time", Field::Kind::time},
-      {"tags", Field::Kind::tags},       {"up", Field::Kind::up}};
+      {"tags", Field::Kind::tags},       {"up", Field::Kind::up},
+      {"percent", Field::Kind::percent}, {"milliseconds", Field::Kind::milliseconds}};
   for (const auto& [name, kind] : kinds) {
     if (name == word) return kind;
   }
@@ -80,6 +84,12 @@ Cell cell_of(const api::Value& value, Field::Kind kind, Format format) {
       return value.text() != nullptr
                  ? Cell(*value.text())
                  : Cell(Bytes64{static_cast<uint64_t>(value.integer_or_zero())});
+    case Field::Kind::percent:
+    case Field::Kind::milliseconds:
+      if (format != Format::table || value.integer() == nullptr) return value.text_or_empty();
+      return kind == Field::Kind::percent
+                 ? value.text_or_empty() + " %"
+                 : format_duration(std::chrono::milliseconds(*value.integer()));
     case Field::Kind::up:
       if (format != Format::table) return value.integer_or_zero();
       return value.integer_or_zero() == -1;
@@ -110,20 +120,20 @@ std::vector<const api::Value*> objects_in(const api::Value& data) {
   return objects;
 }
 
-// What a request asks for and `there` does not have; what it does not show is not compared.
-std::string difference(const api::Value& asked, const api::Value& there) {
+void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
+
+}  // namespace
+
+Status check_same(const api::Value& asked, const api::Value& there) {
   for (const auto& [key, value] : asked.members()) {
     const api::Value& same = there[key].is_null() ? there[key + "Name"] : there[key];
     const std::string wanted = value.text_or_empty(), is = same.text_or_empty();
     if (!wanted.empty() && !wanted.starts_with('~') && !same.is_null() && wanted != is)
-      return fmt::format("{} is '{}', not '{}'", key, is, wanted);
+      return Error(Code::exists,
+                   fmt::format("it exists already, and {} is '{}', not '{}'", key, is, wanted));
   }
-  return "";
+  return {};
 }
-
-void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
-
-}  // namespace
 
 void Confirmation::add(Options& verb, const std::string& name) {
   verb.optional_argument("AGAIN", repeated, "The same again, as confirmation.");
@@ -288,13 +298,17 @@ int Remote::create(const std::string& call, const std::string& json, const std::
                    const std::string& describe, bool exist_ok) {
   const auto made = post(call, json);
   if (made.ok() || !exist_ok || made.error().code() != Code::exists) return told(made, done);
-  const auto row = get(describe), asked = api::parse_json(json);
-  if (!row.ok() || !asked.ok()) return failed(made.error());  // something else has the name
+  return told(same_as(describe, json, made.error()), "exists already, as asked for");
+}
+
+Result<api::Value> Remote::same_as(const std::string& describe, const std::string& json,
+                                   const Error& exists) {
+  auto row = get(describe);
+  const auto asked = api::parse_json(json);
+  if (!row.ok() || !asked.ok()) return exists;  // something else has the name
   const auto found = objects_in(*row);
-  const std::string other = found.empty() ? "" : difference(*asked, *found.front());
-  if (!other.empty())
-    return failed(Error(Code::exists, fmt::format("it exists already, and {}", other)));
-  return told(row, "exists already, as asked for");
+  if (!found.empty()) SP_CHECK(check_same(*asked, *found.front()));
+  return row;
 }
 
 int Remote::change_text(const std::string& call, const char* member, const std::string& value,

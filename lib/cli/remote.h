@@ -68,6 +68,10 @@ class Remote {
   // `members`: as of api::Client::get.
   Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {});
   Result<api::Value> post(const std::string& call, const std::string& json);
+  // What `describe` shows, if it is as `json` asks for; else Code::exists.
+  Result<api::Value> same_as(const std::string& describe, const std::string& json,
+                             const Error& exists);
+  int told(const Result<api::Value>& data, const std::string& done) const;  // as change() ends
   int failed(const Error& error) const;
   Result<Config> config() const { return cluster_.load(); }
   Result<NodeConfig> own(const Config& config) const { return cluster_.own(config); }
@@ -80,13 +84,16 @@ class Remote {
 
  private:
   Result<api::Client*> client();
-  int told(const Result<api::Value>& data, const std::string& done) const;
 
   Options& options_;
   ClusterOptions cluster_;
   std::chrono::milliseconds given_timeout_{-1};
   std::optional<api::Client> client_;
 };
+
+// Code::exists for what a request asks for and `there` does not have; what that does not show is
+// not compared.
+Status check_same(const api::Value& asked, const api::Value& there);
 
 // A new size, or "+SIZE" to grow by.
 struct SizeChange {
