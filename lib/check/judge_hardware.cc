@@ -17,9 +17,9 @@ constexpr auto fill_percent_critical = static_cast<int64_t>(api::fill_percent_cr
 Level level_of(const api::Value& finding) {
   const std::string severity = finding["severity"].text_or_empty();
   if (severity != "critical") return severity == "warning" ? Level::warning : Level::ok;
-  const std::set<std::string> applications_wait = {"NO-QUORUM",      "STATE-LOST",    "STATE-OLD",
-                                                   "SETS-DOWN",      "REQUESTS-WAIT", "CLIENT-DOWN",
-                                                   "EXPORT-UNSERVED"};
+  const std::set<std::string> applications_wait = {
+      "NO-QUORUM",     "STATE-LOST",  "STATE-OLD",       "SETS-DOWN",
+      "REQUESTS-WAIT", "CLIENT-DOWN", "EXPORT-UNSERVED", "BANDS-DOWN"};
   return applications_wait.contains(finding["code"].text_or_empty()) ? Level::call
                                                                      : Level::critical;
 }
@@ -138,6 +138,12 @@ Verdict judge_cluster(const Hardware& hardware) {
     verdict.add(Level::critical, "ManagementInactive", "nothing can be changed: start sp-mgmt");
   if (const size_t hit = fault_sets_hit(hardware); hit > 1)
     verdict.add(Level::critical, "FaultSetsDown", fmt::format("{} fault sets lack disks", hit));
+  const api::Value& bands = status["bands"];
+  const auto has_missing = [](const Item& item) { return item.code == "COLUMNS-MISSING"; };
+  if (const int64_t count = bands["noSpare"].integer_or_zero();
+      count > 0 && std::ranges::any_of(verdict.items, has_missing))
+    verdict.add(Level::critical, "BandsWithoutSpare",
+                fmt::format("{} bands stand no more loss", count));
   verdict.well = fmt::format(
       "cluster {}: {} of {} nodes and {} of {} disks up", status["cluster"]["name"].text_or_empty(),
       status["nodes"]["up"].integer_or_zero(), status["nodes"]["all"].integer_or_zero(),
@@ -151,6 +157,9 @@ Verdict judge_cluster(const Hardware& hardware) {
   verdict.figures.push_back({"used", status["space"]["used"].integer_or_zero(), "B", "", "",
                              status["space"]["capacity"].text_or_empty()});
   verdict.figures.push_back({"volumes", status["volumes"]["all"].integer_or_zero()});
+  if (bands["all"].integer_or_zero() > 0)
+    verdict.figures.push_back({"bands_degraded", bands["degraded"].integer_or_zero(), "", "", "",
+                               bands["all"].text_or_empty()});
   return verdict;
 }
 

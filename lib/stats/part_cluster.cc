@@ -51,7 +51,7 @@ void add_members(Samples& out, const Labels& labels, const api::Value& figures) 
 }
 
 void add_tasks(Samples& out, const Labels& labels, const api::Value& tasks) {
-  std::map<std::string, uint64_t> counts{{"move", 0}, {"recovery", 0}};
+  std::map<std::string, uint64_t> counts{{"columns", 0}, {"move", 0}, {"recovery", 0}};
   int64_t left = 0, moved = 0;
   for (const api::Value& task : tasks.elements()) {
     ++counts[task["kind"].text_or_empty()];
@@ -62,6 +62,17 @@ void add_tasks(Samples& out, const Labels& labels, const api::Value& tasks) {
   for (const auto& [kind, count] : counts) out.add(Metric::tasks, labels.with("kind", kind), count);
   out.add(Metric::recovery_objects_left, labels, left);
   out.add(Metric::recovery_moved_bytes, labels, moved);
+}
+
+void add_bands(Samples& out, const Labels& labels, const api::Value& bands) {
+  const auto add = [&](Metric metric, const char* state, const char* member) {
+    out.add(metric, labels.with("state", state), bands[member].integer_or_zero());
+  };
+  for (const char* state : {"all", "degraded", "down", "crowded", "filling"})
+    add(Metric::bands, state, state);
+  add(Metric::bands, "no_spare", "noSpare");
+  add(Metric::stripes, "lost", "stripesLost");
+  add(Metric::stripes, "wrong", "stripesWrong");
 }
 
 // Each point has other values of these: as series they would be of no use, and many.
@@ -103,6 +114,7 @@ Samples cluster_samples(const Labels& labels, const api::Value& status) {
             finding["count"].integer_or_zero());
   add_members(out, labels, figures);
   add_tasks(out, labels, status["tasks"]);
+  add_bands(out, labels, status["bands"]);
   for (const auto& [state, count] : status["sets"].members())
     out.add(Metric::sets, labels.with("state", state == "readOnly" ? "read_only" : state),
             count.integer_or_zero());
@@ -133,6 +145,9 @@ Samples space_samples(const Labels& labels, const api::Value& space, const api::
     if (space["whole"].boolean_or_false()) add("stored", row["storedSize"]);
     add("free", row["stored"]["free"]);
     add("capacity", row["stored"]["capacity"]);
+    for (const char* of : {"coded", "plain", "warm", "wasted", "raw"})
+      if (const int64_t* const bytes = row["erasure"][of].integer())
+        out.add(Metric::template_erasure_bytes, own.with("of", of), *bytes);
   }
   return out;
 }

@@ -41,6 +41,16 @@ groups:
           when: 'A disk set neither reads nor writes.'
           fix: 'sp-status'
           see: 'SETS-DOWN'
+      - alert: BandsDown
+        expr: |
+          max by (cluster) (last_over_time(sp_bands{state="down"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} bands have too few columns: reads of coded data wait'
+          when: 'A band lacks more than two columns.'
+          fix: 'sp-status'
+          see: 'BANDS-DOWN'
       - alert: RequestsStuck
         expr: |
           max by (cluster, node, service) (last_over_time(sp_client_oldest_request_seconds[15s])) > 10
@@ -122,6 +132,15 @@ groups:
           when: 'No copy has a range whole.'
           fix: 'sp-status'
           see: 'DATA-LOST'
+      - alert: StripesLost
+        expr: |
+          max by (cluster) (last_over_time(sp_stripes{state="lost"}[30s])) > 0
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'more is gone of {{ $value | printf "%.0f" }} stripes than can be computed'
+          when: 'A stripe lacks a block in more than two columns.'
+          fix: 'sp-status'
+          see: 'STRIPES-LOST'
       # A standby that lives would take over: so beside one, the active service is on a silent node.
       - alert: ManagementInactive
         expr: |
@@ -167,6 +186,17 @@ groups:
           when: 'Disks of two fault sets do not serve, beside those of nodes in maintenance.'
           fix: 'sp-status'
           see: 'NODE-DOWN DISK-DOWN'
+      - alert: BandsWithoutSpare
+        expr: |
+          max by (cluster) (last_over_time(sp_bands{state="no_spare"}[30s])) > 0
+          and on (cluster) last_over_time(sp_findings{code="COLUMNS-MISSING"}[30s]) > 0
+        for: 2m
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} bands stand no more loss: stop nothing'
+          when: 'Bands lack columns, beside those on nodes in maintenance, and one more node or disk would be too much.'
+          fix: 'sp-status'
+          see: 'COLUMNS-MISSING'
       - alert: NodeDown
         expr: |
           max by (cluster, node, name) (last_over_time(sp_cluster_node_up[30s])) == 0
@@ -565,6 +595,35 @@ groups:
           when: 'A drive has moved, and the copies have not moved apart yet.'
           fix: 'sp-status'
           see: 'COPIES-CROWDED'
+      - alert: ColumnsMissing
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="COLUMNS-MISSING", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'bands have lacked columns for half an hour'
+          when: 'Columns are missing, beside those on nodes in maintenance.'
+          fix: 'sp-status'
+          see: 'COLUMNS-MISSING'
+      - alert: ColumnsCrowded
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="COLUMNS-CROWDED", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'bands have two columns in one node or fault set'
+          when: 'A scheme has too few fault sets, or the columns have not moved apart yet.'
+          fix: 'sp-template status'
+          see: 'COLUMNS-CROWDED'
+      - alert: StripesWrong
+        expr: |
+          max by (cluster) (last_over_time(sp_stripes{state="wrong"}[30s])) > 0
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the parity of {{ $value | printf "%.0f" }} stripes is not that of their data'
+          when: 'A scrub has computed the parity of a stripe again, and got another one.'
+          fix: 'sp-compare'
+          see: 'STRIPES-WRONG'
       - alert: OneCopyAllowed
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="MIN-COPIES", severity="warning"}[30s])) > 0

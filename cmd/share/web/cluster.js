@@ -36,7 +36,7 @@ function nodeRow(node, stale) {
     h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')));
 }
 
-function tiles({ cluster, nodes, disks, volumes, space, sets }) {
+function tiles({ cluster, nodes, disks, volumes, space, sets, bands }) {
   const tile = (title, value, rest, remark) =>
     h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
   const missing = ({ up, all }) => up === all ? 'all are up' : `${all - up} down`;
@@ -45,6 +45,9 @@ function tiles({ cluster, nodes, disks, volumes, space, sets }) {
     tile('Disks', count(disks.up), ` of ${count(disks.all)}`, missing(disks)),
     tile('Disk sets whole', count(sets.all - sets.degraded), ` of ${count(sets.all)}`,
       sets.waiting ? `${count(sets.waiting)} do not serve` : 'all serve'),
+    bands?.all > 0 && tile('Bands whole', count(bands.all - bands.degraded), ` of ${count(bands.all)}`,
+      bands.down ? `${count(bands.down)} have too few columns`
+        : bands.stands ? `all stand ${several(bands.stands, 'more loss', 'more losses')}` : `${count(bands.noSpare)} stand no more loss`),
     tile('Volumes', count(volumes.all), '', `${count(volumes.attached)} attached, ${several(volumes.snapshots, 'snapshot')}`),
     tile('Space used', cluster.quorum ? bytes(space.used) : '?', ` of ${bytes(space.capacity)}`, `${bytes(volumes.size)} provisioned`));
 }
@@ -52,10 +55,10 @@ function tiles({ cluster, nodes, disks, volumes, space, sets }) {
 // When each recovery was first seen, and how far it was then.
 let begun = new Map();
 
-// Each server that fills a disk tells its own part.
+// Each server that fills a disk tells its own part. The objects of columns are stripes.
 function recoveriesByDisk(tasks) {
   const sums = new Map();
-  for (const task of tasks.filter(({ kind }) => kind === 'recovery')) {
+  for (const task of tasks.filter(({ kind }) => kind === 'recovery' || kind === 'columns')) {
     const sum = sums.get(task.disk) ?? { disk: task.disk, objectsAll: 0, objectsCompleted: 0, bytesMoved: 0 };
     for (const name of ['objectsAll', 'objectsCompleted', 'bytesMoved']) sum[name] += task[name];
     sums.set(task.disk, sum);
@@ -85,6 +88,21 @@ function tasksCard(status) {
   ]), commands('sp-status', moves.length > 0 && 'sp-volume moving'));
 }
 
+function erasureTable(templates) {
+  const figure = (title, name, text) =>
+    ({ title, class: 'number', cell: ({ erasure }) => erasure[name] === null ? 'not known' : text(erasure[name]) });
+  return table([
+    { title: 'Template', cell: row => row.name },
+    { title: 'Scheme', cell: ({ erasure }) => erasure.scheme.replace('>none', ', being undone') },
+    figure('Coded', 'codedPercent', percent => `${percent} %`),
+    figure('Raw per byte', 'rawPerByte', String),
+    figure('Warm', 'warm', bytes),
+    figure('Wasted', 'wasted', bytes),
+    figure('Stands', 'stands', losses => several(losses, 'loss', 'losses')),
+    { title: 'Waits for', class: 'wide', cell: ({ erasure }) => erasure.waits || 'nothing' },
+  ], templates, row => row.name);
+}
+
 function templateTable(templates) {
   const percent = ({ stored }) => stored.capacity ? 100 * (1 - stored.free / stored.capacity) : 0;
   return templates.length === 0 ? empty('There is no template yet.') : table([
@@ -100,6 +118,8 @@ function templateTable(templates) {
 
 export function overview() {
   const status = whileAgreed(statusFeed()), layout = whileAgreed(layoutFeed());
+  const templates = feed('templates', 'VolumeTemplatesStatus', undefined, 30);
+  const coded = templates.data?.filter(row => row.erasure) ?? [];
   return [
     healthCard(),
     status.data && h('.known', { class: status.stale && 'stale' }, tiles(status.data)),
@@ -109,8 +129,10 @@ export function overview() {
       commands('sp-node list', 'sp-disk list')),
     tasksCard(status),
     card('space', 'Space by template', h('span.dim', 'for one copy'),
-      known(feed('templates', 'VolumeTemplatesStatus', undefined, 30), templateTable),
+      known(templates, templateTable),
       curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
+    coded.length > 0 && card('erasure', 'Erasure coding', null, known(templates, () => erasureTable(coded)),
+      commands('sp-template status')),
   ];
 }
 
