@@ -44,6 +44,12 @@ class Content : public std::enable_shared_from_this<Content> {
   bool ready(ObjectId object) { return notes_->ready(object); }
   // Why only the plain content of the object is known just now; null: all of it is.
   const Error* unreadable(ObjectId object) const { return notes_->unreadable(object); }
+  // No copy has the note, and nobody needs it once these blocks are discarded: all others are
+  // plain.
+  bool may_lose_note(ObjectId object, const BlockSet& discarded) const {
+    return unreadable(object) != nullptr && notes_->is_lost(object) &&
+           (plain(object) | discarded).all();
+  }
 
   // Decided blocks, of the range.
   BlockSet plain(ObjectId object, uint16_t first = 0,

@@ -101,7 +101,7 @@ bool Layers::ready(const Stand& stand, uint32_t index) {
 }
 
 bool Layers::readable(const Stand& stand, uint32_t index) const {
-  return unreadable({stand.layer, index}) == nullptr;
+  return failed_.count(holes_of({stand.layer, index})) == 0;
 }
 
 const Error* Layers::unreadable(ObjectId object) const {
@@ -117,7 +117,7 @@ void Layers::tick() {
   std::erase_if(older_views_, lacks);
 }
 
-// Not readable(), or something below is unknown.
+// Something of the highest layer, or of one below, is unknown.
 Error Layers::why_unreadable(const Stand& stand, uint32_t index) const {
   const Error* why = unreadable({stand.layer, index});
   for (size_t i = 0; i < stand.below.size() && why == nullptr; ++i)
@@ -211,7 +211,7 @@ const Layers::View* Layers::view(const Stand& stand, uint32_t index) {
 // Whether one of the blocks that the highest layer does not decide is unknown.
 bool Layers::lacks(const Stand& stand, uint32_t index, uint16_t first, uint16_t count,
                    const BlockSet& decided) {
-  const bool own_known = readable(stand, index);
+  const bool own_known = unreadable({stand.layer, index}) == nullptr;
   const View* const below = view(stand, index);
   if (own_known && below->is_whole) return false;
   for (uint32_t block = first; block < uint32_t{first} + count; ++block)
@@ -280,7 +280,7 @@ Result<Layers::Held> Layers::held(const Stand& stand, uint32_t index, size_t dep
   const ObjectId top{stand.layer, index};
   Held held;
   held.content = content_->present(top);
-  if (!readable(stand, index)) return why_unreadable(stand, index);
+  if (const Error* const why = unreadable(top)) return *why;
   if (stand.below.empty()) {
     if (depth > 0) held.decided = held.content;
     return held;

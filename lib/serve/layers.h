@@ -46,7 +46,7 @@ class Layers : public std::enable_shared_from_this<Layers> {
   // Whether all that a read of this object, or a discard in it, has to know is in memory. If not,
   // it is being fetched.
   bool ready(const Stand& stand, uint32_t index);
-  // False: holes or note of the highest layer could not be read just now, so nothing is known of
+  // False: holes of the highest layer could not be read just now, so nothing is known of
   // what it does not have. Those of others are unknown block by block.
   bool readable(const Stand& stand, uint32_t index) const;
   using Done = ReadDone;

@@ -70,7 +70,7 @@ bool Notes::fetch(ObjectId object, bool at_once) {
 }
 
 void Notes::was_read(ObjectId object, const Buffer& data, const BlocksRead& read) {
-  loading_.erase(object);
+  if (loading_.erase(object) == 0) return;
   auto note = read.ok() ? stripe::decode_note(data.bytes()) : std::nullopt;
   if (note) {
     lost_.erase(object);
@@ -125,8 +125,10 @@ void Notes::decided(ObjectId object, Bytes block) {
   const auto ordered = ordered_.find(object);
   SP_ASSERT(ordered != ordered_.end());
   if (--ordered->second.open == 0) ordered_.erase(ordered);
+  loading_.erase(object), lost_.erase(object), failed_.erase(object);  // one that no copy had
   stripe::Note note = block.empty() ? no_note : stripe::decode_note(block).value();
   const stripe::Note* const before = known(object);
+  if (before == nullptr && note.parts.empty()) released_.insert(object);
   for (const stripe::Part& part : (before != nullptr ? *before : no_note).parts) {
     const auto same = [&](const stripe::Part& other) { return other.number == part.number; };
     if (std::none_of(note.parts.begin(), note.parts.end(), same) && released_.size() < released_max)

@@ -1,8 +1,9 @@
 // Notes: the notes (stripe/note.h) of one set in memory, for its primary. Each is read when it is
 // first asked for, and kept as long as its layer and the leadership.
 //
-// A note is changed only once it is known, and while no record of an earlier epoch is open to it:
-// so what is being read does not change meanwhile. Thread rule: one reactor.
+// A note is changed only once it is known, or known to be lost, and while no record of an earlier
+// epoch is open to it: so nothing older than what is kept here is ever read. Thread rule: one
+// reactor.
 #pragma once
 #include <map>
 #include <memory>

@@ -124,8 +124,6 @@ class Primary : public std::enable_shared_from_this<Primary> {
   }
   bool holes_known(const Stand& stand, uint32_t index);
   void order_holes(ObjectId top, const store::BlockSet& uncovered, bool upkeep = false);
-  bool note_known(ObjectId object);
-  Write& new_note(ObjectId object, const stripe::Note& note);
   void layer_decided(const Write& write);
   void pump(Copy& copy);
   bool load(Write& write);
@@ -140,6 +138,10 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void tell_decided(Copy&);
   void check_overdue();
   void pass_tombstones();
+  // primary_notes.cc
+  bool note_known(ObjectId object);
+  Status note_without(ObjectId object, const BlockSet& blocks, std::optional<stripe::Note>& note);
+  Write& new_note(ObjectId object, const stripe::Note& note);
   // primary_read.cc
   void admit_read(ClientRequest request);
   bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;

@@ -44,8 +44,7 @@ void Primary::admit_write(ClientRequest request) {
   }
   // A discard may need records for holes and for the note before it.
   const uint32_t most = context_.tuning.undecided_max;
-  Notes& notes = layers_->content().notes();
-  const size_t records = w.discard ? std::min(most, notes.any() ? 3u : 2u) : 1;
+  const size_t records = w.discard ? std::min(most, layers_->content().notes().any() ? 3u : 2u) : 1;
   if (!may_decide() || !leads() || undecided_.size() + records > most)
     return park(std::move(request));
   if (is_held(w.object.volume)) {
@@ -68,10 +67,9 @@ void Primary::admit_write(ClientRequest request) {
   const ObjectId top{stand.layer, w.object.index};
   std::optional<stripe::Note> note;
   if (w.discard) {
-    if (!note_known(top)) return park(std::move(request));
-    const BlockSet range = run_of(w.first_block, w.block_count);
-    if ((notes.ordered(top)->blocks() & range).any())
-      note.emplace(*notes.ordered(top)).remove(range);
+    const Status known = note_without(top, run_of(w.first_block, w.block_count), note);
+    if (!known.ok() && known.error().code() != Code::damaged) return park(std::move(request));
+    if (!known.ok()) return reply(request, wire::DataStatus::damaged, known.error().message());
   }
   const uint32_t marks = (uncovered.any() ? 1 : 0) + (note && !note->parts.empty() ? 1 : 0);
   if (!w.discard || marks > 0) {
@@ -243,26 +241,6 @@ void Primary::order_holes(ObjectId top, const store::BlockSet& uncovered, bool u
   write.data = encode_holes(holes);
   write.prepare.crcs = {crc64(write.data.bytes())};
   upkeep ? send_upkeep(write) : send_ordered(write);
-}
-
-// Whether the note of this object can be changed now.
-bool Primary::note_known(ObjectId object) {
-  Notes& notes = layers_->content().notes();
-  const stripe::NotePlace place = notes.place(object);
-  if (inherits() && (notes.any() || writes_open_to(place.object, place.block, 1))) return false;
-  return notes.ready(object) && notes.unreadable(object) == nullptr;
-}
-
-// One without parts is a discard: a layer that has nothing leaves nothing.
-OrderedWrite& Primary::new_note(ObjectId object, const stripe::Note& note) {
-  Notes& notes = layers_->content().notes();
-  const stripe::NotePlace place = notes.place(object);
-  notes.order(object, note);
-  Write& write = new_write(note.parts.empty(), place.object, place.block, 1);
-  if (note.parts.empty()) return write;
-  write.data = encode(note);
-  write.prepare.crcs = {crc64(write.data.bytes())};
-  return write;
 }
 
 // What is remembered of layers has to follow.

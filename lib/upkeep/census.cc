@@ -54,6 +54,7 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   const stripe::Note* const note = set_.notes().shown(object);
   const size_t parts = note == nullptr ? 0 : note->parts.size();
   const bool moves = coding.bytes_per_second > 0 && set_.is_sure();
+  if (moves && set_.content().may_lose_note(object, {})) set_.uncode(object, {});
   if (coding.ending != 0 && moves && parts > 0 && !thaw_.want(object)) return false;
   uint32_t had = 0, counts = 0;
   for (size_t i = 0; i < parts; ++i) {

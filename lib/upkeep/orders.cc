@@ -47,9 +47,9 @@ Space::Answer Orders::room_for_note() const {
 
 Space::Answer Orders::uncode(ObjectId object, const BlockSet& blocks) {
   const stripe::Note* const before = content().notes().ordered(object);
-  if (before == nullptr) return Space::Answer::full;
-  if ((before->blocks() & blocks).none()) return Space::Answer::enough;
-  stripe::Note note = *before;
+  if (before == nullptr && !content().may_lose_note(object, blocks)) return Space::Answer::full;
+  if (before != nullptr && (before->blocks() & blocks).none()) return Space::Answer::enough;
+  stripe::Note note = before == nullptr ? stripe::Note() : *before;
   note.remove(blocks);
   const Space::Answer answer =
       note.parts.empty() && room() > 0 ? Space::Answer::enough : room_for_note();

@@ -33,8 +33,8 @@ class Orders {
   Space::Answer room_for(uint32_t blocks) const;
   Space::Answer room_for_note() const;
 
-  // Before a discard of these blocks: they leave the note, if it has any of them. Needs the note to
-  // be known. `unknown`: not now; `full`: no room for it.
+  // Before a discard of these blocks: they leave the note, if it has any of them. Needs ready()
+  // just before. `unknown`: not now; `full`: there is no room for it, or it cannot be read.
   Space::Answer uncode(ObjectId object, const BlockSet& blocks);
 
   // These change where content is, and nothing of what a reader sees.

@@ -126,8 +126,7 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   // Nobody can read there: its own content may go before the holes are written.
   Content& content = orders_.content();
   if (!content.ready(top)) return Step::later;
-  if (content.unreadable(top) != nullptr) return Step::failed;
-  if (content.present(top, first, count).any()) {
+  if (content.unreadable(top) != nullptr || content.present(top, first, count).any()) {
     found_ = true;
     const Space::Answer room = orders_.uncode(top, run_of(first, count));
     if (room != Space::Answer::enough)
