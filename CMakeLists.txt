@@ -31,6 +31,7 @@ option(SP_PLANTED "with planted bugs, for sp-sim --plant alone: never for data t
 if(SP_PLANTED)
   add_compile_definitions(SP_PLANTED)
 endif()
+option(SP_OPTIMISE_CONTROL "optimise commands and the modules behind them, too: tests spend little time there" ON)
 find_package(Threads REQUIRED)
 add_compile_definitions(SP_VERSION="${PROJECT_VERSION}")
 

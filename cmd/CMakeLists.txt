@@ -1,5 +1,9 @@
 # One program per cmd/sp-*.cc; each fronts one module and the shared cli.
 
+if(NOT SP_OPTIMISE_CONTROL)
+  add_compile_options(-O0)
+endif()
+
 # sp_command(NAME USES module...)
 function(sp_command name)
   cmake_parse_arguments(C "" "" "USES" ${ARGN})

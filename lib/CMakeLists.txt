@@ -63,6 +63,12 @@ sp_module(usage USES cli api io base LIBRARIES cpp-httplib APART form_post.cc)
 sp_module(dr USES vcctl station sites keeper care base)
 sp_module(check USES dr vcctl station sites keeper cli care api base)
 
+if(NOT SP_OPTIMISE_CONTROL)
+  foreach(name api cli care keeper sites station vcctl dr targetctl check usage stats compat share bench bare rescue)
+    target_compile_options(sp_${name}_objects PRIVATE -O0)
+  endforeach()
+endif()
+
 # g++ 12 takes the storage of an empty std::optional for an uninitialised read once it inlines enough (-O2); clang++ and the sanitizers see nothing there.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set_source_files_properties(
