@@ -107,12 +107,6 @@ say "every process of every node killed with -9 at once: power loss"
 cluster start all
 healthy 120s
 sp-attach demo >/dev/null
-# The attachment has outlived the power loss, so sp-attach does not wait while sp-block makes the device anew.
-deadline=$((SECONDS + 60))
-until [ "$(dd if="$device" bs=4096 count=1 iflag=direct status=none 2>/dev/null | wc -c)" -eq 4096 ]; do
-  [ "$SECONDS" -lt "$deadline" ] || fail "$device has not come back"
-  sleep 0.1
-done
 say "started again from the disks; attached again"
 
 e2fsck -f -p "$device" >"$dir/fsck" 2>&1 || [ $? -eq 1 ] || { cat "$dir/fsck"; fail "e2fsck found damage"; }

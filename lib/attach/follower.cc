@@ -27,6 +27,7 @@ struct Follower::Entry {
   client::Volume* volume = nullptr;  // while the presenter holds the device
   bool busy = false;                 // an operation of the presenter is under way
   bool told = false;                 // the cluster knows that it is ready
+  bool telling = false;              // its answer to that is awaited
   bool fenced = false;
   bool complained_of_size = false;
   bool complained = false;                // of being in use, or of failing to appear: once
@@ -166,10 +167,7 @@ void Follower::look(VolumeId id) {
   if (stale) return withdraw(entry, true);
   if (!wanted) return withdraw(entry, false);
   entry.open_since.reset();
-  if (!entry.told || row->state == map::AttachmentState::requested) {
-    entry.told = true;
-    tell(map::AttachmentReady{id, client_, entry.generation, entry.path});
-  }
+  if (!entry.told || row->state == map::AttachmentState::requested) tell_ready(at->second);
   follow_changes(entry, volume->second);
 }
 
@@ -315,16 +313,20 @@ void Follower::leave(const map::Attachment& row) {
                    });
 }
 
-void Follower::tell(const map::Command& command) {
-  member_->command(command, [this, alive = alive_](Result<uint64_t> result) {
-    if (!*alive || result.ok() || result.error().code() == Code::stale ||
-        result.error().code() == Code::not_found)
-      return;
-    // The outcome is unknown: as long as the map does not show it, say it again.
-    for (const auto& [id, entry] : entries_)
-      entry->told = entry->told && member_->map().attachment(id, client_) != nullptr &&
-                    member_->map().attachment(id, client_)->state == map::AttachmentState::ready;
-  });
+// One word at a time: else each change of the map would repeat all that are on their way.
+void Follower::tell_ready(const std::shared_ptr<Entry>& entry) {
+  if (std::exchange(entry->telling, true)) return;
+  entry->told = true;
+  member_->command(
+      map::AttachmentReady{entry->item.volume, client_, entry->generation, entry->path},
+      [this, alive = alive_, entry](const Result<uint64_t>& result) {
+        if (!*alive) return;
+        entry->telling = false;
+        if (result.ok()) return look(entry->item.volume);  // it may have been asked again
+        // After a refusal the map says what is next. Else the outcome is unknown: say it again.
+        const Code code = result.error().code();
+        if (code != Code::stale && code != Code::not_found) entry->told = false;
+      });
 }
 
 member::Report Follower::report() const {

@@ -80,7 +80,7 @@ class Follower {
   void withdraw(Entry& entry, bool force);
   void decline(Entry& entry, const Error& why);
   void follow_changes(Entry& entry, const map::Volume& volume);
-  void tell(const map::Command& command);
+  void tell_ready(const std::shared_ptr<Entry>& entry);
   void leave(const map::Attachment& row);
   bool map_is_current();
   member::Report report() const;

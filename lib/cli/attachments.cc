@@ -35,7 +35,8 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
   for (const api::Value& row : attached.elements()) {
     // One that has gone, or is about to, would be given the volume anew.
     const std::string client = row["client"].text_or_empty();
-    const bool stays = row["state"].text_or_empty() == "ready" &&
+    const std::string state = row["state"].text_or_empty();
+    const bool stays = (state == "ready" || state == "requested") &&
                        services["clients"][client]["status"].text_or_empty() == "running";
     if (!stays || row["rights"].text_or_empty() != "rw") continue;
     const std::string volume = row["volume"].text_or_empty();

@@ -156,6 +156,7 @@ void disks_went_down(Draft& draft, const std::set<DiskId>& disks);
 // Attachments of the volume by clients that attached for themselves (base/client_id.h) and whose
 // process is gone.
 void drop_abandoned(Draft& draft, VolumeId volume);
+void ask_for_devices(Draft& draft, ClientId client);  // of a process that has just started
 void disks_came_up(Draft& draft, const std::set<DiskId>& disks);
 // Another, empty disk has come under this id, which is down: no set counts it as complete any more.
 // Sets whose only complete copy the old one held keep it, and so do all others: the text names

@@ -106,12 +106,23 @@ void detach(Draft& draft, const Reassignment& change, bool force) {
 // Somebody may have the device open.
 bool is_presented(const Attachment& row) { return !row.device.empty(); }
 
+// An attachment at sp-block outlives the process that made its device, and the map learns late that
+// a process has ended. So `ready` is taken back, and only the one that runs now says it again.
+void ask_for_device(Draft& draft, const Attachment& row) {
+  if (serves_clouds(draft) && service_of_client(row.client).instance == 1 &&
+      row.state == AttachmentState::ready)
+    draft.edit<Attachment>(Key(row.volume, row.client)).state = AttachmentState::requested;
+}
+
 Status attach(Draft& draft, VolumeId volume, ClientId client, Rights rights, bool force) {
   const Key key(volume, client);
   const Attachment* known = draft.find<Attachment>(key);
   if (known != nullptr && !force) {
     const bool detaching = known->leaves();
-    if (known->rights == rights && !detaching) return {};
+    if (known->rights == rights && !detaching) {
+      ask_for_device(draft, *known);
+      return {};
+    }
     // A new generation would fence whoever has the device open.
     if (is_careful(draft) && known->rights == rights) {
       draft.edit<Attachment>(key).state = AttachmentState::requested;
@@ -234,6 +245,13 @@ void drop_abandoned(Draft& draft, VolumeId volume) {
     if (id.instance == 1 || (service != nullptr && service->up)) continue;
     draft.erase<Attachment>(Key(volume, row.client));
   }
+}
+
+void ask_for_devices(Draft& draft, ClientId client) {
+  std::vector<Attachment> rows;
+  for (const auto& [key, row] : draft.map().attachments)
+    if (row.client == client) rows.push_back(row);
+  for (const Attachment& row : rows) ask_for_device(draft, row);
 }
 
 Status apply_one(Draft& draft, const Reassign& command) {

@@ -198,7 +198,11 @@ Status apply_one(Draft& draft, const ServiceUp& command) {
     draft.edit<Service>(id).up = false;
     place_targets(draft);
   }
-  if (id.kind == ServiceKind::client) forget_clients(draft, id.node);
+  if (id.kind == ServiceKind::client) {
+    if (known != nullptr && known->start_id != command.service.start_id)
+      ask_for_devices(draft, client_of(id.node, id.instance));
+    forget_clients(draft, id.node);
+  }
   Service& row = draft.edit<Service>(id);
   row = command.service;
   row.up = true;

@@ -130,8 +130,9 @@ wait_for '! kill -0 "$service" 2>/dev/null'
 [ ! -e "$device" ] || fail "a host that is down has devices"
 ! mountpoint -q "$dir/mnt" || fail "a host that is down has file systems mounted"
 ! pgrep -f -- "--holder $dir" >/dev/null || fail "the holder is left"
+if sp-attach data --timeout 2s >/dev/null 2>"$dir/attach.log"; then fail "attached again, without a device"; fi
 cluster start 1 >/dev/null
-wait_for '[ -b "$device" ]'
+sp-attach data >/dev/null
 mount "$device" "$dir/mnt"
 [ "$(cat "$dir/mnt/file")" = five ] || fail "what was written while the host went down is gone"
 umount "$dir/mnt"

@@ -23,17 +23,28 @@ class Hypervisor : public attach::Presenter {
       : id(node),
         cluster_(cluster),
         host_(cluster.world.add_host(fmt::format("block.{}", node), cluster.node(node).ip).host()) {
-    const client::StandaloneOptions known = cluster.standalone_options(node);
+    start();
+  }
+  void start() {
+    const client::StandaloneOptions known = cluster_.standalone_options(id);
     member::Options options;
     options.key = known.key;
-    options.self = {known.cluster, 1, {ServiceKind::client, node, 1}, 77};
+    options.self = {known.cluster, 1, {ServiceKind::client, id, 1}, ++start_id_};
     options.beacons = known.beacons;
     follower_.emplace(host_, options, *this, api::global_id);
+  }
+  void end() {
+    device.reset();
+    follower_.reset();
   }
 
   void present(const Item&, std::unique_ptr<client::BlockDevice> given, Presented done) override {
     device = std::move(given);
-    host_.reactor.post([done = std::make_shared<Presented>(std::move(done))] {
+    presented_ = std::move(done);
+    if (!slow) finish_device();
+  }
+  void finish_device() {
+    host_.reactor.post([done = std::make_shared<Presented>(std::move(presented_))] {
       done->call_once(std::string("/dev/disk"));
     });
   }
@@ -89,6 +100,7 @@ class Hypervisor : public attach::Presenter {
 
   const NodeId id;
   bool taken_away = false;  // from a machine that had it open
+  bool slow = false;        // a device is not there until finish_device()
 
  private:
   void later(Done done, Status status) {
@@ -97,6 +109,8 @@ class Hypervisor : public attach::Presenter {
   }
   Cluster& cluster_;
   io::Host& host_;
+  uint64_t start_id_ = 76;
+  Presented presented_;
   std::optional<attach::Follower> follower_;
 
  public:  // destroyed before the follower, whose member they use
@@ -162,6 +176,38 @@ struct Cloud {
   std::string disk;
   VolumeId volume = 0;
 };
+
+TEST_CASE("an attachment that has outlived its sp-block is ready only with the new device") {
+  Cloud cloud(1);
+  Hypervisor& host = *cloud.first;
+  const auto row = [&] { return *cloud.cluster.newest_map()->attachment(cloud.volume, host.id); };
+  const auto attach = [&] {
+    return cloud.ask(
+        "VolumesReassignWait",
+        fmt::format(R"({{"attachTimeout":3,"reassign":[{{"volume":"{}","rw":[{}]}}]}})", cloud.disk,
+                    host.id));
+  };
+  REQUIRE_EQ(attach().error, "");
+  const uint32_t generation = row().generation;
+  CHECK_EQ(attach().error, "");
+
+  host.end();
+  host.slow = true;
+  host.start();
+  REQUIRE(cloud.cluster.world.run_until([&] { return host.device != nullptr; }, 60s));
+  CHECK(row().state == map::AttachmentState::requested);  // for those who only wait or look
+  CHECK_NE(attach().text.find("is not ready yet"), std::string::npos);
+  host.finish_device();
+  CHECK_EQ(attach().error, "");
+
+  host.end();  // and nobody has noticed yet
+  CHECK_NE(attach().text.find("is not ready yet"), std::string::npos);
+  host.slow = false;
+  host.start();
+  CHECK_EQ(attach().error, "");
+  CHECK(host.device != nullptr);
+  CHECK_EQ(row().generation, generation);  // another one would fence those who have it open
+}
 
 TEST_CASE("a machine moves between hosts, writes at both, and loses nothing") {
   for (uint64_t seed = 1; seed <= 3; ++seed) {

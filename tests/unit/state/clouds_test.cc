@@ -49,7 +49,8 @@ TEST_CASE("a writer comes beside another one, which notices nothing") {
     world.done(ReassignBeside{{{world.volume, {1}, {}, {}, true}}, {world.volume}});
     CHECK_EQ(world.map().attachments.size(), 1);
     CHECK_EQ(world.at(1).generation, generation);
-    CHECK(world.at(1).state == AttachmentState::ready);
+    CHECK_EQ(world.at(1).device, "/dev/x");
+    CHECK_FALSE(world.at(1).leaves());
   }
   SUBCASE("force without a detach takes it from all other writers") {
     world.done(ReassignBeside{{{world.volume, {3}}}, {world.volume}});

@@ -484,6 +484,39 @@ TEST_CASE("a device that is in use stays what it is when the volume is attached 
   CHECK(world.map().attachment(1, 1)->rights == Rights::read_write);
 }
 
+TEST_CASE("sp-block is asked again for its devices, and nobody else; older levels ask nobody") {
+  for (const uint32_t level : {level_of_careful_changes, level_of_clouds}) {
+    World world;
+    world.done(RaiseFeatureLevel{level});
+    world.done(create_volume("v"));
+    const std::vector<ClientId> clients{1, 2, 65};
+    const auto asked = [&] {
+      std::vector<ClientId> found;
+      for (const ClientId client : clients) {
+        const Attachment row = *world.map().attachment(1, client);
+        if (row.state == AttachmentState::requested) found.push_back(client);
+        world.done(AttachmentReady{1, client, row.generation, "/dev/storpool/v"});
+      }
+      return found;
+    };
+    const auto by_level = [level](std::vector<ClientId> these) {
+      return level == level_of_clouds ? these : std::vector<ClientId>();
+    };
+    const ServiceId block{ServiceKind::client, 1, 1};
+    world.done(service_up(block, 1));
+    world.done(service_up({ServiceKind::client, 1, 2}, 1));
+    world.done(reassign(1, clients));
+    CHECK(asked() == clients);
+    world.done(reassign(1, clients));
+    CHECK(asked() == by_level({1, 2}));
+    world.done(ServiceDown{block, 1});
+    world.done(service_up(block, 1));  // the same process
+    CHECK(asked().empty());
+    world.done(service_up(block, 2));
+    CHECK(asked() == by_level({1}));
+  }
+}
+
 TEST_CASE("a disk leaves a placement group only when its copies have somewhere to go") {
   World world(3);
   world.done(RaiseFeatureLevel{level_of_careful_changes});
