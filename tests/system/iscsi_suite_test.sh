@@ -12,8 +12,9 @@ leave() { [ "${#lanes[@]}" -eq 0 ] || { kill "${lanes[@]}" 2>/dev/null; wait "${
 
 # Skipped: what a volume is not, or has not. With "*", all tests of a suite.
 #
-# GetLBAStatus.UnmapSingle asks for the status of block 9 and wants an answer that begins at block 16, the next physical one. QEMU takes that for an I/O error: so
-# the answer begins at block 9, and qemu-img asks below. All that this test checks before has to hold.
+# GetLBAStatus.UnmapSingle asks for the status of block 9 and wants an answer that begins at block 16, the next physical one. SBC ("LBA status descriptor
+# relationships") wants block 9, and QEMU takes any other for an I/O error: qemu-img asks below. With physical blocks of one sector the test would pass, five
+# others would be skipped, and hosts would not learn that a smaller write than 4096 bytes costs a read. All that this test checks before has to hold.
 expected='GetLBAStatus.UnmapSingle failed at test_get_lba_status_unmap_single.c:135
 PreventAllow.* skipped
 ReadDefectData10.Simple skipped
@@ -93,4 +94,7 @@ count() { grep -c " $1" "$dir/seen"; }
 
 timeout 60 qemu-img map -f raw --output json --start-offset $((9 * 512)) --max-length 8192 "$(url_of sequence)" |
   jq -e '.[0].start == 9 * 512 and (.[0].data | not)' >/dev/null || fail "QEMU gets no status of a block inside a physical one"
+timeout 60 qemu-img convert --image-opts \
+  "driver=raw,offset=$((63 * 512)),size=1M,file.driver=iscsi,file.transport=tcp,file.portal=$portal,file.target=$(url_of sequence | cut -d/ -f4)" "$dir/partition" ||
+  fail "QEMU cannot copy a partition that begins at sector 63"
 echo "$name: $(count passed) passed, $(count skipped) skipped, $(count failed) failed as expected; the read-only export passed"
