@@ -59,7 +59,11 @@ void put_disk_figures(Json& json, const map::Map& map) {
   json.key("disks").begin_array();
   for (const auto& [id, disk] : map.disks) {
     json.begin_object().put_number("id", id).put_number("node", disk.server.node);
-    json.put_boolean("up", map.disk_serves(id)).put_boolean("retired", !disk.failure.empty());
+    // One that is out to be tested has a failure too, and may come back by itself.
+    const auto care = map.disk_care.find(id);
+    const bool tested = care != map.disk_care.end() && care->second.trial == map::Trial::out;
+    json.put_boolean("up", map.disk_serves(id));
+    json.put_boolean("retired", !disk.failure.empty() && !tested);
     json.key("groups").begin_array();
     for (const auto& [name, group] : map.placement_groups)
       if (group.disks.contains(id)) json.text(name);

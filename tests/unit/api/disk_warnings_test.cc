@@ -57,7 +57,17 @@ TEST_CASE("a disk that is out is being tested, not retired") {
   CHECK_EQ(text_of(bench, "DISK-TESTED"),
            "disk 201 on node 2 is out and is tested: it answers nothing\n");
   CHECK_EQ(text_of(bench, "DISK-RETIRED"), "");
+  // The alarm that asks for a new drive goes by this.
+  const auto retired_in_figures = [&] {
+    const api::Value answer = bench.data("GET", "SpFigures");
+    std::string ids;
+    for (const api::Value& one : answer["figures"]["disks"].elements())
+      if (one["retired"].boolean_or_false()) ids += one["id"].text_or_empty();
+    return ids;
+  };
+  CHECK_EQ(retired_in_figures(), "");
   care.trial = map::Trial::retired;
+  CHECK_EQ(retired_in_figures(), "201");
   CHECK_EQ(text_of(bench, "DISK-TESTED"), "");
   CHECK_EQ(text_of(bench, "DISK-RETIRED"), "disk 201 on node 2 was retired: it answers nothing\n");
   const api::Value disks = bench.data("GET", "DisksList");
