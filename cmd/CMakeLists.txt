@@ -80,7 +80,7 @@ foreach(name storpool storpool_req storpool_confget storpool_mkconf storpool_vcc
 endforeach()
 
 # Groups for the Makefile: what `make demo` runs, and all commands without the tests.
-add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-disk sp-disk-init sp-iscsi sp-mgmt sp-nfs sp-nvmf sp-placement sp-serve sp-stat sp-status sp-template sp-usage sp-volume)
+add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-check sp-disk sp-disk-init sp-iscsi sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-serve sp-snap sp-stat sp-status sp-template sp-top sp-usage sp-volume)
 get_property(programs DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
 add_custom_target(programs)
 add_dependencies(programs ${programs})

@@ -26,15 +26,19 @@ cleanup() {
   fi
   if [ -n "${KEEP:-}" ] && [ "$status" -eq 0 ]; then
     echo "KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1 SP_CLUSTER_DIR=$dir/cluster"
-    echo "stop it with: umount $mnt; $here/local-cluster.sh down --dir $dir/cluster"
+    echo "stop it with: umount $mnt; $here/local-cluster.sh down --dir $dir/cluster; rm -r $dir"
     cat <<END
 After that export, see it as sp-monitoring(7) says:
   $here/local-cluster.sh watch    # series and alarms; prints the address of the page
   sp-volume update demo --tag tenant=acme
-  dd if=$device of=/dev/null bs=64k count=8000 iflag=direct    # for the curves
-  sp-disk eject 201    # the page tells at once, a mail within a minute:
+  truncate -s 0 $dir/cluster/disks/201    # kills a disk
+  dd if=$device of=/dev/null bs=64k count=30000 iflag=direct &    # for the curves
+  sp-top --count 5
+  sp-check    # it and the page tell of the disk at once, and a mail after three minutes:
   cat $dir/cluster/mail/new/*
   sp-usage tag tenant --day today
+sp-status, sp-node, sp-disk and sp-snap are there too; make builds all other commands.
+Read a page with: mandoc -a ${here%/*}/man/sp-monitoring.7
 END
     exit 0
   fi
@@ -82,18 +86,20 @@ mkfs.ext4 -q -F "$device"
 mount "$device" "$mnt"
 say "ext4 made and mounted"
 
+touch "$dir/began"
+unchanged() { [ -z "$(find "${tree[@]}" -cnewer "$dir/began" -print -quit)" ] || fail "the files to copy have changed meanwhile, as when packages are installed: run it again"; }
 cp -a "${tree[@]}" "$mnt/" &
 copy=$!
 sleep 1
 cluster kill 2
-wait "$copy" || fail "copying failed while a server was dead"
+wait "$copy" || { unchanged; fail "copying failed while a server was dead"; }
 sync -f "$mnt"
 say "$tree_mb MB copied while the server of node 2 was killed with -9 under load"
 
 for path in "${tree[@]}"; do (cd "$(dirname "$path")" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/before"
 echo 3 >/proc/sys/vm/drop_caches
 for path in "${tree[@]}"; do (cd "$mnt" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/after"
-cmp -s "$dir/before" "$dir/after" || fail "files differ after the death of a server"
+cmp -s "$dir/before" "$dir/after" || { unchanged; diff "$dir/before" "$dir/after" | head >&2 || true; fail "files differ after the death of a server"; }
 say "all $(wc -l <"$dir/before") files have the right checksum, read from two copies' servers"
 
 cluster start 2
@@ -123,4 +129,4 @@ cmp -s "$dir/before" "$dir/after" || fail "files differ after bytes were flipped
 grep -hq 'repaired' "$dir"/cluster/log/serve*.log || fail "flipped bytes were not noticed"
 say "$flipped; noticed by checksum, answered from another copy, repaired"
 
-echo "done in $((SECONDS - started)) s. Next: KEEP=1 make demo, then sp-status, sp-volume list, sp-disk list, man sp"
+echo "done in $((SECONDS - started)) s. Next: KEEP=1 make demo, then sp-status, sp-volume list, sp-disk list, mandoc -a man/sp.7"
