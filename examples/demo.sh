@@ -26,15 +26,15 @@ cleanup() {
   fi
   if [ -n "${KEEP:-}" ] && [ "$status" -eq 0 ]; then
     echo "KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1 SP_CLUSTER_DIR=$dir/cluster"
-    echo "stop it with: umount $mnt; $here/local-cluster.sh down --dir $dir/cluster; rm -r $dir"
+    echo "stop it with: umount $mnt; PATH=$build/bin:\$PATH $here/local-cluster.sh down --dir $dir/cluster && rm -r $dir"
     cat <<END
 After that export, see it as sp-monitoring(7) says:
   $here/local-cluster.sh watch    # series and alarms; prints the address of the page
   sp-volume update demo --tag tenant=acme
-  truncate -s 0 $dir/cluster/disks/201    # kills a disk
   dd if=$device of=/dev/null bs=64k count=30000 iflag=direct &    # for the curves
-  sp-top --count 5
-  sp-check    # it and the page tell of the disk at once, and a mail after three minutes:
+  sp-top --count 3
+  $here/local-cluster.sh break 201    # kills a disk
+  sp-check    # it and the page tell of the disk at once, and mail within three minutes:
   cat $dir/cluster/mail/new/*
   sp-usage tag tenant --day today
 sp-status, sp-node, sp-disk and sp-snap are there too; make builds all other commands.

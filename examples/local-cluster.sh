@@ -4,7 +4,7 @@
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
 #                          [--memory] [--targets] [--shares] [--stat] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
-#   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME   [--only SERVICE] [--netns P] [--dir D]
+#   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
 # up       makes key, token, sp.toml and disks in D (once), starts all services, waits until all is well, makes placement group and template "demo"
 # --port-base  first port of the services (4700); one below 32768, where the kernel's ports for clients begin, is never in use by one
@@ -19,6 +19,7 @@
 # stop     ends the processes of a node in order, with SIGTERM
 # kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi, nfs, stat); start brings them back
 # flip     damages blocks of one disk that holds the volume's data, and says how many
+# break    kills a disk under its server: its file loses all it holds, and cannot be read. Waits until the server has given it up
 # down     stops everything and removes D
 # As root a block device service runs on the nodes with disks; without root use sp-attach --socket. Exit codes: 0 done, 1 failed, 2 usage.
 set -euo pipefail
@@ -37,7 +38,7 @@ verb=$1
 shift
 target=''
 case $verb in
-  kill | stop | start | flip) [ $# -gt 0 ] || usage; target=$1; shift ;;
+  kill | stop | start | flip | break) [ $# -gt 0 ] || usage; target=$1; shift ;;
 esac
 while [ $# -gt 0 ]; do
   case $1 in
@@ -299,6 +300,20 @@ flip() {
   echo "$done blocks of disk $disk damaged"
 }
 
+# Each write makes the file longer again, and the server would mend what it lacks. So it is cut until the server has given up.
+break_disk() {
+  local file=$dir/disks/$1 deadline=$((SECONDS + 120)) server
+  [[ $1 =~ ^[0-9]+$ && -f $file ]] || fail "there is no disk $1 in $dir/disks; one in memory cannot be broken"
+  while :; do
+    for _ in $(seq 20); do : >"$file"; sleep 0.02; done
+    server=$(sp-disk list --format=tsv --no-header --timeout 2s | awk -F'\t' -v disk="$1" '$1 == disk { print $3 }') || server=-1
+    [ "$server" = -1 ] || break
+    [ "$SECONDS" -lt "$deadline" ] || fail "disk $1 is still up after 120 s"
+  done
+  : >"$file"
+  echo "disk $1 is dead"
+}
+
 # Block devices outlive sp-block on purpose; here nobody is to take them over. In order while the cluster answers, then by force what is left.
 release_devices() {
   local volume client node
@@ -327,7 +342,7 @@ down() {
 case $verb in
   up) up ;;
   down) down ;;
-  status | watch | kill | stop | start | flip)
+  status | watch | kill | stop | start | flip | break)
     [ -e "$SP_CONFIG" ] || fail "there is no cluster in $dir: run up first"
     case $verb in
       status) sp-status ;;
@@ -336,6 +351,7 @@ case $verb in
       stop) stop TERM "$target" ;;
       start) start "$target" ;;
       flip) flip "$target" ;;
+      break) break_disk "$target" ;;
     esac
     ;;
   *) usage ;;
