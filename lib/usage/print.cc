@@ -107,13 +107,24 @@ std::string as_json(const Report& report) {
   return json.end_array().end_object().take() + "\n";
 }
 
+// Spreadsheets make numbers and dates of 007, 1.10, 1e5 and 2026-01-02, in quotes too. A plain
+// whole number keeps its digits, up to the 15 that they have.
+bool changes_as_number(std::string_view text) {
+  constexpr size_t digits_kept = 15;
+  if (text.find_first_of("0123456789.") != 0) return false;
+  if (text.find_first_not_of("0123456789") != text.npos)
+    return text.find_first_not_of("0123456789.:-eE") == text.npos;
+  return text.size() > digits_kept || (text.size() > 1 && text[0] == '0');
+}
+
 // An apostrophe in front keeps a spreadsheet from computing. One that is there already gets a
 // second, so that a program can take the first one off again.
 std::string csv_text(const std::string& text) {
   std::string out = "\"";
   const size_t first = text.find_first_not_of(' ');
-  if (first != text.npos && std::string_view("=+-@\t\r\n'").find(text[first]) != text.npos)
-    out += '\'';
+  const bool computed =
+      first != text.npos && std::string_view("=+-@\t\r\n'").find(text[first]) != text.npos;
+  if (computed || changes_as_number(text)) out += '\'';
   for (const char letter : text) out.append(letter == '"' ? 2 : 1, letter);
   return out + '"';
 }
