@@ -6,6 +6,7 @@
 #include <set>
 #include <tuple>
 
+#include "usage/digest.h"
 #include "usage/timeline.h"
 
 namespace sp::usage {
@@ -53,7 +54,10 @@ struct Account {
 class Bookkeeper {
  public:
   Bookkeeper(const Store& store, Report& report)
-      : store_(store), report_(report), period_(report.period) {}
+      : store_(store),
+        report_(report),
+        period_(report.period),
+        digest_(store, report.grouping.by == By::tag ? report.grouping.tag : "", period_.end) {}
 
   Status run() {
     SP_CHECK(read_coverage());
@@ -124,6 +128,10 @@ class Bookkeeper {
 
   Status read_day() {
     SP_TRY(auto families, list_families());
+    if (families.empty()) return {};
+    size_t all_ids = 0;
+    for (const auto& [head, ids] : families) all_ids += ids.size();
+    SP_CHECK(digest_.turn_to(day_, window(), all_ids));
     while (!families.empty()) {
       Families some;
       for (size_t ids = 0; ids < ids_a_call && !families.empty();)
@@ -135,19 +143,9 @@ class Bookkeeper {
   }
 
   Status read_families(const Families& families) {
-    std::string names = "info|provisioned_bytes|stored_bytes|counting_since_seconds";
-    for (const char* name : counter_names) names += fmt::format("|{}_total", name);
-    std::vector<std::string> selectors;
-    for (const auto& [head, ids] : families) {
-      for (const auto& id : ids) {
-        selectors.push_back(
-            fmt::format(R"s({},__name__=~"sp_volume_({})")s", equals("id", id), names));
-        if (report_.grouping.by == By::tag)
-          selectors.push_back(fmt::format(R"({},__name__="sp_volume_tag",{})", equals("id", id),
-                                          equals("tag", report_.grouping.tag)));
-      }
-    }
-    SP_TRY(const auto all, store_.read(selectors, window()));
+    std::vector<std::string> wanted;
+    for (const auto& [head, ids] : families) wanted.insert(wanted.end(), ids.begin(), ids.end());
+    SP_TRY(const auto all, digest_.series_of(wanted));
     std::map<std::string, std::vector<const Series*>> by_id;
     for (const Series& series : all) by_id[series.label("id")].push_back(&series);
     for (const auto& [head, ids] : families) {
@@ -246,6 +244,7 @@ class Bookkeeper {
   const Store& store_;
   Report& report_;
   const Period period_;
+  Digest digest_;
   Period day_;
   std::vector<bool> told_;  // for each minute of the period: space was told
   std::map<std::string, Carried> carried_;

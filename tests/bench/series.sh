@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# series.sh [second|minute]: CPU, memory and disk of both series at 10 000 and 250 000 series, as sp-watch runs them, and the speed of sp-usage.
+# series.sh [second|minute]: CPU, memory and disk of both series at 10 000 and 250 000 series, as sp-watch runs them.
 # Takes about six minutes, of which two and a half are CPU time. Prints Markdown.
 # CPU time is divided by the samples that came in, so scrapes that a busy machine misses do not flatter it.
 # shellcheck disable=SC1091,SC2016,SC2154 # what one_cluster.sh sets and uses
@@ -45,16 +45,6 @@ fill() { # part, start, step
   wait_for "[ \"\$(metric past-$1 '^vm_active_force_merges')\" = 0.000 ]"
   bytes[$1]=$(metric "past-$1" '^vm_data_size_bytes.type=.storage' | awk '{ print $1 / 12e6 }')
 }
-time_report() {
-  "${source[@]}" names 100 "$began" 60 8000 | curl -fsS -X POST -T - "${url[past-minute]}/api/v1/import"
-  wait_for "flush past-minute && [ \"\$(metric past-minute '^vm_rows.type=.storage')\" = 15216000.000 ]"
-  sleep 2
-  before=$(spent past-minute)
-  TIMEFORMAT='%U %S'
-  own=$({ time sp-usage --config "$dir/past-minute/sp.toml" --month last --json >"$dir/report" 2>/dev/null; } 2>&1)
-  jq -e '(.rows | length) == 100 and .space_minutes == 8000' "$dir/report" >/dev/null || fail "sp-usage has not seen all"
-  report=$(echo "$before $(spent past-minute) $own" | awk '{ printf "%.1f s of CPU time, and %.1f s of the database", $5 + $6, $3 - $1 }')
-}
 
 row() { # name, part, series, seconds between samples, days, spent before
   local after
@@ -87,7 +77,6 @@ fi
 [ "${1:-minute}" = minute ] || exit 0
 began=$(date -u -d "$(date -u +%Y-%m-01) -1 month" +%s)
 fill minute "$began" 60
-time_report
 end past-minute
 start minute-small minute 10000 5
 start minute-large minute 250000 63
@@ -96,5 +85,3 @@ small=$(spent minute-small) large=$(spent minute-large)
 sleep 60
 row minute-small minute 10000 60 730 "$small"
 row minute-large minute 250000 60 730 "$large"
-echo
-echo "\`sp-usage\` over 100 volumes and 8000 minutes takes $report."

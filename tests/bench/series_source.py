@@ -1,7 +1,7 @@
 """The load of series.sh: volumes with 15 series each, of which 70 % are idle, 20 % light and 10 % busy.
 
 series_source.py serve PORT VOLUMES NODES      answers scrapes of /NODE on loopback
-series_source.py past|names VOLUMES START STEP COUNT  prints samples for /api/v1/import
+series_source.py past VOLUMES START STEP COUNT  prints samples for /api/v1/import
 """
 import http.server
 import json
@@ -86,17 +86,5 @@ def past(count, start, step, samples):
             put(f"sp_volume_{name}", volume.labels | more, values)
 
 
-def names(count, start, step, samples):
-    """What sp-usage reads beside the counters."""
-    times = [(start + step * n) * 1000 for n in range(samples)]
-    series = [("up", {}, 1), ("sp_part_age_seconds", {"part": "space"}, 1)]
-    for volume in (Volume(number, 1) for number in range(count)):
-        series += [(f"sp_volume_{name}", volume.labels, value) for name, value in (
-            ("info", 1), ("provisioned_bytes", 1 << 35), ("stored_bytes", 1 << 33), ("counting_since_seconds", start))]
-    for name, labels, value in series:
-        metric = {"__name__": name, "cluster": "bench", "job": "sp"} | labels
-        print(json.dumps({"metric": metric, "values": [value] * samples, "timestamps": times}))
-
-
 random.seed(1)
-{"serve": serve, "past": past, "names": names}[sys.argv[1]](*map(int, sys.argv[2:]))
+{"serve": serve, "past": past}[sys.argv[1]](*map(int, sys.argv[2:]))

@@ -82,8 +82,23 @@ volume("frozen", TWO[360:], kind="snapshot")
 volume("half", TWO, counted=TWO[:720])
 volume("never", TWO, counted=[])
 
+# What the sums of a day must not hide: a counter that falls and overtakes itself, a tag with a hole, space that swells for a
+# minute, and samples on both sides of a midnight. Day 1 has no move of management.
+ONE = range(DAY)
+volume("fallen", ONE)
+writes("fallen", {0: (0, 0), 5: (0, 50), 6: (0, 20), 9: (0, 90)})
+volume("holed", ONE, template="holed")
+told("sp_volume_tag", [minute for minute in ONE if not 60 <= minute < 120], 1, id="holed", tag="tenant", value="holed")
+writes("holed", {minute: (0, minute) for minute in ONE})
+volume("swollen", ONE, counted=[])
+put("sp_volume_stored_bytes", {minute: (5 if minute == 77 else 1) * GIB for minute in ONE}, node="1", id="swollen")
+volume("midnight", ONE)
+for name in "read_ops", "write_ops", "read_bytes", "write_bytes", "discard_ops":
+    put(f"sp_volume_{name}_total", {0: 1, DAY - 1: 3, DAY: 7}, 0, id="midnight", node="1", service="block")
+put("sp_volume_counting_since_seconds", {0: START, DAY - 1: START, DAY: START}, 0, id="midnight", node="1", service="block")
+
 odd = ["=1+1", "+1", "-1", "@SUM(A1)", "\tx", "\rx", " =1", "'x", 'a,"b"\nc', "Müller 東京",
-       '],"timestamps":[1]}']
+       '],"timestamps":[1]}', "007", "1.10", "1e5", "2026-01-02", "12:30", "1234567890123456", "17", "0", "2gq.b"]
 for n in range(120):
     tags = {'we"ird\\ {tag}': odd[n]} if n < len(odd) else {}
     volume(f"many.{n}", TWO[:60], tags={"tenant": "many", **tags})

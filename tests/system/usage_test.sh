@@ -29,12 +29,16 @@ done
 exits 7 sp-usage --month last
 said 'sp-watch status'
 
-"$root/cmd/sp-watch.sh" run minute -storage.minFreeDiskSpaceBytes=1MB >"$dir/series.log" 2>&1 &
-series=$!
-leave() { kill -9 "$series"; wait "$series"; } 2>/dev/null
 url=http://127.0.0.1:$port
-wait_for 'curl -fs -m 5 "$url/health" >/dev/null'
-exits 3 sp-usage --month last
+start_series() {
+  "$root/cmd/sp-watch.sh" run minute -storage.minFreeDiskSpaceBytes=1MB "$@" >"$dir/series.log" 2>&1 &
+  series=$!
+  leave() { kill -9 "$series"; wait "$series"; } 2>/dev/null
+  wait_for 'curl -fs -m 5 "$url/health" >/dev/null'
+}
+start_series
+# Of a day that is not asked for again: the database remembers for some seconds that it has found nothing.
+exits 3 sp-usage --day "$month-20"
 
 /usr/bin/python3 "$root/tests/system/usage_samples.py" "$(date -u -d "$month-01" +%s)" >"$dir/samples"
 curl -fsS -m 60 --data-binary "@$dir/samples" "$url/api/v1/import"
@@ -72,6 +76,11 @@ holds 'row(.value == null).snapshots_gib_hours == 24 + 18'
 exits 0 sp-usage templates --day "$month-02" --json
 holds 'row(.template == "slow") | .provisioned_gib_hours == 144 and .write_ops == 1080'
 
+exits 0 sp-usage --day "$month-01" --json
+holds 'row(.id == "fallen").write_ops == 50 + 20 + 70 and row(.id == "swollen").stored_peak_bytes == (5 | gib) and row(.id == "midnight").write_ops == 3'
+exits 0 sp-usage tag tenant --day "$month-01" --json
+holds 'row(.value == "holed") | .provisioned_gib_hours == 23 and .write_ops == 1439 - 60'
+
 # Day 3: nothing at all for six hours, and node 2 is silent for one more.
 exits 0 sp-usage --day "$month-03" --json
 holds '.space_minutes == 1080 and .operations_minutes == 1020 and .silent_minutes == {"2": 60}'
@@ -87,7 +96,7 @@ sums='[inputs.rows[]] | [map(.write_ops), map(.stored_gib_hours), map(.snapshots
 days=$(for day in 01 02 03; do sp-usage --day "$month-$day" --json 2>/dev/null; done | jq -cn "$sums")
 for rows in volumes templates 'tag tenant'; do
   # shellcheck disable=SC2086
-  [ "$(sp-usage $rows --month last --json 2>/dev/null | jq -cn "$sums")" = "$days" ] || fail "the month by $rows is not the sum of its days, $days"
+  [ "$(sp-usage $rows --month last --json 2>/dev/null | tee "$dir/month.$rows" | jq -cn "$sums")" = "$days" ] || fail "the month by $rows is not the sum of its days, $days"
 done
 
 exits 0 sp-usage --day "$month-02"
@@ -98,9 +107,18 @@ import csv, sys
 raw = open(sys.argv[1], "rb").read()
 assert raw.startswith(b"\xef\xbb\xbfvalue,") and raw.endswith(b"\r\n")
 rows = list(csv.DictReader(open(sys.argv[1], encoding="utf-8-sig", newline=""), strict=True))
-guarded = {"'" + text for text in ["=1+1", "+1", "-1", "@SUM(A1)", "\tx", "\rx", " =1", "'x"]}
-assert {row["value"] for row in rows} == guarded | {"", 'a,"b"\nc', "Müller 東京", '],"timestamps":[1]}'}
+guarded = {"'" + text for text in ["=1+1", "+1", "-1", "@SUM(A1)", "\tx", "\rx", " =1", "'x", "007", "1.10", "1e5", "2026-01-02", "12:30", "1234567890123456"]}
+assert {row["value"] for row in rows} == guarded | {"", "17", "0", "2gq.b", 'a,"b"\nc', "Müller 東京", '],"timestamps":[1]}'}
 assert all(row["provisioned_gib_hours"] == "1.0000" and None not in row for row in rows if row["value"])
 END
 exits 1 sh -c "sp-usage --day $month-02 --csv >/dev/full"
+
+# A database that refuses to sum up gives all samples, and the same report.
+refusals() { curl -fs -m 60 "$url/metrics" | awk '/^vm_http_request_errors_total.path="\/api\/v1\/query_range"/ { print $2 }'; }
+[ "$(refusals)" -eq 0 ] || fail "the database has refused to sum up: $(cat "$dir/series.log")"
+kill "$series"
+wait "$series" || true
+start_series -search.maxQueryLen=10
+sp-usage tag tenant --month last --json 2>/dev/null | cmp - "$dir/month.tag tenant" || fail "sums and samples give different reports"
+[ "$(refusals)" -gt 0 ] || fail "the database has summed up after all"
 echo "usage_test: passed"
