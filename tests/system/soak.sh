@@ -15,5 +15,6 @@ SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hol
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
 [ "$(id -u)" -ne 0 ] || "$here/install_test.sh"
+[ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
 [ "$(id -u)" -ne 0 ] || { "$root/tests/style/deps.sh" frr; "$here/routed_test.sh" frr; }
 "$here/web_test.sh" --full
