@@ -158,11 +158,16 @@ Status delete_device(uint32_t number, bool force) {
   return control(ublk::delete_device, number, nullptr, 0, 0, what);
 }
 
-Status resize(uint32_t number, uint64_t size_bytes) {
-  uint64_t features = 0;
-  SP_CHECK(control(ublk::get_features, ublk::any_device, &features, sizeof features, 0,
+Result<uint64_t> features() {
+  uint64_t bits = 0;
+  SP_CHECK(control(ublk::get_features, ublk::any_device, &bits, sizeof bits, 0,
                    "ask for the features of ublk"));
-  if ((features & ublk::feature_update_size) == 0)
+  return bits;
+}
+
+Status resize(uint32_t number, uint64_t size_bytes) {
+  if (check_device(node_of(number), size_bytes).ok()) return ok_status();
+  if (!ublk_resizes())
     return Error(Code::refused,
                  "this kernel cannot resize a ublk device in use (Linux 6.16 can): detach "
                  "the volume and attach it again");
@@ -258,7 +263,7 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
                 SP_CHECK(wait_for(node_of(number)));
                 // The volume may have grown meanwhile. Where that cannot be shown, the device goes
                 // on with the size that its users know.
-                if (!check_device(node_of(number), size).ok()) (void)resize(number, size);
+                (void)resize(number, size);
                 return ok_status();
               },
               std::move(setup->created));
@@ -376,13 +381,16 @@ void Ublk::resized(uint64_t id, Done done) {
 std::string why_no_ublk() {
   if (::access("/dev/ublk-control", F_OK) != 0)
     return "the kernel has no ublk: load the module ublk_drv (Linux 6.5 or later)";
-  uint64_t features = 0;
-  const auto status = control(ublk::get_features, ublk::any_device, &features, sizeof features, 0,
-                              "ask for the features of ublk");
-  if (!status.ok()) return status.error().message();
-  if ((features & wanted_features) != wanted_features)
+  const auto offered = features();
+  if (!offered.ok()) return offered.error().message();
+  if ((*offered & wanted_features) != wanted_features)
     return "this kernel's ublk cannot hand a device to a successor";
   return "";
+}
+
+bool ublk_resizes() {
+  const auto offered = features();
+  return offered.ok() && (*offered & ublk::feature_update_size) != 0;
 }
 
 }  // namespace sp::attach

@@ -43,5 +43,7 @@ class Ublk final : public Driver {
 
 // Empty when this way works on this machine, else why not.
 std::string why_no_ublk();
+// Whether a device in use can take a new size here (Linux 6.16). Blocking.
+bool ublk_resizes();
 
 }  // namespace sp::attach

@@ -3,6 +3,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "attach/nbd_kernel.h"
+#include "attach/ublk.h"
 #include "share/file_system_linux.h"
 #include "share/server_linux.h"
 #include "target/addresses_linux.h"
@@ -22,7 +24,11 @@ Result<std::shared_ptr<Node>> Node::start(io::RealHost& real, NodeOptions option
   std::shared_ptr<Node> node(new Node(real, std::move(options), std::move(ready)));
   SP_TRY(node->lock_, attach::lock_folder(folder, std::chrono::seconds(5)));
   ::chmod(folder.c_str(), 0700);  // users of this node are not clients
-  SP_TRY(auto drivers, attach::make_drivers(real, node->options_.drivers, node->options_.way));
+  auto way = node->options_.way;
+  // A share grows while it is served.
+  if (!way && !attach::ublk_resizes() && attach::why_no_nbd_kernel().empty())
+    way = attach::Way::nbd;
+  SP_TRY(auto drivers, attach::make_drivers(real, node->options_.drivers, way));
   node->devices_ = std::make_unique<attach::AttachManager>(
       real.host(), std::move(drivers),
       attach::AttachOptions{folder + "/dev", folder + "/dev-byid"});

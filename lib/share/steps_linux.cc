@@ -127,6 +127,9 @@ class LinuxSteps final : public Steps {
     const uint64_t size = device_->size_bytes();
     machine_.devices.resized(name_, [this, alive = alive_, size](Status status) {
       if (!*alive) return;
+      if (!status.ok() && status.error().code() == Code::refused)
+        status = Error(Code::refused, "this kernel cannot resize " + node_ +
+                                          " in use: 'sp-share move' makes a new device");
       if (!status.ok()) return end(std::move(status));
       jobs_.run([at = mount_point_, content = content_,
                  size] { return grow_file_system(at, content, size); },

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Shares with real processes, mounts and Debian's ganesha; the client is nfs_tool.cc. guest_nfs.sh has that of Linux.
+# DEVICE: how the name of the block device has to begin. GROWS_BY_A_MOVE=1: the kernel cannot resize it.
 set -euo pipefail
 # shellcheck source=tests/system/share_cluster.sh
 . "$(dirname "$0")/share_cluster.sh"
@@ -59,7 +60,13 @@ kill -9 "${ganesha:?}"
 is_same_but_restarted "the death of ganesha"
 
 at 4 sp-volume resize home 640M >/dev/null
+if [ -n "${GROWS_BY_A_MOVE:-}" ]; then
+  wait_for '[[ $(field home trouble) == *"sp-share move"* ]]'
+  share move home >/dev/null
+fi
 wait_for has_grown
+wait_for 'served home && [ -z "$(field home trouble)" ]'
+[[ $(left_by) == *"/dev/${DEVICE:-}"* ]] || fail "the share is not on /dev/${DEVICE:-}: $(left_by)"
 
 # sp-nfs alone stands still. Its ganesha runs, and does not answer even a client that is connected, reaches it, and asks what needs no disk.
 cat >"$dir/ping.sh" <<'END'
