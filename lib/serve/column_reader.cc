@@ -97,12 +97,12 @@ void ColumnReader::Read::start() {
   for (uint32_t at = 0; at < sources_.size(); ++at) {
     Source& source = sources_[at];
     source.disk = band->columns[at < band->columns.size() ? at : at - map::parity_columns];
-    if (!context_.map().disk_serves(source.disk))
-      source.reach = source.disk == 0 ? Got::never : Got::away;
+    if (!context_.map().disk_serves(source.disk)) source.reach = Got::away;
+    if (source.disk == 0 || (wish_.from_data && at >= k_)) source.reach = Got::never;
   }
   if (sources_[own()].disk == wish_.damaged_on)
     for (const uint16_t block : wish_.blocks) sources_[own()].lacks.set(block);
-  head_ = reader_.known_head(key());
+  if (!wish_.from_data) head_ = reader_.known_head(key());
   if (head_ && head_->members.size() != k_) head_.reset();
   result_.data = Buffer::allocate(wish_.blocks.size() * limits::block_bytes);
   result_.crcs.resize(wish_.blocks.size());

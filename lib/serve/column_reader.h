@@ -48,7 +48,8 @@ class ColumnReader {
     // have. It is believed when that is `all` blocks. Else it serves only for blocks of which their
     // own column still knows the checksum.
     uint16_t shift = 0, all = 0;
-    DiskId damaged_on = 0;  // it is not asked for these blocks
+    DiskId damaged_on = 0;   // it is not asked for these blocks
+    bool from_data = false;  // alone: no column of parity is asked for anything
   };
   void read(Wish wish, Done done);
 

@@ -1,7 +1,6 @@
 #include "serve/columns.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "base/planted.h"
 #include "serve/records.h"
@@ -102,8 +101,17 @@ struct Columns::Fetch : std::enable_shared_from_this<Fetch> {
   }
 };
 
+struct Columns::Put {
+  std::shared_ptr<LocalDisk> disk;
+  Shelf shelf;
+  map::Column column;
+  ObjectId object;
+  Piece piece;
+  Stored done;
+};
+
 Columns::Columns(Context& context) : context_(context) {
-  on_touch = on_change = on_doubt = [](DiskId, map::Column, const stripe::Stripe&) {};
+  on_touch = on_change = on_doubt = on_scrubbed = [](DiskId, map::Column, const stripe::Stripe&) {};
   context.exchange.serve<wire::PutColumn>([this](const wire::PutColumn& request, Buffer data,
                                                  const Exchange::Answer<wire::PutColumn>& answer) {
     answer_put(request, std::move(data),
@@ -177,7 +185,7 @@ void Columns::answer_put(const wire::PutColumn& request, Buffer data, const Stor
       request.crcs.size() != request.blocks.size() ||
       data.size() != request.blocks.size() * limits::block_bytes)
     return refuse("was given blocks, checksums and data that do not fit together");
-  put(*seat, {what.stripe, what.head, request.blocks, request.crcs, std::move(data), {}}, done);
+  put(*seat, {what.stripe, what.head, request.blocks, request.crcs, std::move(data)}, done);
 }
 
 void Columns::put(const Seat& seat, Piece piece, Stored done) {
@@ -214,43 +222,50 @@ void Columns::store(const Seat& seat, Piece piece, Stored done) {
   // What is not listed would be removed: the pieces before this one.
   for (uint16_t block = 0; block < limits::blocks_per_object; ++block)
     state.blocks.push_back({block, state.changed, 0});
-  std::vector<uint16_t> carried, lost;
-  stripe::BlockSet given;
-  Buffer data = piece.lost.none() ? piece.data : Buffer::allocate(piece.data.size());
-  for (size_t i = 0; i < piece.blocks.size(); ++i) {
-    const uint16_t block = piece.blocks[i];
-    state.blocks[block].crc = piece.crcs[i];
-    given.set(block);
-    if (piece.lost.any() && !piece.lost[block])
-      std::memcpy(data.data() + carried.size() * limits::block_bytes,
-                  block_of(piece.data.bytes(), i).data(), limits::block_bytes);
-    (piece.lost[block] ? lost : carried).push_back(block);
-  }
-  const Shelf shelf = shelf_of(seat, piece.stripe);
-  Use& use = uses_[shelf];
-  use.number = piece.stripe.number;
+  for (size_t i = 0; i < piece.blocks.size(); ++i)
+    state.blocks[piece.blocks[i]].crc = piece.crcs[i];
+  const auto put =
+      std::make_shared<Put>(Put{seat.disk.shared_from_this(), shelf_of(seat, piece.stripe),
+                                seat.column, state.object, std::move(piece), std::move(done)});
+  Use& use = uses_[put->shelf];
+  use.number = state.changed;
   ++use.calls;
-  on_touch(shelf.disk, seat.column, piece.stripe);
-  const auto stored = std::make_shared<std::function<void(const Status&)>>(
-      [this, keep = seat.disk.shared_from_this(), shelf, column = seat.column, given,
-       what = piece.stripe, head = piece.head, done = std::move(done)](const Status& status) {
-        release(shelf);
-        keep->store->forget_tombstones(shelf.set, all_drops);
-        on_touch(shelf.disk, column, what);
-        on_change(shelf.disk, column, what);
-        if (!status.ok()) {
-          const bool full = status.error().code() == Code::no_space;
-          return done(put_refused(full ? ColumnStatus::no_space : ColumnStatus::away, shelf.disk,
-                                  "does not take it: " + status.error().message()));
-        }
-        const auto now = seat_of(context_, shelf.disk, column);
-        if (!now || !now->is_open() || removing_.contains({shelf.disk, shelf.set}) ||
-            (given & ~now->present(what, head)).any())
-          return done(put_refused(ColumnStatus::away, shelf.disk, "has not kept it"));
-        done({ColumnStatus::ok, {}});
+  on_touch(seat.disk.id, seat.column, put->piece.stripe);
+  const std::span<const uint16_t> given = put->piece.blocks, none;
+  const bool lost = put->piece.lost;
+  seat.disk.store->apply_recovered(
+      state, lost ? none : given, lost ? given : none, std::move(put->piece.data),
+      [this, put](const Status& status) {
+        put->disk->store->forget_tombstones(put->shelf.set, all_drops);
+        if (!status.ok()) return stored(*put, status.error());
+        put->disk->store->object_state(
+            put->object, [this, put](const Result<store::ObjectState>& now) { stored(*put, now); });
       });
-  seat.disk.store->apply_recovered(state, carried, lost, std::move(data),
-                                   [stored](const Status& status) { (*stored)(status); });
+}
+
+// A store keeps what it has in that version, and says nothing: that may be other content.
+void Columns::stored(const Put& put, const Result<store::ObjectState>& state) {
+  const DiskId id = put.shelf.disk;
+  const Piece& piece = put.piece;
+  release(put.shelf);
+  on_touch(id, put.column, piece.stripe);
+  on_change(id, put.column, piece.stripe);
+  if (!state.ok()) {
+    const bool full = state.error().code() == Code::no_space;
+    return put.done(put_refused(full ? ColumnStatus::no_space : ColumnStatus::away, id,
+                                "does not take it: " + state.error().message()));
+  }
+  size_t kept = 0;
+  for (const store::BlockState& block : state->blocks)
+    if (kept < piece.blocks.size() && block.block == piece.blocks[kept] &&
+        block.version == piece.stripe.number && block.crc == piece.crcs[kept])
+      ++kept;
+  const auto seat = seat_of(context_, id, put.column);
+  if (!seat || !seat->is_open() || removing_.contains({id, put.shelf.set}))
+    return put.done(put_refused(ColumnStatus::away, id, "is not that column any more"));
+  if (kept < piece.blocks.size())
+    return put.done(put_refused(ColumnStatus::occupied, id, "has other blocks under that number"));
+  put.done({ColumnStatus::ok, {}});
 }
 
 void Columns::drop(const Seat& seat, const stripe::Stripe& stripe,

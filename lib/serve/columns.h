@@ -26,8 +26,8 @@ class Columns {
     bool head = false;
     std::vector<uint16_t> blocks;  // ascending
     std::vector<uint64_t> crcs;
-    Buffer data;            // one block for each
-    stripe::BlockSet lost;  // of them: nobody has the content, they are stored as damaged
+    Buffer data;        // one block for each, or
+    bool lost = false;  // nobody has their content: they are stored as damaged
   };
   using Stored = std::function<void(const wire::PutColumnReply&)>;
   using Event = std::function<void(DiskId, map::Column, const stripe::Stripe&)>;
@@ -35,8 +35,9 @@ class Columns {
   explicit Columns(Context& context);
 
   Event on_touch;
-  Event on_change;  // blocks have come or gone
-  Event on_doubt;   // the shelf may hold what nobody needs, or too little
+  Event on_change;    // blocks have come or gone
+  Event on_doubt;     // the shelf may hold what nobody needs, or too little
+  Event on_scrubbed;  // and its parity is to be computed again
 
   // Sees to the set record, which says `recovering` while the disk is only to be the column. False:
   // something has to be removed first.
@@ -63,6 +64,7 @@ class Columns {
     bool drops = false;
   };
   struct Fetch;
+  struct Put;
   using SetOnDisk = std::pair<DiskId, SetId>;
 
   std::optional<Seat> asked_seat(const wire::ColumnObject& what);
@@ -70,6 +72,7 @@ class Columns {
   void answer_fetch(const wire::FetchColumn& request, Exchange::Answer<wire::FetchColumn> answer);
   wire::PutColumnReply admit(const Seat& seat, const stripe::Stripe& stripe);
   void store(const Seat& seat, Piece piece, Stored done);
+  void stored(const Put& put, const Result<store::ObjectState>& state);
   void remove(LocalDisk& disk, SetId set);
   bool is_dropping(const Seat& seat, const stripe::Stripe& stripe) const;
   void release(const Shelf& shelf);

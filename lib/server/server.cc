@@ -74,6 +74,7 @@ void ServerImpl::tick() {
   for (auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->keeper && context_.holds(id)) disk->keeper->tick(context_.map());
   care_for_disks();
+  keeper_.tick();
   ++ticks_;
   admission_.turn_over();
   if (ticks_ % admission_ticks == 0) admission_.tick(context_.disks.size());
@@ -135,6 +136,7 @@ member::Report ServerImpl::make_report() {
   }
   report_care(report);
   report_coding(report);
+  report.news.coding.columns = keeper_.news();
   for (const auto& [set, primary] : primaries_) {
     primary->upkeep().add_tasks(tasks);
     if (const std::string text = primary->waits_for(); !text.empty())
@@ -179,6 +181,7 @@ std::string ServerImpl::open_work() const {
     if (const uint64_t calls = disk->store->stats().calls_open; calls > 0)
       add("store of disk " + std::to_string(id), std::to_string(calls) + " calls");
   }
+  add("keeper", keeper_.open_work());
   add("columns", context_.columns->open_work());
   if (const size_t open = context_.column_reader->reads_open(); open > 0)
     add("reader of columns", std::to_string(open) + " reads");

@@ -135,6 +135,7 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
                  {{"disk", disk->id}, {"path", path}, {"sets", disk->replicas.size()}});
   context_.disks.emplace(disk->id, std::move(disk));
   for (const auto& [set, set_row] : context_.map().sets) update_set(set);
+  keeper_.disk_opened();
   register_disks();
 }
 
@@ -277,6 +278,7 @@ void ServerImpl::remove_if_deleted(LocalDisk& disk, VolumeId volume) {
   if (!removing_volumes_.emplace(disk.id, volume).second) return;
   disk.store->remove_volume(volume, [this, id = disk.id, volume](Status) {
     removing_volumes_.erase({id, volume});
+    if ((volume & map::hole_bit) != 0) keeper_.layer_removed(id);
   });
 }
 

@@ -52,6 +52,14 @@ void ServerImpl::answer_digest(const Links::Peer& from, const wire::Message& mes
   reply(refusal);
 }
 
+void ServerImpl::answer_check(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::CheckColumn>(message.body);
+  if (!body) return context_.links.close(from.link);
+  keeper_.compare(*body, [this, link = from.link, request = message.request](const auto& reply) {
+    answer(link, request, MessageType::check_column_reply, reply);
+  });
+}
+
 void ServerImpl::answer_statistics(const Links::Peer& from, uint64_t request) {
   const Counters& counters = context_.counters;
   wire::StatisticsReply reply;
@@ -90,6 +98,7 @@ void ServerImpl::answer_usage(const Links::Peer& from, const wire::Message& mess
 
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   if (message.type == MessageType::digest) return answer_digest(from, message);
+  if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);
   ClientRequest request;
   request.link = from.link;

@@ -14,6 +14,7 @@
 #include "serve/strangers.h"
 #include "server/server.h"
 #include "upkeep/coder.h"
+#include "upkeep/keeper.h"
 
 namespace sp::server {
 
@@ -80,6 +81,7 @@ class ServerImpl final : public Server {
   void handle_client(const Links::Peer& from, wire::Message message);
   void serve_client(ClientRequest request);
   void answer_digest(const Links::Peer& from, const wire::Message& message);
+  void answer_check(const Links::Peer& from, const wire::Message& message);
   void answer_usage(const Links::Peer& from, const wire::Message& message);
   void answer_statistics(const Links::Peer& from, uint64_t request);
   void handle_copy(const Links::Peer& from, wire::Message message);
@@ -103,6 +105,7 @@ class ServerImpl final : public Server {
   DiskGuard guard_;
   Detours detours_;
   upkeep::Coder coder_;
+  upkeep::Keeper keeper_{context_};
   std::map<SetId, std::shared_ptr<Primary>> primaries_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
   uint32_t opening_ = 0;

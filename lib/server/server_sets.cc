@@ -40,6 +40,7 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
     }
   }
   context_.facts.map_changed(context_.map(), changes);
+  keeper_.map_changed(changes);
   if (peers) update_peers();
   if (all_sets) {
     std::vector<SetId> gone;

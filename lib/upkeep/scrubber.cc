@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
+#include "serve/columns.h"
 #include "serve/places.h"
 #include "serve/repair.h"
 
@@ -180,6 +181,7 @@ bool Scrubber::next_piece(Piece& piece) {
   if (block_next_ == present_.size()) {
     in_object_ = false;
     ++object_next_;
+    if (stripe::kind_of(object) == stripe::Kind::parity) parity_was_read(set, object);
     disk::DiskNotes notes = disk_.keeper->notes();
     notes.scrub_at = object.packed();
     disk_.keeper->note(notes);
@@ -194,6 +196,19 @@ bool Scrubber::next_piece(Piece& piece) {
   }
   block_next_ = uint32_t{piece.first} + piece.count;
   return true;
+}
+
+// It is as it was written; whether that was right only its data can tell. Others in each pass.
+void Scrubber::parity_was_read(SetId set, ObjectId object) {
+  const auto seat = seat_of(context_, disk_, set);
+  const Version number = disk_.store->changed(object);
+  const uint32_t one_in = context_.tuning.parity_checked_one_in;
+  const auto pass = static_cast<uint64_t>(disk_.keeper->notes().scrub_begun_ms);
+  if (!seat || number.is_zero() || one_in == 0 ||
+      mix64(mix64(pass) ^ number.packed()) % one_in != 0)
+    return;
+  context_.columns->on_scrubbed(disk_.id, seat->column,
+                                stripe::stripe_of(object, number, seat->k()));
 }
 
 void Scrubber::read(const Piece& piece, bool again) {

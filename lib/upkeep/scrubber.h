@@ -53,6 +53,7 @@ class Scrubber final : public Scrubbing {
   bool look_again();
   void find_objects();
   bool next_piece(Piece& piece);
+  void parity_was_read(SetId set, ObjectId object);
   void read(const Piece& piece, bool again);
   void was_read(const Reading& reading, const Status& status);
   void leave(const Piece& piece, bool lost);

@@ -1,5 +1,6 @@
 #include "wire/stripe_messages.h"
 
+#include "wire/check_messages.h"
 #include "wire/codec.h"
 
 namespace sp::wire {
@@ -54,6 +55,12 @@ SP_FIELDS(ListStripesReply) {
 }
 SP_FIELDS(LookAt) { c(m.column), c(m.disk), c.list(m.units, proposals_max); }
 
+SP_FIELDS(CheckColumn) { c(m.column), c(m.disk), c(m.from); }
+SP_FIELDS(CheckColumnReply) {
+  c(m.ok), c(m.to), c(m.compared), c(m.differing), c(m.left_out), c.text(m.text, stripe_text_max);
+}
+
 SP_STRIPE_MESSAGES(SP_ENCODE_DECODE)
+SP_CHECK_MESSAGES(SP_ENCODE_DECODE)
 
 }  // namespace sp::wire
