@@ -1,5 +1,5 @@
 // sp-compare: whether all copies of every disk set are equal, by digests over everything that they
-// hold.
+// hold, and whether the parity of every stripe is that of its data.
 //   sp-compare [--timeout DURATION]
 // Exit codes: 0 equal; 9 copies differ; 6 no answer in time; others: sp(7).
 #include <fmt/format.h>
@@ -26,16 +26,18 @@ Status print(const client::Comparison& result, const cli::OutputOptions& output)
                     {"copies", "COPIES"},
                     {"blocks", "BLOCKS"},
                     {"degraded", "DEGRADED"},
-                    {"differing", "DIFFERING"}});
+                    {"differing", "DIFFERING"},
+                    {"stripes", "STRIPES"},
+                    {"stripes_left_out", "LEFT-OUT"}});
   table.add({result.sets, result.copies, result.blocks, result.degraded,
-             uint64_t{result.differences.size()}});
+             uint64_t{result.differences.size()}, result.stripes, result.stripes_left_out});
   table.print(output);
   std::string text;
   bool silent = true;
   for (const auto& difference : result.differences) {
     silent = silent && difference.silent;
-    text += fmt::format("\nset {} of allocation group {}: {}", difference.set.index,
-                        difference.set.group, difference.what);
+    text += fmt::format("\n{} {} of allocation group {}: {}", difference.of_band ? "band" : "set",
+                        difference.set.index, difference.set.group, difference.what);
   }
   if (text.empty()) return {};
   if (silent)
@@ -55,12 +57,20 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   auto running = std::make_shared<Running>();
   Running* const raw = running.get();
   raw->servers = client::make_servers(daemon.host(), options.key, options.self);
+  raw->deadline = std::make_unique<io::Timer>(daemon.host().reactor);
+  const auto wait_anew = [raw, &daemon, timeout] {
+    raw->deadline->arm(timeout, [&daemon] {
+      daemon.finish(Error(Code::timed_out,
+                          "compare copies: no answer in time; is there quorum? see sp-status"));
+    });
+  };
   member::Member::Events events;
-  events.map_changed = [raw, &daemon, &output](const std::vector<map::Change>&) {
+  events.map_changed = [raw, &daemon, &output, wait_anew](const std::vector<map::Change>&) {
     if (raw->comparing || raw->member->map().index == 0) return;
     raw->comparing = client::Comparing::start(
         daemon.host(), *raw->member, raw->servers,
-        [&daemon, &output](client::Comparison result) { daemon.finish(print(result, output)); });
+        [&daemon, &output](client::Comparison result) { daemon.finish(print(result, output)); },
+        wait_anew);
   };
   events.make_report = [raw] {
     member::Report report;
@@ -72,18 +82,14 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     if (!status.ok() && status.error().code() == Code::not_authorised)
       daemon.finish(Error(status.error()).with("compare copies with the key in " + key));
   });
-  raw->deadline = std::make_unique<io::Timer>(daemon.host().reactor);
-  raw->deadline->arm(timeout, [&daemon] {
-    daemon.finish(Error(Code::timed_out,
-                        "compare copies: no answer in time; is there quorum? see sp-status"));
-  });
+  wait_anew();
   return std::shared_ptr<void>(std::move(running));
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-compare", "Compare the copies of every disk set.");
+  cli::Options options("sp-compare", "Compare the copies of every disk set, and parity with data.");
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   cli::DaemonOptions service;

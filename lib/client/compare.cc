@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 
+#include "client/compare_stripes.h"
 #include "client/servers.h"
 #include "wire/data_messages.h"
 
@@ -19,10 +20,12 @@ constexpr size_t sets_in_flight_max = 32;
 class Work final : public Comparing {
  public:
   Work(io::Host& host, member::Member& member, std::shared_ptr<Servers> servers,
-       Callback<void(Comparison)> done)
-      : member_(member),
+       Callback<void(Comparison)> done, std::function<void()> progress)
+      : host_(host),
+        member_(member),
         servers_(std::move(servers)),
         done_(std::move(done)),
+        progress_(std::move(progress)),
         turn_(host.reactor),
         anchor_(std::make_shared<Work*>(this)) {
     for (const auto& [id, row] : member.map().sets) {
@@ -49,13 +52,17 @@ class Work final : public Comparing {
   };
 
   void more() {
+    if (stripes_) return;
     while (!todo_.empty() && in_flight_ < sets_in_flight_max) {
       const Task task = todo_.front();
       todo_.pop_front();
       ask(task);
     }
-    if (todo_.empty() && in_flight_ == 0 && later_.empty())
-      return done_.call_once(std::move(result_));
+    if (todo_.empty() && in_flight_ == 0 && later_.empty()) {
+      stripes_ = compare_stripes(host_, member_, servers_, std::move(result_), progress_,
+                                 std::move(done_));
+      return;
+    }
     if (!turn_.armed() && !later_.empty()) {
       turn_.arm(pause, [this] {
         todo_.insert(todo_.end(), later_.begin(), later_.end());
@@ -123,9 +130,12 @@ class Work final : public Comparing {
     more();
   }
 
+  io::Host& host_;
   member::Member& member_;
   std::shared_ptr<Servers> servers_;
   Callback<void(Comparison)> done_;
+  std::function<void()> progress_;
+  std::unique_ptr<Comparing> stripes_;
   Comparison result_;
   std::deque<Task> todo_;
   std::vector<Task> later_;
@@ -138,8 +148,10 @@ class Work final : public Comparing {
 
 std::unique_ptr<Comparing> Comparing::start(io::Host& host, member::Member& member,
                                             std::shared_ptr<Servers> servers,
-                                            Callback<void(Comparison)> done) {
-  return std::make_unique<Work>(host, member, std::move(servers), std::move(done));
+                                            Callback<void(Comparison)> done,
+                                            std::function<void()> progress) {
+  return std::make_unique<Work>(host, member, std::move(servers), std::move(done),
+                                std::move(progress));
 }
 
 }  // namespace sp::client
