@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "base/checksum.h"
+#include "base/client_id.h"
 #include "base/planted.h"
 #include "base/probe.h"
 #include "store/listed.h"
@@ -193,7 +194,28 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
   return Taken::yes;
 }
 
+// A primary's own record, of holes or a note, keeps what follows it from uncovering old content. A
+// later primary decides whatever any copy holds: so nothing passes such a record that was refused.
 StoreImpl::Taken StoreImpl::take_prepare(Operation& operation, uint32_t pages_limit) {
+  const WriteRecord& record = operation.record;
+  SetState* const set = state_.find_set(record.set);
+  if (set != nullptr && set->refused > set->decided && record.version > set->refused &&
+      !SP_PLANTED_BUG(store_passes_refused_record)) {
+    operation.outcome = Error(Code::no_space, "there was no room for an earlier write");
+    return Taken::yes;
+  }
+  const Taken taken = take_write(operation, pages_limit);
+  if (set == nullptr || taken == Taken::wait) return taken;
+  if (operation.outcome.ok()) {
+    if (record.version == set->refused) set->refused = {};
+  } else if (record.operation.client == servers_client &&
+             operation.outcome.error().code() == Code::no_space) {
+    set->refused = record.version;
+  }
+  return taken;
+}
+
+StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limit) {
   const WriteRecord& record = operation.record;
   const size_t blocks = record.kind == WriteKind::data ? record.block_count : 0;
   const size_t bytes =

@@ -326,6 +326,7 @@ void State::decide(SetId id, Version up_to) {
 void State::begin_drop(SetId id) {
   SetState& state = set(id);
   state.drops_queued++;
+  state.refused = {};
   for (Undecided& write : state.undecided) state.dropping.push_back(std::move(write));
   state.undecided.clear();
 }
@@ -348,6 +349,7 @@ void State::finish_drop(SetId id, uint64_t lsn) {
 
 void State::put_set(const SetRecord& record, uint64_t lsn) {
   SetState& state = set(record.set);
+  if (!state.record || state.record->epoch != record.epoch) state.refused = {};
   state.record = record;
   state.record_lsn = lsn;
 }

@@ -5,9 +5,9 @@
 //  - A write is first *prepared*: durable, but not visible. `decide` makes all prepared writes of a
 //    set up to a version visible, in order; that is remembered lazily: after a crash a decided
 //    write may be found undecided again, never the other way round.
-//  - Prepares of one Store are acknowledged in the order in which they were given. A prepare whose
-//    version is not newer than a version of the same block that is already stored is acknowledged
-//    and dropped (retries and recovery may overlap).
+//  - Prepares are acknowledged in the order given. One that is not newer than what a block has is
+//    acknowledged and dropped (retries and recovery may overlap). While one of a primary's own has
+//    found no room, later ones of its set and epoch find none.
 //  - A read sees decided data only, verifies CRC-64, version and identity of every block, and never
 //    returns anything unverified.
 //  - After a crash: every acknowledged prepare, set record and discard is there, nothing else is

@@ -94,6 +94,7 @@ class StoreImpl final : public Store {
   void wake(), pump(), form_round(), log_decides();
   Taken take(Operation& operation, uint32_t pages_limit);
   Taken take_prepare(Operation& operation, uint32_t pages_limit);
+  Taken take_write(Operation& operation, uint32_t pages_limit);
   Taken take_recover(Operation& operation, uint32_t pages_limit);
   Taken take_repair(Operation& operation, uint32_t pages_limit);
   Taken get_slots(size_t count, std::vector<uint32_t>& slots, Status& outcome);
@@ -105,8 +106,7 @@ class StoreImpl final : public Store {
   void apply(Operation& operation);
   void complete(std::vector<Operation*>& operations);
   void settle_commits(), release_slots(), arm_lazy();
-  bool waits_for_removal(const Operation& operation) const;
-  bool begin_removal(Operation& operation);
+  bool waits_for_removal(const Operation& operation) const, begin_removal(Operation& operation);
   void take_removal(uint32_t pages_limit, bool says_again);
   void apply_removal(const Operation& operation);
   void decided(SetId set), fail(Error error);

@@ -1,6 +1,7 @@
 // The store's promises on a disk that works: visibility, order, reopening, refusals.
 #include <doctest/doctest.h>
 
+#include "base/client_id.h"
 #include "crash/store/store_rig.h"
 
 using namespace sp;
@@ -180,6 +181,35 @@ TEST_CASE("a complete copy takes what was ordered, also when the disk is full fo
   rig.store->decide(set, Version(1, 3));
   CHECK(rig.read(object, 300).holds(2));
   CHECK(rig.store->space().blocks_used == 200);
+}
+
+TEST_CASE("a discard does not pass the primary's own record that found no room") {
+  FakeMedium medium = StoreRig::formatted(small_layout(128, 200));
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put_set({set, 1, false, {}}).ok());
+  REQUIRE(rig.write(object, 0, 199, Version(1, 1), 1).ok());
+  REQUIRE(rig.write({8, 0}, 0, 1, Version(1, 2), 2).ok());
+  rig.store->decide(set, Version(1, 2));
+  const auto write_own = [&] {
+    const Buffer data = Buffer::zeroed(limits::block_bytes);
+    const std::vector<uint64_t> crcs{crc64(data.bytes())};
+    auto own = StoreRig::record(store::WriteKind::data, object, 300, 1, Version(1, 3));
+    own.operation.client = servers_client;
+    return rig.blocking(
+        [&](store::Store::Done done) { rig.store->prepare(own, crcs, data, 0, std::move(done)); });
+  };
+  REQUIRE(write_own().error().code() == Code::no_space);
+  const Status passed = rig.discard(object, 0, 1, Version(1, 4));
+  REQUIRE_FALSE(passed.ok());
+  CHECK(passed.error().code() == Code::no_space);
+  CHECK(rig.store->undecided(set).empty());
+  SUBCASE("until that is taken") {
+    REQUIRE(rig.remove_volume(8).ok());
+    REQUIRE(write_own().ok());
+  }
+  SUBCASE("or another epoch begins") { REQUIRE(rig.put_set({set, 2, false, {}}).ok()); }
+  CHECK(rig.discard(object, 0, 1, Version(1, 4)).ok());
 }
 
 TEST_CASE("a removed set does not come back with a version that was decided just before") {
