@@ -69,6 +69,8 @@ void Loans::lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& 
     if (known->step != Step::copying) reply(*known, LendStatus::ok);
     return;
   }
+  // The column keeps what it has under a number: a second loan would give back newer content.
+  if (request.mode == wire::LendMode::again) return say(LendStatus::refused, "a loan has ended");
   if (std::string why = why_not_lent(request); !why.empty())
     return say(LendStatus::refused, std::move(why));
   if (!set_.notes().ready(object)) return say(LendStatus::working, "");

@@ -24,7 +24,7 @@ class Loans {
  public:
   explicit Loans(MemberSet& set) : set_(set) {}
 
-  // Of all modes but thaw. It may be asked again while it answers `working`.
+  // Of all modes but thaw. A number is lent once: what answers `working` is asked `again`.
   void lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& answer);
   void seal(const wire::Seal& request);
   wire::ListStripesReply list(const wire::ListStripes& request);  // loans_list.cc

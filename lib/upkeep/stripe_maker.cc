@@ -48,7 +48,9 @@ void StripeMaker::tick() {
   if (!ended_) return;
   const bool stands = open_ == 0 || context_.now() - moved_ >= context_.tuning.loan_max;
   if (stands) return end(false, "a disk of the band does not get on");
-  for (const uint32_t position : std::exchange(ask_again_, {})) ask_member(position);
+  const bool same = mode_ == LendMode::ask || SP_PLANTED_BUG(coder_lends_number_twice);
+  for (const uint32_t position : std::exchange(ask_again_, {}))
+    ask_member(position, same ? mode_ : LendMode::again);
 }
 
 void StripeMaker::ask_members(LendMode mode) {
@@ -57,13 +59,13 @@ void StripeMaker::ask_members(LendMode mode) {
   for (uint32_t position = 0; position < k_; ++position) {
     if (!members_[position]) continue;
     ++open_;
-    ask_member(position);
+    ask_member(position, mode);
   }
 }
 
-void StripeMaker::ask_member(uint32_t position) {
+void StripeMaker::ask_member(uint32_t position, LendMode mode) {
   const wire::Lend request{set_at(position), band_.revision, *members_[position],
-                           stripe_.number,   stripe_.shelf,  mode_};
+                           stripe_.number,   stripe_.shelf,  mode};
   ask(leader_of(context_, request.set), request, {},
       [this, position](const wire::LendReply& reply, const Buffer&) {
         member_answered(position, reply);

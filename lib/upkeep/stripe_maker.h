@@ -36,7 +36,7 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   template <class Request, class Then>
   void ask(ServiceId server, const Request& request, Buffer data, Then then);
   void ask_members(wire::LendMode mode);
-  void ask_member(uint32_t position);
+  void ask_member(uint32_t position, wire::LendMode mode);
   void member_answered(uint32_t position, const wire::LendReply& reply);
   void surveyed();
   void lent();

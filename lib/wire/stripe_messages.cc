@@ -19,7 +19,7 @@ SP_FIELDS(Propose) { c(m.set), c.list(m.units, proposals_max); }
 
 SP_FIELDS(Lend) {
   c(m.set), c(m.revision), c(m.object), c(m.number), c.ranged(m.shelf, 0, stripe::shelves - 1);
-  c.ranged(m.mode, 0, static_cast<uint64_t>(LendMode::thaw));
+  c.ranged(m.mode, 0, static_cast<uint64_t>(LendMode::again));
 }
 SP_FIELDS(UsedShelf) { c(m.number), c.ranged(m.shelf, 0, stripe::shelves - 1), c(m.all); }
 SP_FIELDS(LendReply) {

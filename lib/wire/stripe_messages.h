@@ -28,6 +28,7 @@ enum class LendMode : uint8_t {
   plain,  // what is plain and quiet
   all,    // and what is coded and counts
   thaw,   // no loan: what is coded becomes plain, by and by
+  again,  // after `working`: it opens no loan
 };
 enum class LendStatus : uint8_t { ok, working, refused };  // working: ask again
 struct UsedShelf {
