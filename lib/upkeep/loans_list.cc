@@ -73,8 +73,12 @@ void Loans::add_listed(ObjectId object, uint32_t k, std::vector<wire::ListedStri
            part.rows,
            static_cast<uint16_t>((part.blocks & ~above).count())});
   }
-  if (loan != loans_.end() && !SP_PLANTED_BUG(list_without_loans))
-    add({loan->second.stripe, set_.shift(object)});
+  if (loan == loans_.end() || SP_PLANTED_BUG(list_without_loans)) return;
+  const Loan& lent = loan->second;
+  if (lent.step < Step::noted) return add({lent.stripe, set_.shift(object)});
+  // Its note may be decided without a later one that names it no more: a new column has to make it.
+  add({lent.stripe, set_.shift(object), static_cast<uint16_t>((lent.plain | lent.coded).count()),
+       lent.all, lent.rows});
 }
 
 }  // namespace sp::upkeep
