@@ -32,7 +32,7 @@ sp_fuzz(connection SOURCES wire/connection.cc wire/frame.cc wire/handshake.cc US
 sp_fuzz(agreed SOURCES map/codec.cc map/command_codec.cc map/lineage.cc map/set_rules.cc raft/message.cc raft/types.cc beacon/consensus.cc
   state/state.cc state/apply.cc state/apply_attachments.cc state/apply_config.cc state/apply_membership.cc state/apply_nodes.cc
   state/apply_sets.cc state/apply_snapshots.cc state/apply_volumes.cc state/apply_exports.cc state/apply_portals.cc map/target_rules.cc map/network.cc
-  state/layers.cc USES beacon)
+  state/layers.cc state/apply_coding.cc map/bands.cc map/band_rules.cc USES beacon)
 sp_fuzz(log SOURCES beacon/raft_log.cc beacon/raft_log_open.cc beacon/raft_log_format.cc beacon/snapshot_file.cc raft/log.cc USES beacon)
 sp_fuzz(nbd SOURCES attach/nbd_connection.cc attach/nbd_transmission.cc attach/nbd_protocol.cc attach/unaligned.cc USES attach)
 sp_fuzz(scsi SOURCES scsi/unit.cc scsi/server.cc scsi/operations.cc scsi/blocks.cc scsi/copy.cc scsi/inquiry.cc scsi/mode.cc scsi/reservations.cc

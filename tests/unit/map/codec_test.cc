@@ -35,6 +35,8 @@ Map full_map() {
   map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394};
   map.reservations[3] = {3, 4, 2, 1, "a", {{"a", 5}}};
   map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
+  map.codings[1] = {1, 2, 50, 4096, 70, 13};
+  map.bands[{1, 1}] = {{1, 1}, 71, {10, 0, 12, 13}, {10, 11, 12, 0}};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
@@ -225,6 +227,18 @@ TEST_CASE("a change whose key is not its row's, or that removes the cluster, is 
   CHECK_FALSE(apply(map, changes[1]));
   changes[0].row.reset();
   CHECK_FALSE(apply(map, changes[0]));
+}
+
+TEST_CASE("a coding without a scheme, or a band that has not the columns of one, is refused") {
+  Map no_scheme = full_map(), uneven = full_map(), narrow = full_map(), follower;
+  no_scheme.codings.at(1).data = 0;
+  uneven.bands.at({1, 1}).wanted.pop_back();
+  narrow.bands.at({1, 1}) = {{1, 1}, 71, {10}, {10}};
+  for (const Map* map : {&no_scheme, &uneven, &narrow}) {
+    CHECK_FALSE(decode_map(encode(*map, true)).has_value());
+    const auto is_taken = [&follower](const Change& change) { return apply(follower, change); };
+    CHECK_FALSE(std::ranges::all_of(rows(*map), is_taken));
+  }
 }
 
 TEST_CASE("damaged maps and changes are refused or are other maps, never worse") {

@@ -96,6 +96,26 @@ TEST_CASE("a state without a database does all that one with a database does") {
   }
 }
 
+TEST_CASE("codings and bands are in the database, and leave it") {
+  const Folder folder;
+  for (const size_t bands : {8, 0}) {
+    auto state = std::move(State::create_empty(folder.file)).value();
+    fill(*state, 1);
+    const auto agree = [&state](const Command& command) {
+      REQUIRE(state->apply(state->applied_index() + 1, command).status.ok());
+    };
+    agree(RaiseFeatureLevel{level_of_coding});
+    agree(SetCoding{1, 2});
+    agree(SetCoding{1, 0});
+    if (bands == 0) agree(SpliceLayers{{state->map().codings.at(1).ending}});
+    const uint64_t hash = state->content_hash();
+    state.reset();
+    const auto shown = State::open(folder.file);
+    REQUIRE(shown.ok());
+    CHECK(((*shown)->content_hash() == hash && (*shown)->map().bands.size() == bands));
+  }
+}
+
 TEST_CASE("whatever lies in place of the database, a start makes it anew") {
   Folder folder, other;
   {
