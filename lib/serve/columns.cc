@@ -112,6 +112,7 @@ struct Columns::Put {
 
 Columns::Columns(Context& context) : context_(context) {
   on_touch = on_change = on_doubt = on_scrubbed = [](DiskId, map::Column, const stripe::Stripe&) {};
+  on_lost = [](const Seat&, const stripe::Stripe&, const auto& then) { then(true); };
   context.exchange.serve<wire::PutColumn>([this](const wire::PutColumn& request, Buffer data,
                                                  const Exchange::Answer<wire::PutColumn>& answer) {
     answer_put(request, std::move(data),

@@ -38,6 +38,10 @@ class Columns {
   Event on_change;    // blocks have come or gone
   Event on_doubt;     // the shelf may hold what nobody needs, or too little
   Event on_scrubbed;  // and its parity is to be computed again
+  // A block of it cannot be computed. That is a loss only if a note names the stripe: the columns
+  // of one that is being made or dropped are not all there.
+  std::function<void(const Seat&, const stripe::Stripe&, std::function<void(bool is_loss)>)>
+      on_lost;
 
   // Sees to the set record, which says `recovering` while the disk is only to be the column. False:
   // something has to be removed first.

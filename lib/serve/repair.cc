@@ -9,10 +9,10 @@
 #include "base/planted.h"
 #include "base/probe.h"
 #include "serve/column_reader.h"
+#include "serve/columns.h"
 #include "serve/copies.h"
 #include "serve/places.h"
 #include "serve/records.h"
-#include "serve/seat.h"
 
 namespace sp::serve {
 
@@ -217,12 +217,20 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
   void computed(const Result<ColumnReader::Blocks>& blocks) {
     if (disk.failed) return finish(Error(Code::io, "the disk has failed"));
     if (!blocks.ok()) return finish(blocks.error());
-    if (blocks->lost.any() || (wanted.crc != 0 && wanted.crc != blocks->crcs.front())) {
-      attempts = context.tuning.repair_attempts;  // what lies under a number never changes
-      return again_or(why);
-    }
+    if (blocks->lost.any() || (wanted.crc != 0 && wanted.crc != blocks->crcs.front()))
+      return not_computed();
     wanted.crc = blocks->crcs.front();
     repair(blocks->data);
+  }
+
+  void not_computed() {
+    const auto seat = seat_of(context, disk, set);
+    const auto judged = [self = shared_from_this()](bool is_loss) {
+      if (is_loss) return self->give_up(self->why, false);
+      self->finish(Error(Code::transient, "a stripe is damaged that may not be needed"));
+    };
+    if (!seat) return judged(false);
+    context.columns->on_lost(*seat, stripe::stripe_of(object, wanted.version, seat->k()), judged);
   }
 
   void repair(const Buffer& data) {

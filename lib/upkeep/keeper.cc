@@ -11,10 +11,10 @@ namespace sp::upkeep {
 
 namespace {
 
-constexpr size_t looks_max = 256;           // of one column: more are a pass
-constexpr size_t findings_max = 1u << 16;   // stripes of one column that are lost, or wrong
-constexpr size_t checks_waiting_max = 256;  // of one column
-constexpr int thaw_again_loans = 10;        // times Tuning::loan_max, after a refusal
+constexpr size_t looks_max = 256;            // of one column: more are a pass
+constexpr size_t findings_max = 1u << 16;    // stripes of one column that are lost, or wrong
+constexpr size_t stripes_waiting_max = 256;  // of one column, to be checked or thawed
+constexpr int thaw_again_loans = 10;         // times Tuning::loan_max, after a refusal
 
 void replace_range(std::set<stripe::Stripe>& stripes, stripe::Unit from, stripe::Unit to,
                    const std::set<stripe::Stripe>& by) {
@@ -41,10 +41,17 @@ Keeper::Keeper(Context& context) : context_(context) {
     look_at({disk, column}, stripe.unit, limits::server_tick);
   };
   columns.on_scrubbed = [this](DiskId disk, map::Column column, const stripe::Stripe& stripe) {
-    const auto duty = duties_.find({disk, column});
-    if (duty == duties_.end() || duty->second.to_check.size() >= checks_waiting_max) return;
-    duty->second.to_check.insert(stripe);
-    look_at(duty->first, stripe.unit, {});
+    look_for({disk, column}, stripe, &Duty::to_check);
+  };
+  // Once the rest is in copies, a write to what is lost ends the stripe, and with it the finding.
+  columns.on_lost = [this](const Seat& seat, const stripe::Stripe& stripe,
+                           const std::function<void(bool)>& then) {
+    ask_whether_noted(
+        context_, seat, stripe,
+        [this, key = Key(seat.disk.id, seat.column), stripe, then](const Result<bool>& noted) {
+          if (noted.ok()) look_for(key, stripe, &Duty::to_thaw);
+          then(noted.ok() && *noted);
+        });
   };
   context.exchange.listen<wire::LookAt>([this](const wire::LookAt& told) {
     for (const stripe::Unit unit : told.units)
@@ -87,18 +94,26 @@ void Keeper::follow_all() {
     duty.rest = {};
   }
   for (const Key& key : keys) follow(key);
-  for (const auto& [id, band] : context_.map().bands)
-    for (size_t position = 0; position < band.columns.size(); ++position)
-      for (const DiskId disk : {band.columns[position], band.wanted[position]}) {
-        const Key key{disk, {id, static_cast<uint8_t>(position)}};
-        if (context_.disks.contains(disk) && !duties_.contains(key)) follow(key);
-      }
+  for (const auto& [id, band] : context_.map().bands) take_up(band);
+  bands_changed_.clear();
 }
 
 void Keeper::follow(SetId band) {
+  std::vector<Key> keys;
   for (const auto& [id, disk] : context_.disks)
-    for (uint8_t position = 0; position < map::data_columns_max + map::parity_columns; ++position)
-      follow(Key{id, {band, position}});
+    for (auto at = duties_.lower_bound({id, {band, 0}});
+         at != duties_.end() && at->first.first == id && at->first.second.band == band; ++at)
+      keys.push_back(at->first);
+  for (const Key& key : keys) follow(key);
+  if (const map::Band* const row = map::band_of(context_.map(), band)) take_up(*row);
+}
+
+void Keeper::take_up(const map::Band& band) {
+  for (size_t position = 0; position < band.columns.size(); ++position)
+    for (const DiskId disk : {band.columns[position], band.wanted[position]}) {
+      const Key key{disk, {band.id, static_cast<uint8_t>(position)}};
+      if (context_.disks.contains(disk) && !duties_.contains(key)) follow(key);
+    }
 }
 
 void Keeper::follow(const Key& key) {
@@ -146,6 +161,14 @@ void Keeper::look_at(const Key& key, stripe::Unit unit, io::Duration after) {
     duty.pass_again = true;
   }
   if (!duty.turn) plan(key, duty);
+}
+
+void Keeper::look_for(const Key& key, const stripe::Stripe& stripe,
+                      std::set<stripe::Stripe> Duty::*what) {
+  const auto duty = duties_.find(key);
+  if (duty == duties_.end() || (duty->second.*what).size() >= stripes_waiting_max) return;
+  (duty->second.*what).insert(stripe);
+  look_at(key, stripe.unit, {});
 }
 
 void Keeper::unplan(const Key& key, Duty& duty) {
@@ -221,6 +244,7 @@ void Keeper::start(const Key& key, Duty& duty) {
     return plan(key, duty);
   }
   order.check.insert(duty.to_check.begin(), duty.to_check.end());
+  order.thaw = duty.to_thaw;
   const uint64_t number = number_last_ + 1;
   duty.step =
       run(*seat, order, [this, key, number, order, looks](const KeeperStep::Outcome& outcome) {
@@ -266,9 +290,13 @@ void Keeper::stepped(const Key& key, Duty& duty, const KeeperStep::Order& order,
         wrong.insert(*at);
     replace_range(duty.wrong, order.from, outcome.to, wrong);
     replace_range(duty.lost, order.from, outcome.to, outcome.lost);
-    std::erase_if(duty.to_check, [&](const stripe::Stripe& stripe) {
-      return stripe.unit >= order.from && stripe.unit < outcome.to && order.check.contains(stripe);
-    });
+    const auto is_done = [&](const std::set<stripe::Stripe>& ordered) {
+      return [&](const stripe::Stripe& stripe) {
+        return stripe.unit >= order.from && stripe.unit < outcome.to && ordered.contains(stripe);
+      };
+    };
+    std::erase_if(duty.to_check, is_done(order.check));
+    std::erase_if(duty.to_thaw, is_done(order.thaw));
   }
   if (of_pass) passed(duty, order.from, outcome);
   if (outcome.thaw_refused) duty.thaws_again = true;

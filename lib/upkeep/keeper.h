@@ -65,7 +65,7 @@ class Keeper {
     std::optional<Turn> turn;          // in `ready_`
     std::string trouble;
     uint64_t stripes_all = 0, stripes_made = 0, bytes_made = 0, stripes_passed = 0;
-    std::set<stripe::Stripe> lost, wrong, to_check;
+    std::set<stripe::Stripe> lost, wrong, to_check, to_thaw;
     uint64_t blocks = 0;
   };
   struct Count {  // of the blocks of `counted_last_`
@@ -77,8 +77,10 @@ class Keeper {
   void follow_all();
   void follow(SetId band);
   void follow(const Key& key);
+  void take_up(const map::Band& band);
   void forget(const Key& key);
   void look_at(const Key& key, stripe::Unit unit, io::Duration after);
+  void look_for(const Key& key, const stripe::Stripe& stripe, std::set<stripe::Stripe> Duty::*what);
   void unplan(const Key& key, Duty& duty);
   void plan(const Key& key, Duty& duty);
   int rank(const Duty& duty) const;

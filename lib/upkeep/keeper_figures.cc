@@ -104,7 +104,7 @@ void Keeper::compare(const wire::CheckColumn& request,
     refusal.text = "is busy with other comparisons";
   if (!refusal.text.empty()) return answer(refusal);
   ++compares_;
-  run(*seat, {KeeperStep::Mode::compare, request.from, stripe::behind_all_units, {}},
+  run(*seat, {KeeperStep::Mode::compare, request.from, stripe::behind_all_units},
       [this, key = Key(request.disk, request.column),
        answer = std::move(answer)](const KeeperStep::Outcome& outcome) {
         --compares_;

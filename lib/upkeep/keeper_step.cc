@@ -55,6 +55,9 @@ void KeeperStep::listed(Result<Needs> needs) {
   if (order_.mode == Mode::keep) {
     drop(*seat);
     propose(*seat);
+    for (const stripe::Stripe& stripe : order_.thaw)
+      if (const auto need = needs_.stripes.find(stripe); need != needs_.stripes.end())
+        thaw(*seat, stripe, need->second);
   }
   go_on();
 }
@@ -150,17 +153,20 @@ void KeeperStep::made(const stripe::Stripe& stripe, const Need& need, const Made
     case Made::Outcome::unneeded: outcome_.again.insert(stripe.unit); break;
     case Made::Outcome::lost:
       outcome_.lost.insert(stripe);
-      if (const auto seat = post_.seat(context_)) thaw(*seat, stripe, need);
+      if (const auto seat = post_.seat(context_)) {
+        context_.host.log.error(
+            "stripe cannot be made: too many of its columns are lost",
+            {{"disk", post_.disk}, {"what", stripe_text(stripe, need, seat->k())}});
+        thaw(*seat, stripe, need);
+      }
       break;
     case Made::Outcome::no_space: outcome_.stopped = true; [[fallthrough]];
     case Made::Outcome::later: outcome_.trouble = made.why; break;
   }
 }
 
-// What is left of it has no parity that could help.
+// Its members go back to copies, as far as they can be read.
 void KeeperStep::thaw(const Seat& seat, const stripe::Stripe& stripe, const Need& need) {
-  context_.host.log.error("stripe cannot be made: too many of its columns are lost",
-                          {{"disk", post_.disk}, {"what", stripe_text(stripe, need, seat.k())}});
   for (uint32_t position = 0; position < seat.k(); ++position) {
     const auto member = stripe::member_of(stripe.unit, need.shift, seat.k(), position);
     if (!member || need.had[position] == 0) continue;

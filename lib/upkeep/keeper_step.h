@@ -31,6 +31,7 @@ class KeeperStep : public std::enable_shared_from_this<KeeperStep> {
     Mode mode = Mode::keep;
     stripe::Unit from, to;
     std::set<stripe::Stripe> check;  // keep: of these the parity is computed again
+    std::set<stripe::Stripe> thaw;   // keep: these have lost a row
   };
   struct Outcome {
     bool listed = false;   // else nothing was done, and `trouble` says why

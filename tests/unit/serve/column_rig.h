@@ -6,6 +6,8 @@
 #include <deque>
 
 #include "crash/store/store_rig.h"
+#include "map/field_codec.h"
+#include "map/rows.h"
 #include "serve/column_reader.h"
 #include "serve/columns.h"
 #include "serve/records.h"
@@ -92,7 +94,7 @@ struct ColumnRig final : member::Member {
   map::Band& band() { return rows.bands[band_id]; }
   void revise() {
     ++band().revision;
-    keeper.map_changed({});
+    keeper.map_changed({map::to_change(band())});
   }
   void lose(uint32_t position, DiskId instead) {
     band().columns[position] = 0;

@@ -38,6 +38,11 @@ TEST_CASE("columns: only the disk that the row names takes and gives, and of the
   }
   CHECK(rig.ask(good, data).first.status == ColumnStatus::ok);
   CHECK(fetched(rig, good.what) == ColumnStatus::ok);
+  const Buffer other = test::block_of(77);
+  wire::PutColumn again = good;
+  again.crcs = test::crcs_of(other);
+  CHECK(rig.ask(again, other).first.status == ColumnStatus::occupied);
+  CHECK(rig.ask(good, data).first.status == ColumnStatus::ok);
   rig.rows.services[rig.self.service].start_id += 1;
   CHECK(fetched(rig, good.what) == ColumnStatus::away);
   rig.context.columns->sweep(rig.disk_of(0));
@@ -381,6 +386,19 @@ TEST_CASE("scrubbing mends columns, names what is lost, and finds parity that is
   CHECK_EQ(lost[0].layer, rig.layer);
   CHECK_EQ(lost[0].offset, (9u - rig.shift) * uint64_t{limits::object_bytes} + 4 * 4096);
   CHECK(rig.disk_of(2).scrubber->lost(9).empty());
+  CHECK(rig.thawed == std::set<ObjectId>{{5, 8u - rig.shift}, {5, 9u - rig.shift}});
+}
+
+TEST_CASE("damage in a stripe that no note names is no loss") {
+  ColumnRig rig(2);
+  rig.come_to_rest();
+  const Coded debris = rig.code(3, {2, 2});
+  REQUIRE(rig.put(debris, 0) == ColumnStatus::ok);
+  rig.spoil(debris, 0, 1);
+  CHECK_EQ(rig.reads(debris, 0), "lost 1");
+  rig.run(2);
+  CHECK_EQ(rig.context.counters.blocks_lost, 0);
+  CHECK_EQ(rig.disk_of(0).store->space().blocks_used, 0);
 }
 
 TEST_CASE("a comparison holds parity and heads of what notes name against the data") {
