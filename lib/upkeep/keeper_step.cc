@@ -123,8 +123,6 @@ void KeeperStep::go_on() {
     needs_.stripes.erase(stripe);
     if (context_.map().is_deleted(stripe.unit.layer)) continue;
     if (!need.is_noted()) {
-      // Its note may be ordered, and a column that is filled without it would never get it.
-      if (order_.mode == Mode::keep && !seat->serves()) outcome_.trouble = "a loan has not ended";
       outcome_.again.insert(stripe.unit);
       continue;
     }
