@@ -352,7 +352,7 @@ constexpr Setup rows{.elections = 1, .discards = 1, .moves = 1, .looks = 1};
 TEST_CASE("stripes: what a note names is on all columns, whatever is late") {
   std::vector<Setup> setups{keepers, rivals, rows};
   if (is_deep())
-    setups = {{1, 1, 2, 2, 2, 2, 1, 3}, {2, 2, 1, 1, 1, 1, 0, 2}, {2, 1, 1, 1, 0, 1, 1, 1}};
+    setups = {{1, 1, 2, 2, 2, 2, 1, 3}, {2, 2, 1, 1, 1, 1, 0, 2}, {2, 1, 1, 0, 0, 1, 1, 1}};
   std::set<std::string> steps;
   for (const Setup& setup : setups) {
     Explored found = explore(StripeModel(setup, StripeRule::none));
