@@ -1,8 +1,54 @@
 #include "sim/atlas.h"
 
 #include <algorithm>
+#include <bit>
+
+#include "stripe/names.h"
 
 namespace sp::sim {
+
+uint32_t Atlas::worst_row(const map::Band& band, uint32_t bad, const Marks& marks) {
+  const auto k = static_cast<uint32_t>(band.columns.size() - map::parity_columns);
+  std::map<stripe::Stripe, uint32_t> heads;
+  std::map<std::pair<stripe::Stripe, uint16_t>, uint32_t> rows;
+  for (uint8_t position = 0; position < band.columns.size(); ++position) {
+    const auto of_disk = marks.find(band.columns[position]);
+    if (of_disk == marks.end()) continue;
+    for (const Mark& mark : of_disk->second) {
+      if (mark.set != map::stored_as({band.id, position}, k)) continue;
+      const stripe::Stripe stripe = stripe::stripe_of(mark.object, {}, k);
+      if (stripe::kind_of(mark.object) == stripe::Kind::head) heads[stripe] |= 1u << position;
+      rows[{stripe, mark.row}] |= 1u << position;
+    }
+  }
+  int worst = std::popcount(bad);
+  for (const auto& [row, spoiled] : rows)
+    worst = std::max(worst, std::popcount(bad | spoiled | heads[row.first]));
+  return static_cast<uint32_t>(worst);
+}
+
+uint32_t Atlas::worst_with(const map::Band& band, DiskId also, const Marks& marks) const {
+  std::set<DiskId> lost;
+  for (const auto& [disk, uuid] : lost_) lost.insert(disk);
+  if (also != 0) lost.insert(also);
+  std::set<DiskId> outside = lost;
+  uint32_t bad = 0;
+  for (size_t position = 0; position < band.columns.size(); ++position) {
+    const DiskId disk = band.columns[position], wanted = band.wanted[position];
+    if (disk == 0 || lost.contains(disk) || lost.contains(wanted)) bad |= 1u << position;
+    outside.erase(disk);
+    outside.erase(wanted);
+  }
+  return worst_row(band, bad, marks) + static_cast<uint32_t>(outside.size());
+}
+
+bool Atlas::may_spoil_column(DiskId disk, const Mark& mark) const {
+  Marks then = marks_;
+  then[disk].insert(mark);
+  return !is_lost(disk) && std::ranges::all_of(bands_, [&](const auto& band) {
+    return worst_with(band.second, 0, then) <= map::parity_columns;
+  });
+}
 
 void Atlas::observe(const map::Map& map) {
   if (map.index <= index_) return;
@@ -22,6 +68,7 @@ void Atlas::observe(const map::Map& map) {
     doubt_newcomers(filled, id);
   }
   sets_ = map.sets;
+  bands_ = map.bands;
   min_copies_.clear();
   for (const auto& [id, group] : map.groups) min_copies_[id] = group.min_copies;
   uuids_.clear();
@@ -32,6 +79,7 @@ void Atlas::observe(const map::Map& map) {
   // What is deleted nobody reads any more.
   for (auto& [disk, marks] : marks_) {
     std::erase_if(marks, [&](const Mark& mark) {
+      if (map::is_column(mark.set) && !map.codings.contains(mark.set.group)) return true;
       const VolumeId layer = map::layer_of_holes(mark.object.volume);
       return map.layers.count(layer) == 0 &&
              (map.volumes.count(layer) == 0 || map::layer_of(map, layer) != layer);
@@ -120,6 +168,9 @@ bool Atlas::may_spoil(DiskId disk, SetId set, ObjectId object, uint16_t block) c
 }
 
 bool Atlas::may_lose(DiskId disk) const {
+  if (codes_ && !is_lost(disk) && lost_.size() >= map::parity_columns) return false;
+  for (const auto& [id, band] : bands_)
+    if (worst_with(band, disk, marks_) > map::parity_columns) return false;
   for (const auto& [id, set] : sets_) {
     const bool complete = std::find(set.base.begin(), set.base.end(), disk) != set.base.end();
     const auto others = sound(set, disk);

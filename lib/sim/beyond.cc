@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "base/probe.h"
+#include "map/band_rules.h"
 #include "sim/read_back.h"
 #include "store/check.h"
 
@@ -30,6 +32,7 @@ Beyond::Beyond(Cluster& cluster, uint64_t seed, Advance advance)
 std::string Beyond::execute() {
   const uint64_t kind = draws_.below(3);
   cluster_.note("beyond: " + std::to_string(kind));
+  coded_ = CodedBlocks(cluster_);
   return kind == 2 ? damage_block() : lose_disks(kind == 1);
 }
 
@@ -61,7 +64,7 @@ std::string Beyond::lose_disks(bool dead) {
     advance_([] { return false; }, milliseconds(draws_.below(3000)));
   }
   std::erase_if(damaged,
-                [this](BlockKey block) { return damaged_without(hit_).count(block) == 0; });
+                [still = damaged_without(hit_)](BlockKey block) { return !still.contains(block); });
   // All of them are down before the first is made anew.
   for (auto& node : cluster_.nodes) {
     if (node.server && std::any_of(node.server->disks.begin(), node.server->disks.end(),
@@ -73,7 +76,9 @@ std::string Beyond::lose_disks(bool dead) {
   if (auto wrong = unreported(); !wrong.empty()) return "report: " + wrong;
   if (auto wrong = read_back(false, damaged, true); !wrong.empty()) return wrong;
   const bool accepts = cluster_.newest_map()->cluster.feature_level >= map::level_of_losses;
-  return accepts && damaged.empty() && draws_.below(2) == 0 ? give_up() : "";
+  const bool only_coded =
+      std::ranges::all_of(damaged, [this](BlockKey block) { return coded_.contains(block); });
+  return accepts && only_coded && draws_.below(2) == 0 ? give_up() : "";
 }
 
 // Of the lost sets; the others go on as they did.
@@ -99,7 +104,7 @@ std::string Beyond::unserved() const {
 std::string Beyond::give_up() {
   cluster_.stop_work();
   if (!advance_([this] { return work_ended(); }, seconds(30))) return "";
-  std::set<BlockKey> gone;
+  std::set<BlockKey> gone = awaited_;
   for (const VolumeId volume : cluster_.volumes) {
     for (const uint64_t block : cluster_.history.blocks(volume))
       if (lost_.contains(set_of({volume, block}).id)) gone.insert({volume, block});
@@ -150,16 +155,37 @@ bool Beyond::is_sound(DiskId disk, BlockKey block) const {
   return false;
 }
 
-std::set<BlockKey> Beyond::damaged_without(const std::set<DiskId>& gone) const {
+bool Beyond::is_complete(const map::DiskSet& row) const {
+  const map::Map& map = *cluster_.newest_map();
+  const auto is_away = [&map](DiskId disk) { return disk != 0 && !map.disk_serves(disk); };
+  const map::Coding* const coding = map::coding_of(map, row.id.group);
+  return std::ranges::none_of(row.target, is_away) &&
+         (coding == nullptr ||
+          std::ranges::none_of(map.bands.at(map::column_of_set(row.id, coding->data).band).columns,
+                               is_away));
+}
+
+std::set<BlockKey> Beyond::damaged_without(const std::set<DiskId>& gone) {
+  const StripeView view(cluster_);
   std::set<BlockKey> damaged;
+  either_.clear();
   for (const VolumeId volume : cluster_.volumes) {
     for (const uint64_t block : cluster_.history.blocks(volume)) {
       std::vector<DiskId> left = set_of({volume, block}).base;
       std::erase_if(left, [&](DiskId disk) { return gone.contains(disk); });
-      if (!left.empty() && std::none_of(left.begin(), left.end(), [&](DiskId disk) {
-            return is_sound(disk, {volume, block});
-          }))
+      if (left.empty()) continue;
+      if (std::ranges::none_of(left, [&](DiskId disk) { return is_sound(disk, {volume, block}); }))
         damaged.insert({volume, block});
+      const ObjectId object{volume, static_cast<uint32_t>(block / limits::blocks_per_object)};
+      const auto within = static_cast<uint16_t>(block % limits::blocks_per_object);
+      const store::Store* const copy = view.store(left.front());
+      if (copy == nullptr || store::locate(*copy, object, within)) continue;
+      const auto fate =
+          !view.note(left, set_of({volume, block}).id.group, object) ? CodedBlocks::Fate::lost
+          : coded_.contains({volume, block}) ? coded_.fate(view, {volume, block}, gone)
+                                             : CodedBlocks::Fate::readable;
+      if (fate != CodedBlocks::Fate::readable) damaged.insert({volume, block});
+      if (fate == CodedBlocks::Fate::either) either_.insert({volume, block});
     }
   }
   return damaged;
@@ -233,7 +259,12 @@ std::string Beyond::unreported_disk(const map::Map& map, DiskId disk) const {
   for (const auto& [id, row] : map.sets) {
     if (row.base == std::vector<DiskId>{disk} && lost_.contains(id) && count++ == 0) first = id;
   }
-  if (count == 0) return map.disk_serves(disk) ? "" : name + " is not up: " + failure;
+  if (count == 0) {
+    const bool for_a_band = std::ranges::any_of(map::bands_lost_with(map, disk), [&](SetId band) {
+      return failure.find(map::band_text(band)) != std::string::npos;
+    });
+    return map.disk_serves(disk) || for_a_band ? "" : name + " is not up: " + failure;
+  }
   if (map.disk_serves(disk)) return name + " is up, and lost the last copy of " + set_name(first);
   const std::string more = count > 1 ? " and " + std::to_string(count - 1) + " more," : ",";
   const bool exact = failure.starts_with(lost_words) &&
@@ -255,11 +286,13 @@ std::string Beyond::read_back(bool all, const std::set<BlockKey>& damaged, bool 
     const map::DiskSet& row = set_of(block);
     const auto serving = std::count_if(row.target.begin(), row.target.end(),
                                        [&map](DiskId disk) { return map.disk_serves(disk); });
-    const bool complete = serving == std::ssize(row.target);
+    const bool complete = is_complete(row);
     const bool decides = serving >= map.groups.at(row.id.group).min_copies;
     return all || (!lost_.contains(row.id) && decides && (complete || !damaged.contains(block)));
   };
   options.wanted = wanted;
+  awaited_ = damaged;
+  std::erase_if(awaited_, wanted);
   ReadBack back(cluster_, std::move(options));
   advance_([&back] { return back.done(); }, seconds(30));
   if (!back.failure().empty()) return "report: " + back.failure();
@@ -270,7 +303,7 @@ std::string Beyond::read_back(bool all, const std::set<BlockKey>& damaged, bool 
              std::to_string(block.block) + ": says that it is damaged, and is not";
   }
   for (const BlockKey& block : damaged) {
-    if (wanted(block) && !back.damaged().contains(block))
+    if (!awaited_.contains(block) && !either_.contains(block) && !back.damaged().contains(block))
       return "report: volume " + std::to_string(block.volume) + " block " +
              std::to_string(block.block) + ": is damaged everywhere, and was read";
   }
@@ -302,6 +335,22 @@ bool Beyond::damage_copies(BlockKey block) {
   return true;
 }
 
+// The block and two others.
+void Beyond::damage_row(BlockKey block) {
+  std::vector<StripeView::Spot> row = coded_.row(block);
+  while (row.size() > 1 + map::parity_columns)
+    row.erase(row.begin() + static_cast<std::ptrdiff_t>(1 + draws_.below(row.size() - 1)));
+  const StripeView view(cluster_);
+  for (const StripeView::Spot& spot : row) {
+    const auto location = store::locate(*view.store(spot.disk), spot.mark.object, spot.mark.block);
+    cluster_.world.disks().corrupt(view.path(spot.disk),
+                                   location->device_offset + 512 * draws_.below(8), 512);
+  }
+  SP_PROBE(sim_row_destroyed);
+  cluster_.note("block is damaged, and two more of its row volume=" + std::to_string(block.volume) +
+                " first=" + std::to_string(block.block) + " count=1");
+}
+
 std::string Beyond::damage_block() {
   cluster_.stop_work();
   if (!advance_([this] { return work_ended(); }, seconds(30)))
@@ -314,11 +363,17 @@ std::string Beyond::damage_block() {
   std::set<BlockKey> damaged;
   for (int attempt = 0; attempt < 50 && damaged.empty() && !blocks.empty(); ++attempt) {
     const BlockKey block = blocks[draws_.below(blocks.size())];
-    if (damage_copies(block)) damaged.insert(block);
+    if (coded_.contains(block)) {
+      damage_row(block);
+      damaged = damaged_without({});
+    } else if (damage_copies(block)) {
+      damaged.insert(block);
+    }
   }
   if (auto wrong = read_back(true, damaged, false); !wrong.empty()) return wrong;
   auto& node = cluster_.nodes[draws_.below(cluster_.setup.storage_nodes)];
   const DiskId disk = node.server->disks[draws_.below(node.server->disks.size())];
+  coded_ = CodedBlocks(cluster_);
   damaged = damaged_without({disk});
   cluster_.end_server(node, io::SimHost::Death::power);
   replace(disk, false);

@@ -8,6 +8,8 @@
 //    there before reads as damaged, never as anything else, and can be written anew.
 //  - All copies of one block, damaged. It answers with Code::damaged until it is written, all
 //  others with their content; meanwhile a disk is lost, too, and gets all of its copies back.
+//  - A coded block is lost with the third column of its row, by damage or with those disks, and
+//  no other one is. A disk that would leave a band with too few columns is refused by its name.
 // Blocks that had decayed before on the copies that remain are named just so; where a disk of the
 // set is refused, which may yet come back with them, they are waited for. For work that writes
 // stamps. Thread rule: the world's.
@@ -18,6 +20,7 @@
 
 #include "io/random.h"
 #include "sim/cluster.h"
+#include "sim/coded_blocks.h"
 
 namespace sp::sim {
 
@@ -44,10 +47,13 @@ class Beyond {
   std::string read_back(bool all, const std::set<BlockKey>& damaged, bool writes);
   std::string damage_block();
   bool damage_copies(BlockKey block);
+  void damage_row(BlockKey block);
   bool is_sound(DiskId disk, BlockKey block) const;
+  bool is_complete(const map::DiskSet& row) const;  // all of its disks serve, and all of its band
   const map::DiskSet& set_of(BlockKey block) const;
-  // Blocks of sets that live on, whose copies on other disks than these are all damaged.
-  std::set<BlockKey> damaged_without(const std::set<DiskId>& gone) const;
+  // Blocks of sets that live on, whose copies on other disks than these are all damaged; likewise
+  // their notes, or too much of their rows.
+  std::set<BlockKey> damaged_without(const std::set<DiskId>& gone);
 
   Cluster& cluster_;
   io::SeededRandom draws_;
@@ -55,6 +61,9 @@ class Beyond {
   bool destroyed_ = false;
   std::set<DiskId> hit_;
   std::set<SetId> lost_;
+  CodedBlocks coded_;
+  std::set<BlockKey> either_;   // may be read, or be reported as damaged
+  std::set<BlockKey> awaited_;  // damaged, and not read, since a disk may come back with them
 };
 
 }  // namespace sp::sim

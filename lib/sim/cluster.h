@@ -107,7 +107,7 @@ class Cluster : public ClusterProcesses {
   // slots to what it has to hold and nothing else. What it saw is kept for check_disks.
   std::string compare_copies();
   const std::map<DiskId, DiskContent>& contents() const { return contents_; }  // as seen then
-  uint64_t bytes_of_one_copy() const;  // of every set, as seen then
+  uint64_t bytes_of_one_copy();  // of every set, plain or coded, right after that
   // Ends all processes, runs the world. Every disk is read in full, and has to be what
   // compare_copies saw last; damage is found only where a disk was harmed.
   std::string check_disks();

@@ -5,6 +5,7 @@
 #include "map/fault_sets.h"
 #include "map/merges.h"
 #include "sim/cluster.h"
+#include "sim/stripe_view.h"
 #include "state/apply.h"
 #include "store/check.h"
 
@@ -163,6 +164,12 @@ std::string Cluster::unsettled() const {
         group->second.warning.empty() && map::is_crowded(*map, row.target))
       return "set " + std::to_string(id.index) + " is to have two copies in one node";
   }
+  for (const auto& [id, band] : map->bands) {
+    for (size_t position = 0; position < band.columns.size(); ++position)
+      if (band.wanted[position] != 0 && band.columns[position] != band.wanted[position])
+        return "band " + std::to_string(id.index) + list_text("columns", band.columns) +
+               list_text("wanted", band.wanted) + waiting();
+  }
   for (const auto& process : management.processes()) {
     if (!process.up) return process.host->name() + " is not up";
   }
@@ -186,6 +193,9 @@ std::string Cluster::unmerged() const {
   if (!map->trims.empty())
     return "what was behind the end of volume " + std::to_string(map->trims.begin()->first) +
            " is not given back";
+  for (const auto& [group, coding] : map->codings)
+    if (coding.ending != 0 && setup.disk_slots == 0)  // else copies may find no room
+      return "the coding of group " + std::to_string(group) + " is not undone" + waiting();
   return "";
 }
 
@@ -208,10 +218,14 @@ std::string Cluster::waiting() const {
   std::string text;
   for (const auto& node : nodes) {
     if (!node.server || !node.server->server) continue;
-    for (const auto& set : node.server->server->make_report().sets) {
-      text += "; " + node.server->host->name() + ": set " + std::to_string(set.set.index) +
-              " waits for " + set.waits_for;
-    }
+    const auto report = node.server->server->make_report();
+    const std::string who = "; " + node.server->host->name() + ": ";
+    for (const auto& set : report.sets)
+      text += who + "set " + std::to_string(set.set.index) + " waits for " + set.waits_for;
+    for (const auto& columns : report.news.coding.columns)
+      if (!columns.waits_for.empty()) text += who + "a column waits: " + columns.waits_for;
+    for (const auto& group : report.news.coding.groups)
+      if (!group.trouble.empty()) text += who + "a stripe was given up: " + group.trouble;
   }
   return text;
 }
@@ -245,6 +259,11 @@ std::string Cluster::compare_copies() {
       if (!wrong.empty()) return wrong;
     }
   }
+  for (const auto& [id, band] : map.bands) {
+    for (uint8_t position = 0; position < band.columns.size(); ++position)
+      held[band.columns[position]].push_back(
+          map::stored_as({id, position}, map.codings.at(id.group).data));
+  }
   for (const auto& [disk, content] : contents_) {
     for (const auto& [set, blocks] : content.sets) {
       for (const StoredBlock& block : blocks)
@@ -258,13 +277,22 @@ std::string Cluster::compare_copies() {
   return "";
 }
 
-uint64_t Cluster::bytes_of_one_copy() const {
+uint64_t Cluster::bytes_of_one_copy() {
+  const StripeView view(*this);
   uint64_t blocks = 0;
-  for (const auto& [id, row] : newest_map()->sets) {
+  for (const auto& [id, row] : view.map().sets) {
     const auto content = contents_.find(row.acting.front());
     if (content == contents_.end()) continue;
-    const auto set = content->second.sets.find(id);
-    if (set != content->second.sets.end()) blocks += set->second.size();
+    for (const StoredBlock& block : content->second.sets[id]) {
+      if (stripe::kind_of(block.object) != stripe::Kind::notes) {
+        ++blocks;
+        continue;
+      }
+      const ObjectId object =
+          stripe::noted_by({block.object, block.block}, view.map().groups.at(id.group).set_count);
+      const auto note = view.note(row.acting, id.group, object).value_or(stripe::Note());
+      blocks += (note.blocks() & ~view.present(row.acting.front(), object)).count();
+    }
   }
   return blocks * limits::block_bytes;
 }

@@ -11,7 +11,7 @@ namespace sp::sim {
 using std::chrono::milliseconds;
 
 ClusterFaults::ClusterFaults(Cluster& cluster, std::vector<Fault> plan)
-    : cluster_(cluster), plan_(std::move(plan)) {
+    : cluster_(cluster), plan_(std::move(plan)), atlas_(cluster.setup.coding != 0) {
   disk_last_ = cluster.disk_last();
 }
 

@@ -122,8 +122,8 @@ class ClusterFaults {
   bool observe();  // false: nobody alive knows the newest map
   Slot any_slot(const Draws& draws);
   void spoil_block(const Draws& draws);
-  bool spoil(const Slot& slot, SetId set, ObjectId object, uint16_t within, uint64_t sector,
-             bool unreadable);
+  bool spoil_coded(const Draws& draws, DiskId disk, uint64_t sector, bool unreadable);
+  bool spoil(const Slot& slot, Atlas::Mark mark, uint64_t sector, bool unreadable);
   void wipe_disk(const Draws& draws);
   void kill_disk(const Draws& draws);
   struct Shelved {  // a right disk

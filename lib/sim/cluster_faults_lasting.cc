@@ -6,6 +6,7 @@
 #include "beacon/raft_log_format.h"
 #include "disk/superblock.h"
 #include "sim/cluster_faults.h"
+#include "sim/stripe_view.h"
 #include "store/check.h"
 
 namespace sp::sim {
@@ -14,6 +15,15 @@ using std::chrono::milliseconds;
 
 namespace {
 constexpr uint32_t places_tried = 8;  // before nothing is damaged
+
+void count_spoiled(stripe::Kind kind, bool has_parent) {
+  using stripe::Kind;
+  if (kind == Kind::content && has_parent) SP_PROBE(sim_layer_spoiled);
+  if (kind == Kind::holes) SP_PROBE(sim_holes_spoiled);
+  if (kind == Kind::notes) SP_PROBE(sim_note_spoiled);
+  if (kind == Kind::data || kind == Kind::parity) SP_PROBE(sim_column_spoiled);
+  if (kind == Kind::head) SP_PROBE(sim_head_spoiled);
+}
 }  // namespace
 
 bool ClusterFaults::observe() {
@@ -55,6 +65,9 @@ void ClusterFaults::spoil_block(const Draws& draws) {
   if (!observe()) return;
   follow_marks();
   const map::Map& map = *cluster_.newest_map();
+  if (!map.codings.empty() && draws->below(3) != 0 &&
+      spoil_coded(draws, slot.disk(), sector, unreadable))
+    return;
   for (uint32_t tries = 0; tries < places_tried; ++tries) {
     auto row = map.volumes.find(worked_on);
     const uint64_t other = draws->below(std::max<size_t>(map.volumes.size(), 1));
@@ -71,32 +84,42 @@ void ClusterFaults::spoil_block(const Draws& draws) {
     const auto within =
         holes ? uint16_t{0} : static_cast<uint16_t>(block % limits::blocks_per_object);
     const ObjectId object{holes ? layer | map::hole_bit : layer, index};
-    if (spoil(slot, map::set_of(map, row->second, index), object, within, sector, unreadable))
+    if (spoil(slot, {map::set_of(map, row->second, index), object, within}, sector, unreadable))
       return;
   }
 }
 
-bool ClusterFaults::spoil(const Slot& slot, SetId set, ObjectId object, uint16_t within,
-                          uint64_t sector, bool unreadable) {
+bool ClusterFaults::spoil_coded(const Draws& draws, DiskId disk, uint64_t sector, bool unreadable) {
+  bool any = false;
+  for (const StripeView::Spot& spot : StripeView(cluster_).draw(disk, *draws))
+    any = spoil(*slot_of(spot.disk), spot.mark, sector, unreadable) || any;
+  return any;
+}
+
+bool ClusterFaults::spoil(const Slot& slot, Atlas::Mark mark, uint64_t sector, bool unreadable) {
+  const ObjectId object = mark.object;
+  const uint16_t within = mark.block;
   auto& process = *slot.node->server;
   store::Store* const store = process.server ? process.server->store(slot.disk()) : nullptr;
   if (store == nullptr) return false;
   const auto location = store::locate(*store, object, within);
   // Not in the blink before the block's round is proven: damage there, then a crash, cannot be told
   // from a torn write that was never acknowledged (sp-disk-format(5)).
-  if (!location || !location->proven || !atlas_.may_spoil(slot.disk(), set, object, within))
+  if (!location || !location->proven) return false;
+  if (map::is_column(mark.set) ? !atlas_.may_spoil_column(slot.disk(), mark)
+                               : !atlas_.may_spoil(slot.disk(), mark.set, object, within))
     return false;
-  atlas_.spoil(slot.disk(), {set, object, within, location->device_offset});
-  const bool holes = (object.volume & map::hole_bit) != 0;
+  mark.device_offset = location->device_offset;
+  atlas_.spoil(slot.disk(), mark);
   const VolumeId layer = map::layer_of_holes(object.volume);
-  if (holes) {
-    SP_PROBE(sim_holes_spoiled);
-  } else if (map::parent_of(*cluster_.newest_map(), layer) != 0) {
-    SP_PROBE(sim_layer_spoiled);
-  }
-  const uint64_t first = uint64_t{object.index} * limits::blocks_per_object + within;
-  cluster_.note((holes ? "block of holes is " : "block is ") +
-                std::string(unreadable ? "made unreadable" : "damaged") +
+  const stripe::Kind kind = stripe::kind_of(object);
+  count_spoiled(kind, map::parent_of(*cluster_.newest_map(), layer) != 0);
+  constexpr const char* names[] = {"block",           "block of holes", "note", "block of a column",
+                                   "block of parity", "block of a head"};
+  const uint64_t first =
+      uint64_t{object.index % stripe::places} * limits::blocks_per_object + within;
+  cluster_.note(std::string(names[static_cast<size_t>(kind)]) +
+                (unreadable ? " is made unreadable" : " is damaged") +
                 " volume=" + std::to_string(layer) + " first=" + std::to_string(first) +
                 " count=1 disk=" + std::to_string(slot.disk()));
   if (unreadable)
@@ -120,6 +143,8 @@ void ClusterFaults::follow_marks() {
       const auto marks = atlas_.marks(disk);
       for (const Atlas::Mark& mark : marks) {
         const auto location = store::locate(*store, mark.object, mark.block);
+        if (!location && map::is_column(mark.set) && !atlas_.is_lost(disk))
+          atlas_.mend(disk, mark);  // its stripe was dropped
         if (!location || !location->proven || location->device_offset == mark.device_offset)
           continue;
         if (!location->lost && !disks.harmed(path, location->device_offset, limits::block_bytes))

@@ -11,11 +11,13 @@
 #include "sim/caretakers.h"
 #include "sim/cluster.h"
 #include "sim/cluster_faults.h"
+#include "sim/coding_admin.h"
 #include "sim/liveness.h"
 #include "sim/photographer.h"
 #include "sim/read_back.h"
 #include "sim/rebirth.h"
 #include "sim/relocator.h"
+#include "sim/stripes.h"
 #include "sim/targets.h"
 
 namespace sp::sim {
@@ -29,6 +31,7 @@ constexpr auto look_interval = milliseconds(2);
 constexpr auto tend_interval = milliseconds(100);
 constexpr auto heal_limit = seconds(60);
 constexpr auto idle_limit = seconds(30);
+constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
 constexpr int64_t beyond_copies = 1, beyond_clocks = 2;  // the knob
 
 // 1: some, the first one among them, so that the cluster begins at their feature level; 2: all.
@@ -95,6 +98,11 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.log_entries_kept = knobs.number(Knob::log_entries);
   setup.database = knobs[Knob::database] != 0;
   if (knobs[Knob::tuning] != 0) setup.tuning = small_tuning(options.seed);
+  setup.coding = knobs.number(Knob::coding);
+  if (setup.coding != 0) {
+    tune_coding(options.seed, setup.tuning.serve);
+    setup.work.quiet_for = milliseconds(2 * knobs[Knob::coding_after_ms]) + seconds(1);
+  }
   if (knobs[Knob::scrub_ms] != 0)
     setup.tuning.serve.scrub_period = milliseconds(knobs[Knob::scrub_ms]);
   setup.tuning.serve.disk_haste = knobs[Knob::disk_haste];
@@ -153,6 +161,8 @@ class Run {
                    milliseconds(knobs_[Knob::mover_ms])),
         calendar_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::dated) : 0),
         caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0),
+        coding_(cluster_, {knobs_.number(Knob::coding), knobs_.number(Knob::coding_after_ms),
+                           knobs_.number(Knob::coding_ms), knobs_[Knob::beyond] == beyond_copies}),
         targets_(cluster_, knobs_, plan_) {}
 
   ClusterRunResult execute() {
@@ -193,6 +203,7 @@ class Run {
     relocator_.start();
     calendar_.start();
     caretakers_.start();
+    coding_.start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
@@ -206,12 +217,13 @@ class Run {
     relocator_.clear();
     calendar_.clear();
     caretakers_.clear();
+    coding_.clear();
     const bool settled = advance(
         [this] {
           return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
-                 calendar_.cleared() && caretakers_.cleared() && faults_.unsettled().empty() &&
-                 cluster_.unsettled().empty() && cluster_.unmended().empty() &&
-                 targets_.unsettled().empty();
+                 calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
+                 faults_.unsettled().empty() && cluster_.unsettled().empty() &&
+                 cluster_.unmended().empty() && targets_.unsettled().empty();
         },
         heal_limit);
     if (!wrong_.empty()) return wrong_;
@@ -225,7 +237,8 @@ class Run {
                                       : "; a photographer waits for " + photographer_.waits_for()) +
              (relocator_.cleared() ? "" : "; a move waits for " + relocator_.waits_for()) +
              (calendar_.cleared() ? "" : "; a calendar waits for " + calendar_.waits_for()) +
-             (caretakers_.cleared() ? "" : "; VolumeCare waits for " + caretakers_.waits_for());
+             (caretakers_.cleared() ? "" : "; VolumeCare waits for " + caretakers_.waits_for()) +
+             (coding_.cleared() ? "" : "; the coding waits for " + coding_.waits_for());
     if (knobs_[Knob::rebuild] != 0 && !is_beyond(knobs_)) {
       if (auto wrong = rebuild(); !wrong.empty()) return wrong;
     }
@@ -262,6 +275,11 @@ class Run {
       const auto healed = [this] { return cluster_.unsettled().empty(); };
       if (wrong_.empty() && advance(healed, heal_limit)) continue;
       return wrong_.empty() ? "liveness: not healed: " + cluster_.unsettled() : wrong_;
+    }
+    // What is lost with a column depends on what is coded at that moment.
+    if (cluster_.setup.coding != 0) {
+      if (auto wrong = end_work(); !wrong.empty()) return wrong;
+      if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     }
     looks_at_liveness_ = false;
     Beyond beyond(cluster_, options_.seed, [this](const auto& reached, io::Duration limit) {
@@ -343,6 +361,28 @@ class Run {
       return "liveness: operations do not go on though everything is well" + cluster_.waiting() +
              "; " + cluster_.leaks();
     if (auto wrong = hosts_at_rest(); !wrong.empty()) return wrong;
+    if (auto wrong = end_work(); !wrong.empty()) return wrong;
+    // Merges leave room to clients, and where little is let in at a time there may be none.
+    const bool merged = advance([this] { return cluster_.unmerged().empty(); }, heal_limit);
+    if (!wrong_.empty()) return wrong_;
+    if (!merged) return "liveness: " + cluster_.unmerged() + " though nobody writes";
+    if (auto wrong = read_back(); !wrong.empty()) return wrong;
+    if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
+    if (auto difference = compare(); !difference.empty()) return difference;
+    advance([this] { return cluster_.leaks().empty() && targets_.leaks().empty(); }, idle_limit);
+    if (!wrong_.empty()) return wrong_;
+    if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
+    if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
+    advance([] { return false; }, noted_lazily_within);
+    if (!wrong_.empty()) return wrong_;
+    if (auto difference = compare(); !difference.empty()) return difference;
+    if (auto wrong = space_at_rest(); !wrong.empty()) return wrong;
+    if (auto wrong = forget_at_rest(rows); !wrong.empty()) return wrong;
+    if (auto wrong = cluster_.check_disks(); !wrong.empty()) return "disk check: " + wrong;
+    return "";
+  }
+
+  std::string end_work() {
     cluster_.stop_work();
     const auto idle = [&] {
       return std::all_of(cluster_.clients.begin(), cluster_.clients.end(),
@@ -352,24 +392,38 @@ class Run {
     if (!wrong_.empty()) return wrong_;
     if (!ended)
       return "liveness: operations do not end though everything is well" + cluster_.waiting();
-    // Merges leave room to clients, and where little is let in at a time there may be none.
-    const bool merged = advance([this] { return cluster_.unmerged().empty(); }, heal_limit);
-    if (!wrong_.empty()) return wrong_;
-    if (!merged) return "liveness: " + cluster_.unmerged() + " though nobody writes";
-    if (auto wrong = read_back(); !wrong.empty()) return wrong;
-    if (auto difference = compare(); !difference.empty()) return difference;
-    advance([this] { return cluster_.leaks().empty() && targets_.leaks().empty(); }, idle_limit);
-    if (!wrong_.empty()) return wrong_;
-    if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
-    if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
-    // What stores note lazily, such as decisions, is on the media by then.
-    advance([] { return false; }, seconds(2));
-    if (!wrong_.empty()) return wrong_;
-    if (auto difference = compare(); !difference.empty()) return difference;
-    if (auto wrong = space_at_rest(); !wrong.empty()) return wrong;
-    if (auto wrong = forget_at_rest(rows); !wrong.empty()) return wrong;
-    if (auto wrong = cluster_.check_disks(); !wrong.empty()) return "disk check: " + wrong;
     return "";
+  }
+
+  // All is coded and dropped that is to be, and a round of all keepers changes nothing any more.
+  std::string stripes_at_rest() {
+    if (cluster_.setup.coding == 0) return "";
+    const serve::Tuning& tuning = cluster_.setup.tuning.serve;
+    const io::Duration round = std::max(tuning.keeper_period, tuning.coder_rest_max) +
+                               milliseconds(knobs_[Knob::coding_after_ms]);
+    const io::Instant until = cluster_.world.now() + heal_limit;
+    std::map<DiskId, DiskContent> before;
+    std::string why;
+    for (io::Duration pause{}; cluster_.world.now() < until;) {
+      if (advance([] { return false; }, pause); !wrong_.empty()) return wrong_;
+      pause = milliseconds(500);
+      why = cluster_.unsettled() + faults_.unsettled();
+      if (why.empty()) why = cluster_.compare_copies();
+      if (!why.empty()) {
+        why = "copies: they differ at rest: " + why;
+      } else if (why = check_stripes(cluster_); !why.empty()) {
+        why = "stripes: " + why + cluster_.waiting();
+      } else {
+        const auto same = [](const auto& a, const auto& b) {
+          return a.second.sets == b.second.sets;
+        };
+        if (std::ranges::equal(before, cluster_.contents(), same)) return "";
+        why = "stripes: they change though nobody writes";
+        before = cluster_.contents();
+        pause = round;
+      }
+    }
+    return why;
   }
 
   // Hosts may have to connect again first. Each of them says a last word.
@@ -421,6 +475,7 @@ class Run {
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after a lie: " + faults_.unsettled() + cluster_.unsettled();
+    if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     if (auto difference = compare(); !difference.empty()) return difference;
     for (const auto& [disk, content] : cluster_.contents()) {
       const auto known = before.find(disk);
@@ -513,6 +568,7 @@ class Run {
   Relocator relocator_;
   Calendar calendar_;
   Caretakers caretakers_;
+  CodingAdmin coding_;
   Targets targets_;
   Liveness liveness_{cluster_};
   bool looks_at_liveness_ = true, destroyed_ = false;

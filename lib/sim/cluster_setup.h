@@ -30,6 +30,7 @@ struct ClusterSetup {
   uint32_t disks_per_server = 1;
   uint32_t sets = 8;
   uint8_t copies = 3, min_copies = 2;
+  uint32_t coding = 0;  // the k that an administrator is going to ask for; 0: nobody is
   uint64_t disk_bytes = 40u << 20;
   uint32_t disk_log_pages = 1280;  // no more than a layout for disk_bytes has
   uint32_t disk_slots = 0;         // no more than such a layout has; 0: as many

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "stripe/names.h"
 
 namespace sp::sim {
 
@@ -14,6 +15,11 @@ std::string version_text(const StoredBlock& block) {
 }
 
 std::string place_text(SetId set, const StoredBlock& block) {
+  if (stripe::kind_of(block.object) > stripe::Kind::holes)
+    return "layer " + std::to_string(map::layer_of_holes(block.object.volume)) +
+           (map::is_column(set) ? ", column object " : ", notes ") +
+           std::to_string(block.object.index) + ", " + std::to_string(block.block) +
+           " of it (set " + std::to_string(set.index) + "): ";
   const uint64_t in_volume = uint64_t{block.object.index} * limits::blocks_per_object + block.block;
   return "volume " + std::to_string(block.object.volume) + " block " + std::to_string(in_volume) +
          " (set " + std::to_string(set.index) + "): ";

@@ -51,6 +51,8 @@ Result<std::pair<Knob, int64_t>> parse_pin(std::string_view text) {
     return Error(Code::invalid, "'" + std::string(text) + "': " + std::string(name) +
                                     " is a number from " + std::to_string(row->least) + " to " +
                                     std::to_string(row->most));
+  if (name == "coding" && value != 0 && value != 2 && value != 4 && value != 8)
+    return Error(Code::invalid, "'" + std::string(text) + "': coding is 0, 2, 4 or 8");
   return std::pair(static_cast<Knob>(row - std::begin(rows)), value);
 }
 
@@ -73,6 +75,24 @@ Knobs::Knobs(uint64_t seed, const Pins& pins) {
     if (asked_for && !pins.contains(knob)) value = 0;
     if (value != 0) targets = 0;
   }
+  make_room_for_coding(pins);
+}
+
+void Knobs::make_room_for_coding(const Pins& pins) {
+  const auto value = [this](Knob knob) -> int64_t& { return values_[static_cast<size_t>(knob)]; };
+  int64_t& k = value(Knob::coding);
+  const std::pair<Knob, int64_t> needs[] = {
+      {Knob::nodes, k + 2}, {Knob::copies, 3}, {Knob::sets, k}};
+  if (!pins.contains(Knob::coding)) {
+    for (const auto& [knob, least] : needs)
+      if (pins.contains(knob) && value(knob) < least) k = 0;
+    if (pins.contains(Knob::older) && value(Knob::older) != 0) k = 0;
+  }
+  if (k == 0) return;
+  for (const auto& [knob, least] : needs) value(knob) = std::max(value(knob), least);
+  if (!pins.contains(Knob::older)) value(Knob::older) = 0;
+  // Two places in each object, and some across its end.
+  if (!pins.contains(Knob::stride) && value(Knob::stride) == 1) value(Knob::stride) = 511;
 }
 
 std::string Knobs::text() const {

@@ -17,7 +17,10 @@ const std::set<DiskId>& placed(const map::Map& map) {
   return group == map.placement_groups.end() ? none : group->second.disks;
 }
 
-bool in_a_set(const map::Map& map, DiskId disk) {
+bool is_needed(const map::Map& map, DiskId disk) {
+  for (const auto& [id, band] : map.bands)
+    if (std::ranges::count(band.columns, disk) + std::ranges::count(band.wanted, disk) != 0)
+      return true;
   return std::any_of(map.sets.begin(), map.sets.end(), [disk](const auto& entry) {
     const map::DiskSet& set = entry.second;
     for (const auto* list : {&set.acting, &set.recovering, &set.base, &set.target}) {
@@ -208,7 +211,7 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
     }
     if (!disks.empty()) return ask(change, group_call("rmDisks", disks));
     for (const DiskId disk : held)
-      if (in_a_set(map, disk)) return;
+      if (is_needed(map, disk)) return;
     node.server->retired = true;
     cluster_.end_server(node, io::SimHost::Death::process);
     if (cluster_.lodgers != nullptr) cluster_.lodgers->end(node.id, io::SimHost::Death::process);
@@ -320,6 +323,13 @@ std::string Membership::check() {
       for (const DiskId disk : *list)
         if (map->disks.count(disk) == 0)
           return "membership: disk " + std::to_string(disk) + " is not known but in set " +
+                 std::to_string(id.index);
+  }
+  for (const auto& [id, band] : map->bands) {
+    for (const auto* list : {&band.columns, &band.wanted})
+      for (const DiskId disk : *list)
+        if (disk != 0 && map->disks.count(disk) == 0)
+          return "membership: disk " + std::to_string(disk) + " is not known but in band " +
                  std::to_string(id.index);
   }
   return "";

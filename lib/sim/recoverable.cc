@@ -98,7 +98,25 @@ class Judge {
       if (id.group != volume->second.group) continue;
       if (std::string why = set_excuse(row, grounds); !why.empty()) return why;
     }
+    for (const auto& [id, band] : situation_.map->bands) {
+      if (id.group != volume->second.group) continue;
+      if (std::string why = band_excuse(band, grounds); !why.empty()) return why;
+    }
     return "";
+  }
+
+  std::string band_excuse(const map::Band& band, std::string& grounds) const {
+    uint32_t gone = 0;
+    for (size_t position = 0; position < band.columns.size(); ++position) {
+      const DiskId disk = band.columns[position];
+      const Health health = health_of(disk);
+      if (health == Health::ailing)
+        return "disk " + std::to_string(disk) + " is neither well nor gone";
+      if (health == Health::gone) gone |= 1u << position;
+      grounds += (health == Health::well ? " +" : " -") + std::to_string(disk);
+    }
+    if (Atlas::worst_row(band, gone, situation_.spoiled) <= map::parity_columns) return "";
+    return "band " + std::to_string(band.id.index) + " has too few columns";
   }
 
   // Adds the disks of the set to `grounds`.

@@ -7,7 +7,8 @@
 // the one before), the beacon of its client's node, and for each of its sets enough disks
 // (min_copies of where placement wants the copies, and one that holds everything decided) are well
 // and reach each other, no block of the set is spoiled on all that hold everything decided and are
-// well (another one may have it, and is rightly waited for), and everything else is gone
+// well (another one may have it, and is rightly waited for), each row of each band has k columns
+// that are well and not spoiled there, and everything else is gone
 // altogether: ended, or cut off from all of those. What is half there (a link in one direction, or
 // a slow one, a process that stands still, a disk that stalls) excuses, because it may rightly be
 // waited for.

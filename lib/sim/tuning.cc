@@ -77,4 +77,24 @@ Tuning small_tuning(uint64_t seed) {
   return tuning;
 }
 
+void tune_coding(uint64_t seed, serve::Tuning& serve) {
+  using std::chrono::milliseconds;
+  using std::chrono::seconds;
+  const Draw draw(seed);
+  serve.codes_what_saves_nothing = true;
+  serve.loan_max = seconds(5);
+  serve.coder_rest_max = seconds(1);
+  serve.keeper_period = seconds(3);
+  draw.one_of("coding.saves", serve.codes_what_saves_nothing, {true, false});
+  draw.one_of("coding.stripes", serve.stripes_at_a_time, {1u, 8u});
+  draw.one_of("coding.rows", serve.stripe_rows, {1u, 3u});
+  draw.one_of("coding.listed", serve.listed_objects, {1u, 3u});
+  draw.one_of("coding.checked", serve.parity_checked_one_in, {1u, 2u});
+  draw.one_of<io::Duration>("coding.loan", serve.loan_max, {milliseconds(300), seconds(2)});
+  draw.one_of<io::Duration>("coding.rest", serve.coder_rest_max, {milliseconds(200), seconds(3)});
+  draw.one_of<io::Duration>("coding.walk", serve.walk_rest_least, {milliseconds(200)});
+  draw.one_of<io::Duration>("coding.keeper", serve.keeper_period, {milliseconds(500), seconds(1)});
+  draw.one_of<io::Duration>("coding.thaw", serve.thaw_within, {seconds(0), seconds(1)});
+}
+
 }  // namespace sp::sim

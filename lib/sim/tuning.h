@@ -20,5 +20,7 @@ struct Tuning {
 };
 
 Tuning small_tuning(uint64_t seed);
+// Of every run with erasure coding: what takes hours in life has to happen within it.
+void tune_coding(uint64_t seed, serve::Tuning& serve);
 
 }  // namespace sp::sim

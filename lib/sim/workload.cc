@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "base/buffer.h"
+#include "base/checksum.h"
+#include "base/limits.h"
 #include "base/probe.h"
 
 namespace sp::sim {
@@ -62,6 +64,13 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
     return Operation::Kind::write;
   }
 
+  bool is_quiet(uint64_t block) const {
+    if (options.quiet_for.count() == 0) return false;
+    const auto turn = static_cast<uint64_t>(host.clock.now().ns / options.quiet_for.count());
+    const uint64_t object = block * options.block_bytes / limits::object_bytes;
+    return mix64(turn << 32 ^ uint64_t{options.volume} << 20 ^ object) % 3 == 0;
+  }
+
   // All of the volume. Only of blocks that some operation may choose there is a history.
   void widen(Operation& op, uint64_t device_blocks) {
     for (uint64_t place = 0; place < options.blocks; ++place) {
@@ -86,6 +95,7 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
     const uint64_t device_blocks = device.size_bytes() / options.block_bytes;
     if (op->first >= device_blocks) op->first = 0;
     op->count = static_cast<uint32_t>(std::min<uint64_t>(op->count, device_blocks - op->first));
+    if (is_quiet(op->first)) op->kind = Operation::Kind::read;
     const bool wide =
         op->kind == Operation::Kind::discard && options.wide > 0 && draw() < options.wide;
     if (wide)

@@ -31,6 +31,8 @@ struct WorkloadOptions {
   bool may_be_refused = false;  // disks may be full: writes that find no room are no failure
   io::Duration think_mean =
       std::chrono::milliseconds(20);  // between the end of an operation and the next
+  // For so long at a time some objects are only read, then others. 0: none ever are.
+  io::Duration quiet_for{};
 };
 
 class Workload final : public Work {

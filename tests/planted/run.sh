@@ -14,7 +14,7 @@ begin=$(date +%s)
 
 # How sp-sim names what found a failure, but for `crash` and `hang`, which tests/sim/cluster/children_test.cc shows.
 checkers=(address assertion committed content copies counter database determinism 'disk check' journal leak lease 'leader lease' linearizability liveness membership
-  'one leader' report reservations snapshots 'state hash' success versions)
+  'one leader' report reservations snapshots 'state hash' stripes success versions)
 
 row_seconds=${ROW_SECONDS:-1200}
 export PATH="$build/bin:$PATH" work row_seconds

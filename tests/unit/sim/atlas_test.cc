@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "stripe/names.h"
+
 namespace sp::sim {
 namespace {
 
@@ -55,6 +57,38 @@ TEST_CASE("all copies of a block but one may be spoiled") {
   CHECK_FALSE(scene.may_spoil(3, 7));
   CHECK(scene.may_spoil(3, 8));
   CHECK(scene.may_spoil(1, 7));  // again: nothing more is lost
+}
+
+TEST_CASE("two columns of a band may be bad in a row, and no third one") {
+  Scene scene;
+  constexpr SetId band{1, 0};
+  scene.map.sets.clear();
+  scene.map.codings[1].data = 2;
+  scene.map.disks[5].uuid = 105;
+  scene.map.bands[band] = {band, 1, {1, 2, 3, 4}, {1, 2, 3, 5}};
+  scene.agree();
+  const stripe::Stripe stripe{{object.volume, 0}, 0, {1, 1}};
+  const auto mark = [&](uint8_t position, uint16_t row) {
+    return Atlas::Mark{map::stored_as({band, position}, 2), stripe::object_of(stripe, 2, position),
+                       row, 4096, row};
+  };
+  scene.atlas.spoil(1, mark(0, 7));
+  CHECK(scene.atlas.may_lose(2));
+  SUBCASE("the disk that is being filled counts") {
+    scene.atlas.lose(5);
+    CHECK_FALSE(scene.atlas.may_lose(2));
+    CHECK(scene.atlas.may_lose(1));
+  }
+  SUBCASE("a head counts in every row") {
+    scene.atlas.spoil(3, {mark(2, 0).set, stripe::head_of(stripe, 2, 2)});
+    CHECK_FALSE(scene.atlas.may_lose(2));
+  }
+  SUBCASE("so does a column that has no disk") {
+    scene.map.bands[band].columns[3] = 0;
+    scene.agree();
+  }
+  CHECK_FALSE(scene.atlas.may_spoil_column(2, mark(1, 7)));
+  CHECK(scene.atlas.may_spoil_column(2, mark(1, 8)));
 }
 
 TEST_CASE("a block that was mended counts again") {

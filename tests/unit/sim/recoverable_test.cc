@@ -76,6 +76,16 @@ TEST_CASE("a node that has ended, or is cut off from all others, excuses nothing
   }
 }
 
+TEST_CASE("a band needs k columns") {
+  Scene scene;
+  for (DiskId id = 4; id <= 7; ++id) scene.now.disks[id] = {1, Health::well};
+  scene.map.bands[set_id] = {set_id, 1, {4, 5, 0, 7}, {4, 5, 6, 7}};
+  scene.now.disks[4].health = Health::gone;
+  CHECK(scene.must());
+  scene.now.disks[7].health = Health::gone;
+  CHECK_EQ(scene.excuse(), "band 0 has too few columns");
+}
+
 TEST_CASE("what is half there may be waited for") {
   SUBCASE("a beacon that stands still") {
     Scene scene;
