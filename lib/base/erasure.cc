@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/wide_registers.h"
 
 namespace sp::erasure {
 
@@ -75,6 +76,7 @@ void multiply(const uint8_t* tables, std::span<const Bytes> pieces, size_t k,
   SP_ASSERT(count == k && size_bytes <= INT_MAX);
   ec_encode_data(static_cast<int>(size_bytes), static_cast<int>(k),
                  static_cast<int>(results.size()), raw(tables), sources.data(), results.data());
+  leave_wide_registers();
 }
 
 }  // namespace

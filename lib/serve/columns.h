@@ -1,5 +1,5 @@
 // Columns: the columns of stripes (map/coding.h, stripe/names.h) on the disks of one server. It
-// answers PutColumn and FetchColumn, and is the only way by which a column changes.
+// answers PutColumn and FetchColumn, and is the only way by which blocks come and go.
 //
 //  - A put replaces nothing: while a shelf holds, or is being given, another number, it is refused.
 //  - A drop counts as done once it is begun: nothing of that shelf is fetched or put until it ends.
