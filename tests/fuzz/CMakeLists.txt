@@ -28,6 +28,7 @@ function(sp_fuzz name)
 endfunction()
 
 sp_fuzz(frame SOURCES wire/frame.cc wire/data_messages.cc wire/member_messages.cc wire/beacon_messages.cc USES wire)
+sp_fuzz(stripe SOURCES stripe/note.cc stripe/head.cc stripe/rows.cc wire/stripe_messages.cc USES wire)
 sp_fuzz(connection SOURCES wire/connection.cc wire/frame.cc wire/handshake.cc USES wire)
 sp_fuzz(agreed SOURCES map/codec.cc map/command_codec.cc map/lineage.cc map/set_rules.cc raft/message.cc raft/types.cc beacon/consensus.cc
   state/state.cc state/apply.cc state/apply_attachments.cc state/apply_config.cc state/apply_membership.cc state/apply_nodes.cc
