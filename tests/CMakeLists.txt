@@ -67,7 +67,7 @@ sp_test(crash store USES store APART damage_test.cc last_round_test.cc)
 sp_test(crash state USES state io)
 sp_test(crash beacon USES beacon APART snapshot_crash_test.cc)
 sp_test(sim cluster USES sim)
-sp_test(sim data_path USES sim)
+sp_test(sim data_path USES sim bare APART coding_test.cc)
 sp_test(sim sites USES sim sites)
 
 foreach(directory fuzz bench cli system style)

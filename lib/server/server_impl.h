@@ -26,6 +26,7 @@ class ServerImpl final : public Server {
   ~ServerImpl() override;
   Status listen();
   void open_disks();
+  Context& context() { return context_; }  // for tests that speak as this server
 
   void map_changed(const std::vector<map::Change>& changes) override;
   member::Report make_report() override;

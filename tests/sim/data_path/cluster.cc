@@ -67,7 +67,8 @@ DataCluster::DataCluster(uint64_t seed, ClusterOptions given)
     }
     sets.push_back(std::move(disks));
   }
-  group = control.add_group(options.copies, options.min_copies, sets);
+  group = options.placed ? control.add_template(all, options.sets)
+                         : control.add_group(options.copies, options.min_copies, sets);
   for (uint32_t c = 0; c < options.clients + options.sharers + options.readers; ++c) {
     ClientProcess process;
     const auto node = static_cast<NodeId>(40 + c);

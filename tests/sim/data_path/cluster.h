@@ -19,6 +19,7 @@ struct ClusterOptions {
   uint32_t disks_per_server = 1;
   uint32_t sets = 4;
   uint8_t copies = 3, min_copies = 2;
+  bool placed = false;  // by a template of three copies, which can be coded
   uint64_t disk_bytes = 40u << 20;
   uint64_t log_bytes = 0;  // of each; 0: what is planned
   DiskId small_disk = 0;   // one that has
