@@ -188,7 +188,10 @@ bool Loans::order_note(ObjectId object, Loan& loan) {
   const stripe::Note* const before = set_.notes().ordered(object);
   if (before == nullptr || set_.context().map().is_deleted(object.volume)) return false;
   const Space::Answer room = set_.room_for_note();
-  if (room == Space::Answer::full) return false;
+  if (room == Space::Answer::full) {
+    set_.stick(object);  // else the stripe, which is waste in part, is made anew at once
+    return false;
+  }
   if (room == Space::Answer::unknown || set_.is_held(object.volume)) return true;
   stripe::Part part{loan.stripe.number, loan.stripe.shelf, loan.k, 0, loan.all, loan.rows, {}};
   part.had = static_cast<uint16_t>((loan.plain | loan.coded).count());

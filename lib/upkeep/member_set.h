@@ -29,7 +29,7 @@ class MemberSet : public Orders {
   }
   bool is_quiet(ObjectId object) const;
 
-  // Something of it could not be read: it is left alone for a while.
+  // Something of it could not be read, or its note found no room: it is left alone for a while.
   void stick(ObjectId object);
   bool is_stuck(ObjectId object) const;
 
