@@ -194,7 +194,7 @@ std::string Cluster::unmerged() const {
     return "what was behind the end of volume " + std::to_string(map->trims.begin()->first) +
            " is not given back";
   for (const auto& [group, coding] : map->codings)
-    if (coding.ending != 0 && setup.disk_slots == 0)  // else copies may find no room
+    if (coding.ending != 0 && coding.bytes_per_second != 0)
       return "the coding of group " + std::to_string(group) + " is not undone" + waiting();
   return "";
 }

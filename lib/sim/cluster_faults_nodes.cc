@@ -41,12 +41,13 @@ void ClusterFaults::join(const Draws& draws) {
   membership_.join(node, voting);
 }
 
-// Often the one that leads. Enough have to be left for all copies, and for all columns but one.
+// Often the one that leads. Enough have to be left for all copies and columns.
 void ClusterFaults::leave(const Draws& draws) {
   const bool forget = draws->below(2) == 0, hasty = draws->below(4) == 0;
   const bool lead = draws->below(3) == 0;
   const uint64_t which = draws->number();
-  const size_t least = std::max<size_t>(cluster_.setup.copies, cluster_.setup.coding + 1);
+  const size_t least =
+      cluster_.setup.coding == 0 ? cluster_.setup.copies : cluster_.setup.coding + 2;
   const size_t stay = least + (outside_ != 0 ? 1u : 0u);
   std::vector<Cluster::Node*> may;
   for (auto& node : cluster_.nodes) {

@@ -196,6 +196,7 @@ class Run {
 
   std::string all() {
     cluster_.history.judge_reads(cluster_.setup.leases_hold);
+    cluster_.management.set_patient(knobs_[Knob::patient] != 0);
     if (auto wrong = cluster_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     if (auto wrong = targets_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     administrators_.start();
@@ -208,6 +209,7 @@ class Run {
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
     if (auto wrong = faults(); !wrong.empty()) return wrong;
+    cluster_.note("the faults are over");
     cluster_.world.set_buggify(false);
     cluster_.management.set_lossy(false);
     targets_.heal();
@@ -239,6 +241,7 @@ class Run {
              (calendar_.cleared() ? "" : "; a calendar waits for " + calendar_.waits_for()) +
              (caretakers_.cleared() ? "" : "; VolumeCare waits for " + caretakers_.waits_for()) +
              (coding_.cleared() ? "" : "; the coding waits for " + coding_.waits_for());
+    cluster_.note("all has healed");
     if (knobs_[Knob::rebuild] != 0 && !is_beyond(knobs_)) {
       if (auto wrong = rebuild(); !wrong.empty()) return wrong;
     }
@@ -362,6 +365,7 @@ class Run {
              "; " + cluster_.leaks();
     if (auto wrong = hosts_at_rest(); !wrong.empty()) return wrong;
     if (auto wrong = end_work(); !wrong.empty()) return wrong;
+    cluster_.note("the work has ended");
     // Merges leave room to clients, and where little is let in at a time there may be none.
     const bool merged = advance([this] { return cluster_.unmerged().empty(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
@@ -371,6 +375,7 @@ class Run {
     if (auto difference = compare(); !difference.empty()) return difference;
     advance([this] { return cluster_.leaks().empty() && targets_.leaks().empty(); }, idle_limit);
     if (!wrong_.empty()) return wrong_;
+    cluster_.note("all is at rest");
     if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
     if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
     advance([] { return false; }, noted_lazily_within);

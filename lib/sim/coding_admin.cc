@@ -78,14 +78,16 @@ void CodingAdmin::finish() {
   }
   // There may be too few nodes for a scheme by now, or too little room for copies.
   const bool insists = refusals_ < coding_refusals_max;
+  // Where disks are full it is tried again and again, and they never come to rest.
+  const uint64_t rate = cluster_.setup.disk_slots != 0 ? 0 : map::coding_bytes_per_second;
   for (const auto& [id, group] : map->groups) {
     const map::Coding* const coding = map::coding_of(*map, id);
     const bool on = coding != nullptr && coding->ending == 0;
     if (on != ends_on_ && insists) {
       const uint32_t data = !ends_on_ ? 0 : coding != nullptr ? coding->data : any_scheme(group);
-      send(group, data, map::coding_bytes_per_second);
-    } else if (coding != nullptr && coding->bytes_per_second != map::coding_bytes_per_second) {
-      send(group, std::nullopt, map::coding_bytes_per_second);
+      send(group, data, rate);
+    } else if (coding != nullptr && coding->bytes_per_second != rate) {
+      send(group, std::nullopt, rate);
     }
   }
   cleared_ = open_ == 0 && cluster_.world.now() >= unknown_until_;

@@ -25,7 +25,7 @@ class CodingAdmin {
   CodingAdmin(Cluster& cluster, const Options& options);
 
   void start();  // once the cluster is there
-  // The last change: afterwards nothing is paused, and no request is under way.
+  // The last change: afterwards no request is under way, and it is paused only on small disks.
   void clear();
   bool cleared() const { return options_.data == 0 || cleared_; }
   const std::string& waits_for() const { return waits_for_; }

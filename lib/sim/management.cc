@@ -23,6 +23,7 @@ constexpr const char* not_reached = "notReached";
 constexpr const char* no_answer = "noAnswer";
 // Longer than any service takes: it confirms for up to api_confirm_timeout.
 constexpr auto answer_limit = limits::api_confirm_timeout + seconds(15);
+constexpr auto loss_noticed = seconds(2);
 
 // Errors after which the change may have been made, or may be made yet (sp-api(7)).
 constexpr std::array<std::string_view, 5> unknown_outcomes = {
@@ -96,6 +97,14 @@ void Management::end(Process& process, io::SimHost::Death death) {
   process.host->kill(death);
   process.mover.reset();
   process.service.reset();
+  for (const auto& weak : in_service_)
+    if (const auto request = weak.lock(); request && &processes_[request->process] == &process)
+      give_up_soon(request);
+}
+
+void Management::give_up_soon(const std::shared_ptr<Request>& request) {
+  if (patient_ || request->over) return;
+  world_.at(loss_noticed, [this, request] { deliver(request, {.error = no_answer}); });
 }
 
 // From the caller to the service, or back.
@@ -112,7 +121,7 @@ void Management::ask(size_t process, Call call, io::Duration patience, Done done
     answer.error = no_answer;
     deliver(request, std::move(answer));
   });
-  if (lost()) return;
+  if (lost()) return give_up_soon(request);
   ++under_way_;
   world_.at(way(), [this, request] { arrive(request); });
 }
@@ -135,11 +144,14 @@ void Management::arrive(const std::shared_ptr<Request>& request) {
     answer.error = not_reached;
     return send_back(std::move(answer));
   }
+  std::erase_if(in_service_, [](const auto& weak) { return weak.expired() || weak.lock()->over; });
+  in_service_.push_back(request);
   process.service->api().handle(
       {request->call.method, std::string(api::path_prefix) + request->call.path, request->call.json,
        token, "", request->call.careful},
-      [this, send_back](const api::Response& response) {
-        if (!lost()) send_back(read_answer(response));
+      [this, request, send_back](const api::Response& response) {
+        if (lost()) return give_up_soon(request);
+        send_back(read_answer(response));
       });
 }
 

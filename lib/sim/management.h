@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "api/mgmt_service.h"
 #include "api/value.h"
@@ -63,7 +64,8 @@ class Management {
   void start(Process& process);
   void end(Process& process, io::SimHost::Death death);
   void keep_deleted(std::chrono::milliseconds time) { keep_deleted_ = time; }  // of new processes
-  void set_lossy(bool on) { lossy_ = on; }  // requests and answers
+  void set_lossy(bool on) { lossy_ = on; }      // requests and answers
+  void set_patient(bool on) { patient_ = on; }  // else callers soon hear that no answer will come
 
   // One try, at this process. After `patience` without an answer the caller gives up.
   void ask(size_t process, Call call, io::Duration patience, Done done);
@@ -78,6 +80,7 @@ class Management {
   struct Request;
   void arrive(const std::shared_ptr<Request>& request);
   void deliver(const std::shared_ptr<Request>& request, Answer answer);
+  void give_up_soon(const std::shared_ptr<Request>& request);
   io::Duration way();
   bool lost() { return lossy_ && random_.below(40) == 0; }
 
@@ -87,7 +90,8 @@ class Management {
   std::deque<Process> processes_;
   size_t last_good_ = 0;    // answered last
   uint32_t under_way_ = 0;  // requests on their way, or to be made again
-  bool lossy_ = false;
+  std::vector<std::weak_ptr<Request>> in_service_;
+  bool lossy_ = false, patient_ = true;
   std::chrono::milliseconds keep_deleted_{0};
 };
 

@@ -254,7 +254,7 @@ bool Membership::let_another_vote(const Cluster::Node& leaving, Change& change,
   return false;
 }
 
-// Other nodes that stay have disks in the placement for all copies.
+// Other nodes that stay have disks in the placement for all copies and columns.
 bool Membership::enough_without(const Cluster::Node& leaving, const map::Map& map) const {
   const auto has_disks = [&](const Cluster::Node& node) {
     if (!node.server || &node == &leaving || !is_inside(node)) return false;
@@ -263,7 +263,10 @@ bool Membership::enough_without(const Cluster::Node& leaving, const map::Map& ma
                        [&](DiskId disk) { return placed(map).count(disk) != 0; });
   };
   const auto nodes = std::count_if(cluster_.nodes.begin(), cluster_.nodes.end(), has_disks);
-  return static_cast<uint32_t>(nodes) >= cluster_.setup.copies;
+  uint32_t needed = cluster_.setup.copies;
+  for (const auto& [group, coding] : map.codings)
+    needed = std::max(needed, coding.data + map::parity_columns);
+  return static_cast<uint32_t>(nodes) >= needed;
 }
 
 void Membership::upgrade_rest() {

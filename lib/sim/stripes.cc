@@ -190,9 +190,7 @@ class BandCheck {
   }
 
   bool may_code() const {
-    if (coding_.bytes_per_second == 0 || cluster_.setup.disk_slots != 0 ||
-        !map::why_not_whole(map_, band_).empty())
-      return false;
+    if (coding_.bytes_per_second == 0 || !map::why_not_whole(map_, band_).empty()) return false;
     for (uint32_t position = 0; position < k_; ++position) {
       const std::vector<DiskId>& acting = set_at(position).acting;
       if (acting.size() < 3 || acting.front() != band_.columns[position]) return false;
