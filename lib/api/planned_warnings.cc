@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "base/units.h"
+#include "map/band_rules.h"
 #include "map/stop_check.h"
 
 namespace sp::api {
@@ -79,7 +80,7 @@ Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
     const bool holds = contains(set.acting, disk) || contains(set.base, disk);
     if (!holds && !contains(set.target, disk)) continue;
     ++left.sets;
-    left.stuck += contains(set.target, disk) ? 1 : 0;
+    left.stuck += contains(map::final_target(map, set), disk) ? 1 : 0;
   }
   for (const auto& [id, band] : map.bands) {
     for (size_t position = 0; position < band.columns.size(); ++position) {
