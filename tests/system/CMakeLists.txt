@@ -2,9 +2,13 @@
 add_executable(attach_tool attach_tool.cc)
 target_link_libraries(attach_tool PRIVATE sp_attach)
 
-# sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 32768, where those of clients begin.
-set(port 20000)
+# sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
+# so below 32768, where those of clients begin.
+set(port 11000)
 function(sp_system name script)
+  if(port GREATER 28460)
+    message(FATAL_ERROR "no ports are left for system_${name}: let them begin lower")
+  endif()
   add_test(NAME system_${name} COMMAND ${CMAKE_COMMAND} -E env BUILD=${CMAKE_BINARY_DIR} SP_TEST_PORT=${port}
     ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh ${ARGN})
   set_tests_properties(system_${name} PROPERTIES LABELS system TIMEOUT 300)
@@ -21,7 +25,7 @@ set_tests_properties(system_partition PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
 sp_system(compat compat_test)
 sp_system(floating floating_test)
 set_tests_properties(system_floating PROPERTIES SKIP_RETURN_CODE 77)
-foreach(name admin block release snapshot stream examples database move upgrade bench space wrecks disk_read state loss drivers)
+foreach(name admin block release snapshot stream examples database move upgrade bench space wrecks disk_read state loss drivers erasure)
   sp_system(${name} ${name}_test)
 endforeach()
 add_executable(nfs_tool nfs_tool.cc)

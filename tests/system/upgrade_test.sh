@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # upgrade_test.sh: a cluster that an earlier release made and left in the middle of its work opens whole: each file tests/data/cluster-*.tar.xz, by the programs
-# of today. What is kept with it says what it holds.
+# of today. What is kept with it says what it holds. Then it gets a fourth node, and erasure coding.
 #   upgrade_test.sh make FILE   makes one, with the programs of that release in front in PATH
 # Three nodes with a disk each. Volumes and snapshots with content, shared and discarded parts, tags; everything was killed at once, with writes in the logs.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh sets and uses
@@ -43,6 +43,27 @@ if [ -n "$make" ]; then
   exit
 fi
 
+# A fourth node comes, and the template is coded while one of its volumes is written to.
+code_in_use() {
+  local writer
+  mkdir "$dir/cluster/state4"
+  sed -n '/^\[node\.3\]$/,$p' "$SP_CONFIG" | sed -E 's/(node\.?|state|127\.0\.0\.)3/\14/; s,/301",/401",' >"$dir/fourth"
+  cat "$dir/fourth" >>"$SP_CONFIG"
+  sp-disk-init --node 4 --id 401 --size 96M --sparse "$dir/cluster/disks/401" >/dev/null
+  sp-node add 4 node4 "127.0.0.4:$port" >/dev/null
+  cluster start 4
+  wait_for 'sp-placement add demo 401 >/dev/null 2>&1'
+  sp-volume create busy --size 8M --template demo >/dev/null
+  sp-bench busy --yes --reads 50 --depth 1 --ramp 0s --time 1s >"$dir/busy.log" 2>&1 &
+  writer=$!
+  sp-template update demo --erasure 2+2 --erasure-after 100ms >/dev/null
+  wait "$writer" || fail "a volume in use has noticed the coding"
+  sp-volume delete busy --now --yes >/dev/null
+  looks=2400 wait_for 'sp-template status --json | jq -e ".[0].erasure.coded > 4 * 1048576" >/dev/null'
+  sp-status --wait healthy --timeout 120s >/dev/null
+  diff "$dir/cluster/contents" <(contents) >&2 || fail "coded: not what was stored"
+}
+
 for kept in "$root"/tests/data/cluster-*.tar.xz; do
   tar -C "$dir" --sparse -xf "$kept"
   sed -i "s,$(cat "$dir/cluster/was_at"),$dir/cluster," "$dir/cluster/sp.toml"
@@ -59,7 +80,8 @@ for kept in "$root"/tests/data/cluster-*.tar.xz; do
     cluster start all
     sp-status --wait healthy --timeout 120s >/dev/null
   done
-  sp-compare >/dev/null || fail "copies differ"
+  code_in_use
+  looks=20 wait_for 'sp-compare >/dev/null' # copies differ for a moment while they are given back
   cluster stop all
   for disk in "$dir"/cluster/disks/*; do sp-disk-check "$disk" >/dev/null || fail "$disk is damaged"; done
   rm -rf "$dir/cluster"
