@@ -57,7 +57,8 @@ constexpr char some_figures[] = R"({"severity":"warning","sets":{"all":8,"readOn
 constexpr char some_space[] = R"({"whole":true,"volumes":[
   {"id":"a.b.1","name":"web","template":"t","size":8,"stored":4,"tags":{"tenant":"x"}},
   {"id":"a.b.2","name":"web@1","of":"a.b.1","size":8,"stored":0,"tags":{"vc-slot":"1","tenant":"x"}}]})";
-constexpr char some_templates[] = R"([{"name":"t","storedSize":4,"stored":{"free":5}}])";
+constexpr char some_templates[] = R"([{"name":"t","storedSize":4,"stored":{"free":5},
+  "erasure":{"coded":3,"raw":null}}])";
 
 check::CareFacts some_care() {
   return {.entities = 5,
@@ -184,6 +185,7 @@ TEST_CASE("figures of the cluster name the node that is meant, and its fault set
 TEST_CASE("space that could not be counted is left out, and is not 0") {
   const Samples whole = space_samples(berlin, json_of(some_space), json_of(some_templates));
   CHECK_EQ(values_of(whole, "sp_volume_stored_bytes"), Numbers{4, 0});
+  CHECK_EQ(values_of(whole, "sp_template_erasure_bytes"), Numbers{3});
   CHECK_EQ(values_of(whole, "sp_volume_tag"), Numbers{1, 1});
   CHECK_EQ(values_of(whole, "sp_volume_info", {{"kind", "snapshot"}, {"parent", "a.b.1"}}),
            Numbers{1});
