@@ -118,6 +118,11 @@ void Atlas::doubt_newcomers(const std::vector<DiskId>& newcomers, SetId set) {
   }
 }
 
+void Atlas::find_sound(DiskId disk) {
+  lost_.erase(disk);
+  once_lost_.insert(disk);
+}
+
 void Atlas::replace(DiskId disk, uint64_t uuid) {
   marks_.erase(disk);
   expect(disk, uuid);

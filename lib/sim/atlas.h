@@ -53,6 +53,8 @@ class Atlas {
   bool some_block_is_bare() const;
   bool may_lose_log(NodeId node) const;
   bool is_lost(DiskId disk) const { return lost_.contains(disk); }
+  // Also one that is sound again: it may lack what nobody has missed yet.
+  bool was_lost(DiskId disk) const { return is_lost(disk) || once_lost_.contains(disk); }
   bool has_lost_log(NodeId node) const { return logs_.contains(node); }
 
   void spoil(DiskId disk, const Mark& mark) { marks_[disk].insert(mark); }
@@ -61,7 +63,7 @@ class Atlas {
   const Marks& all_marks() const { return marks_; }
   // Its content is gone, or no part of it can be relied on.
   void lose(DiskId disk) { lost_[disk] = 0; }
-  void find_sound(DiskId disk) { lost_.erase(disk); }  // what was doubted of it is overwritten
+  void find_sound(DiskId disk);  // what was doubted of it is overwritten
   // An empty one is under its id now. It is lost until the map knows it.
   void replace(DiskId disk, uint64_t uuid);
   // The right one is under its id again, with the damage that it had. It is lost until `expect`.
@@ -88,6 +90,7 @@ class Atlas {
   Marks marks_;
   std::map<DiskId, uint64_t> lost_;  // and the uuid of what is under its id now, 0: itself
   std::set<DiskId> known_;           // were in the map at some time
+  std::set<DiskId> once_lost_;
   std::map<DiskId, uint64_t> uuids_;
   std::set<NodeId> logs_;
 };

@@ -42,8 +42,8 @@ class ClusterFaults {
   std::string unsettled() const;
   // Whether a block that is reported as damaged on every copy may rightly be so.
   bool some_block_is_bare() { return observe() && atlas_.some_block_is_bare(); }
-  // Blocks, by disk; not all that are mended are taken out at once.
-  const std::map<DiskId, std::set<Atlas::Mark>>& spoiled() const { return atlas_.all_marks(); }
+  // Not all blocks that are mended are taken out of it at once.
+  const Atlas& atlas() const { return atlas_; }
   // To be called often: a copy that leaves its set and is back between two calls is not seen to be
   // filled anew. What must not be said of nodes, versions and levels, or nothing.
   std::string check() {

@@ -17,6 +17,7 @@
 #include "sim/read_back.h"
 #include "sim/rebirth.h"
 #include "sim/relocator.h"
+#include "sim/stripe_watch.h"
 #include "sim/stripes.h"
 #include "sim/targets.h"
 
@@ -284,13 +285,13 @@ class Run {
       if (auto wrong = end_work(); !wrong.empty()) return wrong;
       if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     }
-    looks_at_liveness_ = false;
+    is_beyond_now_ = true;
     Beyond beyond(cluster_, options_.seed, [this](const auto& reached, io::Duration limit) {
       return wrong_.empty() && advance(reached, limit);
     });
     std::string wrong = beyond.execute();
     destroyed_ = beyond.destroyed();
-    looks_at_liveness_ = true;
+    is_beyond_now_ = false;
     return wrong_.empty() ? wrong : wrong_;
   }
 
@@ -549,14 +550,15 @@ class Run {
       if (wrong_.empty()) wrong_ = caretakers_.check();
       if (wrong_.empty()) wrong_ = faults_.check();
       if (wrong_.empty()) wrong_ = targets_.check();
+      if (wrong_.empty() && !is_beyond_now_) wrong_ = stripe_watch_.look(cluster_, faults_.atlas());
       if (!wrong_.empty()) return false;
       if (cluster_.world.now() < next_tend_) continue;
       next_tend_ = cluster_.world.now() + tend_interval;
       faults_.tend();
       cluster_.tend();
       targets_.tend();
-      if (!looks_at_liveness_) continue;
-      if (wrong_ = liveness_.look(faults_.spoiled()); wrong_.empty()) continue;
+      if (is_beyond_now_) continue;
+      if (wrong_ = liveness_.look(faults_.atlas().all_marks()); wrong_.empty()) continue;
       wrong_ = "liveness: " + wrong_;
       return false;
     }
@@ -575,8 +577,9 @@ class Run {
   Caretakers caretakers_;
   CodingAdmin coding_;
   Targets targets_;
+  StripeWatch stripe_watch_;
   Liveness liveness_{cluster_};
-  bool looks_at_liveness_ = true, destroyed_ = false;
+  bool is_beyond_now_ = false, destroyed_ = false;
   std::string wrong_;
   io::Instant next_tend_{};
 };

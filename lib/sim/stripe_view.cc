@@ -1,5 +1,7 @@
 #include "sim/stripe_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/checksum.h"
@@ -8,6 +10,11 @@
 #include "store/check.h"
 
 namespace sp::sim {
+
+std::string stripe_text(const stripe::Stripe& stripe) {
+  return fmt::format("stripe {}:{} of layer {} unit {} shelf {}", stripe.number.epoch(),
+                     stripe.number.sequence(), stripe.unit.layer, stripe.unit.index, stripe.shelf);
+}
 
 StripeView::StripeView(Cluster& cluster)
     : map_(*cluster.newest_map()), media_(cluster.world.disks()) {

@@ -16,6 +16,8 @@
 
 namespace sp::sim {
 
+std::string stripe_text(const stripe::Stripe& stripe);
+
 class StripeView {
  public:
   struct Spot {  // one block of one disk

@@ -26,11 +26,6 @@ constexpr uint64_t twice(uint64_t bytes) {
   return (bytes ^ high) << 1 ^ (high >> 7) * 0x1d;
 }
 
-std::string stripe_text(const stripe::Stripe& stripe) {
-  return fmt::format("stripe {}:{} of layer {} unit {} shelf {}", stripe.number.epoch(),
-                     stripe.number.sequence(), stripe.unit.layer, stripe.unit.index, stripe.shelf);
-}
-
 class BandCheck {
  public:
   BandCheck(const Cluster& cluster, const StripeView& view, const map::Band& band)
