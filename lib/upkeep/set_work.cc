@@ -60,8 +60,8 @@ void SetWork::tell_keepers() {
 
 void SetWork::lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& answer) {
   if (request.mode == wire::LendMode::thaw) {
-    thaw_.want(request.object);
-    return answer({.status = wire::LendStatus::ok}, {});
+    if (thaw_.want(request.object)) return answer({.status = wire::LendStatus::ok}, {});
+    return answer({.text = "too many objects wait to be thawed"}, {});
   }
   loans_.lend(request, answer);
   // Nothing was lent, if all that it has in stripes is written over: it leaves them by itself.
