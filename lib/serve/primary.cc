@@ -200,7 +200,7 @@ void Primary::pass_tombstones() {
   const bool due =
       now >= tombstones_next_ || SP_BUGGIFY(serve_passes_tombstones_soon, context_.host);
   if (phase_ != Phase::active || !due) return;
-  tombstones_next_ = now + limits::tombstone_interval;
+  tombstones_next_ = now + context_.tuning.tombstone_interval;
   const auto acts = [&](DiskId id) {
     return std::find(row_.acting.begin(), row_.acting.end(), id) != row_.acting.end();
   };

@@ -19,6 +19,7 @@ struct Tuning {
   uint32_t holes_max = limits::holes_per_set_max;
   uint32_t in_service_first = limits::requests_in_service_first;  // of a disk, see Admission
   io::Duration request_parked_max = limits::request_parked_max;
+  io::Duration tombstone_interval = limits::tombstone_interval;
   io::Duration scrub_period = std::chrono::hours(14 * 24);  // of each disk; 0: when asked for only
   // Disks are judged and tested in so many times shorter times (serve/disk_guard.h).
   int64_t disk_haste = 1;

@@ -285,7 +285,7 @@ class Run {
       if (auto wrong = end_work(); !wrong.empty()) return wrong;
       if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     }
-    is_beyond_now_ = true;
+    is_beyond_now_ = went_beyond_ = true;
     Beyond beyond(cluster_, options_.seed, [this](const auto& reached, io::Duration limit) {
       return wrong_.empty() && advance(reached, limit);
     });
@@ -550,7 +550,7 @@ class Run {
       if (wrong_.empty()) wrong_ = caretakers_.check();
       if (wrong_.empty()) wrong_ = faults_.check();
       if (wrong_.empty()) wrong_ = targets_.check();
-      if (wrong_.empty() && !is_beyond_now_) wrong_ = stripe_watch_.look(cluster_, faults_.atlas());
+      if (wrong_.empty() && !went_beyond_) wrong_ = stripe_watch_.look(cluster_, faults_.atlas());
       if (!wrong_.empty()) return false;
       if (cluster_.world.now() < next_tend_) continue;
       next_tend_ = cluster_.world.now() + tend_interval;
@@ -579,7 +579,7 @@ class Run {
   Targets targets_;
   StripeWatch stripe_watch_;
   Liveness liveness_{cluster_};
-  bool is_beyond_now_ = false, destroyed_ = false;
+  bool is_beyond_now_ = false, went_beyond_ = false, destroyed_ = false;
   std::string wrong_;
   io::Instant next_tend_{};
 };

@@ -85,6 +85,10 @@ void tune_coding(uint64_t seed, serve::Tuning& serve) {
   serve.loan_max = seconds(5);
   serve.coder_rest_max = seconds(1);
   serve.keeper_period = seconds(3);
+  // A store knows an object that is coded whole only until it forgets the discards.
+  serve.tombstone_interval = milliseconds(500);
+  draw.one_of<io::Duration>("coding.tombstones", serve.tombstone_interval,
+                            {seconds(1), seconds(10)});
   draw.one_of("coding.saves", serve.codes_what_saves_nothing, {true, false});
   draw.one_of("coding.stripes", serve.stripes_at_a_time, {1u, 8u});
   draw.one_of("coding.rows", serve.stripe_rows, {1u, 3u});
