@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # erasure.sh: what erasure coding costs and saves. Ten servers on loopback with a disk in memory each; a volume for each scheme, and a plain twin. Loads on a coded
 # volume take turns with the same on the twin, and medians of the rounds are compared. Prints Markdown.
-# MIB=256: of each volume. ROUNDS=7, of MS=500 each. As root it has a network of its own, so that only its own traffic is counted.
+# MIB=256: of each volume. ROUNDS=31, of MS=100 each. As root it has a network of its own, so that only its own traffic is counted.
 # shellcheck disable=SC1091,SC2016,SC2154 # what three_servers.sh has; programs of jq
 set -euo pipefail
 if [ -z "${SP_OWN_NETWORK:-}" ] && unshare --net true 2>/dev/null; then
   SP_OWN_NETWORK=1 exec unshare --net sh -c 'ip link set lo up && exec "$0"' "$0"
 fi
 . "$(dirname "$0")/three_servers.sh"
-mib=${MIB:-256} rounds=${ROUNDS:-7} ms=${MS:-500}
+mib=${MIB:-256} rounds=${ROUNDS:-31} ms=${MS:-100}
 bytes=$((mib << 20)) disk_size=$((mib * 2 + 256))M
 
 cluster up --nodes 10 --disks 1 --size "$disk_size" --memory >/dev/null
@@ -27,17 +27,17 @@ await() {
 # At either end of a volume an object may have no neighbour, and stay in copies.
 is_coded() { template "$1" '.erasure | .coded > 0 and .plain <= 8 * 1048576 and .raw != null'; }
 serving() { { sp-status --json || true; } | jq -e ".disks.up == $1 and .sets.waiting == 0"; }
-# Of all servers: microseconds, of them CPU, bytes on the network, bytes written to devices, memory of the disks.
+# Of all servers: microseconds, of them CPU, bytes on the network, bytes written to devices.
 counters() {
   local file node
   echo "$(now_us)" \
     "$(for file in "$work"/cluster/run/serve*.pid; do cat "/proc/$(cat "$file")/stat"; done | awk -v tick="$(getconf CLK_TCK)" '{ all += $14 + $15 } END { print all * 1e6 / tick }')" \
     "$(awk '$1 == "lo:" { print $2 }' /proc/net/dev)" \
     "$(for node in $(seq 10); do sp-stat print --node "$node"; done |
-      awk '/^sp_disk_write_bytes_total/ { written += $NF } /^sp_disk_memory_bytes/ { memory += $NF } END { printf "%.0f %.0f", written, memory }')"
+      awk '/^sp_disk_write_bytes_total/ { written += $NF } END { printf "%.0f", written }')"
 }
 # What has come between two of them, less what an idle cluster takes in that time: seconds, then the others.
-between() { awk -v idle="$idle" '{ split(idle, rate); s = ($6 - $1) / 1e6; printf "%f", s; for (i = 2; i <= 4; i++) printf " %.0f", $(i + 5) - $i - rate[i] * s / rate[1]; print " " $10 - $5 }' <<<"$1 $2"; }
+between() { awk -v idle="$idle" '{ split(idle, rate); s = ($5 - $1) / 1e6; printf "%f", s; for (i = 2; i <= 4; i++) printf " %.0f", $(i + 4) - $i - rate[i] * s / rate[1]; print "" }' <<<"$1 $2"; }
 
 figures='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
   def figures: [.load[0].mean_us, .load[0].p99_us, (.processes[] | select(.process == "all servers").cpu_us_per_operation),
@@ -68,20 +68,19 @@ quiet=$(counters)
 sleep 2
 idle='1 0 0 0'
 idle=$(between "$quiet" "$(counters)")
-echo "| $mib MiB | seconds | CPU us per 4 KiB | network per byte | device writes per byte | raw bytes per byte | index and caches, MiB per TiB |"
-echo "|---|---|---|---|---|---|---|"
-between "$before" "$quiet" | awk -v bytes="$bytes" '{ printf "| three copies | | | | | 3 | %.0f |\n", $5 / bytes * 1048576 }'
+echo "| $mib MiB | seconds | CPU us per 4 KiB | network per byte | device writes per byte | raw bytes per byte |"
+echo "|---|---|---|---|---|---|"
+between "$before" "$quiet" | awk -v bytes="$bytes" '{ printf "| the floor: written in three copies | | %.1f | %.2f | %.2f | 3 |\n", $2 / bytes * 4096, $3 / bytes, $4 / bytes }'
 for k in 2 4 8; do
   sp-template create "c$k" --place-all demo --erasure "$k+2" --erasure-after 0 --erasure-rate 0 >/dev/null
-  empty=$(counters)
   fill "v$k" "c$k"
   before=$(counters)
   sp-template update "c$k" --erasure-rate 100M >/dev/null
   await is_coded "c$k"
   after=$(counters)
   sleep 1
-  echo "$(between "$before" "$after") $(between "$empty" "$(counters)") $(template "c$k" .erasure.rawPerByte)" | awk -v k="$k" -v bytes="$bytes" '
-    { printf "| to %d+2 | %.1f | %.1f | %.2f | %.2f | %.2f | %.0f |\n", k, $1, $2 / bytes * 4096, $3 / bytes, $4 / bytes, $11, $10 / bytes * 1048576 }'
+  echo "$(between "$before" "$after") $(template "c$k" .erasure.rawPerByte)" | awk -v k="$k" -v bytes="$bytes" '
+    { printf "| to %d+2 | %.1f | %.1f | %.2f | %.2f | %.2f |\n", k, $1, $2 / bytes * 4096, $3 / bytes, $4 / bytes, $5 }'
   # From here on it stays as it is: nothing is coded, nothing becomes plain by being read.
   sp-template update "c$k" --erasure-rate 0 >/dev/null
 done
@@ -91,7 +90,7 @@ echo "| 4 KiB, plain / coded | mean us | p99 us | servers' CPU us | device reads
 echo "|---|---|---|---|---|---|"
 for k in 2 4 8; do compare "read, depth 1, $k+2" "v$k" --depth 1; done
 compare "read, depth 32, 8+2" v8 --depth 32
-compare "write, depth 1, 4+2" v4 --depth 1 --reads 0 --operations $((mib * 4))
+compare "write, depth 1, 4+2" v4 --depth 1 --reads 0 --operations "$mib"
 # The disk that goes first has the column of the second object: all of its reads are computed.
 first_leader() { # volume
   curl -sS --noproxy '*' -H "Authorization: Storpool v1:$(cat "$work/cluster/token")" "http://127.0.0.$(sp-status --json | jq .cluster.activeMgmt):$((port + 1))/ctrl/1.0/VolumeDescribe/$1" |
@@ -119,7 +118,7 @@ echo "| reads of the twin, depth 1, while 4+2 is made | rounds | device writes, 
 echo "|---|---|---|---|---|---|"
 for rate in 100M 10M; do
   fill busy c4
-  for _ in $(seq "$rounds"); do load twin --depth 1 --time 200ms; done >"$work/calm.json"
+  for _ in $(seq 7); do load twin --depth 1 --time 200ms; done >"$work/calm.json"
   sp-template update c4 --erasure-rate "$rate" >/dev/null
   # One round after the other, until the disks have been written to and are quiet again.
   seen='' still=0

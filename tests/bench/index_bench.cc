@@ -4,11 +4,15 @@
 //
 //   index_bench PATH GIB     PATH: a file made here, and removed; GIB: the size of the disk; about
 //                            16 MiB of the file are used for each
+#include <malloc.h>
 #include <unistd.h>
 
 #include <cstring>
+#include <numeric>
 
+#include "base/flat_map.h"
 #include "store_load.h"
+#include "stripe/note.h"
 
 using namespace sp;
 using namespace sp::bench;
@@ -114,6 +118,26 @@ class Run {
                 double(stats.table_bytes) / double(1 << 20));
   }
 
+  // As coders put them: some rows at a time, of two stripes in turn.
+  void fill_with_columns() {
+    constexpr uint16_t rows = 32;
+    const Buffer data = Buffer::zeroed(size_t{rows} * limits::block_bytes);
+    const uint64_t crc = crc64(data.bytes().first(limits::block_bytes));
+    store::ObjectState state{{}, {1, map::column_bit}, Version(1, 1), {}};
+    for (uint16_t block = 0; block < limits::blocks_per_object; ++block)
+      state.blocks.push_back({block, state.changed, crc});
+    std::vector<uint16_t> carried(rows);
+    const uint32_t pieces = limits::blocks_per_object / rows;
+    for (uint32_t nth = 0; nth < load_.blocks / rows; ++nth) {
+      state.object = stripe::stored(1, stripe::data_bits, nth / (2 * pieces) * 2 + nth % 2);
+      std::iota(carried.begin(), carried.end(), nth / 2 % pieces * rows);
+      check(blocking(load_.real, [&](auto done) {
+        load_.store->apply_recovered(state, carried, {}, data, std::move(done));
+      }));
+      load_.store->forget_tombstones(state.set, state.changed);
+    }
+  }
+
   StoreLoad& load() { return load_; }
 
  private:
@@ -131,6 +155,17 @@ class Run {
   StoreLoad load_;
 };
 
+// Of a TiB of coded data, as serve/notes.h keeps them.
+void print_notes() {
+  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const size_t before = allocated();
+  FlatMap<uint32_t, stripe::Note> notes;
+  for (uint32_t index = 0; index < (uint64_t{1} << 40) / limits::object_bytes; ++index)
+    notes[index].parts.resize(1);
+  std::printf("%-28s %.3f GiB per TiB\n", "notes at the primaries",
+              double(allocated() - before) / double(1 << 30));
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -144,6 +179,10 @@ int main(int argc, char** argv) {
   Run run(**real, argv[1], uint64_t(std::atoll(argv[2])) << 30);
   using Order = StoreLoad::Order;
   StoreLoad& load = run.load();
+  print_notes();
+  run.make();
+  run.fill_with_columns();
+  run.memory("94 % full of columns");
   run.make();
   load.run("fill, sequential", true, Order::sequential, 32, load.blocks);
   run.memory("94 % full, sequential");
