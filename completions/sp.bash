@@ -98,8 +98,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template list") printf '%s\n' --help ;;
     "sp-template status") printf '%s\n' --help ;;
     "sp-template show") printf '%s\n' --help ;;
-    "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' '--erasure=2+2|4+2|8+2|none' '--erasure-after=DURATION' '--erasure-rate=SIZE' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
-    "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--erasure=2+2|4+2|8+2|none' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' ;;
+    "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
+    "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-usage volumes") printf '%s\n' --help ;;

@@ -4,5 +4,5 @@ set -euo pipefail
 if [ "$1" = --verbs ]; then
   "$2" --help | sed -nE '/^Subcommands:/,/^$/s/^  ([a-z-]+) .*/\1/p'
 else
-  "$@" --help | sed -nE 's/^  (-[a-zA-Z],)?(--[a-z-]+)( REQUIRED)?($|  .*)/\2/p; s/^  (-[a-zA-Z],)?(--[a-z-]+) ([^ ]+).*/\2=\3/p' | sort -u
+  "$@" --help | sed -nE 's/^  (-[a-zA-Z],)?(--[a-z-]+)( REQUIRED)?($|  .*)/\2/p; s/^  (-[a-zA-Z],)?(--[a-z-]+) ([^ ]+).*/\2=\3/p' | LC_ALL=C sort -u
 fi
