@@ -118,7 +118,6 @@ class ServerImpl final : public Server {
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   std::map<std::string, wire::Stranger> strangers_;
   std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
-  bool registered_ = false;
   std::map<DiskId, BrokenDisk> broken_;  // could not be opened
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
