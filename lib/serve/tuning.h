@@ -25,8 +25,9 @@ struct Tuning {
   int64_t disk_haste = 1;
 
   // Erasure coding.
-  uint32_t stripes_at_a_time = 2;         // that one server makes; as many objects it thaws
-  uint32_t stripe_rows = 32;              // coded, or made anew, at a time
+  uint32_t stripes_at_a_time = 2;  // that one server makes; as many objects it thaws
+  // Coded, or made anew, at a time. So many blocks in a row are one number of a store's index.
+  uint32_t stripe_rows = 64;
   uint32_t listed_objects = 256;          // of an answer that says which stripes are needed
   uint32_t parity_checked_one_in = 1000;  // of the stripes that are scrubbed
   bool codes_what_saves_nothing = false;

@@ -120,7 +120,7 @@ class Run {
 
   // As coders put them: some rows at a time, of two stripes in turn.
   void fill_with_columns() {
-    constexpr uint16_t rows = 32;
+    constexpr uint16_t rows = 64;  // serve::Tuning::stripe_rows
     const Buffer data = Buffer::zeroed(size_t{rows} * limits::block_bytes);
     const uint64_t crc = crc64(data.bytes().first(limits::block_bytes));
     store::ObjectState state{{}, {1, map::column_bit}, Version(1, 1), {}};
