@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "base/probe.h"
+#include "map/purge.h"
 #include "state/apply.h"
 #include "state/trash.h"
 
@@ -91,7 +92,8 @@ void see_volumes(const Command& command, const See& see) {
 
 Status check_not_in_trash(const Draft& draft, const Command& command) {
   const Map& map = draft.map();
-  if (map.trash.empty()) return {};
+  const auto* const trash = std::get_if<TrashVolume>(&command);
+  if (map.trash.empty() || (trash != nullptr && is_purge(*trash))) return {};
   VolumeId found = 0;
   see_volumes(command, [&](VolumeId id) {
     if (is_in_trash(map, id)) found = id;
@@ -113,6 +115,12 @@ void drop_trash_of(Draft& draft, GroupId group) {
 }
 
 Status apply_one(Draft& draft, const TrashVolume& command) {
+  if (is_purge(command)) {
+    const Trashed* const row = draft.find<Trashed>(command.volume);
+    if (row == nullptr || row->deleted_ms != command.deleted_ms)
+      return Error(Code::stale, id_text(draft, command.volume) + " was had back, or is gone");
+    return apply_one(draft, DeleteVolume{command.volume});
+  }
   SP_CHECK(check_deletable(draft, command.volume));
   keep_trash_small(draft, command.volume);
   draft.edit<Trashed>(command.volume) = {command.volume, draft.find<Volume>(command.volume)->name,

@@ -2,6 +2,7 @@
 
 #include "api/in_use.h"
 #include "base/assert.h"
+#include "map/purge.h"
 
 namespace sp::api::test {
 
@@ -58,6 +59,8 @@ void FakeMember::reports(Callback<void(Result<std::vector<member::ServiceReport>
 }
 
 Status FakeMember::apply(const map::Command& command) {
+  if (const auto* purge = std::get_if<map::TrashVolume>(&command); purge && map::is_purge(*purge))
+    return apply(map::DeleteVolume{purge->volume});
   if (const auto status = other_rules ? other_rules(command) : std::nullopt) return *status;
   if (const auto* create = std::get_if<map::CreateVolume>(&command)) {
     for (const auto& [id, volume] : row.volumes) {

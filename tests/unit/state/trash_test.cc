@@ -2,6 +2,7 @@
 #include "map/field_codec.h"
 #include "map/lineage.h"
 #include "map/merges.h"
+#include "map/purge.h"
 #include "unit/state/world.h"
 
 namespace sp::state::test {
@@ -207,3 +208,15 @@ TEST_CASE("of one volume so many deleted snapshots are kept, the newest ones") {
 }
 
 }  // namespace sp::state::test
+
+TEST_CASE("a purge that comes late spares what was had back, or deleted anew") {
+  Trash world;
+  world.trash(world.a, 5);
+  const TrashVolume late = purge_of({world.a, "", 5, 105});
+  world.done(RestoreVolume{world.a, ""});
+  world.refused(late, Code::stale, "had back");
+  world.trash(world.a, 6);
+  world.refused(late, Code::stale, "had back");
+  world.done(purge_of({world.a, "", 6, 106}));
+  world.refused(RestoreVolume{world.a, ""}, Code::not_found, "not among");
+}
