@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # run.sh: proves that the checkers check. Each row of bugs.tsv names a planted bug and the command that has to find it: run in the build of planted
-# bugs (BUILD), it must fail with the bug, and pass without. JOBS (2) at a time; a table that grows as rows finish: bug, seeds needed, checker, seconds,
-# and the knobs that the row pins so that the faults aim at the bug. Then which checker of sp-sim was named by which bugs, and the total; exit 1 when a row was
-# not found, was found by more than 200 seeds, took longer than ROW_SECONDS (1200), or fails without its bug, or a checker was named by none.
+# bugs (BUILD), it must fail with the bug, and pass without. Of a command that goes through seeds, the seed that failed must pass without the bug.
+# JOBS (2) at a time; a table that grows as rows finish: bug, seeds needed, checker, seconds, and the knobs that the row pins so that the faults aim
+# at the bug. Then which checker of sp-sim was named by which bugs, and the total; exit 1 when a row was not found, was found by more than 200 seeds,
+# took longer than ROW_SECONDS (1200), or fails without its bug, a bug has no row, or a checker was named by none.
+# BUILD/rows keeps what each command printed. A row that has passed runs again when it or its program changes, or that folder is removed.
 # BUGS="NAME...": only these rows, and nothing of checkers. KEEP=1: all of it goes to RESULTS.md as well.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 build=$(realpath "${BUILD:-build-planted}")
-top=$PWD table=$PWD/tests/planted/bugs.tsv
+top=$PWD table=$PWD/tests/planted/bugs.tsv kept=$build/rows
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 begin=$(date +%s)
@@ -17,7 +19,7 @@ checkers=(address assertion committed content copies counter database determinis
   'one leader' report reservations snapshots 'state hash' stripes success versions)
 
 row_seconds=${ROW_SECONDS:-1200}
-export PATH="$build/bin:$PATH" work row_seconds
+export PATH="$build/bin:$PATH" work kept row_seconds
 cd "$build"
 rows=$(grep -v '^#' "$table" | grep -v '^[[:space:]]*$' || true)
 if [ -n "${BUGS:-}" ]; then
@@ -29,54 +31,83 @@ fi
 
 seconds_since() { awk -v a="$1" -v b="$(date +%s.%N)" 'BEGIN { printf "%.1f", b - a }'; }
 
-clean() { # command
-  local begin out
+# Where the outcome of a command is kept: the name stands for its words and the bytes of its program.
+place_of() { # command
+  local program
+  program=$(grep -oE 'sp-sim|tests/[a-z_]+' <<<"$1" | head -1)
+  echo "$kept/$({ echo "$1"; cksum <"${program/#sp-sim/bin/sp-sim}"; } | sha256sum | cut -c1-16)"
+}
+
+attempt() { timeout "$row_seconds" bash -c "$1" >"$2" 2>&1 </dev/null; } # command, file for its output
+
+without_bug() { # command, the seed that failed or nothing
+  local command
+  command=$(sed -E 's/ *--plant(=| )[a-z_0-9]+//; s/SP_PLANT=[a-z_0-9]+ *//' <<<"$1")
+  [ -z "$2" ] || command=$(sed -E 's/ --(first-seed|seeds|seed|runs) [0-9]+//g' <<<"$command")
+  case $2:$command in
+    :*) echo "$command" ;;
+    *:sp-sim*) echo "$command --first-seed $2 --seeds 1" ;;
+    *) echo "$command --seed $2 --runs 1" ;;
+  esac
+}
+
+# Many rows have the same command without their bugs: it runs once.
+passes() { # command
+  local place
+  place=$(place_of "$1")
+  (
+    flock 9
+    [ -e "$place.passed" ] || { attempt "$1" "$place.out" && touch "$place.passed"; }
+  ) 9>"$place.lock"
+}
+
+# Prints seeds needed (or -), checker and seconds; fails with what is wrong in place of the checker.
+judge() { # command, what finds the bug unless the command says so, file for its output
+  local command=$1 by=$2 out=$3 begin line seeds=- seed='' clean wrong='' code=0
   begin=$(date +%s.%N)
-  out=$(mktemp -p "$work")
-  if timeout "$row_seconds" bash -c "$1" >"$out" 2>&1 </dev/null; then
-    echo "  passes in $(seconds_since "$begin") s: $1"
-  else
-    printf '  FAILS: %s\n%s\n' "$1" "$(tail -5 "$out")"
-    echo "$1" >>"$work/faults"
+  # A test program ends at its first failure.
+  if [[ $command == sp-sim* ]]; then attempt "$command" "$out"; else attempt "$command --abort-after=1" "$out"; fi || code=$?
+  # "found by CHECKER after N seeds" is the last line of what goes through seeds.
+  line=$(grep -aoE '^found by .* after [0-9]+ seeds' "$out" | tail -1)
+  if [[ $line =~ ^found\ by\ (.*)\ after\ ([0-9]+) ]]; then
+    by=${BASH_REMATCH[1]} seeds=${BASH_REMATCH[2]}
+    seed=$(sed -nE 's/^  replay: .* --(first-)?seed ([0-9]+) .*/\2/p' "$out" | head -1)
   fi
+  clean=$(without_bug "$command" "$seed")
+  # 2 is wrong usage; 124 to 127 are of timeout and of the shell: nothing of them is a finding.
+  case $code in
+    0) wrong="NOT FOUND" ;;
+    124) wrong="NOT IN TIME" ;;
+    2 | 125 | 126 | 127) wrong="CANNOT RUN" ;;
+    *) if ! passes "$clean"; then
+      wrong="FAILS WITHOUT IT"
+      printf 'fails without a bug: %s\n%s\n' "$clean" "$(tail -5 "$(place_of "$clean").out")" >&2
+    elif [ "$seeds" != - ] && [ "$seeds" -gt 200 ]; then
+      wrong="$by (TOO LATE)"
+    fi ;;
+  esac
+  printf '%s\t%s\t%s\n' "$seeds" "${wrong:-$by}" "$(seconds_since "$begin")"
+  [ -z "$wrong" ]
 }
 
 planted() { # row
-  local bug checker command begin out line seeds by pins code=0
+  local bug checker command place verdict seeds by seconds pins list=found
   IFS=$'\t' read -r bug checker command <<<"$1"
-  begin=$(date +%s.%N)
-  out=$(mktemp -p "$work")
-  pins=$(grep -oE -- '--set [a-z_0-9=]+' <<<"$command" | sed 's/--set //' | xargs || true)
-  timeout "$row_seconds" bash -c "$command" >"$out" 2>&1 </dev/null || code=$?
-  # 2 is wrong usage; 124 to 127 are of timeout and of the shell: nothing of them is a finding.
-  case $code in
-    0) by="NOT FOUND" ;;
-    124) by="NOT IN TIME" ;;
-    2 | 125 | 126 | 127) by="CANNOT RUN" ;;
-  esac
-  if [ -n "${by:-}" ]; then
-    printf '%-44s %6s  %-20s %8s  %s\n' "$bug" - "$by" "$(seconds_since "$begin")" "$pins"
-    echo "$bug" >>"$work/faults"
-    return
-  fi
-  # "found by CHECKER after N seeds in S s" is sp-sim's last line; other programs have none.
-  line=$(grep -oE '^found by .* after [0-9]+ seeds' "$out" | tail -1 || true)
-  seeds=$(sed -E 's/.* after ([0-9]+) seeds/\1/' <<<"$line")
-  by=$(sed -E 's/^found by (.*) after .*/\1/' <<<"$line")
-  if [ -n "$seeds" ] && [ "$seeds" -gt 200 ]; then
-    by="$by (TOO LATE)"
-    echo "$bug" >>"$work/faults"
+  pins=$(grep -oE -- '--(set [a-z_0-9=]+|first-seed [0-9]+)' <<<"$command" | sed 's/--set //; s/--first-seed /first-seed=/' | xargs)
+  place=$(place_of "$command # $checker")
+  if [ -s "$place.found" ]; then
+    verdict=$(<"$place.found")
+  elif verdict=$(judge "$command" "$checker" "$place.out"); then
+    echo "$verdict" >"$place.found"
   else
-    echo "$bug" >>"$work/found"
+    list=faults
   fi
-  printf '%-44s %6s  %-20s %8s  %s\n' "$bug" "${seeds:--}" "${by:-$checker}" "$(seconds_since "$begin")" "$pins"
-  printf '%s\t%s\t%s\t%s\t%s\n' "$bug" "${by:-$checker}" "${seeds:-}" "$pins" "$command" >>"$work/results"
+  IFS=$'\t' read -r seeds by seconds <<<"$verdict"
+  echo "$bug" >>"$work/$list"
+  printf '%-44s %6s  %-20s %8s  %s\n' "$bug" "$seeds" "$by" "$seconds" "$pins"
+  printf '%s\t%s\t%s\t%s\t%s\n' "$bug" "$by" "${seeds#-}" "$pins" "$command" >>"$work/results"
 }
-export -f seconds_since clean planted
-
-each() { # function; rows on stdin
-  xargs -d '\n' -P "${JOBS:-2}" -I{} bash -c "$1"' "$0"' {}
-}
+export -f seconds_since place_of attempt without_bug passes judge planted
 
 # checker, then the bugs whose rows it was named by.
 by_checker() {
@@ -90,11 +121,19 @@ by_checker() {
 # As the table of rows has them, whichever was done first.
 in_order() { awk -F'\t' 'NR == FNR { line[$5] = $0; next } $3 in line { print line[$3] }' "$work/results" <(echo "$rows"); }
 
+# The last commit that changed what the programs are made of.
+commit() {
+  local code=(CMakeLists.txt cmd lib tests ':!tests/planted')
+  git -C "$top" log -1 --format=%h -- "${code[@]}" | tr -d '\n'
+  git -C "$top" diff --quiet HEAD -- "${code[@]}" || echo -dirty
+}
+
 page() {
   echo "# Planted bugs"
   echo
-  echo "Made by \`make planted KEEP=1\` at commit $(git -C "$top" describe --always --dirty --exclude '*')."
+  echo "Made by \`make planted KEEP=1\` with the programs of commit $(commit)."
   echo "Where no seeds are named a test with steps of its own finds the bug."
+  echo "A row counts as found when that test, or the seed that failed, passes without the bug."
   echo "$total."
   echo
   echo "| bug | found by | seeds needed | pinned |"
@@ -106,15 +145,16 @@ page() {
   by_checker | awk -F'\t' '{ gsub(" ", ", ", $2); print "| " $1 " | " $2 " |" }'
 }
 
+mkdir -p "$kept"
 touch "$work/faults" "$work/found" "$work/results"
-echo "without a bug:"
-awk -F'\t' '{ print $3 }' <<<"$rows" | sed -E 's/ *--plant(=| )[a-z_0-9]+//; s/SP_PLANT=[a-z_0-9]+ *//' | sort -u | each clean
-printf '\n%-44s %6s  %-20s %8s  %s\n' bug seeds checker seconds pinned
-each planted <<<"$rows"
+printf '%-44s %6s  %-20s %8s  %s\n' bug seeds checker seconds pinned
+# shellcheck disable=SC2016
+xargs -d '\n' -P "${JOBS:-2}" -n 1 bash -c 'planted "$0"' <<<"$rows"
 if [ -z "${BUGS:-}" ]; then
   printf '\n%-20s %s\n' checker bugs
   by_checker | awk -F'\t' '{ printf "%-20s %s\n", $1, $2 == "" ? "NONE" : $2 }'
   by_checker | awk -F'\t' '$2 == ""' >>"$work/faults"
+  sp-sim --list-planted | awk 'NR == FNR { has[$1]; next } !($1 in has) { print $1 " has no row in bugs.tsv" }' <(echo "$rows") - | tee -a "$work/faults"
 fi
 total="$(wc -l <"$work/found") of $(wc -l <<<"$rows") rows found, $(sort -u "$work/found" | wc -l) of $(cut -f1 <<<"$rows" | sort -u | wc -l) planted bugs"
 [ -z "${KEEP:-}" ] || page >"$top/tests/planted/RESULTS.md"
