@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh: proves that the checkers check. Each row of bugs.tsv names a planted bug and the command that has to find it: run in the build of planted
 # bugs (BUILD), it must fail with the bug, and pass without. Of a command that goes through seeds, the seed that failed must pass without the bug.
+# Where a row names a checker of sp-sim, seeds that fail by another one are passed over. A line "# NAME = OPTIONS" defines $NAME for commands.
 # JOBS (2) at a time; a table that grows as rows finish: bug, seeds needed, checker, seconds, and the knobs that the row pins so that the faults aim
 # at the bug. Then which checker of sp-sim was named by which bugs, and the total; exit 1 when a row was not found, was found by more than 200 seeds,
 # took longer than ROW_SECONDS (1200), or fails without its bug, a bug has no row, or a checker was named by none.
@@ -18,8 +19,8 @@ begin=$(date +%s)
 checkers=(address assertion committed content copies counter database determinism 'disk check' journal leak lease 'leader lease' linearizability liveness membership
   'one leader' report reservations snapshots 'state hash' stripes success versions)
 
-row_seconds=${ROW_SECONDS:-1200}
-export PATH="$build/bin:$PATH" work kept row_seconds
+row_seconds=${ROW_SECONDS:-1200} checker_names=$(printf '|%s|' "${checkers[@]}")
+export PATH="$build/bin:$PATH" table work kept row_seconds checker_names
 cd "$build"
 rows=$(grep -v '^#' "$table" | grep -v '^[[:space:]]*$' || true)
 if [ -n "${BUGS:-}" ]; then
@@ -40,10 +41,12 @@ place_of() { # command
 
 attempt() { timeout "$row_seconds" bash -c "$1" >"$2" 2>&1 </dev/null; } # command, file for its output
 
+without_seeds() { sed -E 's/ --(first-seed|seeds|seed|runs) [0-9]+//g' <<<"$1"; }
+
 without_bug() { # command, the seed that failed or nothing
   local command
   command=$(sed -E 's/ *--plant(=| )[a-z_0-9]+//; s/SP_PLANT=[a-z_0-9]+ *//' <<<"$1")
-  [ -z "$2" ] || command=$(sed -E 's/ --(first-seed|seeds|seed|runs) [0-9]+//g' <<<"$command")
+  [ -z "$2" ] || command=$(without_seeds "$command")
   case $2:$command in
     :*) echo "$command" ;;
     *:sp-sim*) echo "$command --first-seed $2 --seeds 1" ;;
@@ -61,19 +64,30 @@ passes() { # command
   ) 9>"$place.lock"
 }
 
-# Prints seeds needed (or -), checker and seconds; fails with what is wrong in place of the checker.
-judge() { # command, what finds the bug unless the command says so, file for its output
-  local command=$1 by=$2 out=$3 begin line seeds=- seed='' clean wrong='' code=0
-  begin=$(date +%s.%N)
+# Sets code; by, seeds and seed too where the command goes through seeds, and so ends with "found by CHECKER after N seeds".
+search() { # command, what finds the bug, file for its output
+  local command=$1 line
   # A test program ends at its first failure.
-  if [[ $command == sp-sim* ]]; then attempt "$command" "$out"; else attempt "$command --abort-after=1" "$out"; fi || code=$?
-  # "found by CHECKER after N seeds" is the last line of what goes through seeds.
-  line=$(grep -aoE '^found by .* after [0-9]+ seeds' "$out" | tail -1)
-  if [[ $line =~ ^found\ by\ (.*)\ after\ ([0-9]+) ]]; then
-    by=${BASH_REMATCH[1]} seeds=${BASH_REMATCH[2]}
-    seed=$(sed -nE 's/^  replay: .* --(first-)?seed ([0-9]+) .*/\2/p' "$out" | head -1)
-  fi
-  clean=$(without_bug "$command" "$seed")
+  [[ $command == sp-sim* ]] || command+=" --abort-after=1"
+  while :; do
+    code=0
+    attempt "$command" "$3" || code=$?
+    line=$(grep -aoE '^found by .* after [0-9]+ seeds' "$3" | tail -1)
+    [[ $line =~ ^found\ by\ (.*)\ after\ ([0-9]+) ]] || return 0
+    by=${BASH_REMATCH[1]} seeds=$((${seeds/-/0} + BASH_REMATCH[2]))
+    seed=$(sed -nE 's/^  replay: .* --(first-)?seed ([0-9]+) .*/\2/p' "$3" | head -1)
+    [[ $command == sp-sim* && $checker_names == *"|$2|"* && $by != "$2" ]] || return 0
+    [ "$seeds" -lt 200 ] || { code=0 && return; }
+    command="$(without_seeds "$1") --first-seed $((seed + 1)) --seeds $((200 - seeds))"
+  done
+}
+
+# Prints seeds needed (or -), checker and seconds; fails with what is wrong in place of the checker.
+judge() { # as search
+  local by=$2 begin code seeds=- seed='' clean wrong=''
+  begin=$(date +%s.%N)
+  search "$@"
+  clean=$(without_bug "$1" "$seed")
   # 2 is wrong usage; 124 to 127 are of timeout and of the shell: nothing of them is a finding.
   case $code in
     0) wrong="NOT FOUND" ;;
@@ -90,10 +104,14 @@ judge() { # command, what finds the bug unless the command says so, file for its
   [ -z "$wrong" ]
 }
 
+definitions() { sed -nE 's/^# ([A-Z]+) = /\1 /p' "$table"; }
+pins_of() { grep -oE -- '\$[A-Z]+|--set [a-z_0-9=]+|--(first-seed|time) [0-9a-z]+' <<<"$1" | sed -E 's/^(\$|--set )//; s/^--(.*) /\1=/' | xargs; }
+
 planted() { # row
-  local bug checker command place verdict seeds by seconds pins list=found
+  local bug checker command name options place verdict seeds by seconds pins list=found
   IFS=$'\t' read -r bug checker command <<<"$1"
-  pins=$(grep -oE -- '--(set [a-z_0-9=]+|first-seed [0-9]+)' <<<"$command" | sed 's/--set //; s/--first-seed /first-seed=/' | xargs)
+  pins=$(pins_of "$command")
+  while read -r name options; do command=${command//\$$name/$options}; done < <(definitions)
   place=$(place_of "$command # $checker")
   if [ -s "$place.found" ]; then
     verdict=$(<"$place.found")
@@ -105,9 +123,9 @@ planted() { # row
   IFS=$'\t' read -r seeds by seconds <<<"$verdict"
   echo "$bug" >>"$work/$list"
   printf '%-44s %6s  %-20s %8s  %s\n' "$bug" "$seeds" "$by" "$seconds" "$pins"
-  printf '%s\t%s\t%s\t%s\t%s\n' "$bug" "$by" "${seeds#-}" "$pins" "$command" >>"$work/results"
+  printf '%s\t%s\t%s\t%s\t%s\n' "$bug" "$by" "${seeds#-}" "$pins" "${1//$'\t'/ }" >>"$work/results"
 }
-export -f seconds_since place_of attempt without_bug passes judge planted
+export -f seconds_since place_of attempt without_seeds without_bug passes search judge definitions pins_of planted
 
 # checker, then the bugs whose rows it was named by.
 by_checker() {
@@ -119,7 +137,7 @@ by_checker() {
 }
 
 # As the table of rows has them, whichever was done first.
-in_order() { awk -F'\t' 'NR == FNR { line[$5] = $0; next } $3 in line { print line[$3] }' "$work/results" <(echo "$rows"); }
+in_order() { awk -F'\t' 'NR == FNR { line[$5] = $0; next } { print line[$1 " " $2 " " $3] }' "$work/results" <(echo "$rows"); }
 
 # The last commit that changed what the programs are made of.
 commit() {
@@ -139,6 +157,10 @@ page() {
   echo "| bug | found by | seeds needed | pinned |"
   echo "|---|---|---|---|"
   in_order | awk -F'\t' '{ print "| " $1 " | " $2 " | " $3 " | " $4 " |" }'
+  echo
+  echo "| name | pins |"
+  echo "|---|---|"
+  definitions | while read -r name options; do echo "| $name | $(pins_of "$options") |"; done
   echo
   echo "| checker of sp-sim | named by the runs of |"
   echo "|---|---|"
