@@ -50,18 +50,17 @@ TEST_CASE("a write of a fenced client does not appear after a read, though the p
   Rig rig(quiet());
   REQUIRE(rig.write(1, 11).ok());
   rig.world.run_for(milliseconds(500));
-  // A second write reaches only the disk of server 2: all others stand still, then power fails.
-  for (const size_t server : {0, 2})
-    rig.world.disks().stall(rig.servers[server].paths[0], seconds(5));
+  // A second write does not reach server 2, then power fails.
+  rig.world.net().set_link(rig.servers[0].ip, rig.servers[1].ip, false);
   begin_write(rig, 1, 12);
   for (auto& process : rig.servers) rig.end_server(process, Death::power);
+  rig.world.net().heal();
   rig.end_client(rig.clients[0], Death::silent);
   rig.world.run_for(seconds(6));
-  // The volume is taken by force while nobody serves; then the first server is there alone.
+  // The volume is taken by force while nobody serves; then server 2 is there alone.
   rig.start_client(rig.clients[0]);
-  rig.start_server(rig.servers[0]);
-  const uint64_t late = read_before_and_after(rig, [&] { rig.start_server(rig.servers[1]); });
-  CHECK(((late == 11) || (late == 12)));
+  rig.start_server(rig.servers[1]);
+  CHECK_EQ(read_before_and_after(rig, [&] { rig.start_server(rig.servers[0]); }), 12);
 }
 
 // The second server has led before, so that it remembers all fences, and is alone with the map
