@@ -353,13 +353,15 @@ class Run {
       if (process.work && !cluster_.work_is_over())
         before.emplace_back(&process, process.work->completed());
     }
+    // A lane draws its pause exponentially, from 53 bits: 37 times the mean at most.
+    const auto longest_pause = milliseconds(37 * knobs_[Knob::think_ms]);
     const bool works = advance(
         [&] {
           return std::all_of(before.begin(), before.end(), [](const auto& entry) {
             return !entry.first->work || entry.first->work->completed() > entry.second;
           });
         },
-        idle_limit);
+        std::max<milliseconds>(idle_limit, longest_pause));
     if (!wrong_.empty()) return wrong_;
     if (!works)
       return "liveness: operations do not go on though everything is well" + cluster_.waiting() +
