@@ -87,7 +87,7 @@ SP_FIELDS(PutTargetHost, F(name), F(create), F(user), F(secret), F(target_user),
           F(add_networks), F(remove_networks))
 SP_FIELDS(DeleteTargetHost, F(name))
 SP_FIELDS(PutExport, F(volume), F(group), F(add_hosts), F(remove_hosts), F(open), F(read_only),
-          F(force))
+          F(force), F(physical_block_bytes))
 SP_FIELDS(DeleteExport, F(volume))
 SP_FIELDS(MoveExport, F(volume), F(to))
 SP_FIELDS(PutShare, F(row), F(create), F(force))

@@ -78,6 +78,7 @@ struct Export {
   bool open = false;            // to every host
   std::vector<uint32_t> hosts;  // their numbers, ascending
   ClientId owner = 0;
+  uint16_t physical_block_bytes = 4096;  // that hosts are told; or 512. Storage is the same
 };
 
 // Persistent reservations. The owner applies the rules (target/reservations.h); the state keeps.
@@ -130,6 +131,7 @@ SP_TARGET_ROW(Export) {
   v("volume", row.volume), v("name", row.name), v("target_group", row.group);
   v("number", row.number), v("read_only", row.read_only), v("open", row.open);
   v("hosts", row.hosts), v("owner", row.owner);
+  v("physical_block_bytes", row.physical_block_bytes);
 }
 SP_TARGET_ROW(Reservation) {
   v("volume", row.volume), v("revision", row.revision), v("generation", row.generation);

@@ -50,6 +50,7 @@ struct PutExport {
   std::vector<std::string> add_hosts, remove_hosts;
   std::optional<bool> open, read_only;  // a snapshot is read-only in any case
   bool force = false;
+  std::optional<uint16_t> physical_block_bytes;  // 512 or 4096
 };
 struct DeleteExport {
   VolumeId volume = 0;

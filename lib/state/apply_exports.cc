@@ -182,6 +182,9 @@ Status apply_one(Draft& draft, const PutExport& command) {
   if (row.group.empty() && (row.open || !command.add_hosts.empty()))
     return Error(Code::invalid, who + ": name the target group that is to serve it");
   SP_CHECK(add_hosts(draft, who, row, command.add_hosts));
+  row.physical_block_bytes = command.physical_block_bytes.value_or(row.physical_block_bytes);
+  if (row.physical_block_bytes != 512 && row.physical_block_bytes != 4096)
+    return Error(Code::invalid, who + ": a physical block has 512 or 4096 bytes");
   const bool read_only =
       is_snapshot(draft.map(), command.volume) || command.read_only.value_or(row.read_only);
   if (read_only != row.read_only) {

@@ -32,7 +32,7 @@ Map full_map() {
   map.portals["10.1.0.1:3260"] = {"10.1.0.1:3260", "g", 1, 24, 3393, true, 3394};
   map.target_hosts["iqn.a"] = {"iqn.a", 2, "10.0.0.0/8", "u", "t"};
   map.host_secrets["iqn.a"] = {"iqn.a", "one", "other"};
-  map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394};
+  map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394, 512};
   map.reservations[3] = {3, 4, 2, 1, "a", {{"a", 5}}};
   map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
   map.codings[1] = {1, 2, 50, 4096, 70, 13};
@@ -121,7 +121,7 @@ std::vector<Command> samples() {
       DeletePortal{"10.0.0.1:3260"},
       PutTargetHost{"iqn.h", false, "u", "s", std::nullopt, "", {"10.0.0.0/8"}, {"::/0"}},
       DeleteTargetHost{"iqn.h"},
-      PutExport{1, "g", {"a", "b"}, {"c"}, true, std::nullopt, true},
+      PutExport{1, "g", {"a", "b"}, {"c"}, true, std::nullopt, true, 512},
       DeleteExport{1},
       MoveExport{1, 2},
       PutShare{{1, "s", "10.0.0.2", 24, "10.0.0.0/24", {{"a", "b"}}, 3}, true, true},
