@@ -8,7 +8,6 @@
 #include "api/room.h"
 #include "api/views.h"
 #include "base/limits.h"
-#include "map/purge.h"
 
 namespace sp::api {
 
@@ -142,7 +141,7 @@ void Emptier::remove(VolumeId volume, const char* why) {
       "what was deleted goes for good",
       {{"name", name.empty() ? "~" + global_id(map.cluster.id, volume) : name}, {"why", why}});
   core_->member.command(
-      map::purge_of(map.trash.at(volume)),
+      map::PurgeVolumes{{{map::seen_of(map, volume)}, {}}},
       [this, volume, alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>&) {
         if (!alive.expired()) going_.erase(volume);
       });

@@ -1,8 +1,5 @@
 #include "api/expiry.h"
 
-#include <optional>
-#include <unordered_set>
-
 #include "api/calls.h"
 #include "api/fields.h"
 #include "base/planted.h"
@@ -21,48 +18,20 @@ bool is_attached(const map::Map& map, VolumeId volume) {
   return first != map.attachments.end() && first->first.first == volume;
 }
 
-using Layers = std::unordered_set<VolumeId>;
-
-// Those that something stands on which was not deleted.
-Layers layers_in_use(const map::Map& map) {
-  Layers in_use;
-  for (const auto& [id, lineage] : map.lineages) {
-    if (map::is_in_trash(map, id)) continue;
-    VolumeId layer = map::parent_of(map, lineage.layer);
-    while (layer != 0 && in_use.insert(layer).second) layer = map::parent_of(map, layer);
-  }
-  return in_use;
-}
-
-// With what was deleted and can be had back.
-bool stands_alone(const map::Map& map, const map::Lineage& snapshot) {
-  const bool source_lives =
-      snapshot.source != snapshot.volume && map.volumes.contains(snapshot.source);
-  return !source_lives && map.layers.at(snapshot.layer).children == 0;
-}
-
 // A snapshot that goes with the last volume made of it stays as long as the one it was taken of,
 // which may leave it for other disks, or for another snapshot.
 bool is_due(const map::Map& map, const map::Lineage& snapshot, int64_t now_s,
-            std::optional<Layers>& in_use) {
+            map::LayersInUse& in_use) {
   if (snapshot.delete_at_s != map::with_last_child) return snapshot.delete_at_s <= now_s;
-  if (map.trash.empty() || map::is_in_trash(map, snapshot.volume))
-    return stands_alone(map, snapshot);
-  const bool source_lives = snapshot.source != snapshot.volume &&
-                            map.volumes.contains(snapshot.source) &&
-                            !map::is_in_trash(map, snapshot.source);
-  if (source_lives) return false;
-  if (!in_use) in_use = layers_in_use(map);
-  return !in_use->contains(snapshot.layer);
+  if (map::is_in_trash(map, snapshot.volume)) return !map::is_needed(map, snapshot.volume);
+  return !map::is_needed_by_living(map, snapshot.volume, in_use);
 }
 
 // Where the last volume can be had back the snapshot can, too: it comes with that.
 map::Command deletion(const map::Map& map, VolumeId snapshot, int64_t now_ms) {
-  const map::Lineage& lineage = map.lineages.at(snapshot);
-  const bool bound = lineage.delete_at_s == map::with_last_child;
-  if (!bound || map::is_in_trash(map, snapshot) || stands_alone(map, lineage))
-    return map::DeleteVolume{snapshot};
-  return map::TrashVolume{snapshot, now_ms, 0};
+  if (map.cluster.feature_level < map::level_of_premises) return map::DeleteVolume{snapshot};
+  const map::Seen seen = map::seen_of(map, snapshot);
+  return map::PurgeVolumes{{{seen}, {}}, !seen.needed, now_ms, 0};
 }
 
 }  // namespace
@@ -82,7 +51,7 @@ void Expiry::look() {
                                                                   : core_->member.time().due_ms;
   const int64_t now_s = due_ms / 1000;
   bool any = false, more = false;
-  std::optional<Layers> in_use;
+  map::LayersInUse in_use;
   for (const auto& [id, lineage] : map.lineages) {
     if (!lineage.frozen || lineage.delete_at_s == 0) continue;
     any = true;

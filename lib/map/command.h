@@ -157,7 +157,7 @@ using Command = std::variant<
     EndMaintenance, TrashVolume, RestoreVolume, AcceptLoss, RetargetSets, ReassignBeside,
     OfferDetach, AttachmentKept, RevertAcross, NameTargets, AddTargetGroup, DeleteTargetGroup,
     AddPortal, DeletePortal, PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport,
-    PutShare, SetReservation, ReturnHome, SetCoding, ColumnFilled>;
+    PutShare, SetReservation, ReturnHome, SetCoding, ColumnFilled, PurgeVolumes, RedateSnapshot>;
 
 // A version byte, the alternative's fixed number (not the position in the variant), then its
 // fields.

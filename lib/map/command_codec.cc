@@ -59,6 +59,11 @@ SP_FIELDS(BeginMaintenance, F(row), F(nodes_max))
 SP_FIELDS(EndMaintenance, F(node))
 SP_FIELDS(TrashVolume, F(volume), F(deleted_ms), F(due_ms))
 SP_FIELDS(RestoreVolume, F(volume), F(name))
+SP_FIELDS(Seen, F(volume), F(labels), F(snapshot), F(delete_at_s), F(deleted_ms), F(needed),
+          F(needed_by_living))
+SP_FIELDS(Premise, F(volumes), F(buckets))
+SP_FIELDS(PurgeVolumes, F(premise), F(for_good), F(deleted_ms), F(due_ms))
+SP_FIELDS(RedateSnapshot, F(seen), F(delete_at_s))
 SP_FIELDS(AcceptLoss, F(disk), F(group), F(accepted_ms), F(keep))
 SP_FIELDS(SetTarget, F(set), F(before), F(after))
 SP_FIELDS(RetargetSets, F(sets))
@@ -157,6 +162,10 @@ constexpr CommandKind kind_of() {
     return {70, "TrashVolume"};
   else if constexpr (std::is_same_v<C, RestoreVolume>)
     return {71, "RestoreVolume"};
+  else if constexpr (std::is_same_v<C, PurgeVolumes>)
+    return {72, "PurgeVolumes"};
+  else if constexpr (std::is_same_v<C, RedateSnapshot>)
+    return {73, "RedateSnapshot"};
   else if constexpr (std::is_same_v<C, SetActivated>)
     return {20, "SetActivated"};
   else if constexpr (std::is_same_v<C, SetPromote>)
@@ -360,6 +369,9 @@ uint32_t feature_level_of(const Command& command) {
   if (const auto* raise = std::get_if<RaiseFeatureLevel>(&command)) return raise->level;
   if (std::holds_alternative<NoteTime>(command)) return level_of_clock;
   if (is_of_healing(command)) return level_of_care;
+  if (std::holds_alternative<PurgeVolumes>(command) ||
+      std::holds_alternative<RedateSnapshot>(command))
+    return level_of_premises;
   if (is_of_clouds(command)) return level_of_clouds;
   if (is_of_targets(command)) return level_of_targets;
   if (std::holds_alternative<SetCoding>(command) || std::holds_alternative<ColumnFilled>(command))

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "map/premise.h"
 #include "map/template.h"
 
 namespace sp::map {
@@ -53,6 +54,11 @@ struct UpdateSnapshot {
   VolumeId snapshot = 0;
   int64_t delete_at_s = 0;
 };  // 0: not by itself
+// The same by a program, from feature level 8 on: stale when the snapshot is not as it was seen.
+struct RedateSnapshot {
+  Seen seen;
+  int64_t delete_at_s = 0;
+};
 // Makes a volume that nobody has attached a snapshot, with its name and id, from feature level 5
 // on: a cut through it alone (Cut::volumes and Cut::snapshots both name it), so that nothing of it
 // is undecided when that is closed as taken. Else it is a volume again.

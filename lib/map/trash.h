@@ -10,6 +10,7 @@
 #include <type_traits>
 
 #include "base/ids.h"
+#include "map/premise.h"
 
 namespace sp::map {
 
@@ -45,6 +46,16 @@ struct TrashVolume {  // or snapshot; refused where DeleteVolume is
 struct RestoreVolume {
   VolumeId volume = 0;
   std::string name;  // empty: the one that it had
+};
+// The deletion that nobody has asked for just now: of what has lain in the trash long enough, of
+// snapshots whose date has come, of recovery points, of leftovers. All volumes of the premise go,
+// or none. Stale when the premise does not hold (map/premise.h); else refused where DeleteVolume
+// is, or TrashVolume.
+struct PurgeVolumes {
+  Premise premise;
+  bool for_good = true;  // else into the trash, with these times
+  int64_t deleted_ms = 0;
+  int64_t due_ms = 0;
 };
 
 }  // namespace sp::map

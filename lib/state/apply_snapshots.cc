@@ -255,6 +255,11 @@ Status apply_one(Draft& draft, const UpdateSnapshot& command) {
   return {};
 }
 
+Status apply_one(Draft& draft, const RedateSnapshot& command) {
+  SP_CHECK(check_premise(draft.map(), {{command.seen}, {}}));
+  return state::apply(draft, UpdateSnapshot{command.seen.volume, command.delete_at_s});
+}
+
 Status apply_one(Draft& draft, const SpliceLayers& command) {
   const size_t ended = end_trims(draft, command.layers) + end_codings(draft, command.layers);
   if (splice_layers(draft, command.layers) + ended > 0) return {};

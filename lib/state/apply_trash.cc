@@ -7,7 +7,6 @@
 #include <tuple>
 
 #include "base/probe.h"
-#include "map/purge.h"
 #include "state/apply.h"
 #include "state/trash.h"
 
@@ -92,8 +91,7 @@ void see_volumes(const Command& command, const See& see) {
 
 Status check_not_in_trash(const Draft& draft, const Command& command) {
   const Map& map = draft.map();
-  const auto* const trash = std::get_if<TrashVolume>(&command);
-  if (map.trash.empty() || (trash != nullptr && is_purge(*trash))) return {};
+  if (map.trash.empty()) return {};
   VolumeId found = 0;
   see_volumes(command, [&](VolumeId id) {
     if (is_in_trash(map, id)) found = id;
@@ -115,17 +113,22 @@ void drop_trash_of(Draft& draft, GroupId group) {
 }
 
 Status apply_one(Draft& draft, const TrashVolume& command) {
-  if (is_purge(command)) {
-    const Trashed* const row = draft.find<Trashed>(command.volume);
-    if (row == nullptr || row->deleted_ms != command.deleted_ms)
-      return Error(Code::stale, id_text(draft, command.volume) + " was had back, or is gone");
-    return apply_one(draft, DeleteVolume{command.volume});
-  }
   SP_CHECK(check_deletable(draft, command.volume));
   keep_trash_small(draft, command.volume);
   draft.edit<Trashed>(command.volume) = {command.volume, draft.find<Volume>(command.volume)->name,
                                          command.deleted_ms, command.due_ms};
   draft.edit<Volume>(command.volume).name.clear();
+  return {};
+}
+
+Status apply_one(Draft& draft, const PurgeVolumes& command) {
+  if (command.premise.volumes.empty())
+    return Error(Code::invalid, "a deletion of nothing; name at least one volume or snapshot");
+  SP_CHECK(check_premise(draft.map(), command.premise));
+  for (const Seen& seen : command.premise.volumes)
+    SP_CHECK(command.for_good ? state::apply(draft, DeleteVolume{seen.volume})
+                              : state::apply(draft, TrashVolume{seen.volume, command.deleted_ms,
+                                                                command.due_ms}));
   return {};
 }
 

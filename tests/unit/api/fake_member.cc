@@ -2,7 +2,6 @@
 
 #include "api/in_use.h"
 #include "base/assert.h"
-#include "map/purge.h"
 
 namespace sp::api::test {
 
@@ -59,8 +58,18 @@ void FakeMember::reports(Callback<void(Result<std::vector<member::ServiceReport>
 }
 
 Status FakeMember::apply(const map::Command& command) {
-  if (const auto* purge = std::get_if<map::TrashVolume>(&command); purge && map::is_purge(*purge))
-    return apply(map::DeleteVolume{purge->volume});
+  if (const auto* purge = std::get_if<map::PurgeVolumes>(&command)) {
+    SP_CHECK(map::check_premise(row, purge->premise));
+    for (const map::Seen& seen : purge->premise.volumes)
+      SP_CHECK(purge->for_good
+                   ? apply(map::DeleteVolume{seen.volume})
+                   : apply(map::TrashVolume{seen.volume, purge->deleted_ms, purge->due_ms}));
+    return {};
+  }
+  if (const auto* redate = std::get_if<map::RedateSnapshot>(&command)) {
+    SP_CHECK(map::check_premise(row, {{redate->seen}, {}}));
+    return apply(map::UpdateSnapshot{redate->seen.volume, redate->delete_at_s});
+  }
   if (const auto status = other_rules ? other_rules(command) : std::nullopt) return *status;
   if (const auto* create = std::get_if<map::CreateVolume>(&command)) {
     for (const auto& [id, volume] : row.volumes) {

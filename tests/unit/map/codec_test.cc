@@ -108,6 +108,8 @@ std::vector<Command> samples() {
       EndMaintenance{1},
       TrashVolume{1, 2, 3},
       RestoreVolume{1, "v"},
+      PurgeVolumes{{{{1, 2, true, 3, 4, true, true}, {5}}, {{"b", 6}}}, false, 7, 8},
+      RedateSnapshot{{1, 2, true, 3}, 4},
       AcceptLoss{1, 2, 3},
       RetargetSets{{{{1, 2}, {3, 4}, {4, 5}}}},
       ReassignBeside{{{1, {2}, {3}, {4}, true}}, {1, 5}},

@@ -2,7 +2,6 @@
 #include "map/field_codec.h"
 #include "map/lineage.h"
 #include "map/merges.h"
-#include "map/purge.h"
 #include "unit/state/world.h"
 
 namespace sp::state::test {
@@ -36,6 +35,11 @@ struct Trash : World {
     return id(name);
   }
   void trash(VolumeId volume, int64_t at_ms = 5) { done(TrashVolume{volume, at_ms, at_ms + 100}); }
+  PurgeVolumes purge(std::initializer_list<VolumeId> volumes, bool for_good = true) const {
+    PurgeVolumes command{.for_good = for_good, .deleted_ms = 7};
+    for (const VolumeId volume : volumes) command.premise.volumes.push_back(seen_of(map(), volume));
+    return command;
+  }
   std::vector<VolumeId> chain(VolumeId volume) const {
     return chain_of(map(), layer_of(map(), volume));
   }
@@ -58,6 +62,8 @@ TEST_CASE("the trash needs feature level 8") {
   world.done(RaiseFeatureLevel{level_of_trash - 1});
   world.done(create_volume("a"));
   world.refused(TrashVolume{1, 5, 105}, Code::refused, "feature level 8");
+  world.refused(PurgeVolumes{{{seen_of(world.map(), 1)}, {}}}, Code::refused, "feature level 8");
+  world.refused(RedateSnapshot{seen_of(world.map(), 1), 5}, Code::refused, "feature level 8");
   world.done(DeleteVolume{1});
 }
 
@@ -207,16 +213,83 @@ TEST_CASE("of one volume so many deleted snapshots are kept, the newest ones") {
   CHECK(is_in_trash(world.map(), other));
 }
 
-}  // namespace sp::state::test
-
 TEST_CASE("a purge that comes late spares what was had back, or deleted anew") {
   Trash world;
   world.trash(world.a, 5);
-  const TrashVolume late = purge_of({world.a, "", 5, 105});
+  const PurgeVolumes late = world.purge({world.a});
   world.done(RestoreVolume{world.a, ""});
   world.refused(late, Code::stale, "had back");
   world.trash(world.a, 6);
   world.refused(late, Code::stale, "had back");
-  world.done(purge_of({world.a, "", 6, 106}));
+  world.refused(world.purge({world.a}, false), Code::not_found, "does not exist");
+  const PurgeVolumes timely = world.purge({world.a});
+  world.done(timely);
   world.refused(RestoreVolume{world.a, ""}, Code::not_found, "not among");
+  world.refused(timely, Code::stale, "is gone");
 }
+
+TEST_CASE("a purge that comes late spares a snapshot that has changed in any way") {
+  Trash world;
+  const VolumeId snapshot = world.take(world.a, "s");
+  world.done(UpdateSnapshot{snapshot, 100});
+  for (const Command& change : std::vector<Command>{
+           UpdateSnapshot{snapshot, 200}, UpdateSnapshot{snapshot, with_last_child},
+           UpdateSnapshot{snapshot, 0}, UpdateVolume{.volume = snapshot, .rename = "t"},
+           UpdateVolume{.volume = snapshot, .tags = {{"sp-hold", "audit"}}}}) {
+    const PurgeVolumes late = world.purge({snapshot});
+    world.done(change);
+    world.refused(late, Code::stale, "meanwhile");
+    world.refused(RedateSnapshot{late.premise.volumes[0], 300}, Code::stale, "meanwhile");
+  }
+  world.done(RedateSnapshot{seen_of(world.map(), snapshot), 300});
+  CHECK_EQ(world.map().lineages.at(snapshot).delete_at_s, 300);
+  const PurgeVolumes late = world.purge({snapshot});
+  world.trash(snapshot);
+  world.refused(late, Code::stale, "was deleted");
+}
+
+TEST_CASE("a purge that comes late spares a volume that was frozen") {
+  Trash world;
+  const PurgeVolumes late = world.purge({world.a});
+  world.done(FreezeVolume{world.a});
+  world.done(CloseCut{world.a, true});
+  world.refused(late, Code::stale, "became a snapshot");
+}
+
+TEST_CASE("a purge that comes late spares a bound snapshot that has a volume again") {
+  Trash world;
+  const VolumeId golden = world.take(world.a, "golden");
+  world.done(UpdateSnapshot{golden, with_last_child});
+  world.done(DeleteVolume{world.a});
+  const PurgeVolumes alone = world.purge({golden});
+  const VolumeId clone = world.clone(golden, "c");
+  world.refused(alone, Code::stale, "other users");
+  world.trash(clone);
+  world.refused(alone, Code::stale, "other users");
+  const PurgeVolumes follows = world.purge({golden}, false);
+  world.done(RestoreVolume{clone, ""});
+  world.refused(follows, Code::stale, "other users");
+  world.trash(clone);
+  world.done(follows);
+  world.done(RestoreVolume{clone, ""});
+  CHECK_EQ(world.id("golden"), golden);
+}
+
+TEST_CASE("a purge takes all or none, under the policies that it was decided by") {
+  Trash world;
+  const VolumeId one = world.take(world.a, "one"), two = world.take(world.a, "two");
+  world.refused(world.purge({}), Code::invalid, "at least one");
+  PurgeVolumes both = world.purge({one, two});
+  both.premise.buckets["policies"] = 0;
+  world.done(CreateBucket{"policies"});
+  world.done(SetBucket{"policies", std::nullopt, {{"keep", "more"}}});
+  world.refused(both, Code::stale, "bucket 'policies'");
+  both.premise.buckets["policies"] = 1;
+  world.done(Reassign{{{.volume = two, .read_only = {1}}}});
+  world.refused(both, Code::refused, "is attached");
+  world.done(reassign(two, {}, {1}, true));
+  world.done(both);
+  CHECK_EQ(world.id("one") + world.id("two"), 0);
+}
+
+}  // namespace sp::state::test
