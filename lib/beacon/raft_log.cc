@@ -169,8 +169,10 @@ void RaftLog::written() {
   disk_->flush([this](Status status) { flushed(std::move(status)); });
 }
 
+// Here and with a snapshot: a header that failed meanwhile has ended the log, and has answered
+// the batches that are under way.
 void RaftLog::flushed(Status status) {
-  if (!status.ok()) return fail(status.error());
+  if (failed_ || !status.ok()) return fail(failed_ ? *failed_ : status.error());
   acknowledged_ = now_;
   std::vector<Done> done = std::exchange(group_, {});
   busy_ = false;
@@ -212,13 +214,13 @@ void RaftLog::install_chunk(uint64_t offset) {
   const Bytes view = buffer.bytes();
   disk_->write(identity_.snapshot_offset(1 - now_.snapshot_region) + offset, view,
                [this, next = offset + size, keep = std::move(buffer)](Status status) {
-                 if (!status.ok()) return fail(status.error());
+                 if (failed_ || !status.ok()) return fail(failed_ ? *failed_ : status.error());
                  install_chunk(next);
                });
 }
 
 void RaftLog::install_flushed(Status status) {
-  if (!status.ok()) return fail(status.error());
+  if (failed_ || !status.ok()) return fail(failed_ ? *failed_ : status.error());
   Waiting waiting = std::move(queue_.front());
   queue_.pop_front();
   const raft::Snapshot& snapshot = *waiting.batch.install;

@@ -375,6 +375,26 @@ TEST_CASE("after one failed write or flush every later write fails too") {
   }
 }
 
+TEST_CASE("a header that fails ends the entries or the snapshot that are written beside it") {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
+    CAPTURE(seed);
+    Bench bench(seed);
+    fill(bench);
+    bench.write(entries_batch(11, 1, 3));
+    REQUIRE(bench.world.run_until([&] { return bench.all_acknowledged(); }, 1s));
+    // Its header is under way, and has yet to be flushed.
+    bench.world.disks().fail_next(path, io::SimDisks::Kind::flush);
+    raft::Persist snapshot;
+    snapshot.install = raft::Snapshot{{20, 3, {{{1, 11, true}}}},
+                                      std::make_shared<std::vector<std::byte>>(512u << 10)};
+    bench.write(seed % 2 == 0 ? snapshot : entries_batch(12, 4, 3, 100'000));
+    bench.world.run_for(1s);
+    CHECK(bench.error.has_value() != bench.all_acknowledged());
+    // Entries that were answered with an error are in no header.
+    if (seed % 2 == 1) CHECK(bench.log->acknowledged().last_index == (bench.error ? 11 : 15));
+  }
+}
+
 TEST_CASE("room that a compaction gives back is not used before a durable header says so") {
   constexpr size_t large = 200'000;
   for (uint64_t n = 1;; ++n) {
