@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <set>
 #include <tuple>
 
 #include "store/log_page.h"
@@ -19,8 +21,59 @@ using Block = Remains::Block;
 auto place_of(const Block& block) { return std::tuple(block.object, block.block); }
 
 bool comes_before(const Block& a, const Block& b) {
-  return std::tuple(a.object, a.block, b.version) < std::tuple(b.object, b.block, a.version);
+  return std::tuple(a.object, a.block, b.version, a.slot == store::no_slot) <
+         std::tuple(b.object, b.block, a.version, b.slot == store::no_slot);
 }
+
+// Which pages of a disk's table had been written anew when a layer was deleted there, by its log.
+// What only the home before has was given up earlier. It may be older than the coded content, and
+// would lie above it.
+class Rewrites {
+ public:
+  Rewrites(const store::Store& store, uint64_t pages) : newest_(pages) {
+    for (const VolumeId id : store.volumes()) held_.insert(map::layer_of_holes(id));
+  }
+
+  void take(const store::LogPageHeader& page, const store::Record& record) {
+    tail_lsn_ = std::max(tail_lsn_, page.tail_lsn);
+    if (record.kind == store::RecordKind::remove_volume) {
+      const Moment now{page.lsn, page.tail_lsn};
+      const VolumeId layer = map::layer_of_holes(record.head<store::VolumeBody>().volume);
+      Moment& first = deleted_.try_emplace(layer, now).first->second;
+      if (now.lsn < first.lsn) first = now;
+    }
+    if (record.kind != store::RecordKind::homes) return;
+    for (size_t at = 0; at < record.body.size(); at += sizeof(store::HomeEntry)) {
+      const auto entry = load<store::HomeEntry>(record.body.subspan(at));
+      Image& image = newest_[entry.page];
+      if (std::tuple(entry.sequence, image.lsn) > std::tuple(image.sequence, page.lsn))
+        image = {entry.sequence, page.lsn, entry.dirty_since};
+    }
+  }
+
+  // Once the whole log is taken. False also where that does not tell.
+  bool was_outdated(uint32_t page, uint64_t sequence, VolumeId layer) const {
+    const auto deleted = deleted_.find(layer);
+    if (deleted == deleted_.end() && !held_.contains(layer)) return false;
+    const Moment end = deleted == deleted_.end() ? Moment{UINT64_MAX, tail_lsn_} : deleted->second;
+    const Image& image = newest_[page];
+    // An image is taken after it is announced, and before the tail passes what it is written for.
+    return image.sequence > sequence && image.lsn < end.lsn &&
+           (image.dirty_since == store::home_complete || image.dirty_since < end.tail_lsn);
+  }
+
+ private:
+  struct Moment {
+    uint64_t lsn = 0, tail_lsn = 0;
+  };
+  struct Image {  // by the first record that tells of it
+    uint64_t sequence = 0, lsn = 0, dirty_since = 0;
+  };
+  std::vector<Image> newest_;  // by page
+  std::map<VolumeId, Moment> deleted_;
+  std::set<VolumeId> held_;
+  uint64_t tail_lsn_ = 0;
+};
 
 // Reads log and slot table of one disk after the other.
 struct Search : std::enable_shared_from_this<Search> {
@@ -31,7 +84,8 @@ struct Search : std::enable_shared_from_this<Search> {
   std::shared_ptr<Remains> found = std::make_shared<Remains>();
   Buffer chunk = Buffer::allocate(chunk_bytes);
   uint16_t at = 0;
-  uint64_t position = 0;  // in the log, then in the table
+  uint64_t position = 0;             // in the log, then in the table
+  std::optional<Rewrites> rewrites;  // of that disk
 
   Search(io::Host& host_, std::shared_ptr<Disks> disks_) : host(host_), disks(std::move(disks_)) {}
 
@@ -44,6 +98,7 @@ struct Search : std::enable_shared_from_this<Search> {
       ++at;
       return next();
     }
+    if (position == 0) rewrites.emplace(*disks->disks[at].store, disk::table_page_count(layout));
     const bool in_log = position < layout.log_bytes;
     const uint64_t begin = in_log ? layout.log_offset : layout.table_offset - layout.log_bytes;
     const uint64_t end = in_log ? layout.log_bytes : layout.log_bytes + layout.table_bytes;
@@ -70,7 +125,10 @@ struct Search : std::enable_shared_from_this<Search> {
     store::RecordCursor cursor(
         store::log_payload(page, *header),
         {disk::slot_count(superblock.layout), disk::table_page_count(superblock.layout)});
-    for (store::Record record; cursor.next(record);) take_record(record);
+    for (store::Record record; cursor.next(record);) {
+      rewrites->take(*header, record);
+      take_record(record);
+    }
   }
 
   void take_table(Bytes page, uint32_t number) {
@@ -78,10 +136,13 @@ struct Search : std::enable_shared_from_this<Search> {
     if (!home.ok()) return;
     for (uint32_t i = 0; i < disk::slots_per_table_page; ++i) {
       const store::Descriptor entry = home->at(i);
-      if (entry.used() && !entry.lost())
-        add(entry.object_id(), SetId::from_packed(entry.set), entry.block(),
-            number * disk::slots_per_table_page + i, Version::from_packed(entry.version),
-            entry.crc);
+      if (!entry.used() || entry.lost()) continue;
+      const ObjectId object = entry.object_id();
+      const bool outdated =
+          rewrites->was_outdated(number, home->sequence, map::layer_of_holes(object.volume));
+      add(object, SetId::from_packed(entry.set), entry.block(),
+          outdated ? store::no_slot : number * disk::slots_per_table_page + i,
+          Version::from_packed(entry.version), entry.crc);
     }
   }
 
@@ -125,11 +186,13 @@ struct Search : std::enable_shared_from_this<Search> {
   void finish() {
     auto& blocks = found->blocks;
     std::sort(blocks.begin(), blocks.end(), comes_before);
-    // What is older than the newest of its block never counts.
+    // What is older than the newest of its block never counts, nor that a version has left one
+    // place while another has it.
     auto kept = blocks.begin();
     for (const Block& block : blocks) {
       const bool first = kept == blocks.begin() || place_of(kept[-1]) != place_of(block);
-      if (first || kept[-1].version == block.version) *kept++ = block;
+      if (first || (kept[-1].version == block.version && block.slot != store::no_slot))
+        *kept++ = block;
     }
     blocks.erase(kept, blocks.end());
     done.call_once(std::move(found));
@@ -168,7 +231,7 @@ class HeldByRecords final : public Held {
     for (uint16_t block = first; block < first + count; ++block) {
       const auto at = find(object, block);
       if (at == remains_->blocks.end() || place_of(*at) != std::tuple(object, block) ||
-          at->version != number)
+          at->version != number || at->slot == store::no_slot)
         return done.call_once(false);
     }
     read(object, first, count, into, std::move(done));

@@ -232,6 +232,31 @@ TEST_CASE("coded data are listed and read when no disk has a state, and when the
   CHECK(deleted.has_all(deleted.read({1}, "9", true)));
 }
 
+TEST_CASE("what an old table page has of a block does not hide its coded content when deleted") {
+  for (const int checkpoints_after : {-1, 0, 1}) {  // -1: the disks have not heard of the deletion
+    Striped it(2, false);
+    const ObjectId object = it.object(0);
+    it.order(0, object, 0, block_of(7));  // its copies are given back
+    it.order(0, object, 1, block_of(8));  // lies above the note to the end
+    for (TestDisk& disk : it.disks) {
+      StoreRig& rig = disk.rig;
+      for (const uint16_t q : {0, 1}) rig.store->decide({1, q}, Version(1, it.sequence));
+      REQUIRE(rig.checkpoint().ok());
+      REQUIRE(rig.discard(object, 0, 1, Version(1, it.sequence + 1), {1, 0}).ok());
+      rig.store->decide({1, 0}, Version(1, it.sequence + 1));
+      rig.store->forget_tombstones({1, 0}, Version(1, it.sequence + 1));
+      REQUIRE(rig.checkpoint().ok());
+      for (uint32_t epoch = 2; epoch < 140; ++epoch) disk.join(epoch);  // once round the log
+      if (checkpoints_after >= 0)
+        for (const VolumeId id : {web, web | map::hole_bit}) REQUIRE(rig.remove_volume(id).ok());
+      if (checkpoints_after > 0) REQUIRE(rig.checkpoint().ok());
+    }
+    const Outcome read = it.read({}, "9", true);
+    CHECK(read.holds(it.at(0, 0), it.stamp(0, 0)));
+    CHECK(read.holds(it.at(0, 1), 8));
+  }
+}
+
 TEST_CASE("without a state, columns tell how many sets there are when the last ones are missing") {
   // Of 8 sets: object 17 is on set 1, its note the third of its object, its column at place 17.
   const std::vector<bare::Sighting> seen{
