@@ -71,6 +71,7 @@ struct Client::Round {
   Clock::time_point begun, deadline;
   std::chrono::milliseconds patience{patience_first};
   std::optional<Error> said;  // by a service that answered: it knows better why than who does not
+  size_t said_by = 0;
   std::map<size_t, Error> failed;  // those that did not
   Clock::duration longest{};       // that an answer took
 };
@@ -224,9 +225,13 @@ std::optional<Result<Value>> Client::ask_all(const Question& question, Round& ro
     next_ = *index;
     answered_at_ = Clock::now();
     if (attempt.kind == Attempt::Kind::answered) return std::move(attempt.result);
-    round.said = attempt.result.error();
-    // The active one is asked next, unless it was asked just now.
     const auto active = io::Address::parse(attempt.active);
+    // Who only points to the active one knows less than that has said.
+    if (!round.said || !active.ok() || options_.addresses[round.said_by] != *active) {
+      round.said = attempt.result.error();
+      round.said_by = *index;
+    }
+    // The active one is asked next, unless it was asked just now.
     const auto named = std::find_if(order.begin(), order.end(), [&](size_t other) {
       return active.ok() && options_.addresses[other] == *active;
     });

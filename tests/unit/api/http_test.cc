@@ -475,6 +475,27 @@ TEST_CASE("the client repeats what is transient, and only that") {
   CHECK(gave_up.error().message().find("gave up after") != std::string::npos);
 }
 
+TEST_CASE("who gives up says why the active service refused, not that it is the active one") {
+  Service active, standby;
+  active.answer = [](const Request&) {
+    return Response{503, error_body(*error_kind(names::try_again), "the reason", {})};
+  };
+  active.start();
+  standby.answer = [&](const Request&) {
+    return Response{503, error_json(names::not_active, active.address().text())};
+  };
+  standby.start();
+  // Each round ends at the standby. On a busy machine one takes more time.
+  bool told = false;
+  for (auto timeout = 100ms; !told && timeout < 20s; timeout *= 2) {
+    standby.requests = 0;
+    Client client({{active.address(), standby.address()}, "token", timeout});
+    const std::string said = client.get("X").error().message();
+    told = standby.requests > 0 && said.find("the reason") != std::string::npos;
+  }
+  CHECK(told);
+}
+
 TEST_CASE("a change that may have been made is not made again: a volume would grow twice") {
   Service service;
   service.answer = [](const Request&) { return Response{504, error_json(names::timeout)}; };
