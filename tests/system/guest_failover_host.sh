@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The guest's side of guest_failover.sh: it runs /share/ask/1, 2, ... as they appear, each with the functions below, and leaves output and exit code beside.
+# The guest's side of guest_machine.sh: it runs /share/ask/1, 2, ... as they appear, each with the functions below, and leaves output and exit code beside.
 set -uo pipefail
 ip addr add 10.99.0.20/24 dev eth0
 ln -sfn /proc/self/fd /dev/fd

@@ -26,9 +26,9 @@ cleanup() {
 }
 trap cleanup EXIT
 
-start_cluster() { # size of a disk
+start_cluster() { # size of a disk, more options of local-cluster.sh
   make_network
-  cluster up --disks 1 --size "$1" --memory --targets >/dev/null
+  cluster up --disks 1 --size "$1" --memory --targets "${@:2}" >/dev/null
 }
 target() { at 4 sp-target "$@"; }
 # The node that serves a volume; nothing while none does.
