@@ -33,15 +33,18 @@ Status print(const client::Comparison& result, const cli::OutputOptions& output)
              uint64_t{result.differences.size()}, result.stripes, result.stripes_left_out});
   table.print(output);
   std::string text;
-  bool silent = true;
+  bool silent = true, of_bands = true;
   for (const auto& difference : result.differences) {
     silent = silent && difference.silent;
+    of_bands = of_bands && difference.of_band;
     text += fmt::format("\n{} {} of allocation group {}: {}", difference.of_band ? "band" : "set",
                         difference.set.index, difference.set.group, difference.what);
   }
   if (text.empty()) return {};
   if (silent)
     return Error(Code::unreachable, "not all copies answer; those that do are the same:" + text);
+  if (of_bands)
+    return Error(Code::damaged, "stripes are not whole, or wrong; see sp-status:" + text);
   return Error(Code::damaged,
                "copies differ (are volumes being written? compare again at rest):" + text);
 }

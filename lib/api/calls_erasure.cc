@@ -59,11 +59,13 @@ void template_erasure(const ContextPtr& context) {
                                                               context->argument(0).substr(0, 200)));
     Fields fields(context->json());
     const std::string scheme = fields.choice("scheme", {"2+2", "4+2", "8+2", "none"});
-    const auto after_ms = fields.number("afterMs", 0, erasure_after_ms_max);
-    const auto rate = fields.number("rate", 0, erasure_rate_max);
-    if (rate && *rate != 0 && *rate < erasure_rate_min)
-      fields.fault(fmt::format("rate is in bytes a second: at least {}, or 0 to pause",
-                               format_size(erasure_rate_min)));
+    const auto after_ms = fields.number("afterMs", 0, INT64_MAX);
+    if (after_ms && *after_ms > erasure_after_ms_max)
+      fields.fault("the age at which data are coded (afterMs) is ten years at the most");
+    const auto rate = fields.number("rate", 0, INT64_MAX);
+    if (rate && *rate != 0 && (*rate < erasure_rate_min || *rate > erasure_rate_max))
+      fields.fault(fmt::format("rate is in bytes a second: {} to {}, or 0 to pause",
+                               format_size(erasure_rate_min), format_size(erasure_rate_max)));
     const map::Coding* const coding = map::coding_of(map, row->second.group);
     if (!fields.has("scheme") && coding == nullptr)
       fields.fault(fmt::format("template '{}' is not coded: name a scheme", row->first));

@@ -87,7 +87,7 @@ std::string why_not_scheme(const Map& map, GroupId id, uint32_t data) {
                      "; bring it back to copies first ('--erasure none'), then choose " + scheme;
   if (group.copies != 3)
     return "erasure coding needs 3 copies for new data, not " + std::to_string(group.copies) +
-           "; give the template 3 copies";
+           "; make a template with 3 copies and move the volumes there";
   for (const std::string* other : {&row.place_tail, &row.place_head})
     if (!other->empty() && *other != row.place_all)
       return "erasure coding needs all copies in one placement group, not in '" + row.place_all +

@@ -76,6 +76,23 @@ TEST_CASE("an undo is refused unless three copies are known to fit, and takes it
   CHECK(bench.member.commands.empty());
 }
 
+TEST_CASE("an undo that waits for lost blocks says so") {
+  Coded bench;
+  bench.columns(1).stripes_lost = 2;
+  CHECK(bench.status()["erasure"]["waits"].text_or_empty().empty());
+  bench.member.row.codings.at(1).ending = 9;
+  CHECK(bench.status()["erasure"]["waits"].text_or_empty().starts_with("coded blocks are lost"));
+}
+
+TEST_CASE("an age or a rate that is too high is refused in the units of people") {
+  Coded bench;
+  CHECK(mentions(bench.call("POST", "SpTemplateErasure/t3", R"({"afterMs":315360000001})"),
+                 "ten years at the most"));
+  CHECK(mentions(bench.call("POST", "SpTemplateErasure/t3", R"({"rate":1099511627777})"),
+                 "64 KiB to 1 TiB"));
+  CHECK(bench.member.commands.empty());
+}
+
 TEST_CASE("figures of erasure coding are sums, or unknown") {
   Coded bench;
   Value row = bench.status();
