@@ -9,10 +9,9 @@ namespace {
 using wire::MessageType;
 
 // Sends to another server and decodes what comes back.
-template <class ReplyBody>
-void ask(Context& context, const Place& place, MessageType type, MessageType reply_type,
-         std::vector<std::byte> body, const Buffer& data,
-         Callback<void(Result<ReplyBody>, Buffer)> done) {
+template <class ReplyBody, class Body>
+void ask(Context& context, const Place& place, MessageType type, MessageType reply_type, Body body,
+         const Buffer& data, Callback<void(Result<ReplyBody>, Buffer)> done) {
   auto box = std::make_unique<Callback<void(Result<ReplyBody>, Buffer)>>(std::move(done));
   if (place.server == context.self.service || place.server.node == 0) {
     const DiskId disk = place.disk;
@@ -22,16 +21,18 @@ void ask(Context& context, const Place& place, MessageType type, MessageType rep
     });
     return;
   }
-  context.peers.request(
-      place.server, type, std::move(body), data,
-      [box = std::move(box), reply_type](Result<wire::Message> message) {
-        if (!message.ok()) return box->call_once(std::move(message).error(), {});
-        auto reply =
-            message->type == reply_type ? wire::decode<ReplyBody>(message->body) : std::nullopt;
-        if (!reply)
-          return box->call_once(Error(Code::damaged, "a malformed reply between servers"), {});
-        box->call_once(std::move(*reply), message->data);
-      });
+  auto replied = [box = std::move(box), reply_type](Result<wire::Message> message) {
+    if (!message.ok()) return box->call_once(std::move(message).error(), {});
+    auto reply =
+        message->type == reply_type ? wire::decode<ReplyBody>(message->body) : std::nullopt;
+    if (!reply)
+      return box->call_once(Error(Code::damaged, "a malformed reply between servers"), {});
+    box->call_once(std::move(*reply), message->data);
+  };
+  if constexpr (std::is_same_v<Body, Peers::Body>)
+    context.peers.request_by_version(place.server, type, std::move(body), data, std::move(replied));
+  else
+    context.peers.request(place.server, type, std::move(body), data, std::move(replied));
 }
 
 template <class ReplyBody>
@@ -46,8 +47,9 @@ Callback<void(Result<ReplyBody>, Buffer)> without_data(Callback<void(Result<Repl
 void begin_epoch(Context& context, const Place& place, const wire::BeginEpoch& request,
                  Callback<void(Result<wire::BeginEpochReply>)> done) {
   if (place.local == nullptr) {
+    Peers::Body body = [request](uint8_t protocol) { return encode(request, protocol); };
     return ask<wire::BeginEpochReply>(context, place, MessageType::begin_epoch,
-                                      MessageType::begin_epoch_reply, encode(request), {},
+                                      MessageType::begin_epoch_reply, std::move(body), {},
                                       without_data(std::move(done)));
   }
   auto box = std::make_unique<Callback<void(Result<wire::BeginEpochReply>)>>(std::move(done));

@@ -79,6 +79,11 @@ void Links::speak_over(uint64_t link) {
   connection.send(std::move(message));
 }
 
+uint8_t Links::protocol(uint64_t link) const {
+  const auto found = links_.find(link);
+  return found == links_.end() ? wire::protocol_newest : found->second->connection->protocol();
+}
+
 size_t Links::queued_bytes(uint64_t link) const {
   const auto found = links_.find(link);
   return found == links_.end() ? 0 : found->second->connection->queued_bytes();

@@ -45,6 +45,7 @@ class Links {
   void close(uint64_t link);
   // Requests to the server at its other end are sent over this link from now on, and over no other.
   void speak_over(uint64_t link);
+  uint8_t protocol(uint64_t link) const;     // the version that is spoken over one that is ready
   size_t queued_bytes(uint64_t link) const;  // to be sent over it
   io::Instant heard(uint64_t link) const;    // when a server last said anything over it
   // The link that this start of a server has opened, if it takes requests over it as well; or 0.

@@ -58,6 +58,10 @@ bool Peers::ready(ServiceId service) const {
   return found != peers_.end() && found->second->ready;
 }
 
+uint8_t Peers::protocol(ServiceId service) const {
+  return links_.protocol(peers_.at(service)->link);
+}
+
 void Peers::want(ServiceId service) {
   Peer& p = peer(service);
   if (p.link != 0 || p.attempt || p.redial.armed()) return;
@@ -162,8 +166,16 @@ void Peers::lost(Peer& p, const Error& why) {
 
 void Peers::request(ServiceId to, wire::MessageType type, std::vector<std::byte> body, Buffer data,
                     Reply reply) {
+  submit(to, {type, std::move(body), std::move(data), std::move(reply), {}});
+}
+
+void Peers::request_by_version(ServiceId to, wire::MessageType type, Body body, Buffer data,
+                               Reply reply) {
+  submit(to, {type, {}, std::move(data), std::move(reply), std::move(body)});
+}
+
+void Peers::submit(ServiceId to, Waiting request) {
   Peer& p = peer(to);
-  Waiting request{type, std::move(body), std::move(data), std::move(reply)};
   if (p.ready) return transmit(p, std::move(request));
   if (p.waiting.size() >= limits::send_queue_messages_max) {
     auto box = std::make_unique<Reply>(std::move(request.reply));
@@ -179,7 +191,7 @@ void Peers::request(ServiceId to, wire::MessageType type, std::vector<std::byte>
 void Peers::transmit(Peer& p, Waiting request) {
   wire::Message message;
   message.type = request.type;
-  message.body = std::move(request.body);
+  message.body = request.late ? request.late(links_.protocol(p.link)) : std::move(request.body);
   message.data = std::move(request.data);
   if (request.reply) {
     if (p.free_slots.empty()) {
@@ -199,7 +211,7 @@ void Peers::transmit(Peer& p, Waiting request) {
 
 void Peers::send(ServiceId to, wire::MessageType type, std::vector<std::byte> body) {
   Peer& p = peer(to);
-  if (p.ready) transmit(p, {type, std::move(body), {}, {}});
+  if (p.ready) transmit(p, {type, std::move(body), {}, {}, {}});
 }
 
 void Peers::received(const Links::Peer& from, wire::Message message) {

@@ -26,6 +26,7 @@ namespace sp::serve {
 class Peers {
  public:
   using Reply = Callback<void(Result<wire::Message>)>;
+  using Body = std::function<std::vector<std::byte>(uint8_t protocol)>;
 
   Peers(io::Host& host, Links& links, ServiceId self);
   ~Peers();
@@ -39,9 +40,13 @@ class Peers {
   // Services that have left the cluster are at no address any more, and nothing is said of them.
   void keep_only(const std::function<bool(ServiceId)>& known);
   bool ready(ServiceId service) const;
-  void want(ServiceId service);  // sees to a connection if there is none
+  uint8_t protocol(ServiceId service) const;  // of one that is ready
+  void want(ServiceId service);               // sees to a connection if there is none
   void request(ServiceId to, wire::MessageType type, std::vector<std::byte> body, Buffer data,
                Reply reply);
+  // Of a message whose fields depend on the version: it is encoded when that is known.
+  void request_by_version(ServiceId to, wire::MessageType type, Body body, Buffer data,
+                          Reply reply);
   void send(ServiceId to, wire::MessageType type,
             std::vector<std::byte> body);  // dropped when not connected
   size_t open_requests() const;
@@ -65,6 +70,7 @@ class Peers {
     std::vector<std::byte> body;
     Buffer data;
     Reply reply;
+    Body late;  // if there is one, it makes the body
   };
   struct Peer {
     explicit Peer(io::Reactor& reactor) : redial(reactor) {}
@@ -90,6 +96,7 @@ class Peers {
   void use(Peer& peer, uint64_t link);
   void lost(Peer& peer, const Error& why);
   void give_up(Peer& peer, const std::vector<uint32_t>& slots, const Error& why);
+  void submit(ServiceId to, Waiting request);
   void transmit(Peer& peer, Waiting request);
 
   io::Host& host_;

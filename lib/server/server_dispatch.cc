@@ -205,7 +205,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
   // Decodes, finds the disk, and hands both to `work`; `gone` is the refusal when the disk is not
   // held.
   const auto with = [&]<class Body, class Reply>(MessageType reply_type, auto work) {
-    const auto body = wire::decode<Body>(message.body);
+    const auto body = wire::decode<Body>(message.body, context_.links.protocol(link));
     if (!body) return context_.links.close(link);
     if (LocalDisk* const disk = context_.disk(body->disk)) return work(*disk, *body);
     Reply reply;
