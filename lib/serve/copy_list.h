@@ -15,13 +15,14 @@ namespace sp::serve {
 struct Copy {
   enum class Begin : uint8_t { idle, asked, agreed, unknown };
 
-  DiskId disk = 0;       // 0: a free place
-  uint8_t place = 0;     // in the list
-  bool counted = false;  // decisions need it
-  uint32_t round = 0;    // tells late answers of an earlier user of this place
-  Version sent_to;       // everything newer has still to be sent
-  Version acked_to;      // newest acknowledged
-  Version told;          // decided_to as it knows it
+  DiskId disk = 0;           // 0: a free place
+  uint8_t place = 0;         // in the list
+  bool counted = false;      // decisions need it
+  uint32_t round = 0;        // tells late answers of an earlier user of this place
+  Version sent_to;           // everything newer has still to be sent
+  Version acked_to;          // newest acknowledged
+  Version told;              // decided_to as it knows it
+  uint32_t told_fences = 0;  // up to where they are settled, likewise
   Begin begin = Begin::idle;
   bool create = false;
   uint32_t begin_round = 0;

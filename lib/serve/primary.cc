@@ -1,6 +1,7 @@
 #include "serve/primary.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/client_id.h"
 #include "base/planted.h"
@@ -9,15 +10,14 @@
 namespace sp::serve {
 
 Primary::Primary(Context& context, LocalDisk& disk, const map::DiskSet& row, uint32_t min_copies,
-                 SetMemory earlier)
+                 Operations earlier, std::shared_ptr<Fences> fences)
     : context_(context),
       disk_(disk),
       replica_(disk.replica(context.host, row.id)),
       row_(row),
       min_copies_(min_copies),
-      operations_(std::move(earlier.operations)),
-      fenced_volumes_(std::move(earlier.fenced)),
-      knows_fences_(earlier.knows_fences) {
+      operations_(std::move(earlier)),
+      fences_(std::move(fences)) {
   layers_ = std::make_shared<Layers>(context_, disk_, set(), [this] { retry_parked(); });
   for (const DiskId id : row_.acting) copies_.add(id, true);
 }
@@ -61,7 +61,7 @@ void Primary::update_row(const map::DiskSet& row, uint32_t min_copies) {
   if (phase_ != Phase::active) return;
   upkeep_->follow_row();
   advance();
-  retry_parked();
+  attachments_changed();  // it may decide, perhaps, and could not before
 }
 
 void Primary::become_active() {
@@ -72,8 +72,8 @@ void Primary::become_active() {
                                            {"epoch", epoch()},
                                            {"copies", row_.acting.size()}});
   advance();  // what was inherited is decided before anything is read
-  tell_decided();
   attachments_changed();
+  tell_decided();
 }
 
 bool Primary::definite(const Status& status) const {
@@ -132,14 +132,6 @@ void Primary::retry_evict_self() {
   });
 }
 
-void Primary::fence(VolumeId volume) {
-  if (phase_ != Phase::active || !may_decide()) fenced_volumes_.insert(volume);
-}
-
-void Primary::fence_unknown() {
-  if (phase_ != Phase::active || !may_decide()) knows_fences_ = false;
-}
-
 void Primary::attachments_changed() {
   fenced_records_ = !SP_PLANTED_BUG(serve_shows_fenced_writes) &&
                     std::any_of(undecided_.begin(), undecided_.end(), [&](const Write* write) {
@@ -150,6 +142,14 @@ void Primary::attachments_changed() {
                                                record.attachment);
                     });
   if (fenced_records_) SP_PROBE(serve_fence_with_writes_open);
+  // While the set may decide we know every write of this epoch and of earlier ones that will ever
+  // be decided; later epochs begin under later maps.
+  const bool knows_all = may_decide() || SP_PLANTED_BUG(serve_settles_fences_alone);
+  const uint32_t ended = ended_count(context_.map());
+  if (phase_ == Phase::active && knows_all && !fenced_records_ && ended > fences_settled_) {
+    fences_->settle(fences_settled_ = ended);
+    context_.decisions.arm();
+  }
   forget_operations();
   retry_parked();
 }
@@ -174,6 +174,7 @@ void Primary::peer_ready(ServiceId server) {
     if (copy.disk == disk_.id || context_.place(copy.disk).server != server) continue;
     copy.begin_next = {};
     copy.told = {};  // what was told over the old connection may not have arrived
+    copy.told_fences = 0;
     pump(copy);
   }
   context_.decisions.arm();
@@ -213,22 +214,10 @@ void Primary::pass_tombstones() {
   const Version passed = early ? decided_to_ : before;
   if (passed == tombstones_told_) return;
   tombstones_told_ = passed;
-  wire::Decided message;
-  message.set = set();
-  message.epoch = epoch();
-  message.decided_to = decided_to_;
-  message.tombstones_passed = passed;
-  for (const Copy& copy : copies_) {
-    message.disk = copy.disk;
-    const Place place = context_.place(copy.disk);
-    if (place.local != nullptr)
-      place.local->replica(context_.host, set()).decided(message);
-    else if (context_.peers.ready(place.server))
-      context_.peers.send(place.server, wire::MessageType::decided, encode(message));
-  }
+  for (const Copy& copy : copies_) tell(copy, passed);
 }
 
-SetMemory Primary::stop() {
+Operations Primary::stop() {
   if (phase_ == Phase::stopped) return {};
   phase_ = Phase::stopped;
   upkeep_->stop();
@@ -246,11 +235,9 @@ SetMemory Primary::stop() {
   parked_.clear();
   for (const auto& request : parked)
     reply(request, wire::DataStatus::stale_epoch, "the set has moved to another epoch");
-  SetMemory memory;
-  memory.operations.inherit(operations_, decided_to_);
-  memory.fenced = std::move(fenced_volumes_);
-  memory.knows_fences = knows_fences_;
-  return memory;
+  Operations left;
+  left.inherit(operations_, decided_to_);
+  return left;
 }
 
 bool Primary::is_empty(VolumeId merged) const {

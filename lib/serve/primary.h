@@ -19,33 +19,30 @@
 #pragma once
 #include <deque>
 #include <memory>
-#include <set>
 #include <string>
 
 #include "map/set_rules.h"
 #include "serve/client_request.h"
 #include "serve/context.h"
 #include "serve/copy_list.h"
+#include "serve/fences.h"
 #include "serve/layers.h"
+#include "serve/operations.h"
 #include "serve/ordered_write.h"
 #include "serve/records.h"
-#include "serve/set_memory.h"
 #include "wire/usage_messages.h"
 
 namespace sp::serve {
 
 class Primary : public std::enable_shared_from_this<Primary> {
  public:
+  // `earlier`: what the last leadership of this process has left.
   Primary(Context& context, LocalDisk& disk, const map::DiskSet& row, uint32_t min_copies,
-          SetMemory earlier);
+          Operations earlier, std::shared_ptr<Fences> fences);
   ~Primary();
 
   void start(std::unique_ptr<SetUpkeep> upkeep);
   void update_row(const map::DiskSet& row, uint32_t min_copies);  // same epoch
-  // A client has lost the volume by force. While the set may not decide, a copy that is away may
-  // bring back a write of that client: the volume is not read till then.
-  void fence(VolumeId volume);
-  void fence_unknown();        // of volumes that nobody can name
   void attachments_changed();  // fences: from the return on no write of an invalid attachment is
                                // taken or will be seen to appear
   void layers_changed() { retry_parked(); }
@@ -58,7 +55,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void peer_ready(ServiceId server);
   void tick();
   void tell_decided();  // copies, as far as no Prepare has
-  SetMemory stop();     // the epoch is over; answers everybody
+  Operations stop();    // the epoch is over; answers everybody
   // Its disk remembers no discards any more: copies that need those begin anew.
   void discards_forgotten() { upkeep_->discards_forgotten(); }
 
@@ -136,6 +133,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void answer(Write& write);
   Write* find_write(Version version);
   void tell_decided(Copy&);
+  bool tell(const Copy& copy, Version tombstones_passed);
   void check_overdue();
   void pass_tombstones();
   // primary_notes.cc
@@ -180,8 +178,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Version decided_to_;
   uint64_t sequence_ = 0;
   Operations operations_;
-  std::set<VolumeId> fenced_volumes_;
-  bool knows_fences_;                // see SetMemory
+  std::shared_ptr<Fences> fences_;
+  uint32_t fences_settled_ = 0;      // as this leadership has found them, for its copies
   uint32_t generation_decided_ = 0;  // newest attachment of which a write is known to be decided
   bool fenced_records_ = false;      // there are undecided writes of an attachment that is gone
   std::deque<ClientRequest> parked_;

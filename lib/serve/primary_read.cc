@@ -57,13 +57,21 @@ bool Primary::writes_open_below(const Stand& stand, const wire::ReadRequest& r) 
          std::any_of(stand.below.begin(), stand.below.end(), open_to);
 }
 
-// While the set may not decide, a copy that is away may bring back a write that nobody here knows.
-// It may be of a client that has been fenced since, and then it must not appear after the volume
-// was read. Fences that this process has seen are in fenced_volumes_. After a restart, or a change
-// of the primary, that memory is gone. Then only volumes are served whose newest attachment is no
-// newer than one of which a decided write is known: that write was ordered under a map that had
-// this attachment and the fences that came with it, so what was ordered before them has a lower
-// version and is decided too.
+// While the set may not decide, a copy that is away may hold a write that nobody here knows, and
+// bring it back. This copy is complete, so that write was never decided, answered or read. As long
+// as its attachment lasts it is merely open, and may take effect after any read that began by then.
+// It must not after a read that began when its fence was confirmed. So a volume is read only if, of
+// each writer that it has lost by our map, one of these holds (serve/fences.h):
+//  - The fence is settled. A primary that could decide had it in its map, and no write of that
+//  writer undecided: they are all here, or will never be decided.
+//  - The set could not decide under any map that had the attachment, so nobody ordered a write.
+//  - A write is known to be decided whose attachment came no earlier than the fence. It was ordered
+//  under a map that had the fence, so what the lost writer has ordered has a lower version.
+// A detach counts as a fence: the map does not say whether its client had ended all writes.
+//
+// Fences from before this process began, or between two of its maps, are not known by volume. Until
+// they are settled the third reason is applied to the newest attachment of the volume, which covers
+// all fences but one that no attachment has followed: sp-guarantees(7) names that case.
 // Nobody writes to a snapshot, so nobody is fenced from it.
 bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
   if (volume.is_switched) return false;
@@ -74,13 +82,12 @@ bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) co
     SP_PROBE(serve_read_waits_for_decision);
     return false;
   }
-  if (volume.is_snapshot) return true;
-  if (fenced_volumes_.count(r.object.volume) != 0) {
+  if (volume.is_snapshot || may_decide()) return true;
+  if (fences_->is_open(r.object.volume, generation_decided_)) {
     SP_PROBE(serve_read_waits_for_fence);
     return false;
   }
-  if (may_decide() || knows_fences_) return true;
-  if (volume.generation_last <= generation_decided_) return true;
+  if (fences_->knows_all() || volume.generation_last <= generation_decided_) return true;
   if (SP_PLANTED_BUG(serve_forgets_fences)) return true;
   SP_PROBE(serve_read_waits_for_unknown_fence);
   return false;

@@ -465,10 +465,6 @@ void Primary::advance() {
     undecided_.pop_front();
     decided_to_ = decided.back()->prepare.record.version;
   }
-  if (may_decide() && !inherits()) {
-    fenced_volumes_.clear();
-    knows_fences_ = true;
-  }
   if (decided_to_ != before) {
     replica_.note_decided(decided_to_);
     for (Write* write : decided) {
@@ -503,20 +499,30 @@ void Primary::tell_decided() {
 }
 
 void Primary::tell_decided(Copy& copy) {
-  if (copy.told >= decided_to_ || copy.disk == disk_.id) return;
+  const bool knows = copy.told >= decided_to_ && copy.told_fences >= fences_settled_;
+  if (knows || copy.disk == disk_.id || !tell(copy, {})) return;
+  copy.told = decided_to_;
+  copy.told_fences = fences_settled_;
+}
+
+// False: it cannot be reached now.
+bool Primary::tell(const Copy& copy, Version tombstones_passed) {
   wire::Decided message;
   message.set = set();
   message.disk = copy.disk;
   message.epoch = epoch();
   message.decided_to = decided_to_;
+  message.tombstones_passed = tombstones_passed;
+  message.fences_settled = fences_settled_;
   const Place place = context_.place(copy.disk);
   if (place.local != nullptr)
     place.local->replica(context_.host, set()).decided(message);
   else if (context_.peers.ready(place.server))
-    context_.peers.send(place.server, wire::MessageType::decided, encode(message));
+    context_.peers.send(place.server, wire::MessageType::decided,
+                        encode(message, context_.peers.protocol(place.server)));
   else
-    return;
-  copy.told = decided_to_;
+    return false;
+  return true;
 }
 
 void Primary::check_overdue() {

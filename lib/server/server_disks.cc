@@ -171,7 +171,7 @@ void ServerImpl::check_disks() {
           ++it;
           continue;
         }
-        memory_[it->first] = it->second->stop();
+        operations_[it->first] = it->second->stop();
         it = primaries_.erase(it);
       }
     }

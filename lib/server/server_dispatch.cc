@@ -229,11 +229,11 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
                 });
           });
     case MessageType::decided: {
-      const auto body = wire::decode<wire::Decided>(message.body);
+      const auto body = wire::decode<wire::Decided>(message.body, context_.links.protocol(link));
       if (!body) return context_.links.close(link);
       if (LocalDisk* const disk = context_.disk(body->disk))
         disk->replica(host_, body->set).decided(*body);
-      return;
+      return settle_fences(*body);
     }
     case MessageType::fetch_undecided:
       return with.operator()<wire::FetchUndecided, wire::FetchUndecidedReply>(

@@ -75,6 +75,8 @@ class ServerImpl final : public Server {
   upkeep::SetWork* work_of(SetId set);
   void report_coding(member::Report& report);
   void fence(const std::vector<map::Change>& changes);
+  Fences& fences_of(SetId set);
+  void settle_fences(const wire::Decided& told);
   uint64_t settled_index();
   wire::MergedReport merged();
   // server_dispatch.cc
@@ -101,7 +103,7 @@ class ServerImpl final : public Server {
   ServerOptions options_;
   Admission admission_;  // outlives all requests
   // Outlived by nothing that stores call back into: pools and primaries go after the disks.
-  std::map<SetId, SetMemory> memory_;
+  std::map<SetId, Operations> operations_;  // that leaderships have left to the next one here
   Context context_;
   DiskGuard guard_;
   Detours detours_;
@@ -118,11 +120,12 @@ class ServerImpl final : public Server {
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   std::map<std::string, wire::Stranger> strangers_;
   std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
-  std::map<DiskId, BrokenDisk> broken_;  // could not be opened
+  std::map<DiskId, BrokenDisk> broken_;          // could not be opened
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
       attachments_;               // as last seen: generation, and whether losing it fences
   uint32_t generation_seen_ = 0;  // newest attachment generation given out, by the last map
+  std::map<SetId, std::shared_ptr<Fences>> fences_;
   uint32_t ticks_ = 0;
   SetId ticked_first_;
   std::set<std::pair<DiskId, VolumeId>> removing_volumes_;

@@ -11,7 +11,7 @@ namespace sp::server {
 
 void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   bool peers = changes.empty(), all_sets = changes.empty(), fences = changes.empty();
-  bool layers = changes.empty();
+  bool layers = changes.empty(), groups = changes.empty();
   std::vector<SetId> sets;
   for (const map::Change& change : changes) {
     if (!change.row && (change.table == map::Table::volume || change.table == map::Table::layer))
@@ -24,7 +24,7 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
           break;
         [[fallthrough]];
       case map::Table::disk: peers = all_sets = true; break;
-      case map::Table::group: all_sets = true; break;
+      case map::Table::group: groups = all_sets = true; break;
       case map::Table::cluster:
       case map::Table::volume:
       case map::Table::attachment: fences = true; break;
@@ -41,6 +41,8 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   }
   context_.facts.map_changed(context_.map(), changes);
   keeper_.map_changed(changes);
+  if (groups)
+    for (auto& [set, known] : fences_) known->lost_track();
   if (peers) update_peers();
   if (all_sets) {
     std::vector<SetId> gone;
@@ -74,8 +76,8 @@ void ServerImpl::fence(const std::vector<map::Change>& changes) {
     for (const auto& [key, row] : map.attachments) keys.insert(key);
     for (const auto& [key, row] : attachments_) keys.insert(key);
   }
-  std::set<uint32_t> newer;  // generations
-  std::vector<VolumeId> lost;
+  std::set<uint32_t> newer;                         // generations
+  std::vector<std::pair<VolumeId, uint32_t>> lost;  // with the generation of the writer
   for (const map::AttachmentKey& key : keys) {
     const auto row = map.attachments.find(key);
     const bool there = row != map.attachments.end();
@@ -85,26 +87,39 @@ void ServerImpl::fence(const std::vector<map::Change>& changes) {
     // meanwhile, nobody says.
     const auto before = attachments_.find(key);
     if (before != attachments_.end() && before->second.second && before->second.first != generation)
-      lost.push_back(key.first);
+      lost.emplace_back(key.first, before->second.first);
     if (there)
       attachments_[key] = {generation, row->second.rights == map::Rights::read_write};
     else
       attachments_.erase(key);
   }
+  const uint32_t newest = map.cluster.generation_last, ended = ended_count(map);
+  const uint32_t seen = std::exchange(generation_seen_, newest);
   // Some came and went between two maps: who they were, and what they wrote, is not known here.
-  const uint32_t newest = map.cluster.generation_last;
-  if (newest - std::exchange(generation_seen_, newest) != newer.size()) {
+  if (newest - seen != newer.size()) {
     SP_PROBE(serve_fence_not_seen);
-    for (auto& [set, primary] : primaries_) primary->fence_unknown();
-    for (auto& [set, memory] : memory_) memory.knows_fences = false;
+    for (auto& [set, known] : fences_) known->add_unknown(ended, seen + 1);
   }
-  for (const VolumeId volume : lost) {
-    for (auto& [set, primary] : primaries_) primary->fence(volume);
-    for (auto& [set, memory] : memory_) {
-      if (memory.knows_fences) memory.fenced.insert(volume);
-    }
-  }
+  // What one command has attached came with its fences; of several the order is not known.
+  const uint32_t before = map.index == fenced_index_ + 1 ? seen : newest;
+  for (const auto& [volume, generation] : lost)
+    for (auto& [set, known] : fences_) known->add(ended, volume, generation, before);
   for (auto& [set, primary] : primaries_) primary->attachments_changed();
+}
+
+Fences& ServerImpl::fences_of(SetId set) {
+  auto& known = fences_[set];
+  if (!known) known = std::make_shared<Fences>();
+  return *known;
+}
+
+// Our map may be behind the primary's, and not have the set yet. An earlier epoch may be of a state
+// that was rebuilt since.
+void ServerImpl::settle_fences(const wire::Decided& told) {
+  const map::DiskSet* const row = context_.row(told.set);
+  if (row != nullptr ? row->epoch <= told.epoch
+                     : told.set.group > context_.map().cluster.group_last)
+    fences_of(told.set).settle(told.fences_settled);
 }
 
 // The newest map of which all cuts are settled at the sets that are led here, as far as is known.
@@ -176,9 +191,17 @@ void ServerImpl::update_set(SetId set) {
   else
     led_.erase(set);
   const auto found = primaries_.find(set);
-  SetMemory& memory = memory_[set];
   const auto group = context_.map().groups.find(set.group);
   const uint32_t min_copies = group == context_.map().groups.end() ? 2 : group->second.min_copies;
+  if (row != nullptr) {
+    const auto is_ours = [&](DiskId disk) {
+      const map::Service* const server = context_.map().server_of(disk);
+      return server != nullptr && server->id == options_.self.service;
+    };
+    const bool here =
+        std::ranges::any_of(row->base, is_ours) || std::ranges::any_of(row->recovering, is_ours);
+    fences_of(set).follow(context_.map(), *row, min_copies, here);
+  }
   if (found != primaries_.end()) {
     const bool over = row == nullptr || row->epoch != found->second->epoch() ||
                       row->acting.empty() || row->acting.front() != found->second->disk();
@@ -189,18 +212,19 @@ void ServerImpl::update_set(SetId set) {
     }
     const auto ended = found->second;
     primaries_.erase(found);
-    memory = ended->stop();
+    operations_[set] = ended->stop();
   }
   if (row == nullptr) {
-    memory_.erase(set);
+    operations_.erase(set);
+    fences_.erase(set);
     return;
   }
   const DiskId first = row->acting.empty() ? DiskId{0} : row->acting.front();
   LocalDisk* const disk = context_.disk(first);
   // An epoch that is activated already was led by somebody who is no more; the map will move on.
   if (disk != nullptr && !row->activated && context_.holds(first) && primaries_.count(set) == 0) {
-    auto primary =
-        std::make_shared<Primary>(context_, *disk, *row, min_copies, std::exchange(memory, {}));
+    auto primary = std::make_shared<Primary>(context_, *disk, *row, min_copies,
+                                             std::exchange(operations_[set], {}), fences_.at(set));
     primaries_.emplace(set, primary);
     primary->start(std::make_unique<upkeep::SetWork>(*primary, coder_.pace()));
   }

@@ -79,7 +79,8 @@ struct Decided {  // no reply; sent when no Prepare follows soon
   DiskId disk = 0;
   uint32_t epoch = 0;
   Version decided_to;
-  Version tombstones_passed;  // discards up to here are on every copy that matters: forget them
+  Version tombstones_passed;    // discards up to here are on every copy that matters: forget them
+  uint32_t fences_settled = 0;  // see serve/fences.h; from protocol version 9 on
 };
 struct FetchUndecided {
   SetId set;

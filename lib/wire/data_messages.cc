@@ -88,7 +88,10 @@ SP_FIELDS(PrepareReply) {
   c.text(m.text, text_max);
 }
 
-SP_FIELDS(Decided) { c(m.set), c(m.disk), c(m.epoch), c(m.decided_to), c(m.tombstones_passed); }
+SP_FIELDS(Decided) {
+  c(m.set), c(m.disk), c(m.epoch), c(m.decided_to), c(m.tombstones_passed);
+  c.since(9, m.fences_settled);
+}
 
 SP_FIELDS(FetchUndecided) { c(m.set), c(m.disk), c(m.epoch), c(m.version); }
 

@@ -55,10 +55,7 @@ kill -9 $(cat "$dir"/cluster/run/*[34].pid)
 for node in 3 4; do cluster kill "$node"; done
 await status '.bands | .all > 0 and .degraded == .all and .noSpare == .all and .down == 0'
 status 'any(.warnings[]; .code == "COLUMNS-MISSING" and (.text | test("no more loss; disks 301, 401 are away")))' >/dev/null || fail "the losses are not named"
-# Half of the disk sets have one copy left. Its new primary reads only where it knows of a write of the attachment, until it may decide alone: sp-erasure(7).
-sp-template update demo --min-copies 1 >/dev/null
 read_all "without two nodes"
-sp-template update demo --min-copies 2 >/dev/null
 
 # The empty node is filled of two columns, before the third one is back.
 disk=$(sed -nE 's/^disks = \["memory:(.*401)"\]$/\1/p' "$SP_CONFIG")

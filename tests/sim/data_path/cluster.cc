@@ -137,7 +137,8 @@ void DataCluster::start_server(ServerProcess& process) {
   process.start_id = ++last_start_id_;
   member::Options options_of_member;
   options_of_member.key = cluster_key();
-  options_of_member.self = {control.map().cluster.id, 1, process.id, process.start_id};
+  options_of_member.self = {control.map().cluster.id, 1, process.id, process.start_id,
+                            process.versions};
   options_of_member.registration.id = process.id;
   options_of_member.registration.address = process.ip + ":" + std::to_string(server_port);
   ServerProcess* const p = &process;

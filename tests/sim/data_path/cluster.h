@@ -44,6 +44,7 @@ struct ServerProcess {
   uint64_t start_id = 0;
   std::vector<std::string> paths;
   std::vector<DiskId> disks;
+  Versions versions;  // of its next start
   bool up = false;
   std::unique_ptr<member::Member> member;
   std::unique_ptr<server::Server> server;

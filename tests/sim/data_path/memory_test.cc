@@ -50,18 +50,17 @@ TEST_CASE("a write of a fenced client does not appear after a read, though the p
   Rig rig(quiet());
   REQUIRE(rig.write(1, 11).ok());
   rig.world.run_for(milliseconds(500));
-  // A second write reaches only the disk of server 2: all others stand still, then power fails.
-  for (const size_t server : {0, 2})
-    rig.world.disks().stall(rig.servers[server].paths[0], seconds(5));
+  // A second write does not reach server 2, then power fails.
+  rig.world.net().set_link(rig.servers[0].ip, rig.servers[1].ip, false);
   begin_write(rig, 1, 12);
   for (auto& process : rig.servers) rig.end_server(process, Death::power);
+  rig.world.net().heal();
   rig.end_client(rig.clients[0], Death::silent);
   rig.world.run_for(seconds(6));
-  // The volume is taken by force while nobody serves; then the first server is there alone.
+  // The volume is taken by force while nobody serves; then server 2 is there alone.
   rig.start_client(rig.clients[0]);
-  rig.start_server(rig.servers[0]);
-  const uint64_t late = read_before_and_after(rig, [&] { rig.start_server(rig.servers[1]); });
-  CHECK(((late == 11) || (late == 12)));
+  rig.start_server(rig.servers[1]);
+  CHECK_EQ(read_before_and_after(rig, [&] { rig.start_server(rig.servers[0]); }), 12);
 }
 
 // The second server has led before, so that it remembers all fences, and is alone with the map
@@ -125,6 +124,134 @@ TEST_CASE(
   OpenRead read(rig, 1, 0);
   CHECK(rig.world.run_until([&] { return read.done; }, seconds(10)));
   CHECK_EQ(read.stamp(), 11);
+}
+
+// The second server, which has never led, is left alone with the set.
+void leave_second_alone(Rig& rig) {
+  const auto& row = rig.control.map().sets.begin()->second;
+  for (const size_t server : {0, 2}) rig.end_server(rig.servers[server], Death::power);
+  rig.world.net().heal();
+  REQUIRE(rig.world.run_until([&] { return row.activated && row.acting == std::vector<DiskId>{2}; },
+                              seconds(10)));
+  REQUIRE_EQ(row.base.size(), 3);
+}
+
+// With another generation, under which nothing is written.
+void attach_anew(Rig& rig, bool detach_first) {
+  rig.end_client(rig.clients[0], Death::silent);
+  if (detach_first) rig.control.detach(rig.clients[0].volume_id, rig.clients[0].id);
+  rig.start_client(rig.clients[0]);
+  await_volume(rig);
+}
+
+TEST_CASE("a copy that is left alone reads a volume that its holder has never written") {
+  for (const bool detach_first : {false, true}) {
+    CAPTURE(detach_first);
+    Rig rig(quiet());
+    REQUIRE(rig.write(1, 11).ok());
+    attach_anew(rig, detach_first);
+    rig.world.run_for(milliseconds(500));
+    leave_second_alone(rig);
+    CHECK_EQ(rig.content(1), 11);
+  }
+}
+
+TEST_CASE("a copy that is left alone reads for those who come and go since") {
+  Rig rig(quiet());
+  REQUIRE(rig.write(1, 11).ok());
+  rig.end_client(rig.clients[0], Death::silent);
+  rig.control.detach(rig.clients[0].volume_id, rig.clients[0].id);
+  rig.world.run_for(milliseconds(500));
+  leave_second_alone(rig);
+  rig.start_client(rig.clients[0]);
+  await_volume(rig);
+  for (const bool detach_first : {false, true}) {
+    CHECK_EQ(rig.content(1), 11);
+    begin_write(rig, 1, 12);  // waits, and is never ordered
+    attach_anew(rig, detach_first);
+  }
+  CHECK_EQ(rig.content(1), 11);
+  rig.heal();
+  CHECK_EQ(rig.content(1), 11);
+}
+
+// The first and the third server have a write that the second one knows nothing of.
+void write_past_second(Rig& rig) {
+  REQUIRE(rig.write(1, 11).ok());
+  attach_anew(rig, true);
+  rig.world.run_for(milliseconds(500));
+  rig.world.net().set_link(rig.servers[0].ip, rig.servers[1].ip, false);
+  begin_write(rig, 1, 12);
+}
+
+TEST_CASE("a write that only absent copies hold keeps nobody waiting while its writer lasts") {
+  ClusterOptions options = quiet();
+  options.readers = 1;
+  Rig rig(options);
+  write_past_second(rig);
+  leave_second_alone(rig);
+  CHECK_EQ(*rig.read(1, 1), 11);
+  rig.heal();
+  CHECK_EQ(*rig.read(1, 1), 12);
+}
+
+TEST_CASE("a copy that is left alone waits for a writer that was fenced just before") {
+  Rig rig(quiet());
+  write_past_second(rig);
+  attach_anew(rig, false);
+  rig.world.run_for(milliseconds(200));
+  leave_second_alone(rig);
+  CHECK_EQ(read_before_and_after(rig, [&] { rig.heal(); }), 12);
+}
+
+TEST_CASE("a copy that is left alone waits for a writer that was fenced afterwards") {
+  Rig rig(quiet());
+  write_past_second(rig);
+  leave_second_alone(rig);
+  attach_anew(rig, false);
+  CHECK_EQ(read_before_and_after(rig, [&] { rig.heal(); }), 12);
+}
+
+TEST_CASE("a copy that is left alone waits for a fenced writer, though a reader has stayed") {
+  ClusterOptions options = quiet();
+  options.readers = 1;
+  Rig rig(options);
+  REQUIRE(rig.write(1, 11).ok());
+  attach_anew(rig, true);
+  REQUIRE(rig.write(2, 21).ok());  // under the newest attachment of the volume
+  rig.world.run_for(milliseconds(500));
+  rig.world.net().set_link(rig.servers[0].ip, rig.servers[1].ip, false);
+  begin_write(rig, 1, 12);
+  rig.end_client(rig.clients[0], Death::silent);
+  rig.control.detach(rig.clients[0].volume_id, rig.clients[0].id);
+  rig.world.run_for(milliseconds(200));
+  leave_second_alone(rig);
+  OpenRead read(rig, 1, 1);
+  rig.world.run_for(seconds(3));
+  rig.heal();
+  REQUIRE(rig.world.run_until([&] { return read.done; }, seconds(30)));
+  CHECK_EQ(read.stamp(), 12);
+}
+
+TEST_CASE("under a primary of protocol 8 only a write shows a copy that a fence is settled") {
+  for (const bool written : {false, true}) {
+    CAPTURE(written);
+    Rig rig(quiet());
+    rig.end_server(rig.servers[0], Death::process);
+    rig.world.run_for(milliseconds(500));
+    rig.servers[0].versions.protocol_newest = 8;
+    rig.heal();
+    REQUIRE(rig.write(1, 11).ok());
+    attach_anew(rig, false);
+    if (written) REQUIRE(rig.write(2, 21).ok());
+    rig.world.run_for(milliseconds(500));
+    leave_second_alone(rig);
+    OpenRead read(rig, 1, 0);
+    CHECK_EQ(rig.world.run_until([&] { return read.done; }, seconds(3)), written);
+    rig.heal();
+    REQUIRE(rig.world.run_until([&] { return read.done; }, seconds(30)));
+    CHECK_EQ(read.stamp(), 11);
+  }
 }
 
 TEST_CASE("a disk that left its set and comes back shows nothing that was discarded meanwhile") {

@@ -96,7 +96,7 @@ std::vector<Example> examples() {
       example("BeginEpochReply", begun),
       example("Prepare", Prepare{1, 2, a_record(), Version(3, 4), crcs}),
       example("PrepareReply", PrepareReply{true, {1, 2}, 3, Version(4, 5), true, 6, "text"}),
-      example("Decided", Decided{{1, 2}, 3, 4, Version(5, 6), Version(5, 1)}),
+      example("Decided", Decided{{1, 2}, 3, 4, Version(5, 6), Version(5, 1), 7}),
       example("FetchUndecided", FetchUndecided{{1, 2}, 3, 4, Version(5, 6)}),
       example("FetchUndecidedReply", FetchUndecidedReply{true, crcs, "text"}),
       example("RecoverObject", RecoverObject{{1, 2},
