@@ -227,8 +227,8 @@ void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& finding
     const std::set<DiskId> missing = missing_disks(map, below);
     findings.critical(
         FindingCode::writes_wait,
-        fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads of what was "
-                    "attached since; bring a copy back{}{}",
+        fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads of what has "
+                    "lost its writer since; bring a copy back{}{}",
                     below.size(), missing.empty() ? "" : ", of " + disks_text(missing),
                     volumes_of_sets(map, below)));
   }
