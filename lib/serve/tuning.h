@@ -28,6 +28,8 @@ struct Tuning {
   uint32_t stripes_at_a_time = 2;  // that one server makes; as many objects it thaws
   // Coded, or made anew, at a time. So many blocks in a row are one number of a store's index.
   uint32_t stripe_rows = 64;
+  // While clients ask, a stripe that is being made rests so many times as long as it has worked.
+  uint32_t stripe_rests = 19;
   uint32_t listed_objects = 256;          // of an answer that says which stripes are needed
   uint32_t parity_checked_one_in = 1000;  // of the stripes that are scrubbed
   bool codes_what_saves_nothing = false;

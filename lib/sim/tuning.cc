@@ -92,6 +92,9 @@ void tune_coding(uint64_t seed, serve::Tuning& serve) {
   draw.one_of("coding.saves", serve.codes_what_saves_nothing, {true, false});
   draw.one_of("coding.stripes", serve.stripes_at_a_time, {1u, 8u});
   draw.one_of("coding.rows", serve.stripe_rows, {1u, 3u});
+  // Runs are short, and their clients never pause.
+  serve.stripe_rests = 0;
+  draw.one_of("coding.rests", serve.stripe_rests, {1u, 1u, 19u});
   draw.one_of("coding.listed", serve.listed_objects, {1u, 3u});
   draw.one_of("coding.checked", serve.parity_checked_one_in, {1u, 2u});
   draw.one_of<io::Duration>("coding.loan", serve.loan_max, {milliseconds(300), seconds(2)});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "map/band_rules.h"
 
 namespace sp::upkeep {
@@ -25,6 +26,7 @@ void CodingPace::tick() {
   const io::Instant now = context_.now();
   const double seconds = std::chrono::duration<double>(now - std::exchange(ticked_, now)).count();
   looks = looks_of_tick;
+  requests_before_ = std::exchange(requests_at_tick_, requests());
   io::Duration pause = mark_pause_max;
   std::erase_if(owed_,
                 [&](const auto& owed) { return !context_.map().codings.contains(owed.first); });
@@ -69,6 +71,17 @@ bool CodingPace::may_move(GroupId group) const {
   const auto owed = owed_.find(group);
   return coding != nullptr && coding->bytes_per_second > 0 &&
          (owed == owed_.end() || owed->second <= 0);
+}
+
+bool CodingPace::gives_way() const {
+  return context_.tuning.stripe_rests > 0 && requests() != requests_before_;
+}
+
+io::Duration CodingPace::rest_after(io::Instant began, uint32_t alike, uint32_t pieces) const {
+  if (!gives_way()) return {};
+  const io::Duration rest = (context_.now() - began) * context_.tuning.stripe_rests * alike;
+  if (SP_PLANTED_BUG(coder_rests_without_bound)) return rest;
+  return std::min(rest, context_.tuning.loan_max / 4 / pieces);
 }
 
 }  // namespace sp::upkeep

@@ -1,5 +1,6 @@
 // CodingPace: what the sets of one server share while they code and thaw: since when their content
-// is quiet, how many bytes they may still move, and places for work. Thread rule: one reactor.
+// is quiet, how many bytes they may still move, when they give way to clients, and places for work.
+// Thread rule: one reactor.
 #pragma once
 #include <deque>
 #include <map>
@@ -24,6 +25,14 @@ class CodingPace {
     owed_[group] += double(blocks) * limits::block_bytes;
   }
 
+  // A client has read or written here in this tick or the one before.
+  bool gives_way() const;
+  // After a piece of a stripe that `began` then. Its time holds what it waited for disks, links and
+  // cores, so it rests longer where those are short. `alike`: so many servers do such a piece side
+  // by side. `pieces`: of that step, whose rests together take a quarter of Tuning::loan_max at
+  // most. Zero: no rest.
+  io::Duration rest_after(io::Instant began, uint32_t alike, uint32_t pieces) const;
+
   uint32_t looks = 0;    // at objects, that are left in this tick
   uint32_t thawing = 0;  // objects
 
@@ -34,11 +43,13 @@ class CodingPace {
   };
   io::Duration after(GroupId group) const;
   void mark();
+  uint64_t requests() const { return context_.counters.reads + context_.counters.writes; }
 
   Context& context_;
   std::map<SetId, std::deque<Mark>> marks_;  // ascending
   std::map<GroupId, double> owed_;           // bytes that were moved ahead of the rate
   io::Instant ticked_, marked_;
+  uint64_t requests_at_tick_ = 0, requests_before_ = 0;  // and at the tick before
 };
 
 }  // namespace sp::upkeep

@@ -107,8 +107,8 @@ void Loans::copy(ObjectId object, Loan& loan) {
     loan.step = Step::lent;
     return reply(loan, LendStatus::ok);
   }
-  const BlockSet blocks = first_of(
-      loan.to_copy, std::min(2 * set_.context().tuning.stripe_rows, limits::io_blocks_max));
+  const uint32_t rows = set_.context().tuning.stripe_rows * (set_.pace().gives_way() ? 1 : 2);
+  const BlockSet blocks = first_of(loan.to_copy, std::min(rows, limits::io_blocks_max));
   loan.to_copy &= ~blocks;
   set_.content().gather(object, blocks,
                         [this, weak = set_.weak(), object, number = loan.stripe.number, blocks](
@@ -139,9 +139,20 @@ void Loans::put(ObjectId object, Loan& loan, const BlockSet& blocks, std::vector
                          Loan* const same = alive ? find(object, number) : nullptr;
                          if (same == nullptr) return;
                          if (put.ok() && put->status == wire::ColumnStatus::ok)
-                           return copy(object, *same);
+                           return rest(object, *same);
                          end(object, put.ok() ? put->text : put.error().message());
                        });
+}
+
+// Each server is a member of k times as many stripes as it codes.
+void Loans::rest(ObjectId object, Loan& loan) {
+  Context& context = set_.context();
+  const auto blocks = static_cast<uint32_t>((loan.plain | loan.coded).count());
+  const io::Duration rest =
+      set_.pace().rest_after(loan.moved, loan.k, blocks / context.tuning.stripe_rows + 1);
+  if (rest == io::Duration::zero()) return copy(object, loan);
+  if (!loan.rest) loan.rest = std::make_unique<io::Timer>(context.host.reactor);
+  loan.rest->arm(rest, [this, object] { copy(object, loans_.at(object)); });
 }
 
 void Loans::reply(Loan& loan, LendStatus status, const std::string& text) {

@@ -13,6 +13,7 @@
 // Nothing of a loan is durable: it ends with the leadership. Thread rule: one reactor.
 #pragma once
 #include <map>
+#include <memory>
 #include <set>
 
 #include "upkeep/member_set.h"
@@ -52,6 +53,7 @@ class Loans {
     uint16_t all = 0, rows = 0;
     Version ordered_to;
     io::Instant moved, asked;
+    std::unique_ptr<io::Timer> rest;      // between two pieces
     Exchange::Answer<wire::Lend> answer;  // of a request that waits
   };
 
@@ -62,6 +64,7 @@ class Loans {
   void copy(ObjectId object, Loan& loan);
   void put(ObjectId object, Loan& loan, const BlockSet& blocks, std::vector<uint64_t> crcs,
            Buffer data);
+  void rest(ObjectId object, Loan& loan);
   static void reply(Loan& loan, wire::LendStatus status, const std::string& text = "");
   bool go_on(ObjectId object, Loan& loan);
   bool order_note(ObjectId object, Loan& loan);

@@ -24,7 +24,8 @@ StripeMaker::StripeMaker(Context& context, CodingPace& pace, const map::Band& ba
       ended_(std::move(ended)),
       replies_(k_),
       head_{number, what.shift, {}},
-      moved_(context.now()) {
+      moved_(context.now()),
+      rest_(context.host.reactor) {
   for (uint32_t position = 0; position < k_; ++position)
     members_.push_back(stripe::member_of(what.unit, what.shift, k_, position));
 }
@@ -46,7 +47,8 @@ void StripeMaker::start() { ask_members(LendMode::ask); }
 
 void StripeMaker::tick() {
   if (!ended_) return;
-  const bool stands = open_ == 0 || context_.now() - moved_ >= context_.tuning.loan_max;
+  const bool stands =
+      (open_ == 0 && !rest_.armed()) || context_.now() - moved_ >= context_.tuning.loan_max;
   if (stands) return end(false, "a disk of the band does not get on");
   const bool same = mode_ == LendMode::ask || SP_PLANTED_BUG(coder_lends_number_twice);
   for (const uint32_t position : std::exchange(ask_again_, {}))
@@ -163,8 +165,15 @@ void StripeMaker::put_rows() {
   const Buffer q = Buffer::allocate(p.size());
   stripe::make_parity(k_, members, p.mutable_bytes(), q.mutable_bytes());
   data_.clear();
-  put(k_, false, row_, p, &StripeMaker::fetch_rows);
-  put(k_ + 1, false, row_, q, &StripeMaker::fetch_rows);
+  put(k_, false, row_, p, &StripeMaker::rest);
+  put(k_ + 1, false, row_, q, &StripeMaker::rest);
+}
+
+void StripeMaker::rest() {
+  const io::Duration rest =
+      pace_.rest_after(moved_, 1, head_.rows() / context_.tuning.stripe_rows + 1);
+  if (rest == io::Duration::zero()) return fetch_rows();
+  rest_.arm(rest, [this] { fetch_rows(); });
 }
 
 void StripeMaker::put_head() {
@@ -206,6 +215,7 @@ void StripeMaker::tell_members(uint32_t all, uint32_t rows) {
 }
 
 void StripeMaker::end(bool made, const std::string& why_not) {
+  rest_.cancel();
   if (!made && (mode_ == LendMode::plain || mode_ == LendMode::all)) tell_members(0, 0);
   std::exchange(ended_, nullptr)(made, why_not);
 }

@@ -3,7 +3,7 @@
 //  1. Survey: all k primaries say what they have, and stripe/worth.h decides.
 //  2. Lend: each puts its blocks into its column (upkeep/loans.h).
 //  3. Code, only when all have done so: the rows are fetched from the columns, some at a time, and
-//     parity and head are put.
+//     parity and head are put. Steps 2 and 3 rest while clients ask (upkeep/coding_pace.h).
 //  4. Seal, only when all of that is durable.
 // So each column is touched after all loans were given and before any seal, on which keepers rely
 // (upkeep/keeper.h). Whatever is refused ends the attempt, and nothing of it is durable here.
@@ -43,6 +43,7 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   void fetch_rows();
   void fetched(uint32_t position, uint32_t count, const wire::FetchColumnReply& reply, Buffer data);
   void put_rows();
+  void rest();
   void put_head();
   void put(uint32_t position, bool head, uint32_t first, const Buffer& data,
            void (StripeMaker::*then)());
@@ -69,6 +70,7 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   uint32_t row_ = 0, rows_ = 0;                // the first of these, and how many
   uint32_t open_ = 0;                          // answers of this step
   io::Instant moved_;
+  io::Timer rest_;
 };
 
 }  // namespace sp::upkeep

@@ -26,6 +26,7 @@ struct CodingRig : LayerRig {
     options.serve.loan_max = seconds(3);
     options.serve.coder_rest_max = milliseconds(400);
     options.serve.thaw_within = {};
+    options.serve.stripe_rests = 0;
     return options;
   }
   explicit CodingRig(ClusterOptions options = coded()) : LayerRig(std::move(options)) {
