@@ -252,9 +252,12 @@ void Columns::stored(const Put& put, const Result<store::ObjectState>& state) {
   on_touch(id, put.column, piece.stripe);
   on_change(id, put.column, piece.stripe);
   if (!state.ok()) {
-    const bool full = state.error().code() == Code::no_space;
-    return put.done(put_refused(full ? ColumnStatus::no_space : ColumnStatus::away, id,
-                                "does not take it: " + state.error().message()));
+    if (state.error().code() == Code::no_space)
+      return put.done(
+          put_refused(ColumnStatus::no_space, id,
+                      "has no room for a column: delete volumes or snapshots, or add disks"));
+    return put.done(
+        put_refused(ColumnStatus::away, id, "does not take it: " + state.error().message()));
   }
   size_t kept = 0;
   for (const store::BlockState& block : state->blocks)

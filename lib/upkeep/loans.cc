@@ -199,7 +199,10 @@ bool Loans::order_note(ObjectId object, Loan& loan) {
   const stripe::Note* const before = set_.notes().ordered(object);
   if (before == nullptr || set_.context().map().is_deleted(object.volume)) return false;
   const Space::Answer room = set_.room_for_note();
-  if (room == Space::Answer::full) {
+  // A disk that is full, be it by the columns of this stripe, takes a note for which it gets room
+  // back. Only the loans of the few stripes under way come here, and the store has room for those.
+  const bool pays = !before->parts.empty() || (loan.plain & ~loan.written & ~loan.discarded).any();
+  if (room == Space::Answer::full && !pays) {
     set_.stick(object);  // else the stripe, which is waste in part, is made anew at once
     return false;
   }
