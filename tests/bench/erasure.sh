@@ -113,8 +113,6 @@ first_leader() { # volume
 first=$(($(first_leader v8) / 100))
 second=$((first % 10 + 1))
 away=0
-min_copies() { for name in demo c8; do sp-template update "$name" --min-copies "$1" >/dev/null; done; }
-min_copies 1 # else sets with one copy left let no new attachment read
 for node in "$first" "$second"; do
   cluster kill "$node" --only serve
   await serving $((10 - ++away))
@@ -123,7 +121,6 @@ for node in "$first" "$second"; do
 done
 for node in "$first" "$second"; do cluster start "$node"; done
 cluster stop all --only block
-min_copies 2
 sp-status --wait healthy --timeout 2m >/dev/null
 for volume in v2 v4; do sp-volume delete "$volume" --now --yes >/dev/null; done
 
