@@ -27,6 +27,7 @@ class ServerImpl final : public Server {
   Status listen();
   void open_disks();
   Context& context() { return context_; }  // for tests that speak as this server
+  const upkeep::Coder& coder() const { return coder_; }
 
   void map_changed(const std::vector<map::Change>& changes) override;
   member::Report make_report() override;

@@ -51,10 +51,13 @@ void Coder::tick() {
   for (auto& [task, rest] : resting_)
     if (now >= rest.until && std::exchange(rest.waits, false)) add(task);
   std::erase_if(resting_, [&](const auto& entry) {
-    return now - entry.second.until > context_.tuning.coder_rest_max;
+    return now - entry.second.until > context_.tuning.coder_rest_max &&
+           !queued_.contains(entry.first) && !makers_.contains(entry.first);
   });
-  std::erase_if(troubles_,
-                [&](const auto& entry) { return !context_.map().codings.contains(entry.first); });
+  std::erase_if(troubles_, [&](const auto& trouble) {
+    return std::ranges::none_of(
+        resting_, [&](const auto& rest) { return rest.first.first.group == trouble.first; });
+  });
   begin_more();
 }
 

@@ -337,23 +337,43 @@ TEST_CASE("coding: disks that are full for clients are coded, and have room agai
   ClusterOptions options = CodingRig::coded(4);
   options.volume_bytes = 1u << 30;
   CodingRig rig(options);
-  const Buffer data = Buffer::allocate(64 * limits::block_bytes);
+  uint32_t blocks = 64;
+  SUBCASE("small objects") {}
+  SUBCASE("a column takes the room that is kept for holes") { blocks = 256; }
+  const Buffer data = Buffer::allocate(size_t{blocks} * limits::block_bytes);
   std::memset(data.data(), 1, data.size());
-  const auto write = [&](uint64_t object) {
+  const auto write = [&](uint64_t object, size_t count) {
     Status outcome;
     bool done = false;
-    rig.clients[0].volume->write(object * limits::object_bytes, data.bytes(),
+    rig.clients[0].volume->write(object * limits::object_bytes,
+                                 data.bytes().first(count * limits::block_bytes),
                                  [&](Status status) { outcome = std::move(status), done = true; });
     return rig.end_of(outcome, done).ok();
   };
   rig.fill();
   uint64_t next = 4;
-  while (write(next)) ++next;
+  while (write(next, blocks)) ++next;
+  const uint64_t objects = next - 8;
+  while (write(next, 16)) ++next;
   rig.go();
-  rig.until([&] { return rig.column(Part::q) >= 32 * (next - 8); });
+  rig.until([&] { return rig.column(Part::q) >= blocks / 2 * objects; });
   rig.world.run_for(seconds(1));
-  for (uint64_t more = 0; more < 16; ++more) CHECK(write(next + more));
+  for (uint64_t more = 0; more < 1024 / blocks; ++more) CHECK(write(next + more, blocks));
   CHECK_EQ(rig.wrong(), "");
+}
+
+TEST_CASE("coding: why a stripe was given up is not told once nothing waits for it") {
+  CodingRig rig;
+  rig.fill();
+  const auto trouble = [&] {
+    return static_cast<server::ServerImpl&>(*rig.server(0).server).coder().trouble(rig.group);
+  };
+  rig.world.net().set_link(rig.server(0).ip, rig.server(Part::q).ip, false);
+  rig.go();
+  rig.until([&] { return !trouble().empty(); });
+  rig.drop(0, 0, 8), rig.drop(1, 0, 8);
+  rig.rate(0);
+  rig.until([&] { return trouble().empty(); });
 }
 
 TEST_CASE("coding: one of four servers dies for good, and a disk holds two columns") {
