@@ -66,7 +66,9 @@ int main(int argc, char** argv) {
       .flag("--all-hosts", v.all_hosts, "Every host that reaches a portal may.")
       .flag("--read-only", v.read_only, "No host writes.")
       .flag("--read-write", v.read_write, "Hosts write; so it is with a new export.")
-      .flag("--force", v.force, "Take them from a client; change the rights of all hosts.")
+      .choice("--physical-block", {"512", "4096"}, v.physical_block,
+              "The bytes of a physical block that hosts are told; 4096 with a new export.")
+      .flag("--force", v.force, "Take them from a client; change what hosts have already.")
       .check(exporting);
   verb("unexport", "End exports, or take them from some hosts.", targetctl::unexport)
       .arguments("VOLUME", v.volumes, "Volumes or snapshots.")

@@ -166,7 +166,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-target add-host") printf '%s\n' --help '--network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
     "sp-target update-host") printf '%s\n' --help '--network=NET' --no-secret --no-target-secret '--remove-network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
     "sp-target delete-host") printf '%s\n' --help ;;
-    "sp-target export") printf '%s\n' --all-hosts --force '--group=GROUP' --help '--host=NAME' --read-only --read-write ;;
+    "sp-target export") printf '%s\n' --all-hosts --force '--group=GROUP' --help '--host=NAME' '--physical-block=512|4096' --read-only --read-write ;;
     "sp-target unexport") printf '%s\n' --all-hosts --force --help '--host=NAME' ;;
     "sp-target move") printf '%s\n' --help '--to=NODE[.K]' ;;
     "sp-target balance") printf '%s\n' --dry-run --help ;;

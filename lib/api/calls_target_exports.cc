@@ -23,6 +23,7 @@ struct ExportWish {
   bool all_hosts = false, force = false;
   std::optional<std::string> group;
   std::optional<bool> read_only;
+  std::optional<uint16_t> physical_block_bytes;
 };
 
 // What export and unexport have in common. Ends the reading of `fields`.
@@ -71,6 +72,7 @@ Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId vol
   map::PutExport put{volume, wish.group, wish.hosts};
   if (wish.all_hosts) put.open = true;
   put.read_only = wish.read_only;
+  put.physical_block_bytes = wish.physical_block_bytes;
   put.force = wish.force;
   const auto found = map.exports.find(volume);
   const map::Export* const row = found == map.exports.end() ? nullptr : &found->second;
@@ -87,6 +89,12 @@ Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId vol
         fmt::format("{} is exported {}, and that holds for all of its hosts; use force to "
                     "change it for them too",
                     quoted_volume(map, volume), row->read_only ? "read-only" : "for writing"));
+  if (in_use && !wish.force &&
+      wish.physical_block_bytes.value_or(row->physical_block_bytes) != row->physical_block_bytes)
+    return Error(Code::refused,
+                 fmt::format("{} is exported with physical blocks of {} bytes, and its hosts may "
+                             "have laid out their data by that; use force to change it for them",
+                             quoted_volume(map, volume), row->physical_block_bytes));
   return decided(put);
 }
 
@@ -217,6 +225,10 @@ void target_export(const ContextPtr& context) {
   wish.group = fields.text("group");
   if (wish.group == "") fields.fault("group must not be empty");
   wish.read_only = fields.boolean("readOnly");
+  if (const auto bytes = fields.number("physicalBlock", 512, 4096)) {
+    if (*bytes != 512 && *bytes != 4096) fields.fault("physicalBlock must be 512 or 4096");
+    wish.physical_block_bytes = static_cast<uint16_t>(*bytes);
+  }
   if (const Status read = read_export_wish(*context, fields, wish); !read.ok())
     return context->fail(read.error());
   run_and_show(context, steps_for_each(wish, decide_export), wish.volumes);

@@ -135,6 +135,7 @@ void put_exports(Json& json, const map::Map& map, const std::vector<VolumeId>& v
     json.key("hosts").begin_array();
     for (const uint32_t number : row.hosts) json.text(host_names[number]);
     json.end_array().put_boolean("allHosts", row.open).put_boolean("readOnly", row.read_only);
+    json.put_number("physicalBlock", row.physical_block_bytes);
     json.put("owner", service_words(row.owner));
     json.put_number("node", service_of_client(row.owner).node);
     json.put_boolean("serving", reports.serves(row.owner, volume));

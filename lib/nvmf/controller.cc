@@ -217,6 +217,7 @@ void Controller::follow_namespace(uint32_t nsid, const target::Exported* exporte
   const Namespace* const before = find(nsid);
   const bool comes_or_goes = before == nullptr || exported == nullptr;
   const bool differs = comes_or_goes || before->size_bytes != exported->size_bytes ||
+                       before->physical_block_bytes != exported->physical_block_bytes ||
                        before->read_only != exported->read_only;
   const bool moves = comes_or_goes || before->access.has_value() != (exported->device != nullptr);
   if (moves) ++ana_changes_;
@@ -229,6 +230,7 @@ void Controller::follow_namespace(uint32_t nsid, const target::Exported* exporte
     Namespace& space = *namespaces_[nsid];
     space.uuid = exported->uuid;
     space.size_bytes = exported->size_bytes;
+    space.physical_block_bytes = exported->physical_block_bytes;
     space.read_only = exported->read_only;
     if (moves) space.ana_changes = ana_changes_;
     if (space.access && space.access->device() != exported->device) {

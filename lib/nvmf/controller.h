@@ -65,6 +65,7 @@ class Controller : public std::enable_shared_from_this<Controller> {
   struct Namespace {
     target::Uuid uuid{};
     uint64_t size_bytes = 0, ana_changes = 0;
+    uint16_t physical_block_bytes = 0;
     bool read_only = false;
     uint32_t notices_masked = 0;
     std::optional<target::Access> access;  // none: inaccessible

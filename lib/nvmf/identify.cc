@@ -111,12 +111,16 @@ Page Controller::identify_namespace(uint32_t nsid) const {
   page.put<uint8_t>(30, 1);                            // NMIC: shared
   page.put<uint8_t>(31, 0xff);                         // RESCAP
   page.put<uint8_t>(33, 0x09);                         // DLFEAT: what is deallocated reads as zeros
-  // NAWUN, NAWUPF, NACWU, NABSN, NABSPF; NPWG, NPWA, NPDG, NPDA, NOWS
-  for (const size_t offset : {34, 36, 38, 40, 44, 64, 66, 68, 70, 72})
+  // NAWUN, NAWUPF, NACWU, NABSN, NABSPF; NPDG, NPDA, NOWS
+  for (const size_t offset : {34, 36, 38, 40, 44, 68, 70, 72})
     page.put<uint16_t>(offset, limits::block_bytes / target::sector_bytes - 1);
-  page.put<uint32_t>(92, nsid);                                    // ANAGRPID
-  page.put<uint8_t>(99, space.read_only ? 1 : 0);                  // NSATTR
-  page.put<target::Uuid>(104, space.uuid);                         // NGUID
+  const auto physical =
+      static_cast<uint16_t>(space.physical_block_bytes / target::sector_bytes - 1);
+  page.put<uint16_t>(64, physical);                // NPWG: the physical block of Linux
+  page.put<uint16_t>(66, physical);                // NPWA
+  page.put<uint32_t>(92, nsid);                    // ANAGRPID
+  page.put<uint8_t>(99, space.read_only ? 1 : 0);  // NSATTR
+  page.put<target::Uuid>(104, space.uuid);         // NGUID
   page.put<uint8_t>(130, std::countr_zero(target::sector_bytes));  // LBADS
   return page;
 }

@@ -1,6 +1,7 @@
 // What a unit says of itself: who it is, how large, how it is reached, and whether it is ready.
 #include <fmt/format.h>
 
+#include <bit>
 #include <set>
 
 #include "scsi/server.h"
@@ -55,10 +56,10 @@ Page mode_policy(const Server&) { return Page(4).add(4, 0x3fff0300); }
 // SBC-4 6.6.4
 Page block_limits(const Server&) {
   Page page(64);
-  page.set(5, 1, compare_blocks_max).set(6, 2, physical_blocks);
+  page.set(5, 1, compare_blocks_max).set(6, 2, granule_blocks);
   page.set(8, 4, transfer_blocks_max).set(12, 4, transfer_blocks_max);
   page.set(20, 4, unmap_blocks_max).set(24, 4, unmap_ranges_max);
-  page.set(28, 4, physical_blocks).set(32, 1, 0x80);  // UGAVALID
+  page.set(28, 4, granule_blocks).set(32, 1, 0x80);  // UGAVALID
   page.set(36, 8, same_blocks_max);
   return page;
 }
@@ -147,7 +148,8 @@ void read_capacity_10(Server& server, Job& job) {
 void read_capacity_16(Server& server, Job& job) {
   Page page(32);
   page.set(0, 8, server.blocks() - 1).set(8, 4, target::sector_bytes);
-  page.set(13, 1, physical_exponent).set(14, 1, 0xc0);  // LBPME, LBPRZ
+  page.set(13, 1, static_cast<uint64_t>(std::countr_zero(server.blocks_per_physical())));
+  page.set(14, 1, 0xc0);  // LBPME, LBPRZ
   server.answer(job, page, field(job.cdb(), 10, 4));
 }
 

@@ -14,7 +14,7 @@ struct Job;
 
 // What page B0h and RECEIVE COPY RESULTS tell.
 constexpr uint32_t transfer_blocks_max = transfer_bytes_max / target::sector_bytes;
-constexpr uint32_t physical_exponent = 3, physical_blocks = 1 << physical_exponent;
+constexpr uint32_t granule_blocks = 8;  // what a volume stores as one, whatever is called physical
 constexpr uint32_t compare_blocks_max = 255, same_blocks_max = 32768;
 constexpr uint32_t unmap_blocks_max = 1 << 20, unmap_ranges_max = 64;
 

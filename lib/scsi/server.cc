@@ -54,6 +54,7 @@ Server::Server(io::Host& host, const target::View& view, Nexus nexus, Callback<v
   uuid_ = exported.uuid;
   name_ = exported.name;
   size_bytes_ = exported.size_bytes;
+  physical_block_bytes_ = exported.physical_block_bytes;
   read_only_ = exported.read_only;
 }
 
@@ -351,8 +352,11 @@ std::optional<Sense> Server::take_attention() {
 bool Server::view_changed() {
   const target::Exported* const exported = find_export(nexus_.volume);
   if (exported == nullptr || exported->device != access_.device()) return false;
-  if (std::exchange(size_bytes_, exported->size_bytes) != exported->size_bytes)
+  if (size_bytes_ != exported->size_bytes ||
+      physical_block_bytes_ != exported->physical_block_bytes)
     attend(sense::capacity_changed);
+  size_bytes_ = exported->size_bytes;
+  physical_block_bytes_ = exported->physical_block_bytes;
   if (std::exchange(read_only_, exported->read_only) != exported->read_only)
     attend(sense::mode_changed);
   name_ = exported->name;

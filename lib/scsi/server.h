@@ -84,6 +84,7 @@ class Server : public std::enable_shared_from_this<Server> {
   const target::Exported* find_export(VolumeId volume) const;
   const target::Group* group() const;
   uint64_t blocks() const { return size_bytes_ / target::sector_bytes; }
+  uint32_t blocks_per_physical() const { return physical_block_bytes_ / target::sector_bytes; }
   const target::Uuid& uuid() const { return uuid_; }
   const std::string& name() const { return name_; }
   std::optional<Sense> write_protection() const;
@@ -120,6 +121,7 @@ class Server : public std::enable_shared_from_this<Server> {
   target::Uuid uuid_{};
   std::string name_;
   uint64_t size_bytes_ = 0;
+  uint16_t physical_block_bytes_ = 0;
   bool read_only_ = false;
   std::vector<uint32_t> attentions_;  // their codes, each once, the oldest first
   std::vector<std::unique_ptr<Job>> jobs_;

@@ -98,6 +98,7 @@ View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
                 row.read_only,
                 row.open};
     exported.owner = row.owner;
+    exported.physical_block_bytes = row.physical_block_bytes;
     for (const uint32_t number : row.hosts) exported.hosts.insert(names[number]);
   }
   return view;

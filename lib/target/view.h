@@ -37,6 +37,7 @@ struct Exported {
   // Null unless hosts may use it here. When it becomes null or another one, what was open on the
   // old one has been answered: destroy each Access to that.
   std::shared_ptr<ExportedDevice> device;
+  uint16_t physical_block_bytes = 4096;  // that hosts are told; or 512
 };
 
 struct Portal {

@@ -42,6 +42,7 @@ std::string export_text(const api::Value& row) {
   add(nvme ? "NQN" : "IQN", text("name"));
   add(nvme ? "NSID" : "LUN", text("number"));
   add("UUID", text("uuid"));
+  add("sectors", fmt::format("512 bytes, in physical blocks of {}", text("physicalBlock")));
   add("addresses", joined(row["addresses"]));
   add("hosts", row["allHosts"].boolean_or_false() ? "all" : joined(row["hosts"]));
   return lines;
@@ -94,6 +95,7 @@ int export_volumes(cli::Remote& remote, const Values& v) {
   begin_request(json, v);
   if (!v.group.empty()) json.put("group", v.group);
   if (v.read_only || v.read_write) json.put_boolean("readOnly", v.read_only);
+  if (!v.physical_block.empty()) json.key("physicalBlock").raw(v.physical_block);
   const auto answer = remote.post("SpTargetExport", json.end_object().take());
   if (!answer.ok()) return remote.failed(answer.error());
   const bool printed = print_for_programs(remote, *answer);

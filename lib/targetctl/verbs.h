@@ -10,7 +10,7 @@
 namespace sp::targetctl {
 
 struct Values {
-  std::string group, protocol, address, name, volume, to;
+  std::string group, protocol, address, name, volume, to, physical_block;
   std::string user, secret_file, target_user, target_secret_file;
   std::vector<std::string> addresses, networks, networks_removed, volumes, hosts;
   std::optional<uint64_t> node, instance;
@@ -21,8 +21,9 @@ struct Values {
 
 inline constexpr char export_columns[] =
     "volume VOLUME, group GROUP, protocol PROTOCOL, number NUMBER number, owner OWNER, "
-    "serving SERVING boolean, readOnly READ_ONLY boolean, reservation RESERVED, "
-    "registrants KEYS number, name NAME, allHosts ALL_HOSTS boolean, hosts HOSTS numbers";
+    "serving SERVING boolean, readOnly READ_ONLY boolean, physicalBlock PHYSICAL number, "
+    "reservation RESERVED, registrants KEYS number, name NAME, allHosts ALL_HOSTS boolean, "
+    "hosts HOSTS numbers";
 
 // setup.cc
 Status check_addresses(const Values& v);

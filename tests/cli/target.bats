@@ -31,6 +31,7 @@ update-host iqn.x:a|say what to change
 update-host iqn.x:a --no-secret --user u|either given or removed
 export|VOLUME is required
 export v --read-only --read-write|exclude each other
+export v --physical-block 1024|--physical-block
 move v --to 3.9|is no service
 END
 }

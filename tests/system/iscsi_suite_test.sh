@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # iscsi_suite_test.sh: libiscsi's iscsi-test-cu against sp-iscsi of a cluster, by two sessions. Each suite has a process of its own, as one leaves its mark on the
 # next. Every test has to pass but those in $expected. The suite calls a test that it skips passed, with a line [SKIPPED].
+# PHYSICAL_BLOCK=512: all of it against exports with such blocks; else only GetLBAStatus is run against one.
 # shellcheck disable=SC1091,SC2034,SC2154 # what one_cluster.sh sets and reads
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -11,27 +12,36 @@ lanes=()
 leave() { [ "${#lanes[@]}" -eq 0 ] || { kill "${lanes[@]}" 2>/dev/null; wait "${lanes[@]}"; }; }
 
 # Skipped: what a volume is not, or has not. With "*", all tests of a suite.
-#
-# GetLBAStatus.UnmapSingle asks for the status of block 9 and wants an answer that begins at block 16, the next physical one. SBC ("LBA status descriptor
-# relationships") wants block 9, and QEMU takes any other for an I/O error: qemu-img asks below. With physical blocks of one sector the test would pass, five
-# others would be skipped, and hosts would not learn that a smaller write than 4096 bytes costs a read. All that this test checks before has to hold.
-expected='GetLBAStatus.UnmapSingle failed at test_get_lba_status_unmap_single.c:135
-PreventAllow.* skipped
+expected='PreventAllow.* skipped
 ReadDefectData10.Simple skipped
 ReadDefectData12.Simple skipped
 ReadOnly.ReadOnlySBC skipped
 Sanitize.* skipped
 StartStopUnit.Simple skipped
 WriteAtomic16.* skipped'
+# With physical blocks of 4096 bytes, GetLBAStatus.UnmapSingle asks for the status of block 9 and wants an answer that begins at block 16. SBC ("LBA status
+# descriptor relationships") wants block 9, and QEMU takes any other for an I/O error: qemu-img asks below. All that this test checks before has to hold.
+# With 512 it passes, and five others skip themselves.
+physical=${PHYSICAL_BLOCK:-4096}
+if [ "$physical" = 4096 ]; then
+  passed_least=200 skipped_most=29 expected+='
+GetLBAStatus.UnmapSingle failed at test_get_lba_status_unmap_single.c:135'
+else
+  passed_least=196 skipped_most=34 expected+='
+CompareAndWrite.InvalidDataOutSize skipped
+WriteSame1[06].InvalidDataOutSize skipped
+WriteSame1[06].UnmapUnaligned skipped'
+fi
 
 # The suites that mostly sleep have a volume each; the others share two.
-volumes=(reserve6 sequence odd even read-only)
+volumes=(reserve6 sequence odd even read-only small)
 cluster up --nodes 3 --disks 1 --size 512M --memory --targets >/dev/null
 portal=127.0.0.1:$((port + 300))
 sp-target add-group suite --protocol iscsi >/dev/null
 sp-target add-portal suite "$portal" --node 1 --fixed >/dev/null
 for volume in "${volumes[@]}"; do sp-volume create "$volume" --size 32M --template demo >/dev/null; done
-sp-target export "${volumes[@]:0:4}" --group suite --all-hosts >/dev/null
+sp-target export "${volumes[@]:0:4}" --group suite --all-hosts ${PHYSICAL_BLOCK:+--physical-block "$physical"} >/dev/null
+sp-target export small --group suite --all-hosts --physical-block 512 >/dev/null
 sp-target export read-only --group suite --all-hosts --read-only >/dev/null
 wait_for '[ "$(sp-target exports --json | jq "map(select(.serving)) | length")" = "${#volumes[@]}" ]'
 url_of() { echo "iscsi://$portal/$(sp-target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume).name')/0"; }
@@ -72,6 +82,7 @@ lane sequence iSCSIcmdsn
 lane odd "${odd[@]}"
 lane even "${even[@]}"
 lane read-only ReadOnly
+lane small GetLBAStatus
 wait "${lanes[@]}"
 lanes=()
 
@@ -89,12 +100,14 @@ if ! diff "$dir/wanted" "$dir/seen" >"$dir/differences"; then
   fail "wanted (<) and seen (>): $(cat "$dir/differences")"
 fi
 count() { grep -c " $1" "$dir/seen"; }
-[ "$(count passed)" -ge 200 ] && [ "$(count skipped)" -le 29 ] || fail "$(count passed) passed, $(count skipped) skipped"
+[ "$(count passed)" -ge "$passed_least" ] && [ "$(count skipped)" -le "$skipped_most" ] || fail "$(count passed) passed, $(count skipped) skipped"
 [ "$(outcomes "$dir/read-only.ReadOnly.out")" = 'ReadOnly.ReadOnlySBC passed' ] || fail "read-only: $(cat "$dir/read-only.ReadOnly.out")"
+[ "$(outcomes "$dir/small.GetLBAStatus.out")" = "$(sed -n 's/^GetLBAStatus\..*/& passed/p' "$dir/tests" | sort)" ] ||
+  fail "physical blocks of 512 bytes: $(cat "$dir/small.GetLBAStatus.out")"
 
 timeout 60 qemu-img map -f raw --output json --start-offset $((9 * 512)) --max-length 8192 "$(url_of sequence)" |
   jq -e '.[0].start == 9 * 512 and (.[0].data | not)' >/dev/null || fail "QEMU gets no status of a block inside a physical one"
 timeout 60 qemu-img convert --image-opts \
   "driver=raw,offset=$((63 * 512)),size=1M,file.driver=iscsi,file.transport=tcp,file.portal=$portal,file.target=$(url_of sequence | cut -d/ -f4)" "$dir/partition" ||
   fail "QEMU cannot copy a partition that begins at sector 63"
-echo "$name: $(count passed) passed, $(count skipped) skipped, $(count failed) failed as expected; the read-only export passed"
+echo "$name: $(count passed) passed, $(count skipped) skipped, $(count failed) failed as expected; the read-only export passed, and GetLBAStatus with physical blocks of 512 bytes"

@@ -20,3 +20,4 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 [ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
 [ "$(id -u)" -ne 0 ] || { "$root/tests/style/deps.sh" frr; "$here/routed_test.sh" frr; }
 "$here/web_test.sh" --full
+PHYSICAL_BLOCK=512 "$here/iscsi_suite_test.sh"

@@ -121,6 +121,24 @@ TEST_CASE("the group of an export may be left out where only one fits") {
                 "operationRefused", "all of its hosts");
 }
 
+TEST_CASE("the physical block of an export stays, and changes for its hosts by force only") {
+  TargetBench bench;
+  bench.add_group("iscsi");
+  const auto after = [&bench](const std::string& members) {
+    bench.post("SpTargetExport", "{'volumes':['beta']" + members + "}");
+    return only_export(bench)["physicalBlock"].integer_or_zero();
+  };
+  CHECK(after("") == 4096);
+  CHECK(after(",'physicalBlock':512") == 512);
+  CHECK(after(",'allHosts':true") == 512);
+  CHECK(after(",'physicalBlock':512") == 512);
+  CHECK_REFUSED(bench.refusal("SpTargetExport", "{'volumes':['beta'],'physicalBlock':4096}"),
+                "operationRefused", "blocks of 512 bytes");
+  CHECK_REFUSED(bench.refusal("SpTargetExport", "{'volumes':['beta'],'physicalBlock':1024}"),
+                "invalidParam", "512 or 4096");
+  CHECK(after(",'physicalBlock':4096,'force':true") == 4096);
+}
+
 TEST_CASE("an export is answered when its owner serves it, and holds up nobody meanwhile") {
   TargetBench bench;
   bench.add_group("nvmf");

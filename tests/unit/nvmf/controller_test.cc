@@ -193,6 +193,20 @@ TEST_CASE("a new size is an event, and a host that loses its right gets its comm
   CHECK((host.read(0) == filled(512, 0)));
 }
 
+TEST_CASE("another physical block is another granularity of writes, and is told") {
+  Rig rig;
+  Host host(rig);
+  const auto units = [&host] {  // NPWG, NPWA, NPDG, NPDA
+    return host.identify(0, 1).at<uint64_t>(64);
+  };
+  CHECK(units() == 0x0007'0007'0007'0007);
+  const uint16_t event = host.await_event();
+  rig.group().exports.at(1).physical_block_bytes = 512;
+  rig.changed();
+  CHECK(host.admin.await(event).result == 0x040002);
+  CHECK(units() == 0x0007'0007'0000'0000);
+}
+
 TEST_CASE("discovery names the portals of nodes to hosts that have something there") {
   Rig rig;
   rig.group().exports.at(1).hosts.erase(anna);

@@ -95,6 +95,22 @@ TEST_CASE("a new size is told once, not by INQUIRY, and is not lost with a task 
   CHECK_EQ(host.data("03 00 0000 ff"), tight("70 00 00 00000000 0a 00000000 0000 00 000000"));
 }
 
+TEST_CASE("another physical block is told once, and leaves the limits as they are") {
+  Shelf shelf;
+  Initiator host(shelf);
+  const auto exponent = [](Initiator& of) {
+    return of.data("9e 10 0000000000000000 00000020").substr(26, 2);
+  };
+  CHECK_EQ(exponent(host), "03");
+  const std::string limits = host.data("12 01 b0 00ff");
+  shelf.exported(1).physical_block_bytes = 512;
+  REQUIRE(host.unit->view_changed());
+  CHECK_EQ(host.how("00"), "06/2a/09");
+  REQUIRE(host.unit->view_changed());
+  CHECK_EQ(exponent(host), "00");
+  CHECK_EQ(host.data("12 01 b0 00ff"), limits);
+}
+
 TEST_CASE("a session ends with the host's right, with the device and with the export") {
   Shelf shelf;
   Initiator host(shelf);

@@ -132,6 +132,16 @@ TEST_CASE_FIXTURE(Targets, "hosts have names and secrets that their protocol can
   refused(DeleteTargetGroup{"g"}, Code::refused, "unexport");
 }
 
+TEST_CASE_FIXTURE(Targets, "a physical block has one sector or eight") {
+  PutExport put = exporting(1);
+  for (const int bytes : {0, 1024, 8192}) {
+    put.physical_block_bytes = static_cast<uint16_t>(bytes);
+    refused(put, Code::invalid, "512 or 4096");
+  }
+  put.physical_block_bytes = 512;
+  done(put);
+}
+
 TEST_CASE_FIXTURE(Targets, "a share goes to the service of another node, under a new generation") {
   done(PutShare{{1, "home", "10.2.0.1", 24, "10.2.0.0/24"}});
   CHECK_EQ(owner(1), 0);
