@@ -27,6 +27,7 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
       put_volume(json, map, parents, volume);
       json.put_number("spaceUsed", freed_without(usage, id))
           .put_number("storedSize", stored_by(usage, map, id))
+          .put_number("codedSize", coded_of(usage, map, id))
           .end_object();
     }
     json.end_array();

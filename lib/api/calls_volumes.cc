@@ -130,10 +130,8 @@ void reply_status(const ContextPtr& context, const Usage* usage) {
     json.put_number("syncingMetaObjects", summary.recovering)
         .put_number("upSoonChainsCount", summary.soon);
     if (usage != nullptr) {
-      const uint64_t stored = stored_by(*usage, map, id);
-      const auto group = map.groups.find(volume.group);
-      const uint64_t copies = group == map.groups.end() ? 1 : group->second.copies;
-      json.put_number("onDiskSize", stored * copies).put_number("storedSize", stored);
+      json.put_number("onDiskSize", on_disks_of(*usage, map, volume))
+          .put_number("storedSize", stored_by(*usage, map, id));
     }
     json.end_object();
   }

@@ -14,6 +14,7 @@ namespace sp::api {
 
 namespace {
 
+constexpr uint8_t protocol_without_coding = 8;
 constexpr size_t sets_asked_max = 16;  // at a time
 constexpr auto pause = std::chrono::milliseconds(30);
 
@@ -84,7 +85,9 @@ class Count final : public UsageCount {
   void answered(Walk walk, const Result<wire::Message>& message) {
     if (!message.ok())
       return again(walk, message.error().message(), message.error().code() == Code::refused);
-    const auto reply = wire::decode<wire::UsageReply>(message->body);
+    auto reply = wire::decode<wire::UsageReply>(message->body);
+    // That of an older server ends before the list of what is coded.
+    if (!reply) reply = wire::decode<wire::UsageReply>(message->body, protocol_without_coding);
     if (!reply) return again(walk, "a malformed answer");
     if (reply->status != wire::DataStatus::ok) return again(walk, reply->text);
     const auto add = [](std::map<VolumeId, uint64_t>& to, const Rows& rows) {
@@ -100,6 +103,7 @@ class Count final : public UsageCount {
     usage_.groups[walk.set.group] += held;
     usage_.sets[walk.set] += held;
     add(usage_.alone, reply->alone);
+    add(usage_.coded, reply->coded.layers);
     if (reply->last) return set_done();
     walk.after = reply->next;
     go_on(walk);

@@ -27,6 +27,7 @@ struct Usage {
   std::map<GroupId, uint64_t> groups;  // all that is held, by group of disk sets
   std::string missing;                 // a set that is not in it, and why; empty: all are
   std::map<SetId, uint64_t> sets;      // all that is held, by disk set
+  std::map<VolumeId, uint64_t> coded;  // of `held`, what lies in stripes and not in copies
 };
 
 class UsageCount {

@@ -27,7 +27,7 @@ wire::UsageReply Primary::usage(ObjectId after) {
     reply.text = "the set is not led yet";
     return reply;
   }
-  Blocks held, alone;
+  Blocks held, alone, coded;
   uint32_t looks = 0;
   Content& contents = layers_->content();
   const auto objects = contents.changed_objects({}, after, limits::usage_objects_max);
@@ -45,12 +45,14 @@ wire::UsageReply Primary::usage(ObjectId after) {
     const BlockSet content = contents.present(object);
     if (content.any())
       held[map::layer_of_holes(object.volume)] += static_cast<uint32_t>(content.count());
+    if (const BlockSet striped = content & ~contents.plain(object); striped.any())
+      coded[object.volume] += static_cast<uint32_t>(striped.count());
     reply.next = object;
     if ((looks < looks_max && alone.size() < rows_enough) || object == objects.back()) continue;
     reply.last = false;
     break;
   }
-  reply.held = rows_of(held), reply.alone = rows_of(alone);
+  reply.held = rows_of(held), reply.alone = rows_of(alone), reply.coded = {rows_of(coded)};
   return reply;
 }
 

@@ -18,7 +18,7 @@ void ServerImpl::answer(uint64_t link, uint64_t request, MessageType type, const
   wire::Message message;
   message.type = type;
   message.request = request;
-  message.body = encode(body);
+  message.body = encode(body, context_.links.protocol(link));
   message.data = std::move(data);
   context_.links.send(link, std::move(message));
 }

@@ -160,10 +160,12 @@ SP_FIELDS(AskUsage) { c(m.set), c(m.epoch), c(m.after); }
 
 SP_FIELDS(Usage) { c(m.id), c(m.blocks); }
 
+SP_FIELDS(CodedUsage) { c.list(m.layers, limits::usage_rows_max); }
+
 SP_FIELDS(UsageReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
   c.list(m.held, limits::usage_rows_max), c.list(m.alone, limits::usage_rows_max);
-  c(m.next), c(m.last), c.text(m.text, text_max);
+  c(m.next), c(m.last), c.text(m.text, text_max), c.since(9, m.coded);
 }
 
 SP_DATA_MESSAGES(SP_ENCODE_DECODE)

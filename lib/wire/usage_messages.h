@@ -21,6 +21,9 @@ struct Usage {
   VolumeId id = 0;
   uint32_t blocks = 0;  // of one copy
 };
+struct CodedUsage {
+  std::vector<Usage> layers;
+};
 // Of some objects of the set.
 struct UsageReply {
   DataStatus status = DataStatus::ok;
@@ -29,6 +32,7 @@ struct UsageReply {
   ObjectId next;             // the last object that was counted
   bool last = false;         // there are no more
   std::string text;          // why not, for people
+  CodedUsage coded;          // version 9: of `held`, what lies in stripes alone
 };
 
 #define SP_USAGE_MESSAGES(X) \

@@ -559,6 +559,8 @@ TEST_CASE("coding: differences and usage are as they were") {
     CHECK_EQ(usage->missing, "");
     CHECK_EQ(usage->held[rig.source], 16 * limits::block_bytes);
     CHECK_EQ(usage->held[rig.top()], 5 * limits::block_bytes);  // with its holes
+    CHECK_EQ(usage->coded[rig.source], (coded ? 16 : 0) * limits::block_bytes);
+    CHECK_EQ(usage->coded[rig.top()], (coded ? 4 : 0) * limits::block_bytes);
     CHECK_EQ(usage->alone[snapshot], 3 * limits::block_bytes);
     client::ObjectBlocks blocks;
     client::ObjectList list;

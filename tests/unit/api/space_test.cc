@@ -60,6 +60,19 @@ TEST_CASE("the total names what deleted snapshots have left, and counts all copi
   CHECK_EQ(number(templates, "t3", "storedSize"), 29 * 4096);
 }
 
+TEST_CASE("what is coded of a snapshot is named, and counts with its parity") {
+  SpaceBench bench;
+  map::Map& map = bench.member.row;
+  const VolumeId monday = bench.member.named("monday");
+  const GroupId group = map.volumes.at(monday).group;
+  map.codings[group] = {group, 4, 5000, 1 << 20, 90};
+  bench.stored->usage.coded[map::layer_of(map, monday)] = 16 * 4096;
+  CHECK_EQ(number(bench.data("GET", "SnapshotsSpace"), "monday", "codedSize"), 16 * 4096);
+  CHECK_EQ(number(bench.data("GET", "VolumesSpace"), "alpha", "codedSize"), 0);
+  CHECK_EQ(bench.data("GET", "VolumesGetStatus")["monday"]["onDiskSize"].integer_or_zero(),
+           (4 * 3 + 24) * 4096);
+}
+
 TEST_CASE("what is free for a template is what fits on the disk that is full first") {
   Bench bench;
   const auto free = [&] {

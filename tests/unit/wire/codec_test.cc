@@ -122,8 +122,9 @@ std::vector<Example> examples() {
       example("AskObjectsReply",
               AskObjectsReply{DataStatus::ok, 64, {1, 65}, 129, true, a_set(), "why"}),
       example("AskUsage", AskUsage{{1, 2}, 3, {4, 5}}),
-      example("UsageReply",
-              UsageReply{DataStatus::ok, {{1, 2}, {3, 4}}, {{5, 6}}, {7, 8}, true, "why"}),
+      example(
+          "UsageReply",
+          UsageReply{DataStatus::ok, {{1, 2}, {3, 4}}, {{5, 6}}, {7, 8}, true, "why", {{{1, 1}}}}),
       example("DetourOpen", DetourOpen{{ServiceKind::server, 2, 1}}),
       example("DetourTaken", DetourTaken{131072}),
       example("DetourClosed", DetourClosed{"why"}),
