@@ -16,6 +16,7 @@
 #include "api/prefixes.h"
 #include "api/status_parts.h"
 #include "api/token.h"
+#include "api/trash.h"
 
 namespace sp::api {
 
@@ -91,6 +92,8 @@ constexpr Call table[] = {
     {"POST", "VolumeDelete/{volume}", volume_delete},
     {"GET", "SpVolumesDeleted", volumes_deleted},
     {"POST", "SpVolumeUndelete/{volume}", volume_undelete},
+    {"POST", "SpPurge", volumes_purge},
+    {"POST", "SpSnapshotRedate", snapshot_redate},
     {"POST", "VolumeRebase/{volume}", volume_rebase},
     {"GET", "SpVolumesMoving", volumes_moving},
     {"POST", "SpVolumeMove/{volume}", volume_move},

@@ -18,13 +18,12 @@ namespace sp::api {
 namespace {
 
 constexpr size_t snapshots_per_request_max = 256;
-constexpr uint64_t date_s_max = 1ull << 40;
 
 // When a snapshot is to be deleted: Lineage::delete_at_s; nothing when the request does not say.
 std::optional<int64_t> read_delete_at(Fields& fields, Context& context) {
   const int64_t now_ms = context.time_ms();
   const auto after = fields.number("deleteAfter", 0, UINT32_MAX);
-  const auto date = fields.number("targetDeleteDate", 0, date_s_max);
+  const auto date = fields.number("targetDeleteDate", 0, delete_date_s_max);
   if (after && date) fields.fault("deleteAfter and targetDeleteDate exclude each other");
   if (date && *date != 0 && static_cast<int64_t>(*date) * 1000 <= now_ms)
     fields.fault("targetDeleteDate is over: SnapshotDelete deletes at once");

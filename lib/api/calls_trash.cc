@@ -18,14 +18,6 @@ std::string text_of(const map::Map& map, VolumeId id, const std::string& name) {
   return name.empty() ? "~" + global_id(map.cluster.id, id) : name;
 }
 
-map::Command deletion(Context& context, VolumeId id, bool at_once) {
-  const auto kept = context.keep_deleted();
-  const bool may = context.map().cluster.feature_level >= map::level_of_trash;
-  if (at_once || !may || kept.count() == 0) return map::DeleteVolume{id};
-  const int64_t now_ms = context.member().time().now_ms;
-  return map::TrashVolume{id, context.time_ms(), now_ms > 0 ? now_ms + kept.count() : 0};
-}
-
 void say(Context& context, const char* what, const std::string& name, const std::string& from) {
   context.host().log.info(what, {{"name", name}, {"from", from.empty() ? "here" : from}});
 }
@@ -79,13 +71,22 @@ void propose_deletion(const ContextPtr& context, VolumeId id, bool at_once) {
   const std::string name = trashed != map.trash.end() ? text_of(map, id, trashed->second.name)
                            : row == map.volumes.end() ? text_of(map, id, "")
                                                       : shown_name(map, row->second);
-  const map::Command command = deletion(*context, id, at_once);
+  const map::Command command = deletion_of(*context, id, at_once);
   const bool kept = std::holds_alternative<map::TrashVolume>(command);
   context->command(command, [context, name, kept](uint64_t index) {
-    say(*context, kept ? "deleted, and can be had back" : "deleted for good", name,
-        context->from());
+    say_deleted(*context, name, kept);
     context->confirm(index, [context] { context->reply_ok(); });
   });
+}
+
+// It may be had back, under any name, before this is agreed.
+void purge_deleted(const ContextPtr& context, const map::Trashed& row) {
+  const map::Map& map = context->map();
+  context->command(map::PurgeVolumes{{{map::seen_of(map, row.volume)}, {}}},
+                   [context, name = text_of(map, row.volume, row.name)](uint64_t index) {
+                     say_deleted(*context, name, false);
+                     context->confirm(index, [context] { context->reply_ok(); });
+                   });
 }
 
 void delete_volume(const ContextPtr& context, VolumeId id, bool at_once) {
@@ -95,6 +96,18 @@ void delete_volume(const ContextPtr& context, VolumeId id, bool at_once) {
 }
 
 }  // namespace
+
+map::Command deletion_of(Context& context, VolumeId id, bool at_once) {
+  const auto kept = context.keep_deleted();
+  const bool may = context.map().cluster.feature_level >= map::level_of_trash;
+  if (at_once || !may || kept.count() == 0) return map::DeleteVolume{id};
+  const int64_t now_ms = context.member().time().now_ms;
+  return map::TrashVolume{id, context.time_ms(), now_ms > 0 ? now_ms + kept.count() : 0};
+}
+
+void say_deleted(Context& context, const std::string& name, bool kept) {
+  say(context, kept ? "deleted, and can be had back" : "deleted for good", name, context.from());
+}
 
 void delete_named(const ContextPtr& context, const Result<const map::Volume*>& found,
                   const std::string& name, Kind kind) {
@@ -107,7 +120,8 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
                            : Result<const map::Trashed*>(static_cast<const map::Trashed*>(nullptr));
   if (!found.ok() && (!trashed.ok() || *trashed == nullptr)) return context->fail(found.error());
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const VolumeId id = found.ok() ? (*found)->id : (*trashed)->volume;
+  if (!found.ok()) return purge_deleted(context, **trashed);
+  const VolumeId id = (*found)->id;
   const bool detaches = on_attached.starts_with("detach") && user_of(context->map(), id) != nullptr;
   if (!detaches) return delete_volume(context, id, at_once);
   map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};

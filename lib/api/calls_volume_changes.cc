@@ -216,6 +216,7 @@ void volume_update(const ContextPtr& context) {
     if (const auto add = fields.size("sizeAdd")) {
       if (update.size_bytes) fields.fault("size and sizeAdd exclude each other");
       update.size_bytes = volume.size_bytes + *add;
+      update.shrink_ok = false;  // its writer may have made it larger before this is agreed
       if (*update.size_bytes > limits::volume_bytes_max)
         fields.fault(
             fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));

@@ -44,7 +44,10 @@ std::map<DiskId, double> shares_of(const map::Map& map, GroupId group) {
 }  // namespace
 
 Emptier::Emptier(std::shared_ptr<Core> core)
-    : core_(std::move(core)), timer_(core_->host.reactor), round_max_(round_first) {}
+    : core_(std::move(core)),
+      timer_(core_->host.reactor),
+      purger_(core_),
+      round_max_(round_first) {}
 
 void Emptier::map_changed() {
   if (timer_.armed() || core_->member.map().trash.empty()) return;
@@ -140,11 +143,10 @@ void Emptier::remove(VolumeId volume, const char* why) {
   core_->host.log.info(
       "what was deleted goes for good",
       {{"name", name.empty() ? "~" + global_id(map.cluster.id, volume) : name}, {"why", why}});
-  core_->member.command(
-      map::PurgeVolumes{{{map::seen_of(map, volume)}, {}}},
-      [this, volume, alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>&) {
-        if (!alive.expired()) going_.erase(volume);
-      });
+  purger_.propose(map::PurgeVolumes{{{map::seen_of(map, volume)}, {}}},
+                  [this, volume, alive = std::weak_ptr<char>(alive_)] {
+                    if (!alive.expired()) going_.erase(volume);
+                  });
 }
 
 }  // namespace sp::api

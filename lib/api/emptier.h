@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "api/purger.h"
 #include "api/usage.h"
 #include "io/reactor.h"
 #include "map/map.h"
@@ -32,6 +33,7 @@ class Emptier {
   std::shared_ptr<Core> core_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
   io::Timer timer_;
+  Purger purger_;
   std::set<VolumeId> going_;
   io::Instant disks_next_{INT64_MIN / 2}, room_next_{INT64_MIN / 2};
   uint64_t used_before_ = 0;  // blocks, of all disks, when they were looked at last

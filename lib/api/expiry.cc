@@ -36,7 +36,8 @@ map::Command deletion(const map::Map& map, VolumeId snapshot, int64_t now_ms) {
 
 }  // namespace
 
-Expiry::Expiry(std::shared_ptr<Core> core) : core_(std::move(core)), timer_(core_->host.reactor) {}
+Expiry::Expiry(std::shared_ptr<Core> core)
+    : core_(std::move(core)), timer_(core_->host.reactor), purger_(core_) {}
 
 // Most maps have no snapshots: then there is nothing to wake up for.
 void Expiry::map_changed() {
@@ -72,9 +73,8 @@ void Expiry::remove(VolumeId snapshot) {
   const map::Map& map = core_->member.map();
   core_->host.log.info("snapshot is deleted: its time has come, or nothing stands on it any more",
                        {{"snapshot", shown_name(map, map.volumes.at(snapshot))}});
-  core_->member.command(
-      deletion(map, snapshot, std::max<int64_t>(core_->member.time().now_ms, 0)),
-      [core = core_, snapshot](const Result<uint64_t>&) { core->expiring.erase(snapshot); });
+  purger_.propose(deletion(map, snapshot, std::max<int64_t>(core_->member.time().now_ms, 0)),
+                  [core = core_, snapshot] { core->expiring.erase(snapshot); });
 }
 
 }  // namespace sp::api

@@ -5,6 +5,7 @@
 #pragma once
 #include <memory>
 
+#include "api/purger.h"
 #include "base/ids.h"
 #include "io/reactor.h"
 
@@ -22,6 +23,7 @@ class Expiry {
   void remove(VolumeId snapshot);
   std::shared_ptr<Core> core_;
   io::Timer timer_;
+  Purger purger_;
 };
 
 }  // namespace sp::api

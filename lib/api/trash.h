@@ -14,6 +14,16 @@ enum class Kind { volume, snapshot, any };
 void delete_named(const ContextPtr& context, const Result<const map::Volume*>& found,
                   const std::string& name, Kind kind);
 
+// DeleteVolume, or TrashVolume where it is to be kept for a while.
+map::Command deletion_of(Context& context, VolumeId id, bool at_once);
+void say_deleted(Context& context, const std::string& name, bool kept);  // in the log
+
+constexpr uint64_t delete_date_s_max = 1ull << 40;
+
+// calls_premises.cc
+void volumes_purge(const ContextPtr& context);
+void snapshot_redate(const ContextPtr& context);
+
 // By the name that it had, or "~GLOBALID". Code::refused when several had it.
 Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view name, Kind kind);
 

@@ -123,6 +123,20 @@ Leader::Verdict Leader::admit(Held& held) {
     return Verdict::refused;
   }
   if (era == nullptr && !has_era()) return Verdict::wait;
+  // The cut that freezes a volume has the volume's id each time: what was found of an earlier one
+  // says nothing of this one.
+  if (const auto* close = std::get_if<map::CloseCut>(&held.command); close && close->taken) {
+    const map::Map& map = consensus_.state().map();
+    const auto cut = map.cuts.find(close->cut);
+    const bool unfounded =
+        cut == map.cuts.end()
+            ? map.volumes.contains(close->cut) && !map::is_snapshot(map, close->cut)
+            : cut->second.volumes.front() == close->cut && !is_settled(cut->second);
+    if (unfounded && !SP_PLANTED_BUG(leader_closes_later_freeze)) {
+      refuse(held.from, held.forward, Code::stale, "this cut is not settled");
+      return Verdict::refused;
+    }
+  }
   std::string why;
   if (const auto verdict = admit_node_command(held, why)) {
     if (*verdict == Verdict::wait) return Verdict::wait;

@@ -1,5 +1,7 @@
 #include "keeper/line.h"
 
+#include "api/premises.h"
+
 namespace sp::keeper {
 
 namespace {
@@ -53,8 +55,14 @@ Call tag_volume(const std::string& global_id, const care::Tags& tags) {
   return post("VolumeUpdate/~" + global_id, with_tags(tags));
 }
 
-Call delete_snapshot(const care::Row& snapshot, bool for_good) {
-  return post("SnapshotDeleteById/" + snapshot.global_id, deletion(for_good));
+Call purge_snapshots(const std::vector<care::Row>& snapshots, const BucketVersions& buckets,
+                     bool for_good) {
+  api::Json json;
+  json.begin_object().put_boolean("now", for_good).key("volumes").begin_array();
+  for (const care::Row& snapshot : snapshots) api::put_seen(json, snapshot, true);
+  json.end_array().key("buckets").begin_object();
+  for (const auto& [name, version] : buckets) json.put_number(name, version);
+  return post("SpPurge", json.end_object().end_object().take());
 }
 
 Call delete_volume(const std::string& global_id, bool for_good) {

@@ -4,6 +4,7 @@
 // Thread rule: one thread. No callback runs inside the call that was given it.
 #pragma once
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -40,8 +41,11 @@ Call take_point(const care::Take& take, const care::Tags& more = {}, int64_t del
 Call tag_snapshot(const care::Row& snapshot, const care::Tags& tags);
 Call tag_volume(const std::string& global_id, const care::Tags& tags);
 // Without `for_good` it can be had back for a while.
-Call delete_snapshot(const care::Row& snapshot, bool for_good);
 Call delete_volume(const std::string& global_id, bool for_good);
+// Code::stale unless they are as these rows say, and the buckets have these versions.
+using BucketVersions = std::map<std::string, uint64_t>;
+Call purge_snapshots(const std::vector<care::Row>& snapshots, const BucketVersions& buckets,
+                     bool for_good);
 Call clone_snapshot(const care::Row& snapshot, const std::string& name, const care::Tags& tags);
 Call revert_volume(const std::string& global_id, const std::string& snapshot_id);
 

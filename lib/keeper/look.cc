@@ -18,6 +18,10 @@ std::vector<care::Row> rows_of(const api::Value& list) {
   return rows;
 }
 
+uint64_t version_of(const api::Value& bucket) {
+  return static_cast<uint64_t>(bucket["version"].integer_or_zero());
+}
+
 class Looking : public std::enable_shared_from_this<Looking> {
  public:
   Looking(Line& line, std::optional<care::Config> config, std::function<void(Result<View>)> done)
@@ -47,6 +51,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
  private:
   Status take_config(const api::Value& bucket) {
+    view_.versions[care::config_bucket] = version_of(bucket);
     const std::string text = bucket["pairs"][care::config_key].text_or_empty();
     view_.configured = config_ || !text.empty();
     if (config_ || text.empty()) return {};
@@ -59,6 +64,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
   // A site with a fault ends nobody's protection here; its points stay.
   Status take_sites(const api::Value& bucket) {
+    view_.versions[api::sites_bucket] = version_of(bucket);
     for (const auto& [name, text] : bucket["pairs"].members())
       if (auto site = api::parse_site(name, text.text_or_empty(), name); site.ok())
         view_.sites.emplace(name, std::move(site).value());

@@ -16,6 +16,7 @@ struct View {
   bool configured = false;  // else the estate has the defaults, which take nothing
   std::string location;     // of this cluster: what its global ids begin with
   api::Sites sites;
+  BucketVersions versions;  // of the policies and the sites
 };
 
 // `config`: instead of the stored one. Code::invalid: the stored policies have faults.

@@ -13,8 +13,15 @@ bool ends_a_run(const Error& error) {
   return error.code() == Code::unreachable || error.code() == Code::not_authorised;
 }
 
-bool is_done(const Status& status, Code already) {
-  return status.ok() || status.error().code() == already;
+// As they are after the marks of this run.
+std::vector<care::Row> marked_rows(const care::Point& point, const care::Pruning& pruning) {
+  std::vector<care::Row> rows = point.snapshots;
+  for (const care::Pruning::Mark& mark : pruning.marks) {
+    if (mark.snapshot != &point.snapshots.front()) continue;
+    rows.front().tags.erase(care::tag::gone);
+    if (!mark.value.empty()) rows.front().tags[care::tag::gone] = mark.value;
+  }
+  return rows;
 }
 
 }  // namespace
@@ -104,28 +111,27 @@ void Run::begin_pruning() {
 }
 
 void Run::mark_next(size_t index) {
-  if (index == pruning_.marks.size()) return delete_next(0, 0);
+  if (index == pruning_.marks.size()) return delete_next(0);
   const care::Pruning::Mark& mark = pruning_.marks[index];
   change(tag_snapshot(*mark.snapshot, {{care::tag::gone, mark.value}}),
          [this, index](const Status&) { mark_next(index + 1); });
 }
 
-// The first snapshot of a point goes last: it has the mark that says why.
-void Run::delete_next(size_t index, size_t snapshots_gone) {
+// What has changed meanwhile, or is gone, is left to the next run.
+void Run::delete_next(size_t index) {
   if (index == pruning_.deletions.size()) return finish();
   const care::Point& point = *pruning_.deletions[index].point;
-  const care::Row& snapshot = point.snapshots[point.snapshots.size() - 1 - snapshots_gone];
-  change(delete_snapshot(snapshot, pruning_.deletions[index].usual),
-         [this, &point, index, gone = snapshots_gone + 1](const Status& status) {
-           if (!is_done(status, Code::not_found))
-             note(point.entity, fmt::format("delete {}: {}", point.slot, status.error().message()));
-           else if (gone < point.snapshots.size())
-             return delete_next(index, gone);
-           else
-             report_.deleted.push_back(
-                 {care::shown_entity(view_.estate, point.entity), point.site, point.slot});
-           delete_next(index + 1, 0);
-         });
+  change(
+      purge_snapshots(marked_rows(point, pruning_), view_.versions,
+                      pruning_.deletions[index].usual),
+      [this, &point, index](const Status& status) {
+        if (status.ok())
+          report_.deleted.push_back(
+              {care::shown_entity(view_.estate, point.entity), point.site, point.slot});
+        else if (status.error().code() != Code::stale && status.error().code() != Code::not_found)
+          note(point.entity, fmt::format("delete {}: {}", point.slot, status.error().message()));
+        delete_next(index + 1);
+      });
 }
 
 void Run::finish(std::optional<Error> error) {

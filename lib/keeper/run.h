@@ -1,7 +1,8 @@
 // Run: what the timer starts. Under the lock it takes the points that are due, looks again, and
-// deletes what retention leaves over. It keeps no state: one that ends anywhere leaves at most a
-// point that lacks snapshots, which the next one deletes.
+// deletes what retention leaves over. It keeps no state: one that ends anywhere leaves at most,
+// below feature level 8, a point that lacks snapshots, which the next one deletes.
 //
+// A point stays whose snapshots, or the policies or sites, have changed since the run looked.
 // What a newer point displaces is deleted for good. Everything else goes by the trash.
 // The Line and the Run outlive `done`.
 #pragma once
@@ -51,7 +52,7 @@ class Run {
   void taken(const care::Entity& entity, const std::string& slot, const Status& status);
   void begin_pruning();
   void mark_next(size_t index);
-  void delete_next(size_t index, size_t snapshots_gone);
+  void delete_next(size_t index);
   void finish(std::optional<Error> error = std::nullopt);
 
   Line& line_;

@@ -71,6 +71,7 @@ Status check_premise(const Map& map, const Premise& premise) {
     if (const std::string_view news = news_of(map, seen); !news.empty())
       return Error(Code::stale, "~" + global_id_text(map.cluster.id, seen.volume) + " " +
                                     std::string(news) + " meanwhile; look again");
+  if (SP_PLANTED_BUG(map_ignores_premise)) return {};
   for (const auto& [name, version] : premise.buckets) {
     const auto bucket = map.buckets.find(name);
     if (version != (bucket == map.buckets.end() ? 0 : bucket->second.version))

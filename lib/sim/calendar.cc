@@ -22,11 +22,15 @@ constexpr auto look_again = milliseconds(200);
 
 class Calendar::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(Cluster& cluster, uint32_t count)
-      : cluster_(cluster), count_(count), random_(mix64(cluster.world.seed() ^ 0xca1e0dull)) {}
+  Impl(Cluster& cluster, uint32_t count, uint32_t reprieves)
+      : cluster_(cluster),
+        count_(count),
+        reprieves_(reprieves),
+        random_(mix64(cluster.world.seed() ^ 0xca1e0dull)) {}
 
   void start() {
     if (count_ > 0) pause();
+    for (uint32_t n = 0; n < reprieves_; ++n) take_short_soon();
   }
 
   std::string check() {
@@ -50,9 +54,9 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   void clear() {
     clearing_ = true;
     kept_.clear();
-    if (count_ > 0) remove();
+    if (count_ + reprieves_ > 0) remove();
   }
-  bool cleared() const { return count_ == 0 || (cleared_ && calls_ == 0); }
+  bool cleared() const { return count_ + reprieves_ == 0 || (cleared_ && calls_ == 0); }
   std::string waits_for() const { return waits_for_; }
 
  private:
@@ -95,6 +99,45 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
         });
   }
 
+  void take_short_soon() {
+    later(milliseconds(1 + random_.below(4000)), [this] {
+      if (!clearing_) take_short();
+    });
+  }
+
+  void take_short() {
+    const map::Map* const map = cluster_.newest_map();
+    if (map == nullptr || map->cluster.feature_level < map::level_of_premises)
+      return take_short_soon();
+    const VolumeId volume = cluster_.volumes[random_.below(cluster_.volumes.size())];
+    const std::string name = name_begin + std::to_string(++names_);
+    ++calls_;
+    cluster_.administrate(
+        Management::post("VolumeSnapshot/" + cluster_.volume_name(volume),
+                         R"({"name":")" + name + R"(","deleteAfter":1})"),
+        [this, self = shared_from_this(), name](const Management::Answer& answer) {
+          --calls_;
+          if (!answer.ok()) return take_short_soon();
+          const auto id =
+              static_cast<VolumeId>(answer.data["snapshotVisibleVolumeId"].integer_or_zero());
+          later(milliseconds(1000 + random_.below(3000)), [this, id, name] { reprieve(id, name); });
+        });
+  }
+
+  // Too late is no fault; but what was granted holds.
+  void reprieve(VolumeId id, const std::string& name) {
+    if (clearing_) return;
+    ++calls_;
+    cluster_.administrate(
+        Management::post("SnapshotUpdate/" + name,
+                         R"({"deleteAfter":)" + std::to_string(life_s) + "}"),
+        [this, self = shared_from_this(), id, asked_s = now_s()](const Management::Answer& answer) {
+          --calls_;
+          if (!answer.ok()) return take_short_soon();
+          if (!clearing_) kept_[id] = {answer.generation, asked_s};
+        });
+  }
+
   // Those too of which nobody was told that they were taken.
   void remove() {
     const map::Map* const map = cluster_.newest_map();
@@ -117,7 +160,7 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   Cluster& cluster_;
-  uint32_t count_;
+  uint32_t count_, reprieves_;
   io::SeededRandom random_;
   std::map<VolumeId, Kept> kept_;
   uint64_t seen_ = 0, names_ = 0;
@@ -126,8 +169,8 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   std::string waits_for_;
 };
 
-Calendar::Calendar(Cluster& cluster, uint32_t count)
-    : impl_(std::make_shared<Impl>(cluster, count)) {}
+Calendar::Calendar(Cluster& cluster, uint32_t count, uint32_t reprieves)
+    : impl_(std::make_shared<Impl>(cluster, count, reprieves)) {}
 Calendar::~Calendar() = default;
 void Calendar::start() { impl_->start(); }
 std::string Calendar::check() { return impl_->check(); }

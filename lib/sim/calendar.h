@@ -14,8 +14,9 @@ namespace sp::sim {
 
 class Calendar {
  public:
-  // So many snapshots are there at a time.
-  Calendar(Cluster& cluster, uint32_t count);
+  // So many snapshots are there at a time. `reprieves` more are to live for a second, and get their
+  // day when that is about over: from feature level 8 on.
+  Calendar(Cluster& cluster, uint32_t count, uint32_t reprieves);
   ~Calendar();
 
   void start();  // once the cluster is there

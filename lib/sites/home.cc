@@ -6,6 +6,7 @@
 
 #include "api/client.h"
 #include "api/fields.h"
+#include "api/premises.h"
 #include "api/views.h"
 #include "replicate/catalogue.h"
 
@@ -131,11 +132,19 @@ void Home::tag_snapshot(VolumeId snapshot, const Pairs& tags, Done done) {
        unless_gone(std::move(done)));
 }
 
+// What a user has made something else of stays: now, or before the deletion is agreed.
 void Home::remove_volume(VolumeId volume, Done done) {
+  const map::Volume* const seen = row(volume);
+  if (seen == nullptr || !seen->tags.contains(replicate::token_tag))
+    return until(
+        "", [] { return true; }, std::move(done));
+  api::Json json;
+  json.begin_object().put_boolean("now", true).key("volumes").begin_array();
+  api::put_seen(json, row_of(map(), *seen), false).end_array().end_object();
   until(
       "a volume to be detached", [this, volume] { return !holds(volume); },
-      [this, volume, done = std::move(done)](const Status&) {
-        post("VolumeDelete/" + path_of(volume), R"({"now":true})", unless_gone(done));
+      [this, body = json.take(), done = std::move(done)](const Status&) {
+        post("SpPurge", body, unless_gone(done));
       });
 }
 

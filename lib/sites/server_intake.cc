@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "api/premises.h"
 #include "base/planted.h"
 #include "replicate/catalogue.h"
 #include "sites/server.h"
@@ -170,9 +171,11 @@ Status Server::expire(const Question& question) {
   int64_t at_s = std::clamp(question.json["at"].integer_or_zero(), home_.now_s() + delay_s,
                             std::max(date_max_s, home_.now_s() + delay_s));
   // A date that is there is never brought forward.
-  at_s = std::max(at_s, row_of(home_.map(), *row).delete_at_s);
-  home_.post("SnapshotUpdate/" + home_.path_of(row->id),
-             fmt::format(R"({{"targetDeleteDate":{}}})", at_s),
+  const care::Row seen = row_of(home_.map(), *row);
+  at_s = std::max(at_s, seen.delete_at_s);
+  api::Json json;
+  api::put_seen(json.begin_object().key("seen"), seen, true).key("targetDeleteDate").number(at_s);
+  home_.post("SpSnapshotRedate", json.end_object().take(),
              life_.guard([this, number = question.number, at_s](const Status& set) {
                reply(number, set.ok() ? Result(fmt::format(R"({{"at":{}}})", at_s)) : set.error());
              }));

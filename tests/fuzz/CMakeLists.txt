@@ -33,7 +33,7 @@ sp_fuzz(connection SOURCES wire/connection.cc wire/frame.cc wire/handshake.cc US
 sp_fuzz(agreed SOURCES map/codec.cc map/command_codec.cc map/lineage.cc map/set_rules.cc raft/message.cc raft/types.cc beacon/consensus.cc
   state/state.cc state/apply.cc state/apply_attachments.cc state/apply_config.cc state/apply_membership.cc state/apply_nodes.cc
   state/apply_sets.cc state/apply_snapshots.cc state/apply_volumes.cc state/apply_exports.cc state/apply_portals.cc map/target_rules.cc map/network.cc
-  state/layers.cc state/apply_coding.cc map/bands.cc map/band_rules.cc USES beacon)
+  state/layers.cc state/apply_trash.cc map/premise.cc state/apply_coding.cc map/bands.cc map/band_rules.cc USES beacon)
 sp_fuzz(log SOURCES beacon/raft_log.cc beacon/raft_log_open.cc beacon/raft_log_format.cc beacon/snapshot_file.cc raft/log.cc USES beacon)
 sp_fuzz(nbd SOURCES attach/nbd_connection.cc attach/nbd_transmission.cc attach/nbd_protocol.cc attach/unaligned.cc USES attach)
 sp_fuzz(scsi SOURCES scsi/unit.cc scsi/server.cc scsi/operations.cc scsi/blocks.cc scsi/copy.cc scsi/inquiry.cc scsi/mode.cc scsi/reservations.cc
@@ -50,7 +50,7 @@ sp_fuzz(config SOURCES cli/config.cc cli/config_parse.cc USES cli)
 sp_fuzz(api SOURCES api/value.cc api/fields.cc api/context.cc api/policy.cc api/views.cc api/snapshot_names.cc api/take_snapshots.cc api/calls.cc
   api/calls_attachments.cc api/calls_buckets.cc api/calls_cluster.cc api/calls_disks.cc api/calls_nodes.cc api/calls_snapshots.cc api/calls_status.cc
   api/prefixes.cc api/calls_vags.cc api/calls_otherwise.cc api/sites.cc api/calls_locations.cc api/calls_backups.cc api/calls_remote.cc
-  api/calls_templates.cc api/calls_volume_changes.cc api/calls_volumes.cc api/expiry.cc
+  api/calls_templates.cc api/calls_volume_changes.cc api/calls_volumes.cc api/expiry.cc api/calls_premises.cc
   api/calls_page.cc api/calls_page_care.cc api/calls_page_series.cc api/calls_page_volumes.cc
   api/calls_shares.cc api/calls_iscsi.cc api/calls_iscsi_changes.cc api/calls_target_exports.cc api/calls_target_portals.cc api/target_steps.cc api/target_words.cc
   USES api state RIG unit/api/fake_member.cc unit/api/fake_snapshots.cc)

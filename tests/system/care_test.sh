@@ -68,7 +68,7 @@ snapshot=$(at 2 status --json | jq -r '.[] | select(.type == "vm" and .id.name =
 
 # --- killed among takes and deletions; a pause, a clock far ahead, and one that goes back ---
 at 1 hold cvm=1 latest 'ticket #7: "größer"' >/dev/null
-hours=(2 3 900 9000 6 7) changes=(2 8 9 10 11 20)
+hours=(2 3 900 9000 6 7) changes=(2 8 9 10 11 15)
 for n in "${!hours[@]}"; do
   clock_at "${hours[n]}"
   expect 137 "${clock[@]}" "LD_PRELOAD=$library $dying" "SP_DIE_AT=${changes[n]}" sp-vcctl run

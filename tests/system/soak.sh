@@ -9,6 +9,7 @@ first=$((RANDOM * 32768 + RANDOM + 1))
 for beyond in 1 2; do
   "$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set beyond=$beyond --shrink
 done
+"$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set reprieves=16 --shrink
 SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hold what a model says*"
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"

@@ -1,6 +1,7 @@
 // What the receiver refuses of a sender that says what is not so.
 #include <fmt/format.h>
 
+#include "replicate/catalogue.h"
 #include "rig.h"
 
 namespace sp::sites::test {
@@ -79,6 +80,30 @@ TEST_CASE("a sender cannot have a point deleted, and a backup only after the del
   rig.set_site("berlin", "accept = *");
   REQUIRE(rig.connect().ok());
   CHECK_EQ(rig.ask("expire", backup.snapshot), as_word(Code::refused));
+}
+
+TEST_CASE("late: a backup that is held while its sender lets it expire gets no date") {
+  Guarded rig;
+  const Head backup = rig.head("backup");
+  REQUIRE_EQ(rig.bring(backup), "ok");
+  rig.overtaking = {"POST", "SnapshotUpdate/berlin:backup", R"({"tags":{"sp-hold":"audit"}})"};
+  CHECK_EQ(rig.ask("expire", backup.snapshot, R"("at":1)"), as_word(Code::stale));
+  rig.settle();
+  CHECK_EQ(rig.date_of("berlin:backup"), 0);
+}
+
+TEST_CASE("late: what has arrived of a stream stays when a user takes it as it is abandoned") {
+  Guarded rig;
+  const Head half = rig.head("half");
+  REQUIRE_EQ(rig.stream(half), "ok");
+  rig.settle();
+  const VolumeId landing = rig.looker.home->landing(half.snapshot, "berlin")->id;
+  rig.overtaking = {"POST", "VolumeUpdate/" + rig.looker.home->path_of(landing),
+                    fmt::format(R"({{"rename":"mine","tags":{{"{}":""}}}})", replicate::token_tag)};
+  CHECK_EQ(rig.ask("abandon", half.snapshot), as_word(Code::stale));
+  CHECK_EQ(rig.ask("abandon", half.snapshot), "ok");
+  rig.settle();
+  CHECK(rig.find("mine") != nullptr);
 }
 
 TEST_CASE("a snapshot that would spoil a point, or is half of one, gets no name") {

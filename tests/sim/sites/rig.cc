@@ -132,9 +132,15 @@ void Rig::join(Process& process) {
   client::StandaloneOptions options = cluster.standalone_options(cluster.nodes.back().id);
   options.instance = process.instance;
   options.timeout = 60s;
-  const auto api = [this](const std::string& path, const std::optional<std::string>& json,
-                          const Gives<api::Value>& answered) {
-    insist(cluster, {json ? "POST" : "GET", path, json.value_or("")}, answered);
+  const auto api = [this, &process](const std::string& path, const std::optional<std::string>& json,
+                                    const Gives<api::Value>& answered) {
+    const sim::Management::Call call{json ? "POST" : "GET", path, json.value_or("")};
+    if (!overtaking || !json || &process != &receiver) return insist(cluster, call, answered);
+    insist(cluster, *std::exchange(overtaking, std::nullopt),
+           [this, call, answered](const Result<api::Value>& first) {
+             CHECK(first.ok());
+             insist(cluster, call, answered);
+           });
   };
   REQUIRE(wait<Status>([&](auto ready) {
             process.home = Home::join(process.host->host(), options, api, ready);

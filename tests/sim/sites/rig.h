@@ -67,6 +67,8 @@ class Rig {
   std::optional<Caller> caller;
   std::optional<Run> running;
   std::optional<Report> report;
+  // Made just before the next change that the receiver asks of its cluster.
+  std::optional<sim::Management::Call> overtaking;
 
  private:
   void join(Process& process);

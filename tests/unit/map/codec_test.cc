@@ -108,8 +108,6 @@ std::vector<Command> samples() {
       EndMaintenance{1},
       TrashVolume{1, 2, 3},
       RestoreVolume{1, "v"},
-      PurgeVolumes{{{{1, 2, true, 3, 4, true, true}, {5}}, {{"b", 6}}}, false, 7, 8},
-      RedateSnapshot{{1, 2, true, 3}, 4},
       AcceptLoss{1, 2, 3},
       RetargetSets{{{{1, 2}, {3, 4}, {4, 5}}}},
       ReassignBeside{{{1, {2}, {3}, {4}, true}}, {1, 5}},
@@ -130,7 +128,9 @@ std::vector<Command> samples() {
       SetReservation{{1, 2, 3, 4, "h", {{"h", 5}, {"i", 6}}}, 7, 8},
       ReturnHome{1, 2},
       SetCoding{1, 4, 5, 6},
-      ColumnFilled{{1, 2}, 3, 4, 5}};
+      ColumnFilled{{1, 2}, 3, 4, 5},
+      PurgeVolumes{{{{1, 2, true, 3, 4, true, true}, {5}}, {{"b", 6}}}, false, 7, 8},
+      RedateSnapshot{{1, 2, true, 3}, 4}};
   for (Command& command : all)
     if (auto* up = std::get_if<ServiceUp>(&command)) up->disks[1].id = 7;
   for (Command& command : all)
