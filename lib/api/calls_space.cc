@@ -26,9 +26,13 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
       json.begin_object();
       put_volume(json, map, parents, volume);
       json.put_number("spaceUsed", freed_without(usage, id))
-          .put_number("storedSize", stored_by(usage, map, id))
-          .put_number("codedSize", coded_of(usage, map, id))
-          .end_object();
+          .put_number("storedSize", stored_by(usage, map, id));
+      if (map.codings.contains(volume.group))
+        json.key("erasure")
+            .begin_object()
+            .put_number("coded", coded_of(usage, map, id))
+            .end_object();
+      json.end_object();
     }
     json.end_array();
     context->reply(json.take());

@@ -32,10 +32,10 @@ inline constexpr char volume_status[] =
     "missingDrives MISSING_DISKS numbers";
 inline constexpr char volume_space[] =
     "name NAME, size SIZE size, storedSize STORED size, spaceUsed FREED size, parentName PARENT, "
-    "replication COPIES number, codedSize CODED size";
+    "replication COPIES number, coded=erasure.coded CODED size";
 inline constexpr char snapshot_space[] =
     "name NAME, onVolume VOLUME, storedSize STORED size, spaceUsed FREED size, "
-    "creationTimestamp CREATED time, replication COPIES number, codedSize CODED size";
+    "creationTimestamp CREATED time, replication COPIES number, coded=erasure.coded CODED size";
 inline constexpr char space_total[] =
     "volumes VOLUMES size, snapshots SNAPSHOTS size, deleted DELETED size, storedSize STORED size, "
     "onDiskSize ON_DISKS size, trash TRASH size";

@@ -48,7 +48,7 @@ await template '.erasure | .warm == 0 and .codedPercent >= 60 and .rawPerByte !=
 stored=$(template .storedSize)
 await status ".space.used < 2.5 * $stored"
 echo "coded: $(status .space.used) bytes on the disks for $stored"
-sp-volume space --json | jq -e '.[0] | .codedSize >= .storedSize / 2 and .codedSize <= .storedSize' >/dev/null || fail "$(sp-volume space)"
+sp-volume space --json | jq -e '.[0] | .erasure.coded >= .storedSize / 2 and .erasure.coded <= .storedSize' >/dev/null || fail "$(sp-volume space)"
 read_all coded
 
 # shellcheck disable=SC2046 # one word each

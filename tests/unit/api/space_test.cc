@@ -67,8 +67,8 @@ TEST_CASE("what is coded of a snapshot is named, and counts with its parity") {
   const GroupId group = map.volumes.at(monday).group;
   map.codings[group] = {group, 4, 5000, 1 << 20, 90};
   bench.stored->usage.coded[map::layer_of(map, monday)] = 16 * 4096;
-  CHECK_EQ(number(bench.data("GET", "SnapshotsSpace"), "monday", "codedSize"), 16 * 4096);
-  CHECK_EQ(number(bench.data("GET", "VolumesSpace"), "alpha", "codedSize"), 0);
+  const Value snapshots = bench.data("GET", "SnapshotsSpace");
+  CHECK_EQ(snapshots.elements().at(0)["erasure"]["coded"].integer_or_zero(), 16 * 4096);
   CHECK_EQ(bench.data("GET", "VolumesGetStatus")["monday"]["onDiskSize"].integer_or_zero(),
            (4 * 3 + 24) * 4096);
 }
