@@ -18,7 +18,7 @@ void ServerImpl::answer(uint64_t link, uint64_t request, MessageType type, const
   wire::Message message;
   message.type = type;
   message.request = request;
-  message.body = encode(body);
+  message.body = encode(body, context_.links.protocol(link));
   message.data = std::move(data);
   context_.links.send(link, std::move(message));
 }
@@ -205,7 +205,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
   // Decodes, finds the disk, and hands both to `work`; `gone` is the refusal when the disk is not
   // held.
   const auto with = [&]<class Body, class Reply>(MessageType reply_type, auto work) {
-    const auto body = wire::decode<Body>(message.body);
+    const auto body = wire::decode<Body>(message.body, context_.links.protocol(link));
     if (!body) return context_.links.close(link);
     if (LocalDisk* const disk = context_.disk(body->disk)) return work(*disk, *body);
     Reply reply;
@@ -229,11 +229,11 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
                 });
           });
     case MessageType::decided: {
-      const auto body = wire::decode<wire::Decided>(message.body);
+      const auto body = wire::decode<wire::Decided>(message.body, context_.links.protocol(link));
       if (!body) return context_.links.close(link);
       if (LocalDisk* const disk = context_.disk(body->disk))
         disk->replica(host_, body->set).decided(*body);
-      return;
+      return settle_fences(*body);
     }
     case MessageType::fetch_undecided:
       return with.operator()<wire::FetchUndecided, wire::FetchUndecidedReply>(
