@@ -255,7 +255,7 @@ void Columns::stored(const Put& put, const Result<store::ObjectState>& state) {
     if (state.error().code() == Code::no_space)
       return put.done(
           put_refused(ColumnStatus::no_space, id,
-                      "has no room for a column: delete volumes or snapshots, or add disks"));
+                      "is too full for a column: delete volumes or snapshots, or add disks"));
     return put.done(
         put_refused(ColumnStatus::away, id, "does not take it: " + state.error().message()));
   }
