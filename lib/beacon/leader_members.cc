@@ -92,13 +92,19 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
   using Kind = raft::MemberChange::Kind;
   const raft::Raft& raft = consensus_.raft();
   const auto& nodes = consensus_.state().map().nodes;
+  // A change counts at once, and another voter may have failed since a leave was agreed: until that
+  // one is back, the node that leaves votes on. A leader only hands over.
+  const auto may_leave = [this](const raft::Member& member) {
+    return !member.voter || member.node == options_.self || no_quorum_without(member.node).empty();
+  };
   for (const raft::Member& member : raft.config().members) {
-    if (nodes.count(member.node) == 0) return raft::MemberChange{Kind::remove, member.node, 0};
+    if (nodes.count(member.node) == 0 && may_leave(member))
+      return raft::MemberChange{Kind::remove, member.node, 0};
   }
   for (const auto& [id, node] : nodes) {
     const raft::Member* member = raft.config().find(id);
     // For this no word of the node is needed: it may be gone.
-    if (member != nullptr && member->voter && !node.voting)
+    if (member != nullptr && member->voter && !node.voting && may_leave(*member))
       return raft::MemberChange{Kind::remove, id, 0};
     const uint64_t log_id = id == options_.self ? consensus_.log_id() : peers_.log_id(id);
     if (log_id == 0) continue;

@@ -48,28 +48,9 @@ std::optional<Leader::Verdict> Leader::admit_leaving(const Held& held, NodeId no
     return Verdict::wait;
   const raft::Member* const member = config.find(node);
   if (member == nullptr || !member->voter) return std::nullopt;
-  uint32_t left = 0, answer = 0;
-  for (const raft::Member& other : config.members) {
-    if (!other.voter || other.node == node) continue;
-    ++left;
-    // In this leadership, and lately.
-    const auto progress = raft.progress().find(other.node);
-    const bool heard = progress != raft.progress().end() && progress->second.match > 0 &&
-                       progress->second.nonce == 0 &&
-                       host_.clock.now().ns - progress->second.heard_ns <
-                           io::Duration(limits::node_silent_after).count();
-    answer += heard || other.node == options_.self ? 1 : 0;
-  }
-  if (left == 0) {
-    why =
-        "node " + std::to_string(node) + " is the only one that votes; let another one vote first";
-    return Verdict::refused;
-  }
-  if (2 * answer <= left && !SP_PLANTED_BUG(leader_lets_voters_leave)) {
+  why = no_quorum_without(node);
+  if (!why.empty()) {
     SP_PROBE(leader_refuses_to_endanger_quorum);
-    why = "without node " + std::to_string(node) + " there would be no quorum: of the " +
-          std::to_string(left) + " others that vote only " + std::to_string(answer) +
-          " answer; bring them back first";
     return Verdict::refused;
   }
   if (node != options_.self) {
@@ -78,6 +59,28 @@ std::optional<Leader::Verdict> Leader::admit_leaving(const Held& held, NodeId no
   }
   hand_over();
   return Verdict::wait;
+}
+
+std::string Leader::no_quorum_without(NodeId node) const {
+  const raft::Raft& raft = consensus_.raft();
+  uint32_t left = 0, answer = 0;
+  for (const raft::Member& other : raft.config().members) {
+    if (!other.voter || other.node == node) continue;
+    ++left;
+    // In this leadership, lately, and by a process that is still there with its log.
+    const auto progress = raft.progress().find(other.node);
+    const bool heard = progress != raft.progress().end() && progress->second.match > 0 &&
+                       progress->second.nonce == 0 &&
+                       host_.clock.now().ns - progress->second.heard_ns <
+                           io::Duration(limits::node_silent_after).count() &&
+                       peers_.connected(other.node) && peers_.log_id(other.node) == other.log_id;
+    answer += heard || other.node == options_.self ? 1 : 0;
+  }
+  const std::string name = "node " + std::to_string(node);
+  if (left == 0) return name + " is the only one that votes; let another one vote first";
+  if (2 * answer > left || SP_PLANTED_BUG(leader_lets_voters_leave)) return "";
+  return "without " + name + " there would be no quorum: of the " + std::to_string(left) +
+         " others that vote only " + std::to_string(answer) + " answer; bring them back first";
 }
 
 // Why not all nodes are known to support the level, or nothing.

@@ -89,6 +89,37 @@ TEST_CASE("a voter does not leave when too few of the others answer") {
   CHECK(cluster.run_until([&] { return cluster.voters() == 2; }, 10s));
 }
 
+TEST_CASE("a voter does not leave the group to one whose beacon has just ended") {
+  Cluster cluster(3);
+  cluster.form();
+  const NodeId leader = cluster.leader(), leaves = leader % 3 + 1, ends = leaves % 3 + 1;
+  auto& mgmt = cluster.add_service(ServiceKind::mgmt, leader);
+  REQUIRE(cluster.command(mgmt, map::CreateBucket{"before"}).ok());
+  const map::SetNodeVoting leave{leaves, false};
+  SUBCASE("before it is asked for") {
+    cluster.kill(ends);
+    cluster.world.run_for(50ms);
+    CHECK_FALSE(cluster.command(mgmt, leave).ok());
+  }
+  SUBCASE("between the agreement and the change of the group") {
+    REQUIRE(cluster.command(mgmt, leave).ok());
+    REQUIRE_EQ(cluster.view(leader).voters, 3);
+    cluster.kill(ends);
+  }
+  cluster.world.run_for(3s);
+  // It comes back without its log: were it one of two that vote, nobody would ever lead again.
+  cluster.world.disks().wipe("log" + std::to_string(ends));
+  cluster.world.disks().wipe("snapshot" + std::to_string(ends));
+  cluster.restart(ends);
+  const uint32_t voters = cluster.map(leader).nodes.at(leaves).voting ? 3 : 2;
+  CHECK(cluster.run_until(
+      [&] {
+        return cluster.leader() != 0 && cluster.nodes.at(ends)->beacon->map() &&
+               cluster.view(ends).voter && cluster.view(cluster.leader()).voters == voters;
+      },
+      30s));
+}
+
 TEST_CASE("the feature level waits for the last older node, which then knows it") {
   Cluster cluster(3);
   for (NodeId id = 1; id <= 3; ++id) cluster.versions[id] = older;
