@@ -222,6 +222,8 @@ class Run {
     calendar_.clear();
     caretakers_.clear();
     coding_.clear();
+    // A patient caller whose request was lost waits so long before it begins to clear up.
+    const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
     const bool settled = advance(
         [this] {
           return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
@@ -229,7 +231,7 @@ class Run {
                  faults_.unsettled().empty() && cluster_.unsettled().empty() &&
                  cluster_.unmended().empty() && targets_.unsettled().empty();
         },
-        heal_limit);
+        heal_limit + patience);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after a minute: " + faults_.unsettled() + cluster_.unsettled() +

@@ -21,8 +21,6 @@ constexpr const char* token = "simulated";
 constexpr uint8_t mover_instance_first = 50;  // clients of movers, behind all others of the node
 constexpr const char* not_reached = "notReached";
 constexpr const char* no_answer = "noAnswer";
-// Longer than any service takes: it confirms for up to api_confirm_timeout.
-constexpr auto answer_limit = limits::api_confirm_timeout + seconds(15);
 constexpr auto loss_noticed = seconds(2);
 
 // Errors after which the change may have been made, or may be made yet (sp-api(7)).

@@ -14,6 +14,7 @@
 
 #include "api/mgmt_service.h"
 #include "api/value.h"
+#include "base/limits.h"
 #include "io/sim_world.h"
 #include "replicate/mover.h"
 
@@ -21,6 +22,9 @@ namespace sp::sim {
 
 class Management {
  public:
+  // Longer than any service takes: it confirms for up to api_confirm_timeout.
+  static constexpr auto answer_limit = limits::api_confirm_timeout + std::chrono::seconds(15);
+
   struct Process {
     NodeId node = 0;
     io::SimHost* host = nullptr;
