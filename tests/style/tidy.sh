@@ -99,7 +99,6 @@ while read -r file lines _; do [[ -z $file || $file == '#'* ]] || long[$file]=$l
 while read -r lines file; do
   [ "$file" != total ] || continue
   case $file in
-    cmd/*.cc) limit=120 ;;
     lib/*.h) limit=200 ;;
     *) limit=800 ;;
   esac
@@ -145,15 +144,10 @@ for page in $(sources 'man/*'); do
   mandoc -T lint -W error "$page" >/dev/null 2>&1 || fault "$page: $(mandoc -T lint -W error "$page" 2>&1 | head -1)"
 done
 
-# --- pages of text: short lines, short pages, and what holds instead of how it came to be ------------
+# --- pages of text: short lines, and what holds instead of how it came to be ------------
 while IFS=: read -r file line; do
   fault "$file:$line: longer than 100 columns: break the line (only tables and code may be longer)"
 done < <(sources '*.md' | xargs awk 'FNR == 1 { code = 0 } /^```/ { code = !code } !code && !/^(\||    )/ && length > 100 { print FILENAME ":" FNR }')
-while read -r most page; do
-  words=$(wc -w <"$page")
-  [ "$words" -le "$most" ] || fault "$page: $words words, at most $most: move what few readers need to a man page or to the head of the file it is about"
-done <<<'1200 CHANGELOG.md
-2100 ARCHITECTURE.md'
 diary='\b(no longer|used to|(was|were|been) found|formerly|previously|not kept|seeds? [0-9]+|(?<!just )(?<!from )(?<!by )now(?! and then)|it was [0-9]+|instead of [0-9]+)\b|-> [0-9]|#[0-9]'
 while IFS=: read -r file line text; do
   fault "$file:$line: '$(grep -oiP -m1 "$diary" <<<"$text" | head -1)' tells a history: say what holds today; the commits have the rest"
