@@ -20,6 +20,9 @@ class Unwritten final : public io::Disk {
     disk_->read(offset, into, std::move(done));
   }
   void write(uint64_t, Bytes, io::DiskDone done) override { succeed(std::move(done)); }
+  void write_gathered(uint64_t, std::span<const Bytes>, io::Durable, io::DiskDone done) override {
+    succeed(std::move(done));
+  }
   void flush(io::DiskDone done) override { succeed(std::move(done)); }
   void discard(uint64_t, uint64_t, io::DiskDone done) override { succeed(std::move(done)); }
 

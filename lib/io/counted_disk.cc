@@ -16,6 +16,7 @@ class CountedDisk final : public Disk {
 
   uint64_t size_bytes() const override { return disk_->size_bytes(); }
   uint32_t alignment() const override { return disk_->alignment(); }
+  DiskTraits traits() const override { return disk_->traits(); }
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
     ++counts_->reads;
     counts_->bytes_read += into.size();
@@ -25,6 +26,12 @@ class CountedDisk final : public Disk {
     ++counts_->writes;
     counts_->bytes_written += from.size();
     disk_->write(offset, from, timed(std::move(done)));
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable durable,
+                      DiskDone done) override {
+    ++counts_->writes;
+    counts_->bytes_written += total_bytes(pieces);
+    disk_->write_gathered(offset, pieces, durable, timed(std::move(done)));
   }
   void flush(DiskDone done) override {
     ++counts_->flushes;

@@ -13,6 +13,7 @@
 // call. Destroying a Disk drops completions that have not run.
 #pragma once
 #include <memory>
+#include <span>
 #include <string>
 
 #include "base/bytes.h"
@@ -23,15 +24,31 @@ namespace sp::io {
 
 using DiskDone = Callback<void(Status)>;
 
+// `yes`: the write is on stable media when it completes. That says nothing of any other write.
+enum class Durable : bool { no, yes };
+
+constexpr size_t gather_pieces_max = 32;
+
+// What a user may tune itself to. Nothing is lost when one of these is wrong.
+struct DiskTraits {
+  bool volatile_cache = true;   // false: a durable write costs no more than another one
+  bool wants_discards = false;  // a drive that gains from being told what is free; never a file
+};
+
 class Disk {
  public:
   virtual ~Disk() = default;
 
   virtual uint64_t size_bytes() const = 0;
   virtual uint32_t alignment() const = 0;  // 512 or 4096
+  virtual DiskTraits traits() const { return {}; }
 
   virtual void read(uint64_t offset, MutableBytes into, DiskDone done) = 0;
   virtual void write(uint64_t offset, Bytes from, DiskDone done) = 0;
+  // Writes the pieces one behind the other, as one command. There are 1 to gather_pieces_max of
+  // them, each of whole pages of 4096 bytes at such an address. The list is copied in the call.
+  virtual void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable durable,
+                              DiskDone done) = 0;
   virtual void flush(DiskDone done) = 0;
   // A hint that the range holds nothing any more; its content afterwards is undefined. Never an
   // error when not supported.
@@ -40,6 +57,12 @@ class Disk {
   // that are not simulated.
   virtual bool peek(uint64_t /*offset*/, MutableBytes /*into*/) const { return false; }
 };
+
+inline uint64_t total_bytes(std::span<const Bytes> pieces) {
+  uint64_t size = 0;
+  for (const Bytes piece : pieces) size += piece.size();
+  return size;
+}
 
 struct OpenOptions {
   enum class Mode {

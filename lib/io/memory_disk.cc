@@ -73,6 +73,7 @@ class MemoryDisk final : public Disk {
 
   uint64_t size_bytes() const override { return file_.size_bytes; }
   uint32_t alignment() const override { return 512; }
+  DiskTraits traits() const override { return {.volatile_cache = false}; }
 
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
     check(offset, into.size(), into.data());
@@ -92,18 +93,25 @@ class MemoryDisk final : public Disk {
   }
 
   void write(uint64_t offset, Bytes from, DiskDone done) override {
-    check(offset, from.size(), from.data());
-    if (!inside(offset, from.size()))
-      return complete(beyond_end("write", offset, from.size()), std::move(done));
+    write_gathered(offset, {&from, 1}, Durable::no, std::move(done));
+  }
+
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable,
+                      DiskDone done) override {
+    const uint64_t size = total_bytes(pieces);
+    for (const Bytes from : pieces) check(offset, from.size(), from.data());
+    if (!inside(offset, size)) return complete(beyond_end("write", offset, size), std::move(done));
     if (read_only_) return complete(not_writable("write"), std::move(done));
-    for (uint64_t piece = offset / piece_bytes; piece * piece_bytes < offset + from.size();
-         ++piece) {
+    for (uint64_t piece = offset / piece_bytes; piece * piece_bytes < offset + size; ++piece) {
       if (!present_[piece]) {
         if (auto status = make_present(piece); !status.ok())
           return complete(std::move(status), std::move(done));
       }
     }
-    copy_past_caches(memory_ + offset, from);
+    for (const Bytes from : pieces) {
+      copy_past_caches(memory_ + offset, from);
+      offset += from.size();
+    }
     complete({}, std::move(done));
   }
 

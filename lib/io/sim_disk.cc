@@ -27,8 +27,9 @@ struct Operation {
   uint64_t offset = 0;
   uint64_t size = 0;
   std::byte* into = nullptr;
-  SimLoan lent;  // of a read
+  SimLoan lent;  // of a read, or of a gathered write
   const std::byte* from = nullptr;
+  Durable durable = Durable::no;
   SimMedium::Write data;  // of a write: as it was when issued
   uint64_t mark = 0;
   uint64_t order = 0;
@@ -38,7 +39,7 @@ struct Operation {
   // As with a real device, which may use the memory at any moment until the operation is over.
   void check_memory() {
     lent.take_back();
-    const bool written_bytes_are_unchanged = kind != Kind::write || data.holds(from);
+    const bool written_bytes_are_unchanged = from == nullptr || data.holds(from);
     SP_ASSERT(written_bytes_are_unchanged);
   }
 };
@@ -121,6 +122,7 @@ struct SimDisks::State {
   void finish(Operation* operation);
   Status carry_out(Operation& operation);
   Status carry_out_write(Operation& operation);
+  void write_durably(Operation& operation);
   void free_operation(Operation* operation);
   void close(SimDisk& disk);
   uint64_t elsewhere(const Medium& medium, uint64_t size);
@@ -138,6 +140,9 @@ class SimDisk final : public Disk {
 
   uint64_t size_bytes() const override { return medium_->content.size_bytes(); }
   uint32_t alignment() const override { return medium_->options.alignment; }
+  DiskTraits traits() const override {
+    return {.volatile_cache = medium_->options.volatile_cache, .wants_discards = true};
+  }
 
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
     check(offset, into.size(), into.data());
@@ -151,6 +156,20 @@ class SimDisk final : public Disk {
     auto* operation = start(Kind::write, offset, from.size(), std::move(done));
     operation->from = from.data();
     operation->data = {offset, from};
+    state_.issue(operation);
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable durable,
+                      DiskDone done) override {
+    SP_ASSERT(!pieces.empty() && pieces.size() <= gather_pieces_max);
+    std::vector<std::byte> joined;
+    for (const Bytes piece : pieces) {
+      check(offset, piece.size(), piece.data());
+      joined.insert(joined.end(), piece.begin(), piece.end());
+    }
+    auto* operation = start(Kind::write, offset, joined.size(), std::move(done));
+    operation->lent.lend(pieces);
+    operation->data = {offset, joined};
+    operation->durable = durable;
     state_.issue(operation);
   }
   void flush(DiskDone done) override { state_.issue(start(Kind::flush, 0, 0, std::move(done))); }
@@ -248,6 +267,7 @@ void SimDisks::State::free_operation(Operation* operation) {
   operation->lent.take_back();
   operation->into = nullptr;
   operation->from = nullptr;
+  operation->durable = Durable::no;
   operation->failing = false;
   operation->event = 0;
   const DiskDone dropped = std::move(operation->done);
@@ -393,7 +413,9 @@ Status SimDisks::State::carry_out_write(Operation& operation) {
     offset = elsewhere(medium, operation.size);
     operation.data = std::move(operation.data).at(offset);
   }
-  if (options.volatile_cache)
+  if (operation.durable == Durable::yes)
+    write_durably(operation);
+  else if (options.volatile_cache)
     medium.content.write_cached(std::move(operation.data), options.cache_bytes);
   else
     medium.content.write_through(operation.data);
@@ -405,6 +427,22 @@ Status SimDisks::State::carry_out_write(Operation& operation) {
   if (sim_draw(random, options.bit_rot))
     medium.content.flip_bit(offset, random.below(operation.size * 8));
   return {};
+}
+
+// A drive that lies about flushes lies about these, too. The lie ends with the next honest one.
+void SimDisks::State::write_durably(Operation& operation) {
+  Medium& medium = *operation.medium;
+  const SimDiskOptions& options = medium.options;
+  const bool lies =
+      std::exchange(medium.lie_next, false) || sim_draw(core.disk_random, options.lying_flush);
+  if (lies && options.volatile_cache) {
+    medium.content.write_cached(std::move(operation.data), options.cache_bytes);
+    medium.lied(Medium::Lie::flush, core.now_ns(), order);
+    return;
+  }
+  if (medium.lie == Medium::Lie::flush) medium.content.make_durable(operation.mark);
+  medium.content.write_durable(std::move(operation.data));
+  medium.flushed(operation, core.now_ns(), order);
 }
 
 uint64_t SimDisks::State::elsewhere(const Medium& medium, uint64_t size) {

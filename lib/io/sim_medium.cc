@@ -136,6 +136,17 @@ void SimMedium::write_cached(Write write, uint64_t cache_bytes) {
   while (cached_bytes_ > cache_bytes) make_durable(cached_.front().mark);
 }
 
+void SimMedium::write_durable(Write write) {
+  const bool overlaps = std::any_of(cached_.begin(), cached_.end(), [&](const Applied& earlier) {
+    return earlier.write.offset < write.offset + write.size &&
+           write.offset < earlier.write.offset + earlier.write.size;
+  });
+  if (!overlaps) return write_through(write);
+  // A crash undoes the earlier write, and has to put this one back.
+  write.durable = true;
+  write_cached(std::move(write), UINT64_MAX);
+}
+
 void SimMedium::undo(const Applied& applied) {
   if (!harmed_.empty()) mend(applied.write.offset, applied.write.size);
   size_t at = 0;
@@ -236,7 +247,7 @@ void SimMedium::meet_fate(const SimDiskOptions& options, std::vector<Write>& wri
     uint64_t draw = sum == 0 ? 0 : random.below(sum);
     if (mood == 0 && options.crash_keep > 0) draw = 0;
     if (mood == 1 && options.crash_drop > 0) draw = options.crash_keep;
-    if (sum == 0 || draw < options.crash_keep) {
+    if (write.durable || sum == 0 || draw < options.crash_keep) {
       put(std::move(write), cached);
     } else if (draw >= uint64_t{options.crash_keep} + options.crash_drop) {
       const bool garbage =

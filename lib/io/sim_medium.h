@@ -31,6 +31,7 @@ class SimMedium {
   void read(uint64_t offset, MutableBytes into) const;
   void write_through(const Write& write);
   void write_cached(Write write, uint64_t cache_bytes);
+  void write_durable(Write write);  // past the cache, whose other writes stay what they are
   uint64_t mark() const { return applied_; }  // every write completed so far
   void make_durable(uint64_t mark);
   // The range holds something undefined now: what it did, or zeros, or noise.

@@ -73,6 +73,7 @@ struct SimWrite {
   }
 
   uint64_t offset = 0, size = 0;
+  bool durable = false;        // has completed as such: it stays, whatever becomes of the others
   std::vector<SimPage> pages;  // the bytes lie where they will lie on the medium
 };
 

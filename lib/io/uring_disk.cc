@@ -5,12 +5,17 @@
 #include <linux/fs.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <deque>
+#include <fstream>
 
 #include "io/file_lock.h"
 #include "io/memory_disk.h"
@@ -21,6 +26,27 @@ namespace {
 
 enum class Kind : uint8_t { read, write, flush, discard };
 
+// What the kernel says of the queue of a block device, or of the one that it is a partition of.
+std::string queue_attribute(int fd, std::string_view name) {
+  struct stat about {};
+  if (fstat(fd, &about) != 0) return "";
+  for (const std::string_view folder : {"queue", "../queue"}) {
+    std::ifstream file(fmt::format("/sys/dev/block/{}:{}/{}/{}", major(about.st_rdev),
+                                   minor(about.st_rdev), folder, name));
+    if (std::string line; std::getline(file, line)) return line;
+  }
+  return "";
+}
+
+DiskTraits traits_of(const OpenedFile& file) {
+  if (!file.is_block_device) return {};
+  const std::string discard_bytes_max = queue_attribute(file.fd.get(), "discard_max_bytes");
+  // A loop device would punch holes into its file, which then has no room of its own.
+  const bool is_loop = !queue_attribute(file.fd.get(), "../loop/backing_file").empty();
+  return {.volatile_cache = queue_attribute(file.fd.get(), "write_cache") != "write through",
+          .wants_discards = !discard_bytes_max.empty() && discard_bytes_max != "0" && !is_loop};
+}
+
 class UringDisk final : public Disk {
  public:
   UringDisk(UringReactor& reactor, std::string path, OpenedFile file, uint32_t alignment,
@@ -30,17 +56,30 @@ class UringDisk final : public Disk {
         file_(std::move(file)),
         size_bytes_(file_.size_bytes / alignment * alignment),
         alignment_(alignment),
-        read_only_(read_only) {}
+        read_only_(read_only),
+        traits_(traits_of(file_)) {}
   ~UringDisk() override;
 
   uint64_t size_bytes() const override { return size_bytes_; }
   uint32_t alignment() const override { return alignment_; }
+  DiskTraits traits() const override { return traits_; }
 
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
     issue({Kind::read, offset, into.data(), into.size(), std::move(done)});
   }
   void write(uint64_t offset, Bytes from, DiskDone done) override {
     issue({Kind::write, offset, const_cast<std::byte*>(from.data()), from.size(), std::move(done)});
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable durable,
+                      DiskDone done) override {
+    SP_ASSERT(!pieces.empty() && pieces.size() <= gather_pieces_max);
+    Request request{Kind::write, offset, nullptr, total_bytes(pieces), std::move(done), durable};
+    if (pieces.size() == 1) {
+      request.memory = const_cast<std::byte*>(pieces[0].data());
+    } else {
+      request.pieces.assign(pieces.begin(), pieces.end());
+    }
+    issue(std::move(request));
   }
   void flush(DiskDone done) override { issue({Kind::flush, 0, nullptr, 0, std::move(done)}); }
   void discard(uint64_t offset, uint64_t size, DiskDone done) override {
@@ -54,6 +93,8 @@ class UringDisk final : public Disk {
     std::byte* memory = nullptr;
     uint64_t size = 0;
     DiskDone done;
+    Durable durable = Durable::no;
+    std::vector<Bytes> pieces;  // instead of `memory`, where there are several
   };
   struct Operation : UringOperation {
     explicit Operation(UringDisk& the_disk)
@@ -61,6 +102,7 @@ class UringDisk final : public Disk {
     UringDisk& disk;
     Request request;
     uint64_t progress = 0;
+    std::array<iovec, gather_pieces_max> vectors{};
   };
 
   // Given to the kernel at once; beyond that requests wait here, where they can still be dropped.
@@ -71,6 +113,7 @@ class UringDisk final : public Disk {
   void issue(Request request);
   void start(Operation& operation);
   void submit(Operation& operation);
+  void prepare_gathered(io_uring_sqe* sqe, Operation& operation) const;
   void discard_on_device(Operation& operation);
   static void completed(UringOperation& operation) {
     auto& own = static_cast<Operation&>(operation);
@@ -85,6 +128,7 @@ class UringDisk final : public Disk {
   uint64_t size_bytes_;
   uint32_t alignment_;
   bool read_only_;
+  DiskTraits traits_;
   std::vector<std::unique_ptr<Operation>> operations_;
   std::vector<Operation*> idle_;
   std::deque<Request> waiting_;
@@ -149,18 +193,41 @@ void UringDisk::discard_on_device(Operation& operation) {
   reactor_.complete_later(operation, result);
 }
 
+// Of what is not written yet.
+void UringDisk::prepare_gathered(io_uring_sqe* sqe, Operation& operation) const {
+  unsigned count = 0;
+  uint64_t written = operation.progress;
+  for (const Bytes piece : operation.request.pieces) {
+    const uint64_t skipped = std::min<uint64_t>(written, piece.size());
+    written -= skipped;
+    if (skipped == piece.size()) continue;
+    operation.vectors[count++] = {const_cast<std::byte*>(piece.data()) + skipped,
+                                  piece.size() - skipped};
+  }
+  io_uring_prep_writev(sqe, file_.fd.get(), operation.vectors.data(), count,
+                       operation.request.offset + operation.progress);
+}
+
 void UringDisk::submit(Operation& operation) {
   const Request& request = operation.request;
   if (request.kind == Kind::discard && file_.is_block_device) return discard_on_device(operation);
   const int fd = file_.fd.get();
   const uint64_t offset = request.offset + operation.progress;
-  std::byte* const memory = request.memory + operation.progress;
+  std::byte* const memory =
+      request.memory == nullptr ? nullptr : request.memory + operation.progress;
   const auto size =
       static_cast<unsigned>(std::min(request.size - operation.progress, transfer_bytes_max));
   io_uring_sqe* sqe = reactor_.entry();
   switch (request.kind) {
     case Kind::read: io_uring_prep_read(sqe, fd, memory, size, offset); break;
-    case Kind::write: io_uring_prep_write(sqe, fd, memory, size, offset); break;
+    case Kind::write:
+      if (request.pieces.empty()) {
+        io_uring_prep_write(sqe, fd, memory, size, offset);
+      } else {
+        prepare_gathered(sqe, operation);
+      }
+      if (request.durable == Durable::yes) sqe->rw_flags = RWF_DSYNC;
+      break;
     case Kind::flush: io_uring_prep_fsync(sqe, fd, IORING_FSYNC_DATASYNC); break;
     case Kind::discard:
       io_uring_prep_fallocate(sqe, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,

@@ -22,11 +22,16 @@ class SharedDevice final : public io::Disk {
 
   uint64_t size_bytes() const override { return disk_.size_bytes(); }
   uint32_t alignment() const override { return disk_.alignment(); }
+  io::DiskTraits traits() const override { return disk_.traits(); }
   void read(uint64_t offset, MutableBytes into, io::DiskDone done) override {
     disk_.read(offset, into, std::move(done));
   }
   void write(uint64_t offset, Bytes from, io::DiskDone done) override {
     disk_.write(offset, from, watched(std::move(done)));
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable durable,
+                      io::DiskDone done) override {
+    disk_.write_gathered(offset, pieces, durable, watched(std::move(done)));
   }
   void flush(io::DiskDone done) override { disk_.flush(watched(std::move(done))); }
   void discard(uint64_t offset, uint64_t size, io::DiskDone done) override {

@@ -38,6 +38,11 @@ class WithoutData final : public io::Disk {
     if (!is_data(offset)) return disk_->write(offset, from, std::move(done));
     finish(std::move(done));
   }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable durable,
+                      io::DiskDone done) override {
+    // The pages of the log among them have to be there when the disk is opened again.
+    disk_->write_gathered(offset, pieces, durable, std::move(done));
+  }
   void flush(io::DiskDone done) override { finish(std::move(done)); }  // the process stays
   void discard(uint64_t, uint64_t, io::DiskDone done) override { finish(std::move(done)); }
 

@@ -73,7 +73,7 @@ struct BasicMedium {
   struct Unflushed {
     uint64_t offset;
     std::vector<std::byte> bytes;
-    bool completed = false;
+    uint64_t number = 0;  // of the operation
   };
   Content bytes;                     // durable
   std::vector<Unflushed> unflushed;  // in order of issue
@@ -90,6 +90,22 @@ struct BasicMedium {
   }
   void apply(const Unflushed& write, size_t first, size_t size) {
     copy_in(bytes, write.offset + first, Bytes(write.bytes).subspan(first, size));
+  }
+  // A durable write has completed. Earlier ones at its place can undo it no more.
+  void settle_one(uint64_t number) {
+    const auto it = std::find_if(unflushed.begin(), unflushed.end(),
+                                 [&](const Unflushed& write) { return write.number == number; });
+    if (it == unflushed.end()) return;
+    apply(*it, 0, it->bytes.size());
+    for (auto earlier = unflushed.begin(); earlier != it; ++earlier) {
+      const uint64_t begin = std::max(it->offset, earlier->offset);
+      const uint64_t end =
+          std::min(it->offset + it->bytes.size(), earlier->offset + earlier->bytes.size());
+      if (begin < end)
+        std::memcpy(earlier->bytes.data() + (begin - earlier->offset),
+                    it->bytes.data() + (begin - it->offset), end - begin);
+    }
+    unflushed.erase(it);
   }
   void settle() {
     for (const Unflushed& write : unflushed) apply(write, 0, write.bytes.size());
@@ -136,14 +152,29 @@ class BasicDisk final : public io::Disk {
     return true;
   }
   void write(uint64_t offset, Bytes from, io::DiskDone done) override {
-    check(offset, from);
+    write_gathered(offset, {&from, 1}, io::Durable::no, std::move(done));
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable durable,
+                      io::DiskDone done) override {
+    std::vector<std::byte> joined;
+    for (const Bytes piece : pieces) {
+      check(offset + joined.size(), piece);
+      joined.insert(joined.end(), piece.begin(), piece.end());
+    }
     const uint64_t number = medium_.operations++;
     if (medium_.refuses(number))
       return finish(std::move(done), Error(Code::io, "the device refuses"));
     if (number > medium_.stop_at) return;
-    medium_.unflushed.push_back({offset, {from.begin(), from.end()}});
+    medium_.unflushed.push_back({offset, std::move(joined), number});
     if (number >= medium_.stop_at) return;
-    finish(std::move(done), Status{});
+    if (durable == io::Durable::no) return finish(std::move(done), Status{});
+    // It is on its way until its completion runs, as are those that were issued beside it.
+    reactor_.post(
+        [this, alive = alive_, number, kept = std::make_unique<io::DiskDone>(std::move(done))] {
+          if (!*alive || medium_.operations > medium_.stop_at) return;
+          medium_.settle_one(number);
+          kept->call_once(Status{});
+        });
   }
   void flush(io::DiskDone done) override {
     const uint64_t number = medium_.operations++;

@@ -57,9 +57,16 @@ class PagedDisk final : public io::Disk {
     finish(std::move(done));
   }
   void write(uint64_t offset, Bytes from, io::DiskDone done) override {
-    check(offset, from);
-    for (size_t at = 0; at < from.size(); at += page_bytes)
-      std::memcpy(medium_.pages[(offset + at) / page_bytes].data(), from.data() + at, page_bytes);
+    write_gathered(offset, {&from, 1}, io::Durable::no, std::move(done));
+  }
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable,
+                      io::DiskDone done) override {
+    for (const Bytes from : pieces) {
+      check(offset, from);
+      for (size_t at = 0; at < from.size(); at += page_bytes)
+        std::memcpy(medium_.pages[(offset + at) / page_bytes].data(), from.data() + at, page_bytes);
+      offset += from.size();
+    }
     finish(std::move(done));
   }
   void flush(io::DiskDone done) override { finish(std::move(done)); }
