@@ -177,7 +177,8 @@ void Leader::reports_query(NodeId from, uint64_t request) {
       const auto age_ms =
           std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
       reply.reports.push_back({id, service.report, static_cast<uint64_t>(age_ms)});
-      bytes += encode(service.report).size();
+      // As it is sent: a report by itself is encoded without its news.
+      bytes += encode(wire::NodeReportsReply{.reports = {reply.reports.back()}}).size();
       if (bytes > reports_piece_bytes) flush();
     }
   }

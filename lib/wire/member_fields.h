@@ -72,10 +72,20 @@ SP_FIELDS(CodingNews) {
   c.list(m.groups, report_codings_max), c.list(m.columns, report_columns_max);
 }
 
+SP_FIELDS(DriveNews) {
+  c.text(m.serial, drive_serial_max), c.list(m.disks, report_disks_max);
+  c.ranged(m.way, 0, static_cast<uint64_t>(DriveWay::direct));
+  c(m.is_known), c(m.wear_percent), c(m.celsius);
+  c.text(m.worn, report_text_max), c.text(m.failing, report_text_max);
+  c.text(m.hot, report_text_max), c.text(m.why_kernel, report_text_max);
+}
+
+SP_FIELDS(DrivesNews) { c.list(m.all, report_drives_max); }
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
-  c(m.target), c(m.coding);
+  c(m.target), c(m.coding), c.since(10, m.drives);
 }
 
 constexpr uint32_t address_max = 300;

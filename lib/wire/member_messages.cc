@@ -68,6 +68,8 @@ void trim(Report& report) {
   cut(report.news.disks, report_disks_max);
   cut(report.news.lost, report_lost_max);
   cut(report.requests_waiting, report_waiting_max);
+  cut(report.news.drives.all, report_drives_max);
+  for (DriveNews& drive : report.news.drives.all) cut(drive.disks, report_disks_max);
   CodingNews& coding = report.news.coding;
   cut(coding.groups, report_codings_max);
   cut(coding.columns, report_columns_max);

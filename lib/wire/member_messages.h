@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "map/map.h"
 #include "wire/coding_news.h"
+#include "wire/drive_news.h"
 #include "wire/message.h"
 #include "wire/target_news.h"
 
@@ -71,6 +72,7 @@ struct ServerNews {  // from protocol version 9 on
   std::vector<LostRange> lost;
   TargetNews target;
   CodingNews coding;
+  DrivesNews drives;  // from protocol version 10 on
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older
