@@ -94,9 +94,11 @@ std::string show_config(const Config& config) {
     out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
     for (const auto& [instance, server] : node.servers) {
       out += fmt::format(
-          "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n"
-          "disks = [",
-          id, instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
+          "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
+          instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
+      if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
+      out += fmt::format("spin = \"{}us\"\nsums_memory = \"{}\"\ndisks = [", server.spin.count(),
+                         server.sums_memory);
       for (size_t i = 0; i < server.disks.size(); ++i)
         out += (i == 0 ? "" : ", ") + quoted(server.disks[i]);
       out += "]\n";

@@ -224,12 +224,48 @@ bool section_number(Faults& faults, const toml::node& node, const std::string& p
   return false;
 }
 
+void read_cpu_and_spin(Section& section, const toml::table& table, ServerConfig& server) {
+  constexpr int64_t cpu_max = 8191;  // the most that Linux is built for
+  if (const toml::node* cpu = section.find("cpu")) {
+    const auto value = cpu->value_exact<int64_t>();
+    if (value && *value >= 0 && *value <= cpu_max)
+      server.cpu = static_cast<uint32_t>(*value);
+    else
+      section.wrong(*cpu, "cpu", fmt::format("the number of a CPU, 0 to {}", cpu_max));
+  }
+  if (server.cpu) server.spin = std::chrono::microseconds(200);
+  if (std::string spin; section.text("spin", spin) && !spin.empty()) {
+    const auto parsed = parse_duration(spin);
+    if (parsed.ok() && *parsed <= std::chrono::milliseconds(10))
+      server.spin = *parsed;
+    else
+      section.wrong(*table.get("spin"), "spin",
+                    "a duration of at most \"10ms\", as \"200us\", or \"0\"");
+  }
+}
+
+// A pinned server does not yield while it polls, so it would keep the other one from its work.
+void check_shared_cpus(Faults& faults, const toml::table& table, const std::string& name,
+                       const NodeConfig& node) {
+  std::map<uint32_t, const ServerConfig*> first_on;
+  for (const auto& [instance, server] : node.servers) {
+    if (!server.cpu) continue;
+    const ServerConfig* first = first_on.emplace(*server.cpu, &server).first->second;
+    if (first == &server || (first->spin.count() == 0 && server.spin.count() == 0)) continue;
+    faults.add(table, fmt::format("{0}.{1} and {0}.{2} both have cpu {3}: give each its own, or "
+                                  "set spin = \"0\" for both",
+                                  name, first->instance, instance, *server.cpu));
+  }
+}
+
 void read_server(Faults& faults, const toml::table& table, const std::string& name,
                  ServerConfig& server) {
   Section section(faults, table, name);
   server.port = static_cast<uint16_t>(4710 + server.instance);
   section.port("port", server.port);
   section.size("table_memory", 1u << 20, server.table_memory);
+  section.size("sums_memory", 0, server.sums_memory);
+  read_cpu_and_spin(section, table, server);
   if (std::string period; section.text("scrub_period", period)) {
     const auto parsed = parse_duration(period);
     constexpr std::chrono::hours shortest(1), longest(24 * 365);
@@ -272,6 +308,7 @@ void read_servers(Faults& faults, const toml::table& table, const std::string& n
     server.instance = static_cast<uint8_t>(instance);
     read_server(faults, *value.as_table(), path, server);
   }
+  check_shared_cpus(faults, table, name, node);
 }
 
 void read_node(Faults& faults, const toml::table& table, const std::string& name,

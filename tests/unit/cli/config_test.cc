@@ -147,6 +147,32 @@ TEST_CASE("what a disk's table may take in memory is a size, and not next to not
     CHECK(contains(faults_of(with(wrong)), "table_memory must be a"));
 }
 
+TEST_CASE("a server with a cpu spins unless it is told not to, and has that cpu alone") {
+  const auto with = [](const std::string& keys) {
+    return std::string(three_nodes) + "\n[node.1.server.9]\ndisks = [\"/x\"]\n" + keys;
+  };
+  const auto server = [&with](const std::string& keys) {
+    const auto config = parse_config(with(keys), "sp.toml");
+    REQUIRE(config.ok());
+    return parse_config(show_config(*config), "sp.toml")->nodes.at(1).servers.at(9);
+  };
+  CHECK_FALSE(server("").cpu.has_value());
+  CHECK(server("").spin.count() == 0);
+  CHECK(server("").sums_memory == 700u << 20);
+  CHECK(server("sums_memory = \"0\"").sums_memory == 0);
+  CHECK(server("cpu = 0").cpu.value_or(1) == 0);
+  CHECK(server("cpu = 4").spin.count() == 200);
+  CHECK(server("cpu = 4\nspin = \"0\"").spin.count() == 0);
+  CHECK(server("spin = \"1ms\"").spin.count() == 1000);
+  for (const char* wrong : {"cpu = -1", "cpu = 8192", "cpu = \"4\""})
+    CHECK(contains(faults_of(with(wrong)), "cpu must be the number of a CPU"));
+  for (const char* wrong : {"spin = \"11ms\"", "spin = \"200\"", "spin = 200"})
+    CHECK(contains(faults_of(with(wrong)), "spin must be a"));
+  const std::string other = "\n[node.1.server.10]\ndisks = [\"/y\"]\ncpu = 4\nspin = \"0\"";
+  CHECK(contains(faults_of(with("cpu = 4" + other)), "both have cpu 4"));
+  CHECK(parse_config(with("cpu = 4\nspin = \"0\"" + other), "sp.toml").ok());
+}
+
 TEST_CASE("how often disks are verified is an hour to a year, or never") {
   const auto with = [](const std::string& value) {
     return std::string(three_nodes) +
