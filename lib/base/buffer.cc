@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/buffer_source.h"
 #include "base/limits.h"
 #include "base/spoil.h"
 
@@ -21,22 +22,59 @@ size_t class_of(size_t capacity) {
 }
 
 thread_local bool spoils_freed = false;
+thread_local BufferSource* thread_source = nullptr;
+// Empties this thread's pool, which only Buffer may name. Null while the thread has no pool.
+thread_local void (*empty_pool)() = nullptr;
 
 }  // namespace
 
 void spoil_freed_buffers() { spoils_freed = true; }
 
-// Free memory, each piece with its head.
+void set_buffer_source(BufferSource* source) {
+  if (empty_pool != nullptr) empty_pool();
+  thread_source = source;
+}
+
+BufferSource* buffer_source() { return thread_source; }
+
+// Free memory of this thread's source, each piece with its head.
 struct Buffer::Pool {
-  std::array<std::vector<Head*>, class_count> free;
+  struct Block : Head {
+    BufferSource* source;  // null: the heap
+  };
+
+  Pool() {
+    empty_pool = [] { pool().empty(); };
+  }
   ~Pool() {
+    empty();
+    empty_pool = nullptr;
+  }
+  void empty() {
     for (auto& list : free) {
-      for (Head* head : list) {
-        std::free(head->memory);
-        delete head;
-      }
+      for (Block* block : list) destroy(block);
+      list.clear();
     }
   }
+  static Block* make(size_t size_bytes, size_t capacity) {
+    BufferSource* source = thread_source;
+    std::byte* memory = source == nullptr ? nullptr : source->take(capacity);
+    if (memory == nullptr) {
+      source = nullptr;
+      memory = static_cast<std::byte*>(std::aligned_alloc(alignment, capacity));
+      SP_ASSERT(memory != nullptr);
+    }
+    return new Block{{memory, size_bytes, capacity, 1}, source};
+  }
+  static void destroy(Block* block) {
+    if (block->source != nullptr)
+      block->source->give_back(block->memory, block->capacity);
+    else
+      std::free(block->memory);
+    delete block;
+  }
+
+  std::array<std::vector<Block*>, class_count> free;
 };
 
 Buffer::Pool& Buffer::pool() {
@@ -57,10 +95,7 @@ Buffer Buffer::allocate(size_t size_bytes) {
       return Buffer(head);
     }
   }
-  const size_t capacity = alignment << index;
-  auto* const memory = static_cast<std::byte*>(std::aligned_alloc(alignment, capacity));
-  SP_ASSERT(memory != nullptr);
-  return Buffer(new Head{memory, size_bytes, capacity, 1});
+  return Buffer(Pool::make(size_bytes, alignment << index));
 }
 
 Buffer Buffer::zeroed(size_t size_bytes) {
@@ -77,16 +112,16 @@ Buffer Buffer::copy_of(Bytes bytes) {
 
 void Buffer::give_back(Head* head) noexcept {
   if (spoils_freed) std::memset(head->memory, 0xdb, head->size);
-  const size_t index = class_of(head->capacity);
-  if (index < class_count) {
+  auto* const block = static_cast<Pool::Block*>(head);
+  const size_t index = class_of(block->capacity);
+  if (index < class_count && block->source == thread_source) {
     auto& free = pool().free[index];
     if (free.size() < limits::buffers_kept_per_size) {
-      free.push_back(head);
+      free.push_back(block);
       return;
     }
   }
-  std::free(head->memory);
-  delete head;
+  Pool::destroy(block);
 }
 
 }  // namespace sp
