@@ -87,6 +87,14 @@ Error system_error(const std::string& path, std::string_view what, int error_num
   return {code, fmt::format("{}: {}: {}", path, what, std::strerror(error_number))};
 }
 
+Status check_sector_size(const std::string& device, uint64_t sector_bytes) {
+  if (sector_bytes <= 4096) return {};
+  return Error(Code::invalid,
+               fmt::format("{} has sectors of {} bytes, and a disk may have 4096 at most: format "
+                           "the drive with smaller ones (nvme format --lbaf, sg_format --size)",
+                           device, sector_bytes));
+}
+
 Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& options) {
   const bool creating = options.mode == OpenOptions::Mode::create;
   if (creating && (options.size_bytes == 0 || options.size_bytes % size_unit != 0)) {
@@ -133,6 +141,7 @@ Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& optio
     if (ioctl(fd, BLKSSZGET, &sector) != 0)
       return system_error(path, "ask for the sector size", errno);
     opened.sector_bytes = sector <= 512 ? 512 : static_cast<uint32_t>(sector);
+    SP_CHECK(check_sector_size(path, opened.sector_bytes));
   } else {
     opened.size_bytes = static_cast<uint64_t>(about.st_size) / size_unit * size_unit;
     if (options.mode == OpenOptions::Mode::read_write)

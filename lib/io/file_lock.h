@@ -37,6 +37,9 @@ struct OpenedFile {
 // size and its name is durable.
 Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& options);
 
+// Code::invalid for sectors above 4096 bytes: such a device cannot write one block.
+Status check_sector_size(const std::string& device, uint64_t sector_bytes);
+
 // "PATH: what: strerror", with the code that suits the errno.
 Error system_error(const std::string& path, std::string_view what, int error_number);
 

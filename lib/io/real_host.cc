@@ -11,6 +11,7 @@
 #include <cstring>
 #include <mutex>
 
+#include "io/arena.h"
 #include "io/file_lock.h"
 #include "io/repeats.h"
 #include "io/uring_disk.h"
@@ -42,6 +43,25 @@ class KernelRandom final : public Random {
   }
 };
 
+class OpenerByPrefix final : public DiskOpener {
+ public:
+  explicit OpenerByPrefix(DiskOpener& other_paths) : other_paths_(other_paths) {}
+  void add(std::string prefix, std::unique_ptr<DiskOpener> opener) {
+    openers_.emplace_back(std::move(prefix), std::move(opener));
+  }
+  void clear() { openers_.clear(); }
+  Result<std::unique_ptr<Disk>> open(const std::string& path, const OpenOptions& options) override {
+    for (const auto& [prefix, opener] : openers_) {
+      if (path.starts_with(prefix)) return opener->open(path, options);
+    }
+    return other_paths_.open(path, options);
+  }
+
+ private:
+  DiskOpener& other_paths_;
+  std::vector<std::pair<std::string, std::unique_ptr<DiskOpener>>> openers_;
+};
+
 Log make_log(const RealHostOptions& options) {
   if (options.log_sink) return {options.name, options.log_least, options.log_sink};
   struct Output {
@@ -70,13 +90,15 @@ struct RealHost::Parts {
   Parts(RealHostOptions options, std::unique_ptr<UringReactor> made, OwnedFd wake_fd)
       : log(make_log(options)),
         reactor(std::move(made)),
-        disks(*reactor, log),
+        kernel_disks(*reactor, log),
         net(*reactor, log),
+        disks(kernel_disks),
         host{clock, *reactor, random, disks, net, log},
         wake(std::move(wake_fd)) {
     wake_watch = reactor->watch_readable(wake.get(), [this] { take_from_others(); });
   }
   ~Parts() {
+    disks.clear();
     signal_watch.reset();
     wake_watch.reset();
   }
@@ -106,9 +128,11 @@ struct RealHost::Parts {
   KernelClock clock;
   KernelRandom random;
   Log log;
+  std::unique_ptr<Arena> arena;
   std::unique_ptr<UringReactor> reactor;
-  UringDiskOpener disks;
+  UringDiskOpener kernel_disks;
   UringNet net;
+  OpenerByPrefix disks;
   Host host;
   bool stopping = false;
 
@@ -136,6 +160,20 @@ RealHost::~RealHost() = default;
 
 Host& RealHost::host() { return parts_->host; }
 FdWatcher& RealHost::watcher() { return *parts_->reactor; }
+PollingReactor& RealHost::pollers() { return *parts_->reactor; }
+uint64_t RealHost::spins() const { return parts_->reactor->spins(); }
+
+Result<Arena*> RealHost::use_arena() {
+  if (!parts_->arena) {
+    SP_TRY(parts_->arena, Arena::create());
+    parts_->kernel_disks.use(*parts_->arena);
+  }
+  return parts_->arena.get();
+}
+
+void RealHost::add_disk_opener(std::string prefix, std::unique_ptr<DiskOpener> opener) {
+  parts_->disks.add(std::move(prefix), std::move(opener));
+}
 
 void RealHost::run() {
   while (!parts_->stopping) parts_->reactor->turn(INT64_MAX);

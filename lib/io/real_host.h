@@ -13,11 +13,14 @@
 
 namespace sp::io {
 
+class Arena;
+class PollingReactor;
+
 struct RealHostOptions {
   std::string name = "sp";
   LogLevel log_least = LogLevel::info;
   Log::Sink log_sink;  // none: standard error
-  Duration spin{0};  // poll for so long, yielding the core, before blocking: buys latency with CPU
+  Duration spin{0};    // a busy reactor polls for so long before it sleeps: see io/spin_policy.h
 };
 
 class RealHost {
@@ -28,6 +31,17 @@ class RealHost {
 
   Host& host();
   FdWatcher& watcher();
+  PollingReactor& pollers();
+  // How often the reactor has begun to poll instead of sleeping.
+  uint64_t spins() const;
+
+  // From the first call on, the Buffers of this thread come from an arena (io/arena.h), which lives
+  // as long as the RealHost. Later calls return the same one. Errors as of Arena::create().
+  Result<Arena*> use_arena();
+
+  // host().disks gives each path that begins with `prefix`, as "nvme:", to this opener, prefix
+  // included. The opener is destroyed before the arena and the reactor.
+  void add_disk_opener(std::string prefix, std::unique_ptr<DiskOpener> opener);
 
   // Serves events until stop() is called, from this thread; a stop() before run() makes that return
   // at once.

@@ -2,12 +2,12 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/file.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +19,7 @@
 
 #include "io/file_lock.h"
 #include "io/memory_disk.h"
+#include "io/uring_discards.h"
 
 namespace sp::io {
 
@@ -27,19 +28,28 @@ namespace {
 enum class Kind : uint8_t { read, write, flush, discard };
 
 // What the kernel says of the queue of a block device, or of the one that it is a partition of.
+// For a file it is the device of its file system.
 std::string queue_attribute(int fd, std::string_view name) {
   struct stat about {};
   if (fstat(fd, &about) != 0) return "";
+  const dev_t device = S_ISBLK(about.st_mode) ? about.st_rdev : about.st_dev;
   for (const std::string_view folder : {"queue", "../queue"}) {
-    std::ifstream file(fmt::format("/sys/dev/block/{}:{}/{}/{}", major(about.st_rdev),
-                                   minor(about.st_rdev), folder, name));
+    std::ifstream file(
+        fmt::format("/sys/dev/block/{}:{}/{}/{}", major(device), minor(device), folder, name));
     if (std::string line; std::getline(file, line)) return line;
   }
   return "";
 }
 
+// The nodes of devices lie on a tmpfs, too.
+bool is_on_tmpfs(const OpenedFile& file) {
+  struct statfs system {};
+  return !file.is_block_device && fstatfs(file.fd.get(), &system) == 0 &&
+         system.f_type == TMPFS_MAGIC;
+}
+
 DiskTraits traits_of(const OpenedFile& file) {
-  if (!file.is_block_device) return {};
+  if (!file.is_block_device) return {.volatile_cache = !is_on_tmpfs(file)};
   const std::string discard_bytes_max = queue_attribute(file.fd.get(), "discard_max_bytes");
   // A loop device would punch holes into its file, which then has no room of its own.
   const bool is_loop = !queue_attribute(file.fd.get(), "../loop/backing_file").empty();
@@ -49,14 +59,16 @@ DiskTraits traits_of(const OpenedFile& file) {
 
 class UringDisk final : public Disk {
  public:
-  UringDisk(UringReactor& reactor, std::string path, OpenedFile file, uint32_t alignment,
-            bool read_only)
+  UringDisk(UringReactor& reactor, UringBuffers& buffers, std::string path, OpenedFile file,
+            uint32_t alignment, bool read_only)
       : reactor_(reactor),
+        buffers_(buffers),
         path_(std::move(path)),
         file_(std::move(file)),
         size_bytes_(file_.size_bytes / alignment * alignment),
         alignment_(alignment),
         read_only_(read_only),
+        on_tmpfs_(is_on_tmpfs(file_)),
         traits_(traits_of(file_)) {}
   ~UringDisk() override;
 
@@ -109,11 +121,15 @@ class UringDisk final : public Disk {
   static constexpr size_t depth_max = 256;
   static constexpr uint64_t transfer_bytes_max =
       1u << 30;  // of one read or write; the kernel's own bound is a little below 2 GiB
+  // On tmpfs: a longer copy would hold up the reactor for more than a worker costs.
+  static constexpr uint64_t direct_call_bytes_max = 256 << 10;
 
   void issue(Request request);
   void start(Operation& operation);
   void submit(Operation& operation);
-  void prepare_gathered(io_uring_sqe* sqe, Operation& operation) const;
+  static unsigned fill_vectors(Operation& operation);
+  void submit_transfer(Operation& operation);
+  void transfer_at_once(Operation& operation);
   void discard_on_device(Operation& operation);
   static void completed(UringOperation& operation) {
     auto& own = static_cast<Operation&>(operation);
@@ -123,12 +139,15 @@ class UringDisk final : public Disk {
   Status outcome(const Operation& operation) const;
 
   UringReactor& reactor_;
+  UringBuffers& buffers_;
   std::string path_;
   OpenedFile file_;
   uint64_t size_bytes_;
   uint32_t alignment_;
   bool read_only_;
+  bool on_tmpfs_;
   DiskTraits traits_;
+  std::unique_ptr<UringDiscards> discards_;  // of a block device, from its first discard on
   std::vector<std::unique_ptr<Operation>> operations_;
   std::vector<Operation*> idle_;
   std::deque<Request> waiting_;
@@ -137,6 +156,7 @@ class UringDisk final : public Disk {
 constexpr int beyond_end = -ERANGE;  // no system call of ours answers this
 
 UringDisk::~UringDisk() {
+  discards_.reset();
   std::vector<UringOperation*> busy;
   for (auto& operation : operations_) {
     if (operation->state != UringOperation::State::idle) busy.push_back(operation.get());
@@ -180,59 +200,78 @@ void UringDisk::start(Operation& operation) {
   }
 }
 
-// Punching a hole into a device writes zeros, by hand where it has no better way. What is meant is
-// this, which only tells it that the range is free. No operation of io_uring does so in all
-// kernels: it blocks, so a large range goes in steps, one a turn.
 void UringDisk::discard_on_device(Operation& operation) {
-  constexpr uint64_t step_bytes_max = 1u << 30;
-  const Request& request = operation.request;
-  uint64_t range[2] = {request.offset + operation.progress,
-                       std::min(request.size - operation.progress, step_bytes_max)};
-  const int result = ioctl(file_.fd.get(), BLKDISCARD, range) == 0 ? 0 : -errno;
-  operation.progress += range[1];
-  reactor_.complete_later(operation, result);
+  if (!discards_) discards_ = UringDiscards::create(reactor_, file_.fd.get());
+  if (!discards_) return reactor_.complete_later(operation, 0);
+  discards_->discard(operation, operation.request.offset, operation.request.size);
 }
 
-// Of what is not written yet.
-void UringDisk::prepare_gathered(io_uring_sqe* sqe, Operation& operation) const {
+// With what is not transferred yet. Returns their number.
+unsigned UringDisk::fill_vectors(Operation& operation) {
+  const Request& request = operation.request;
+  if (request.pieces.empty()) {
+    operation.vectors[0] = {request.memory + operation.progress,
+                            std::min(request.size - operation.progress, transfer_bytes_max)};
+    return 1;
+  }
   unsigned count = 0;
   uint64_t written = operation.progress;
-  for (const Bytes piece : operation.request.pieces) {
+  for (const Bytes piece : request.pieces) {
     const uint64_t skipped = std::min<uint64_t>(written, piece.size());
     written -= skipped;
     if (skipped == piece.size()) continue;
     operation.vectors[count++] = {const_cast<std::byte*>(piece.data()) + skipped,
                                   piece.size() - skipped};
   }
-  io_uring_prep_writev(sqe, file_.fd.get(), operation.vectors.data(), count,
-                       operation.request.offset + operation.progress);
+  return count;
+}
+
+void UringDisk::transfer_at_once(Operation& operation) {
+  const auto count = static_cast<int>(fill_vectors(operation));
+  const auto offset = static_cast<off_t>(operation.request.offset + operation.progress);
+  const auto transfer = operation.request.kind == Kind::read ? preadv : pwritev;
+  const ssize_t result = transfer(file_.fd.get(), operation.vectors.data(), count, offset);
+  reactor_.complete_later(operation, result < 0 ? -errno : static_cast<int>(result));
+}
+
+void UringDisk::submit_transfer(Operation& operation) {
+  const Request& request = operation.request;
+  if (on_tmpfs_ && request.size <= direct_call_bytes_max) return transfer_at_once(operation);
+  const unsigned count = fill_vectors(operation);
+  const int fd = file_.fd.get();
+  const uint64_t offset = request.offset + operation.progress;
+  auto* const memory = static_cast<std::byte*>(operation.vectors[0].iov_base);
+  const auto size = static_cast<unsigned>(operation.vectors[0].iov_len);
+  // Registering a piece enters the kernel: it comes before an entry is taken.
+  const auto index =
+      count > 1 ? buffers_.index_of_gathered(request.pieces) : buffers_.index_of({memory, size});
+  io_uring_sqe* sqe = reactor_.entry();
+  if (count > 1) {
+    io_uring_prep_writev(sqe, fd, operation.vectors.data(), count, offset);
+    if (index) sqe->opcode = UringBuffers::gathered_write_code;
+  } else if (request.kind == Kind::read) {
+    io_uring_prep_read(sqe, fd, memory, size, offset);
+    if (index) sqe->opcode = IORING_OP_READ_FIXED;
+  } else {
+    io_uring_prep_write(sqe, fd, memory, size, offset);
+    if (index) sqe->opcode = IORING_OP_WRITE_FIXED;
+  }
+  if (index) sqe->buf_index = *index;
+  if (request.durable == Durable::yes) sqe->rw_flags = RWF_DSYNC;
+  reactor_.started(sqe, operation);
 }
 
 void UringDisk::submit(Operation& operation) {
   const Request& request = operation.request;
+  if (request.kind == Kind::read || request.kind == Kind::write) return submit_transfer(operation);
   if (request.kind == Kind::discard && file_.is_block_device) return discard_on_device(operation);
-  const int fd = file_.fd.get();
-  const uint64_t offset = request.offset + operation.progress;
-  std::byte* const memory =
-      request.memory == nullptr ? nullptr : request.memory + operation.progress;
-  const auto size =
-      static_cast<unsigned>(std::min(request.size - operation.progress, transfer_bytes_max));
+  if (request.kind == Kind::flush && on_tmpfs_) return reactor_.complete_later(operation, 0);
   io_uring_sqe* sqe = reactor_.entry();
-  switch (request.kind) {
-    case Kind::read: io_uring_prep_read(sqe, fd, memory, size, offset); break;
-    case Kind::write:
-      if (request.pieces.empty()) {
-        io_uring_prep_write(sqe, fd, memory, size, offset);
-      } else {
-        prepare_gathered(sqe, operation);
-      }
-      if (request.durable == Durable::yes) sqe->rw_flags = RWF_DSYNC;
-      break;
-    case Kind::flush: io_uring_prep_fsync(sqe, fd, IORING_FSYNC_DATASYNC); break;
-    case Kind::discard:
-      io_uring_prep_fallocate(sqe, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                              static_cast<off_t>(request.offset), static_cast<off_t>(request.size));
-      break;
+  if (request.kind == Kind::flush) {
+    io_uring_prep_fsync(sqe, file_.fd.get(), IORING_FSYNC_DATASYNC);
+  } else {
+    io_uring_prep_fallocate(sqe, file_.fd.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                            static_cast<off_t>(request.offset), static_cast<off_t>(request.size));
   }
   reactor_.started(sqe, operation);
 }
@@ -241,9 +280,6 @@ void UringDisk::complete(Operation& operation) {
   Request& request = operation.request;
   const bool transfers = request.kind == Kind::read || request.kind == Kind::write;
   if (operation.result == -EINTR || operation.result == -EAGAIN) return submit(operation);
-  if (request.kind == Kind::discard && operation.result == 0 && operation.progress > 0 &&
-      operation.progress < request.size)
-    return submit(operation);
   if (transfers && operation.result > 0) {
     operation.progress += static_cast<unsigned>(operation.result);
     // Direct I/O that ends inside a sector cannot be continued: outcome() reports it.
@@ -311,7 +347,12 @@ Result<std::unique_ptr<Disk>> UringDiskOpener::open(const std::string& path,
   const int fd = file.fd.get();
   const bool direct = fcntl(fd, F_SETFL, O_DIRECT) == 0;
   uint32_t alignment = file.sector_bytes;
-  if (direct && !file.is_block_device) alignment = probe_alignment(fd);
+  if (direct && !file.is_block_device) {
+    const std::string sector = queue_attribute(fd, "logical_block_size");
+    SP_CHECK(
+        check_sector_size("the device below " + path, std::strtoull(sector.c_str(), nullptr, 10)));
+    alignment = probe_alignment(fd);
+  }
   if (!direct) {
     log_.warning("no direct I/O here: going through the page cache, with fdatasync at each flush",
                  {{"path", path}});
@@ -326,7 +367,7 @@ Result<std::unique_ptr<Disk>> UringDiskOpener::open(const std::string& path,
   }
   const bool read_only = options.mode == OpenOptions::Mode::read_only;
   return std::unique_ptr<Disk>(
-      std::make_unique<UringDisk>(reactor_, path, std::move(file), alignment, read_only));
+      std::make_unique<UringDisk>(reactor_, buffers_, path, std::move(file), alignment, read_only));
 }
 
 }  // namespace sp::io

@@ -10,6 +10,8 @@
 #include <cstring>
 #include <string>
 
+#include "io/pinning.h"
+
 namespace sp::io {
 
 namespace {
@@ -96,7 +98,26 @@ class UringWatch final : public FdWatch {
   std::shared_ptr<State> state_;
 };
 
+// Tells the processor that this is a loop that waits: it leaves more to the core's other thread.
+void relax_processor() {
+#if defined(__x86_64__)
+  __builtin_ia32_pause();
+#elif defined(__aarch64__)
+  asm volatile("yield");
+#endif
+}
+
 }  // namespace
+
+class UringReactor::PollerPlace final : public Polling {
+ public:
+  PollerPlace(UringReactor& reactor, size_t index) : reactor_(reactor), index_(index) {}
+  ~PollerPlace() override { reactor_.pollers_[index_] = nullptr; }
+
+ private:
+  UringReactor& reactor_;
+  size_t index_;
+};
 
 int64_t UringReactor::clock_ns() {
   timespec time{};
@@ -112,7 +133,8 @@ Result<std::unique_ptr<UringReactor>> UringReactor::create(Duration spin) {
 }
 
 Status UringReactor::set_up(Duration spin) {
-  spin_ns_ = spin.count();
+  spin_ = SpinPolicy(spin.count());
+  yields_ = !is_pinned();
   // Best first: completions are only worked off when we enter, on this thread.
   constexpr unsigned common = IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP;
   constexpr unsigned choices[] = {
@@ -180,6 +202,35 @@ std::unique_ptr<FdWatch> UringReactor::watch_writable(int fd, Callback<void()> r
   return std::make_unique<UringWatch>(*this, fd, POLLOUT, std::move(ready));
 }
 
+std::unique_ptr<Polling> UringReactor::poll(Poller& poller) {
+  auto place = std::find(pollers_.begin(), pollers_.end(), nullptr);
+  if (place == pollers_.end()) place = pollers_.insert(place, nullptr);
+  *place = &poller;
+  return std::make_unique<PollerPlace>(*this, static_cast<size_t>(place - pollers_.begin()));
+}
+
+bool UringReactor::any_poller(bool (Poller::*question)() const) const {
+  return std::any_of(pollers_.begin(), pollers_.end(), [question](const Poller* poller) {
+    return poller != nullptr && (poller->*question)();
+  });
+}
+
+void UringReactor::reap_pollers() {
+  // NOLINTNEXTLINE(modernize-loop-convert): a callback may add a Poller
+  for (size_t i = 0; i < pollers_.size(); ++i) {
+    if (pollers_[i] == nullptr || !pollers_[i]->has_completions()) continue;
+    nap_ns_ = nap_ns_min;
+    if (spin_.is_waiting()) spin_.event(clock_ns());
+    pollers_[i]->reap();
+  }
+}
+
+void UringReactor::ring_pollers() {
+  for (Poller* poller : pollers_) {
+    if (poller != nullptr) poller->ring();
+  }
+}
+
 uint64_t UringReactor::timer_start(Duration delay, Callback<void()> fire) {
   constexpr int64_t delay_max_ns = int64_t{1} << 61;
   const int64_t delay_ns = std::clamp<int64_t>(delay.count(), 0, delay_max_ns);
@@ -245,7 +296,7 @@ void UringReactor::abandon(std::span<UringOperation* const> operations) {
 
 // It has completions that it hands out when it is entered.
 bool UringReactor::kernel_has_news() const {
-  return (*ring_.sq.kflags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0;
+  return (IO_URING_READ_ONCE(*ring_.sq.kflags) & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0;
 }
 
 void UringReactor::reap() {
@@ -295,11 +346,14 @@ void UringReactor::run_posted() {
 
 void UringReactor::turn(int64_t until_ns) {
   enter(until_ns);
+  reap_pollers();
   dispatch_ready();
   // What has come meanwhile is answered with the same sends, and is in the same round of a store.
   for (int round = 0; round < arrived_rounds_max && kernel_has_news(); ++round) {
+    ring_pollers();
     io_uring_submit_and_get_events(&ring_);
     reap();
+    reap_pollers();
     dispatch_ready();
   }
   fire_timers();
@@ -307,25 +361,45 @@ void UringReactor::turn(int64_t until_ns) {
 }
 
 void UringReactor::enter(int64_t until_ns) {
+  ring_pollers();
   if (!posted_.empty() || !last_.empty() || !ready_.empty()) until_ns = 0;
   if (timers_.size() > 0) until_ns = std::min(until_ns, timers_.next_time_ns());
-  const bool at_hand = until_ns <= 0 || io_uring_cq_ready(&ring_) > 0;
-  if (at_hand) {
-    if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) io_uring_submit_and_get_events(&ring_);
-  } else if (spin_ns_ == 0 || !spin_for_completion(until_ns)) {
-    wait(until_ns);
+  if (until_ns > 0 && io_uring_cq_ready(&ring_) == 0 && !any_poller(&Poller::has_completions)) {
+    await_event(until_ns);
+  } else if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) {
+    io_uring_submit_and_get_events(&ring_);
   }
+  if (spin_.is_waiting() && io_uring_cq_ready(&ring_) > 0) spin_.event(clock_ns());
   reap();
 }
 
-bool UringReactor::spin_for_completion(int64_t until_ns) {
-  const int64_t end_ns = std::min(until_ns, clock_ns() + spin_ns_);
+void UringReactor::await_event(int64_t until_ns) {
+  const bool commands_open = any_poller(&Poller::has_open_commands);
+  if (spin_.spin_ns() > 0) {
+    const int64_t now_ns = clock_ns();
+    const int64_t end_ns = std::min(until_ns, spin_.poll_until_ns(now_ns, commands_open));
+    if (end_ns > now_ns && (spin_for_completion(end_ns) || end_ns == until_ns)) return;
+  }
+  if (commands_open) {
+    until_ns = std::min(until_ns, clock_ns() + nap_ns_);
+    nap_ns_ = std::min(2 * nap_ns_, nap_ns_max);
+  } else {
+    nap_ns_ = nap_ns_min;
+  }
+  wait(until_ns);
+}
+
+bool UringReactor::spin_for_completion(int64_t end_ns) {
+  ++spins_;
   do {
     if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) io_uring_submit_and_get_events(&ring_);
-    if (io_uring_cq_ready(&ring_) > 0) return true;
-    sched_yield();
+    if (io_uring_cq_ready(&ring_) > 0 || any_poller(&Poller::has_completions)) return true;
+    if (yields_)
+      sched_yield();
+    else
+      relax_processor();
   } while (clock_ns() < end_ns);
-  return clock_ns() >= until_ns;
+  return false;
 }
 
 void UringReactor::wait(int64_t until_ns) {

@@ -15,7 +15,9 @@
 
 #include "base/result.h"
 #include "io/fd_watch.h"
+#include "io/poller.h"
 #include "io/reactor.h"
+#include "io/spin_policy.h"
 #include "io/timer_queue.h"
 
 namespace sp::io {
@@ -34,7 +36,7 @@ struct UringOperation {
   uint32_t flags = 0;
 };
 
-class UringReactor final : public Reactor, public FdWatcher {
+class UringReactor final : public Reactor, public FdWatcher, public PollingReactor {
  public:
   static Result<std::unique_ptr<UringReactor>> create(Duration spin);
   ~UringReactor() override;
@@ -43,6 +45,10 @@ class UringReactor final : public Reactor, public FdWatcher {
   void post_last(Callback<void()> work) override;
   std::unique_ptr<FdWatch> watch_readable(int fd, Callback<void()> ready) override;
   std::unique_ptr<FdWatch> watch_writable(int fd, Callback<void()> ready) override;
+  std::unique_ptr<Polling> poll(Poller& poller) override;
+  Duration spin() const override { return Duration(spin_.spin_ns()); }
+  // How often it has begun to poll instead of sleeping.
+  uint64_t spins() const { return spins_; }
 
   // One turn; waits for an event until `until_ns` of the monotonic clock at most, not at all when
   // work is at hand.
@@ -58,9 +64,12 @@ class UringReactor final : public Reactor, public FdWatcher {
   // device holds on to its operations.
   void abandon(std::span<UringOperation* const> operations);
 
+  io_uring& ring() { return ring_; }  // to register things with it
+
   static int64_t clock_ns();
 
  private:
+  class PollerPlace;
   UringReactor() = default;
   Status set_up(Duration spin);
   uint64_t timer_start(Duration delay, Callback<void()> fire) override;
@@ -71,15 +80,25 @@ class UringReactor final : public Reactor, public FdWatcher {
   void enter(int64_t until_ns);
   bool kernel_has_news() const;
   void reap();
-  bool spin_for_completion(int64_t until_ns);
+  void await_event(int64_t until_ns);
+  bool spin_for_completion(int64_t end_ns);
+  bool any_poller(bool (Poller::*question)() const) const;
+  void reap_pollers();
+  void ring_pollers();
   void wait(int64_t until_ns);
 
   static constexpr unsigned submission_entries = 1024;
   static constexpr unsigned completion_entries = 8192;
+  static constexpr int64_t nap_ns_min = 50'000;
+  static constexpr int64_t nap_ns_max = 1'000'000;
 
   io_uring ring_{};
   bool ring_made_ = false;
-  int64_t spin_ns_ = 0;
+  SpinPolicy spin_;
+  bool yields_ = true;  // while it polls: the CPU is not its own
+  uint64_t spins_ = 0;
+  std::vector<Poller*> pollers_;  // those that have ended are null
+  int64_t nap_ns_ = nap_ns_min;   // the next sleep while polled commands are open
   TimerQueue timers_;
   std::vector<Callback<void()>> posted_;
   std::vector<Callback<void()>> last_;
