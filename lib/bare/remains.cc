@@ -1,6 +1,7 @@
 #include "bare/remains.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <optional>
 #include <set>
@@ -62,6 +63,26 @@ class Rewrites {
            (image.dirty_since == store::home_complete || image.dirty_since < end.tail_lsn);
   }
 
+  // Images of bit pages, of both homes.
+  void take_bits(uint32_t number, const store::TableHome& home) {
+    bits_[home.sequence % 2].put(number, home.entries);
+    bits_as_of_[{number, home.sequence % 2}] = home.as_of;
+  }
+
+  // Whether the slot of an entry was freed before the layer was deleted: a bit page says so that is
+  // not older than the entry's page, and older than the deletion. Once all of them are taken.
+  bool was_freed(uint32_t slot, uint64_t entry_as_of, VolumeId layer) const {
+    const auto deleted = deleted_.find(layer);
+    if (deleted == deleted_.end() && !held_.contains(layer)) return false;
+    const uint64_t end = deleted == deleted_.end() ? UINT64_MAX : deleted->second.lsn;
+    for (const uint64_t home : {0u, 1u}) {
+      if (bits_[home].test(slot)) continue;
+      const uint64_t as_of = bits_as_of_.at({slot / store::slots_per_bit_page, home});
+      if (as_of >= entry_as_of && as_of < end) return true;
+    }
+    return false;
+  }
+
  private:
   struct Moment {
     uint64_t lsn = 0, tail_lsn = 0;
@@ -69,13 +90,34 @@ class Rewrites {
   struct Image {  // by the first record that tells of it
     uint64_t sequence = 0, lsn = 0, dirty_since = 0;
   };
-  std::vector<Image> newest_;  // by page
+  std::vector<Image> newest_;                                     // by page
+  store::BitImages bits_[2];                                      // by home
+  std::map<std::pair<uint32_t, uint64_t>, uint64_t> bits_as_of_;  // by bit page and home
   std::map<VolumeId, Moment> deleted_;
   std::set<VolumeId> held_;
   uint64_t tail_lsn_ = 0;
 };
 
-// Reads log and slot table of one disk after the other.
+// What is searched of a disk, in order: the log, and both homes of bit pages and of table pages.
+struct Region {
+  uint64_t offset = 0, bytes = 0;
+  std::optional<uint32_t> first_page;  // nothing: the log
+};
+
+std::array<Region, 5> regions_of(const disk::Superblock& superblock) {
+  const disk::Layout& layout = superblock.layout;
+  const auto table_pages = static_cast<uint32_t>(disk::table_page_count(layout));
+  const uint32_t bit_pages = store::announced_page_count(superblock) - table_pages;
+  const auto homes = [&](uint32_t first, uint32_t count, uint64_t home) {
+    return Region{store::table_home_offset(layout, first, home),
+                  uint64_t{count} * disk::table_page_bytes, first};
+  };
+  return {Region{layout.log_offset, layout.log_bytes, std::nullopt},
+          homes(table_pages, bit_pages, 0), homes(table_pages, bit_pages, 1),
+          homes(0, table_pages, 0), homes(0, table_pages, 1)};
+}
+
+// Reads log, bit pages and slot table of one disk after the other.
 struct Search : std::enable_shared_from_this<Search> {
   io::Host& host;
   std::shared_ptr<Disks> disks;
@@ -84,7 +126,8 @@ struct Search : std::enable_shared_from_this<Search> {
   std::shared_ptr<Remains> found = std::make_shared<Remains>();
   Buffer chunk = Buffer::allocate(chunk_bytes);
   uint16_t at = 0;
-  uint64_t position = 0;             // in the log, then in the table
+  size_t region = 0;                 // of regions_of
+  uint64_t position = 0;             // in it
   std::optional<Rewrites> rewrites;  // of that disk
 
   Search(io::Host& host_, std::shared_ptr<Disks> disks_) : host(host_), disks(std::move(disks_)) {}
@@ -92,39 +135,38 @@ struct Search : std::enable_shared_from_this<Search> {
   void next() {
     while (at < disks->disks.size() && !disks->disks[at].store) ++at;
     if (at == disks->disks.size()) return finish();
-    const disk::Layout& layout = disks->disks[at].superblock.layout;
-    if (position == layout.log_bytes + layout.table_bytes) {
-      position = 0;
+    const disk::Superblock& superblock = disks->disks[at].superblock;
+    const auto regions = regions_of(superblock);
+    for (; region < regions.size() && position == regions[region].bytes; ++region) position = 0;
+    if (region == regions.size()) {
+      region = 0;
       ++at;
       return next();
     }
-    if (position == 0) rewrites.emplace(*disks->disks[at].store, disk::table_page_count(layout));
-    const bool in_log = position < layout.log_bytes;
-    const uint64_t begin = in_log ? layout.log_offset : layout.table_offset - layout.log_bytes;
-    const uint64_t end = in_log ? layout.log_bytes : layout.log_bytes + layout.table_bytes;
-    const uint64_t size = std::min(chunk_bytes, end - position);
+    if (region == 0 && position == 0)
+      rewrites.emplace(*disks->disks[at].store, store::announced_page_count(superblock));
+    const uint64_t size = std::min(chunk_bytes, regions[region].bytes - position);
     disks->disks[at].store->device().read(
-        begin + position, chunk.mutable_bytes().first(size),
-        [self = shared_from_this(), size, in_log](const Status& status) {
+        regions[region].offset + position, chunk.mutable_bytes().first(size),
+        [self = shared_from_this(), size,
+         first = regions[region].first_page](const Status& status) {
           for (uint64_t page = 0; status.ok() && page < size; page += store::page_bytes)
-            self->take_page(self->chunk.bytes().subspan(page, store::page_bytes), in_log, page);
+            self->take_page(self->chunk.bytes().subspan(page, store::page_bytes), first, page);
           self->position += size;
           self->next();
         });
   }
 
-  void take_page(Bytes page, bool in_log, uint64_t within) {
+  void take_page(Bytes page, std::optional<uint32_t> first_page, uint64_t within) {
     const disk::Superblock& superblock = disks->disks[at].superblock;
-    if (!in_log) {
-      const uint64_t home = superblock.layout.table_bytes / 2;
-      const uint64_t place = (position + within - superblock.layout.log_bytes) % home;
-      return take_table(page, static_cast<uint32_t>(place / disk::table_page_bytes));
-    }
+    if (first_page)
+      return take_table(
+          page, *first_page + static_cast<uint32_t>((position + within) / disk::table_page_bytes));
     const auto header = store::open_log_page(page, superblock);
     if (!header.ok()) return;
     store::RecordCursor cursor(
         store::log_payload(page, *header),
-        {disk::slot_count(superblock.layout), disk::table_page_count(superblock.layout)});
+        {disk::slot_count(superblock.layout), store::announced_page_count(superblock)});
     for (store::Record record; cursor.next(record);) {
       rewrites->take(*header, record);
       take_record(record);
@@ -134,14 +176,18 @@ struct Search : std::enable_shared_from_this<Search> {
   void take_table(Bytes page, uint32_t number) {
     const auto home = store::open_table_home(page, disks->disks[at].superblock, number);
     if (!home.ok()) return;
+    const auto pages =
+        static_cast<uint32_t>(disk::table_page_count(disks->disks[at].superblock.layout));
+    if (number >= pages) return rewrites->take_bits(number - pages, *home);
     for (uint32_t i = 0; i < disk::slots_per_table_page; ++i) {
       const store::Descriptor entry = home->at(i);
       if (!entry.used() || entry.lost()) continue;
       const ObjectId object = entry.object_id();
-      const bool outdated =
-          rewrites->was_outdated(number, home->sequence, map::layer_of_holes(object.volume));
-      add(object, SetId::from_packed(entry.set), entry.block(),
-          outdated ? store::no_slot : number * disk::slots_per_table_page + i,
+      const VolumeId layer = map::layer_of_holes(object.volume);
+      const uint32_t slot = number * disk::slots_per_table_page + i;
+      const bool outdated = rewrites->was_outdated(number, home->sequence, layer) ||
+                            rewrites->was_freed(slot, home->as_of, layer);
+      add(object, SetId::from_packed(entry.set), entry.block(), outdated ? store::no_slot : slot,
           Version::from_packed(entry.version), entry.crc);
     }
   }

@@ -85,7 +85,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
                   "the last round is not whole and does not count: a crash tore it",
                   "nothing after a crash or loss of power; if there was none, the device has lost "
                   "an acknowledged write: wipe the disk and let it recover from the other copies");
-    for (uint32_t page = 0; page < state.table().page_count(); page++)
+    for (uint32_t page = 0; page < state.table().table_page_count(); page++)
       if (state.table().state(page).sequence > 0) report_.table_pages_used++;
     older_home(0);
   }
@@ -105,7 +105,8 @@ class Checker : public std::enable_shared_from_this<Checker> {
         [self = shared_from_this(), page, offset](Status status) {
           const auto home = open_table_home(self->chunk_.bytes().first(page_bytes),
                                             self->report_.superblock, page);
-          const std::string place = "older home of table page " + std::to_string(page) +
+          const std::string place = "older home of " +
+                                    home_page_name(self->report_.superblock.layout, page) +
                                     ", device offset " + std::to_string(offset);
           if (!status.ok())
             self->report_.add(Severity::warning, place, status.error().message(),
@@ -145,7 +146,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
     SlotTable& table = store_->state().table();
     pins_.release();
     table.pages().trim();
-    if (page_ == table.page_count()) {
+    if (page_ == table.table_page_count()) {
       page_ = 0;
       return (this->*end)();
     }

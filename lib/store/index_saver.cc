@@ -6,7 +6,6 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
-#include "disk/state_copy.h"
 #include "store/record_views.h"
 
 namespace sp::store {
@@ -26,13 +25,13 @@ IndexSaver::IndexSaver(io::Host& host, const disk::Superblock& superblock, State
       superblock_(superblock),
       state_(state),
       turn_objects_(options.index_turn_objects),
-      // The end of each home has the copy of the agreed state.
-      chunks_max_(static_cast<uint32_t>(disk::index_chunk_count(superblock.layout) -
-                                        disk::state_home_bytes(superblock.layout) /
-                                            disk::index_chunk_bytes)) {}
+      chunks_max_(index_chunks_max(superblock.layout, false)) {}
 
 void IndexSaver::begin(io::Disk& disk, const IndexBody& index, Saved saved) {
   SP_ASSERT(!active() && has_region());
+  // The disk may have been raised since the last time.
+  if (state_.table().uses_owned_bits() && !SP_PLANTED_BUG(store_saves_index_over_bits))
+    chunks_max_ = index_chunks_max(superblock_.layout, true);
   disk_ = &disk;
   saved_ = std::move(saved);
   index_ = index;
@@ -163,9 +162,13 @@ void IndexSaver::save_table() {
     return true;
   };
   table.dirty().for_each_before(std::numeric_limits<uint64_t>::max(), mark);
-  for (const Commit& commit : state_.commits())
-    for (const uint32_t slot : {commit.commit_slot, commit.free_slot})
-      if (slot != no_slot) mark(SlotTable::page_of(slot), commit.lsn);
+  for (const Commit& commit : state_.commits()) {
+    const uint32_t slot = commit.commit_slot;
+    if (slot != no_slot) mark(SlotTable::page_of(slot), commit.lsn);
+    if (SP_PLANTED_BUG(store_saves_no_unsettled_bits)) continue;
+    if (slot != no_slot && table.uses_owned_bits()) mark(table.owning_page_of(slot), commit.lsn);
+    if (commit.free_slot != no_slot) mark(table.owning_page_of(commit.free_slot), commit.lsn);
+  }
   if (!dirty.empty()) append(SavedKind::dirty, {bytes_of(dirty)});
 }
 

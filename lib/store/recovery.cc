@@ -60,7 +60,9 @@ void Recovery::run() {
         }
         self->superblock_ = *superblock;
         const disk::Layout& layout = superblock->layout;
-        self->bounds_ = {disk::slot_count(layout), disk::table_page_count(layout)};
+        self->bounds_ = {disk::slot_count(layout), announced_page_count(*superblock)};
+        self->table_at_ = static_cast<uint32_t>(disk::table_page_count(layout));
+        self->table_end_ = announced_page_count(*superblock);
         self->pages_.resize(disk::log_page_count(layout));
         self->claimed_.resize(self->bounds_.slots);
         self->homes_.resize(self->bounds_.table_pages);
@@ -383,20 +385,20 @@ void Recovery::survey_log() {
 }
 
 void Recovery::load_tables() {
-  while (table_at_ < homes_.size()) {
-    const uint32_t count =
-        std::min<uint32_t>(group_pages, static_cast<uint32_t>(homes_.size()) - table_at_);
+  while (table_at_ < table_end_) {
+    const uint32_t count = std::min(group_pages, table_end_ - table_at_);
     bool any = false;
     for (uint32_t i = 0; i < count && !any; i++) any = is_to_be_read(table_at_ + i);
     if (any) break;
     table_at_ += count;
   }
-  if (table_at_ >= homes_.size()) {
-    resolve_doubles();
-    return;
+  if (table_at_ >= table_end_) {
+    if (std::exchange(bit_pages_read_, true)) return resolve_doubles();
+    table_at_ = 0;
+    table_end_ = store_->state().table().table_page_count();
+    return load_tables();
   }
-  const uint32_t count =
-      std::min<uint32_t>(group_pages, static_cast<uint32_t>(homes_.size()) - table_at_);
+  const uint32_t count = std::min(group_pages, table_end_ - table_at_);
   table_reads_ = 2;
   const auto read = [self = shared_from_this()](Status status) {
     if (self->table_reads_ == 0) return;  // the other one failed
@@ -423,8 +425,7 @@ bool Recovery::is_to_be_read(uint32_t page) const {
 }
 
 void Recovery::load_table_group() {
-  const uint32_t count =
-      std::min<uint32_t>(group_pages, static_cast<uint32_t>(homes_.size()) - table_at_);
+  const uint32_t count = std::min(group_pages, table_end_ - table_at_);
   for (uint32_t i = 0; i < count; i++) {
     if (!is_to_be_read(table_at_ + i)) continue;
     const size_t at = size_t{i} * page_bytes;
@@ -445,7 +446,7 @@ Status Recovery::load_page(uint32_t page, Bytes even_home, Bytes odd_home) {
     return open_table_home(sequence % 2 == 0 ? even_home : odd_home, superblock_, page);
   };
   const auto lost = [&](uint64_t sequence) {
-    return damaged("table page " + std::to_string(page) + " at device offset " +
+    return damaged(home_page_name(superblock_.layout, page) + " at device offset " +
                    std::to_string(table_home_offset(superblock_.layout, page, sequence)) +
                    " is not what was written");
   };
@@ -474,6 +475,10 @@ Status Recovery::load_page(uint32_t page, Bytes even_home, Bytes odd_home) {
 Status Recovery::load_entries(uint32_t page, const TableHome& home) {
   if (saved_) return {};  // it is read again when it is needed
   State& state = store_->state();
+  if (state.table().is_bit_page(page)) {
+    owned_bits_.put(page - state.table().table_page_count(), home.entries);
+    return {};
+  }
   if (state.table().pages().has_room())
     state.table().pages().fill(page, home.entries);
   else
@@ -485,10 +490,13 @@ Status Recovery::load_entries(uint32_t page, const TableHome& home) {
     if (slot >= bounds_.slots)
       return damaged("table page " + std::to_string(page) +
                      " names slots that the disk does not have");
+    if (!owned_bits_.test(static_cast<uint32_t>(slot)) && !SP_PLANTED_BUG(store_opens_without_bits))
+      continue;
     // Where the log still tells a slot's history, it is replayed from there; the entry may be of
     // its past or of its future.
     if (claimed_[slot]) {
-      state.table().mark_dirty(page, tail_);
+      if (!SP_PLANTED_BUG(store_keeps_bit_of_claimed_slot))
+        state.table().mark_dirty(state.table().owning_page_of(static_cast<uint32_t>(slot)), tail_);
       continue;
     }
     state.table().load_entry(static_cast<uint32_t>(slot), entry);

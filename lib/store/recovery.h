@@ -1,7 +1,7 @@
 // Recovery: from a formatted device to a running StoreImpl.
 //
 //   superblock -> all log pages -> the last whole round -> what the log says of slots and table
-//   pages -> table pages -> the log's records -> start
+//   pages -> bit pages -> table pages -> the log's records -> start
 //
 // Where the log names a saved index, that takes the place of the table pages, and the records are
 // replayed from there on (recovery_saved.cc). Whatever is wrong with it: the table tells all.
@@ -123,7 +123,9 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   std::vector<bool> claimed_;  // slots of which the log's window tells the owner
   std::vector<HomeExpected> homes_;
   uint64_t tail_ = 1;
-  uint32_t table_at_ = 0;
+  uint32_t table_at_ = 0, table_end_ = 0;  // of the bit pages, then of the table pages
+  bool bit_pages_read_ = false;
+  BitImages owned_bits_;
   uint32_t table_reads_ = 0;
   Buffer even_homes_;
   Buffer odd_homes_;

@@ -27,18 +27,22 @@ Result<TableHome> open_table_home(Bytes page, const disk::Superblock& superblock
                                   uint32_t page_number) {
   SP_ASSERT_OP(page.size(), ==, disk::table_page_bytes);
   const auto header = load<TablePageHeader>(page);
-  if (header.magic != table_page_magic || header.cluster != superblock.cluster ||
-      header.uuid != superblock.uuid)
+  const bool of_bits = page_number >= disk::table_page_count(superblock.layout);
+  if (header.magic != (of_bits ? bit_page_magic : table_page_magic) ||
+      header.cluster != superblock.cluster || header.uuid != superblock.uuid)
     return Error(Code::not_found, "no table page of this disk");
   if (header.crc != home_crc(page))
     return Error(Code::damaged, "a table page whose checksum does not match");
   const bool here = header.page == page_number || SP_PLANTED_BUG(store_takes_pages_of_other_places);
-  if (!here || header.sequence == 0 || header.entries != per_page)
+  if (!here || header.sequence == 0 || header.entries != (of_bits ? slots_per_bit_page : per_page))
     return Error(Code::damaged, "a table page in the wrong place");
-  return TableHome{header.sequence, page.subspan(sizeof header)};
+  return TableHome{header.sequence, page.subspan(sizeof header), header.as_of};
 }
 
 uint64_t table_home_offset(const disk::Layout& layout, uint32_t page_number, uint64_t sequence) {
+  if (const auto pages = static_cast<uint32_t>(disk::table_page_count(layout));
+      page_number >= pages)
+    return bit_home_offset(layout, page_number - pages, sequence);
   return layout.table_offset + (sequence % 2) * (layout.table_bytes / 2) +
          uint64_t{page_number} * disk::table_page_bytes;
 }
@@ -46,11 +50,15 @@ uint64_t table_home_offset(const disk::Layout& layout, uint32_t page_number, uin
 SlotTable::SlotTable(const disk::Superblock& superblock, size_t pages_bytes_max)
     : superblock_(superblock),
       slot_count_(static_cast<uint32_t>(disk::slot_count(superblock.layout))),
-      pages_(static_cast<uint32_t>(disk::table_page_count(superblock.layout)), pages_bytes_max),
-      sequences_(disk::table_page_count(superblock.layout)),
+      table_pages_(static_cast<uint32_t>(disk::table_page_count(superblock.layout))),
+      uses_owned_bits_(has_owned_bits(superblock)),
+      // A bit page has no entries, but may be pinned with others.
+      pages_(table_pages_ + bit_page_count(superblock.layout), pages_bytes_max),
+      sequences_(table_pages_ + bit_page_count(superblock.layout)),
       dirty_(page_count()),
       intents_(page_count()),
       open_(page_count()),
+      uncommitted_(table_pages_),
       owned_(slot_count_),
       free_(slot_count_) {}
 
@@ -67,6 +75,7 @@ void SlotTable::claim(uint32_t slot, const Descriptor& owner) {
   Descriptor entry = owner;
   entry.block_and_flags |= Descriptor::flag_used | Descriptor::flag_uncommitted;
   pages_.put(slot, entry);
+  uncommitted_[page_of(slot)]++;
   owned_.set(slot);
   if (entry.lost()) lost_.emplace(slot, entry);
 }
@@ -75,18 +84,22 @@ void SlotTable::commit(uint32_t slot, uint64_t lsn) {
   Descriptor* const entry = pages_.find(slot);
   SP_ASSERT(entry != nullptr && owned(slot) && entry->uncommitted());
   entry->block_and_flags &= static_cast<uint16_t>(~Descriptor::flag_uncommitted);
+  uncommitted_[page_of(slot)]--;
   if (entry->lost()) lost_[slot] = *entry;
   mark_dirty(page_of(slot), lsn);
+  if (!SP_PLANTED_BUG(store_commits_without_bit)) mark_dirty(owning_page_of(slot), lsn);
 }
 
 void SlotTable::clear(uint32_t slot, uint64_t lsn) {
   SP_ASSERT(owned(slot));
   // One that is not committed is always here.
   const Descriptor* const entry = pages_.find(slot);
-  if (entry == nullptr || !entry->uncommitted())
-    mark_dirty(page_of(slot), lsn);
-  else
+  if (entry == nullptr || !entry->uncommitted()) {
+    if (!SP_PLANTED_BUG(store_frees_without_bit)) mark_dirty(owning_page_of(slot), lsn);
+  } else {
     pages_.drop_fresh(slot);
+    uncommitted_[page_of(slot)]--;
+  }
   if (!lost_.empty()) lost_.erase(slot);
   owned_.clear(slot);
 }
@@ -134,6 +147,7 @@ void SlotTable::rebuild_free() {
 }
 
 void SlotTable::mark_dirty(uint32_t page, uint64_t lsn) {
+  newest_lsn_ = std::max(newest_lsn_, lsn);
   const uint64_t since = dirty_.at(page);
   if (since == 0 || since > lsn) dirty_.set(page, lsn);
 }
@@ -158,6 +172,7 @@ uint64_t SlotTable::next_sequence(uint32_t page) const {
 
 void SlotTable::set_intent(uint32_t page, uint64_t lsn, bool opens) {
   SP_ASSERT(!open_[page]);
+  newest_lsn_ = std::max(newest_lsn_, lsn);
   intents_.set(page, lsn);
   if (!opens) return;
   set_sequence(page, next_sequence(page));
@@ -165,28 +180,61 @@ void SlotTable::set_intent(uint32_t page, uint64_t lsn, bool opens) {
 }
 
 void SlotTable::take_image(uint32_t page, MutableBytes out) {
-  SP_ASSERT(open_[page] && pages_.is_whole(page));
+  SP_ASSERT(open_[page]);
   dirty_.clear(page);
-  pages_.begin_image(page);
   TablePageHeader header{};
-  header.magic = table_page_magic;
+  header.magic = is_bit_page(page) ? bit_page_magic : table_page_magic;
   header.cluster = superblock_.cluster;
   header.uuid = superblock_.uuid;
   header.sequence = sequence(page);
   header.page = page;
-  header.entries = per_page;
+  header.entries = is_bit_page(page) ? slots_per_bit_page : per_page;
+  header.as_of = uses_owned_bits_ ? newest_lsn_ : 0;
   std::memset(out.data(), 0, disk::table_page_bytes);
   std::memcpy(out.data(), &header, sizeof header);
+  if (is_bit_page(page))
+    put_bits(page - table_pages_, out.subspan(sizeof header));
+  else
+    put_entries(page, out.subspan(sizeof header));
+  header.crc = home_crc(out.first(disk::table_page_bytes));
+  std::memcpy(out.data(), &header, sizeof header);
+}
+
+void SlotTable::put_entries(uint32_t page, MutableBytes out) {
+  SP_ASSERT(pages_.is_whole(page));
+  pages_.begin_image(page);
   const uint32_t first = page * per_page;
-  const uint32_t end = std::min(first + per_page, slot_count_);
+  const uint32_t end = first + std::min(per_page, slot_count_ - first);
   for (uint32_t slot = first; slot < end; slot++) {
     if (!owned(slot)) continue;
     const Descriptor& entry = *pages_.find(slot);
     if (!entry.uncommitted())
-      std::memcpy(out.data() + sizeof header + (slot - first) * sizeof entry, &entry, sizeof entry);
+      std::memcpy(out.data() + (slot - first) * sizeof entry, &entry, sizeof entry);
   }
-  header.crc = home_crc(out.first(disk::table_page_bytes));
-  std::memcpy(out.data(), &header, sizeof header);
+}
+
+// Without uncommitted slots: the table may still name their last owner, whom the bit would bring
+// back when the write is dropped, or its round is torn.
+void SlotTable::put_bits(uint32_t number, MutableBytes out) const {
+  constexpr size_t words = slots_per_bit_page / 64;
+  for (size_t i = 0; i < words && number * words + i < owned_.words(); i++) {
+    const uint64_t word = owned_.word(number * words + i);
+    std::memcpy(out.data() + i * sizeof word, &word, sizeof word);
+  }
+  if (SP_PLANTED_BUG(store_sets_bits_of_uncommitted)) return;
+  const uint32_t first_page = number * table_pages_per_bit_page;
+  const uint32_t end_page = std::min(first_page + table_pages_per_bit_page, table_pages_);
+  for (uint32_t page = first_page; page < end_page; page++) {
+    if (uncommitted_[page] == 0) continue;
+    const uint32_t first = page * per_page;
+    const uint32_t end = first + std::min(per_page, slot_count_ - first);
+    for (uint32_t slot = first; slot < end; slot++) {
+      const Descriptor* const entry = pages_.find(slot);
+      if (entry == nullptr || !entry->uncommitted()) continue;
+      const uint32_t bit = slot % slots_per_bit_page;
+      out[bit / 8] &= ~(std::byte{1} << (bit % 8));
+    }
+  }
 }
 
 void SlotTable::home_written(uint32_t page) {
@@ -205,9 +253,9 @@ void SlotTable::load_page_state(uint32_t page, uint64_t sequence, uint64_t inten
 }
 
 uint64_t SlotTable::memory_bytes() const {
-  return pages_.memory_bytes() + sequences_.size() * 4 + open_.size() / 8 + dirty_.memory_bytes() +
-         intents_.memory_bytes() + owned_.memory_bytes() + free_.memory_bytes() +
-         summary_.size() * 8 + lost_.size() * 80;
+  return pages_.memory_bytes() + sequences_.size() * 4 + open_.size() / 8 + uncommitted_.size() +
+         dirty_.memory_bytes() + intents_.memory_bytes() + owned_.memory_bytes() +
+         free_.memory_bytes() + summary_.size() * 8 + lost_.size() * 80;
 }
 
 }  // namespace sp::store

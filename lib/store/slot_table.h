@@ -7,7 +7,8 @@
 // only. A page is dirty from the lsn of the oldest log record whose effect its newest home lacks:
 // the log's tail must not pass that lsn before the page was written home. Freeing has two steps:
 // `clear` ends ownership, `release` lets the slot be allocated again; in between stand the readers.
-// Pure memory, no I/O.
+// With owned bits (owned_bits.h) a page is a table page or a bit page: committing dirties one of
+// each, clearing only the bit page. Pure memory, no I/O.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -19,6 +20,7 @@
 #include "base/result.h"
 #include "disk/superblock.h"
 #include "store/lsn_index.h"
+#include "store/owned_bits.h"
 #include "store/records.h"
 #include "store/slot_bits.h"
 #include "store/table_pages.h"
@@ -32,19 +34,22 @@ struct TablePageHeader {
   uint64_t sequence;  // counts from 1; this home is number sequence % 2
   uint32_t page;
   uint32_t entries;
-  uint64_t reserved[2];
+  uint64_t as_of;  // with owned bits: no change that it has was logged after this lsn; else 0
+  uint64_t reserved;
   uint64_t crc;  // of the page with this field zero
 };
 static_assert(sizeof(TablePageHeader) == 64);
 static_assert(sizeof(TablePageHeader) + disk::slots_per_table_page * sizeof(Descriptor) ==
               disk::table_page_bytes);
+static_assert(sizeof(TablePageHeader) + slots_per_bit_page / 8 == disk::table_page_bytes);
 constexpr uint64_t table_page_magic = 0x313042415450532f;  // "/SPTAB01"
 
 // A whole home. Code::not_found: never written in this life of the disk; Code::damaged: broken, or
 // the page of another place.
 struct TableHome {
   uint64_t sequence = 0;
-  Bytes entries;
+  Bytes entries;  // of a bit page: its bits
+  uint64_t as_of = 0;
   Descriptor at(size_t index) const {
     return load<Descriptor>(entries.subspan(index * sizeof(Descriptor)));
   }
@@ -58,6 +63,8 @@ class SlotTable {
   SlotTable(const disk::Superblock& superblock, size_t pages_bytes_max);
 
   uint32_t slot_count() const { return slot_count_; }
+  uint32_t table_page_count() const { return table_pages_; }
+  // Also the bit pages that the layout has room for, used or not.
   uint32_t page_count() const { return static_cast<uint32_t>(sequences_.size()); }
   static uint32_t page_of(uint32_t slot) { return slot / disk::slots_per_table_page; }
   uint64_t slot_offset(uint32_t slot) const {
@@ -70,6 +77,17 @@ class SlotTable {
   const Descriptor& descriptor(uint32_t slot) const;  // of an owned slot, in memory
   // Blocks without content, by slot.
   const std::map<uint32_t, Descriptor>& lost() const { return lost_; }
+
+  // owned bits
+  bool uses_owned_bits() const { return uses_owned_bits_; }
+  // Both superblocks say minor 3, durably, and no index is being saved. Does nothing where the
+  // layout has no room for bit pages.
+  void use_owned_bits() { uses_owned_bits_ = page_count() > table_pages_; }
+  bool is_bit_page(uint32_t page) const { return page >= table_pages_; }
+  // The page that says whether the slot is somebody's: its bit page, or else its table page.
+  uint32_t owning_page_of(uint32_t slot) const {
+    return uses_owned_bits_ ? table_pages_ + slot / slots_per_bit_page : page_of(slot);
+  }
 
   // ownership
   void claim(uint32_t slot, const Descriptor& owner);  // free -> uncommitted
@@ -124,14 +142,19 @@ class SlotTable {
  private:
   uint64_t sequence(uint32_t page) const;
   void set_sequence(uint32_t page, uint64_t sequence);
+  void put_entries(uint32_t page, MutableBytes out);
+  void put_bits(uint32_t number, MutableBytes out) const;
 
   disk::Superblock superblock_;
-  uint32_t slot_count_;
+  uint32_t slot_count_, table_pages_;
+  bool uses_owned_bits_;
+  uint64_t newest_lsn_ = 0;  // of all changes and intents
   TablePages pages_;
   std::vector<uint32_t> sequences_;              // their lower halves
   std::map<uint32_t, uint32_t> sequences_high_;  // by page, where they are not 0: hardly ever
   LsnIndex dirty_, intents_;
   std::vector<bool> open_;
+  std::vector<uint8_t> uncommitted_;  // slots of each table page
   std::map<uint32_t, Descriptor> lost_;
 
   SlotBits owned_, free_;

@@ -38,7 +38,7 @@ TableLoader::TableLoader(io::Host& host, const disk::Superblock& superblock, Slo
 TableLoader::~TableLoader() { *alive_ = false; }
 
 bool TableLoader::is_here(uint32_t page) {
-  if (table_.pages().is_whole(page)) return true;
+  if (table_.is_bit_page(page) || table_.pages().is_whole(page)) return true;
   if (table_.durable_sequence(page) != 0) return false;
   table_.pages().fill(page, {});
   return true;

@@ -42,7 +42,8 @@ class TableLoader {
   // `disk` stays the same and outlives all loads. `loaded` comes in a later turn, with all pages
   // whole and kept; not at all when the disk is destroyed before.
   void load(io::Disk& disk, std::span<const uint32_t> pages, Loaded loaded);
-  // True when the page is whole now: a page that was never written is, without a read.
+  // True when the page is whole now: a bit page is, and one that was never written, without a
+  // read.
   bool is_here(uint32_t page);
   // The entries of a page whose home this is; Code::damaged when it is not.
   Result<TableHome> open_home(uint32_t page, Bytes home) const;

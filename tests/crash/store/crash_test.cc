@@ -7,6 +7,7 @@
 
 #include "crash/explorer.h"
 #include "crash/store/crash_model.h"
+#include "crash/store/raising.h"
 #include "store/check.h"
 
 using namespace sp;
@@ -20,12 +21,18 @@ struct Scene {
   FakeMedium medium;
   World world;
   uint64_t table_bytes_max = store::table_bytes_max;
+  bool with_bits = false;  // what a wrong bit does shows only when its records have left the log
+  bool by_table = false;   // every opening, not only the last one
+  bool raised = false;     // before the last verb
 };
 
 class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
  public:
   StoreExplorer(const Scene& scene, uint64_t seed)
-      : Explorer(scene.name, scene.medium, scene.world, {64, 4, 1}, seed) {
+      : Explorer(scene.name, scene.medium, scene.world, {64, 4, 1}, seed),
+        with_bits_(scene.with_bits),
+        raised_(scene.raised) {
+    options_.ignore_saved_index = scene.by_table;
     options_.table_bytes_max = scene.table_bytes_max;
   }
 
@@ -40,6 +47,7 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
     REQUIRE(rig.open().ok());
     Runner runner(rig, world);
     for (size_t i = 0; i + 1 < verbs.size(); i++) REQUIRE(runner.run(verbs[i]));
+    if (raised_) raise_at_rest(rig);
     medium.stop_at = medium.operations + stop;
     if (runner.run(verbs.back())) rig.settle();
     return medium.stopped();
@@ -104,7 +112,12 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
       const auto verb = static_cast<Verb>(verified_++ % static_cast<uint64_t>(Verb::count));
       INFO("then " << std::string(verb_names[static_cast<int>(verb)]));
       REQUIRE(runner.run(verb));
+      if (with_bits_ && verified_ % 2 == 0) REQUIRE(runner.run(Verb::drop));
       REQUIRE(runner.run(Verb::decide_both));
+      if (with_bits_) {
+        REQUIRE(runner.run(Verb::forget));
+        REQUIRE(runner.run(Verb::checkpoint));
+      }
       later.states = {later.now()};
       (void)state_of(rig, later);
       check_space(rig);
@@ -112,11 +125,13 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
     medium.settle();
     StoreRig again(medium);
     again.options = options_;
+    if (with_bits_) again.options.ignore_saved_index = true;
     REQUIRE(again.open().ok());
     (void)state_of(again, later);
   }
 
   store::Options options_{.removal_blocks_max = 1};
+  bool with_bits_, raised_;
 };
 
 Scene scene_of(const char* name, uint64_t slots, uint64_t index_chunks = 0) {
@@ -208,6 +223,21 @@ Scene full_disk() {
   return scene;
 }
 
+// The table names blocks that were replaced or discarded since, in the slots that come next. The
+// newest of these changes are in the log only, some before a saved index and some behind it.
+Scene disk_with_old_entries(const char* name, uint16_t minor) {
+  Scene scene{name, formatted_as(minor, small_layout(128, 130, chunks_with_bits)), World{}};
+  scene.with_bits = true;
+  prepare_scene(scene, [](StoreRig&, Runner& runner) {
+    for (const Verb verb :
+         {Verb::write_many, Verb::write_two, Verb::decide_both, Verb::checkpoint, Verb::discard,
+          Verb::decide, Verb::forget, Verb::checkpoint, Verb::checkpoint, Verb::overwrite,
+          Verb::decide, Verb::save_index, Verb::write_two, Verb::decide_both})
+      REQUIRE(runner.run(verb));
+  });
+  return scene;
+}
+
 void run_scene(const Scene& scene, uint64_t seed, size_t length, uint64_t sample) {
   StoreExplorer explorer(scene, seed);
   explorer.explore({}, whole_run() ? 3 : length, whole_run() ? 1 : sample);
@@ -257,4 +287,46 @@ TEST_CASE(
   scene.name = "little memory";
   scene.table_bytes_max = 1;
   run_scene(scene, 4, 2, 48);
+}
+
+TEST_CASE("a disk with owned bits that crashes has what was acknowledged and nothing else") {
+  Scene scene = disk_with_old_entries("owned bits", 3);
+  run_scene(scene, 7, 2, 24);
+  scene.name = "owned bits, by the table, with little memory";
+  scene.by_table = true;
+  scene.table_bytes_max = 1;
+  run_scene(scene, 8, 2, 96);
+}
+
+TEST_CASE(
+    "a disk that crashes after it got owned bits has what was acknowledged and nothing else") {
+  Scene scene = disk_with_old_entries("raised to owned bits", 2);
+  scene.raised = true;
+  run_scene(scene, 9, 2, 24);
+}
+
+// Sequences of three do not get far: here 40 drawn verbs come first, and openings of both kinds.
+TEST_CASE("a disk with owned bits and a drawn past has what was acknowledged and nothing else") {
+  io::SeededRandom random(10);
+  for (uint64_t seed = 0; seed < (whole_run() ? 200 : 4); seed++) {
+    CAPTURE(seed);
+    Scene scene = disk_with_old_entries("drawn past", 3);
+    for (int session = 0; session < 5; session++) {
+      StoreRig rig(scene.medium);
+      rig.options.ignore_saved_index = random.below(2) == 0;
+      REQUIRE(rig.open().ok());
+      Runner runner(rig, scene.world);
+      for (int i = 0; i < 8; i++) {
+        const auto verb = static_cast<Verb>(random.below(static_cast<uint64_t>(Verb::count)));
+        // The model does not know what an older source brings back to an object that was emptied.
+        if (verb != Verb::recover_old) REQUIRE(runner.run(verb));
+      }
+      rig.settle();
+      scene.medium.settle();
+      scene.world.acknowledged(scene.world.now());
+    }
+    scene.by_table = seed % 2 == 0;
+    StoreExplorer explorer(scene, seed);
+    explorer.explore({Verb::checkpoint}, 1, 1);
+  }
 }

@@ -5,7 +5,7 @@
 #include <array>
 #include <map>
 
-#include "crash/store/store_rig.h"
+#include "crash/store/raising.h"
 #include "store/accounts.h"
 #include "store/check.h"
 
@@ -52,8 +52,10 @@ struct ModelSet {
 class Run {
  public:
   Run(uint64_t seed, uint64_t log_pages, uint64_t slots)
+      : Run(seed, StoreRig::formatted(small_layout(log_pages, slots, seed % 2 * 2))) {}
+  Run(uint64_t seed, FakeMedium medium)
       : random_(seed),
-        medium_(StoreRig::formatted(small_layout(log_pages, slots, seed % 2 * 2))),
+        medium_(std::move(medium)),
         table_bytes_(std::array<uint64_t, 3>{store::table_bytes_max, 9000, 1}[seed % 3]) {
     new_rig(seed);
     REQUIRE(rig_->open().ok());
@@ -119,7 +121,9 @@ class Run {
     rig_ = std::make_unique<StoreRig>(medium_, seed);
     rig_->options.table_bytes_max = table_bytes_;
     rig_->options.index_turn_objects = 1;
+    rig_->options.ignore_saved_index = often_by_table && seed % 2 == 0;
   }
+  void raise() { raise_at_rest(*rig_); }
   void reopen() {
     if (random_.below(2) == 0)
       rig_->settle();  // else as after kill -9: completed, not flushed, but still in the cache
@@ -168,6 +172,8 @@ class Run {
   }
   uint64_t refused() const { return refused_; }
   uint64_t full() const { return full_; }
+
+  bool often_by_table = false;  // only such an opening reads the owned bits
 
  private:
   ObjectId some_object(SetId id) {
@@ -322,4 +328,20 @@ TEST_CASE("random operations agree with a model on a disk that is full most of t
     full += run.full();
   }
   CHECK(full > 100);
+}
+
+TEST_CASE("random operations agree with a model on disks with owned bits, also on raised ones") {
+  for (uint64_t seed = 21; seed <= 26; seed++) {
+    CAPTURE(seed);
+    const bool raised = seed % 2 == 0;
+    Run run(seed, formatted_as(raised ? 2 : 3, small_layout(128, seed < 24 ? 300 : 1500, 4)));
+    run.often_by_table = true;
+    for (int i = 0; i < 2000; i++) {
+      if (raised && i == 700) run.raise();
+      run.step();
+    }
+    run.compare_all();
+    run.reopen();
+    run.check_clean();
+  }
 }
