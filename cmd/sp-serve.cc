@@ -6,6 +6,7 @@
 #include "cli/exit_code.h"
 #include "cli/sandbox.h"
 #include "disk/discover.h"
+#include "health/sheet_file_linux.h"
 #include "member/member.h"
 #include "server/server.h"
 
@@ -15,6 +16,7 @@ namespace {
 
 // The two halves that know each other: the server, and its tie to the cluster.
 struct Service {
+  std::unique_ptr<health::Reporter> drives;
   std::unique_ptr<member::Member> member;
   std::unique_ptr<server::Server> server;
 };
@@ -56,12 +58,17 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   membership.registration.started_ms = daemon.host().clock.wall_ms();
 
   auto service = std::make_shared<Service>();
+  service->drives =
+      std::make_unique<health::Reporter>(health::sheet_path(config.cluster_id, node.id));
   member::Member::Events events;
   events.map_changed = [raw = service.get()](const std::vector<map::Change>& changes) {
     if (raw->server) raw->server->map_changed(changes);
   };
   events.make_report = [raw = service.get()] {
-    return raw->server ? raw->server->make_report() : member::Report();
+    if (!raw->server) return member::Report();
+    member::Report report = raw->server->make_report();
+    raw->drives->add_to(report, raw->member->map());
+    return report;
   };
   service->member = member::Member::start(daemon.host(), std::move(membership), std::move(events));
   SP_TRY(service->server,

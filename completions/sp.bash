@@ -31,6 +31,11 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' --show-config '--size=SIZE' --sparse --version ;;
     "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--size=SIZE' --skip-damaged --version ;;
     "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header --toml --version ;;
+    "sp-drive ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--smartctl=PATH' '--sysfs=PATH' '--timeout=DURATION' --version ;;
+    "sp-drive list") printf '%s\n' --help ;;
+    "sp-drive show") printf '%s\n' --help ;;
+    "sp-drive advise") printf '%s\n' --help ;;
+    "sp-drive serve") printf '%s\n' --help '--interval=DURATION' '--smartctl-interval=DURATION' --verbose ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
@@ -193,6 +198,7 @@ _sp_verbs() { # command: its verbs
     sp-check) echo cluster node disk care sites monitor ;;
     sp-disk) echo list show drain describe eject retest forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
+    sp-drive) echo list show advise serve ;;
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove voting raise-level check-stop maintenance ;;
     sp-placement) echo list show add remove rename delete ;;
@@ -231,6 +237,7 @@ _sp_names() { # command, verb
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
+    sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | grep -E '^[[:alnum:]_.~-]+\s' ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;
@@ -295,4 +302,4 @@ _sp_offer() {
   fi
 }
 
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume

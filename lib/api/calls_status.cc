@@ -7,6 +7,7 @@
 #include "api/calls.h"
 #include "api/client_warnings.h"
 #include "api/disk_warnings.h"
+#include "api/drive_states.h"
 #include "api/erasure.h"
 #include "api/fields.h"
 #include "api/node_warnings.h"
@@ -186,6 +187,8 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
   put_services(json, map, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
   const FullDisks full = put_disks(json, map, known, findings);
+  const DriveStates drives(map, known);
+  drives.put_summary(json);
   put_sets(json, map, now_ms, findings);
   put_bands(json, map, known, now_ms, findings);
   put_volumes(json, map);
@@ -196,6 +199,7 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
     node_warnings(map, known, context->member().time(), findings);
     state_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
+    drives.find(findings);
   }
   put_findings(json, findings);
   if (figures) put_figures(json, *context, known, findings);

@@ -22,7 +22,7 @@ const char* state_of(const map::DiskCare& care, const map::Disk& disk, bool serv
 
 DiskStates::DiskStates(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                        int64_t now_ms)
-    : map_(map), now_ms_(now_ms) {
+    : map_(map), drives_(map, reports), now_ms_(now_ms) {
   for (const auto& service : reports) {
     for (const wire::DiskNews& news : service.report.news.disks) {
       // One that has moved is in the last report of its old server as well.
@@ -87,6 +87,7 @@ void DiskStates::put_state(Json& json, DiskId disk) const {
       .put_number("blocksRepaired", news.blocks_repaired)
       .put_number("blocksLost", news.blocks_lost)
       .put_number("latencyUs", news.latency_us);
+  drives_.put_drive(json, disk);
 }
 
 }  // namespace sp::api

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/drive_states.h"
 #include "api/value.h"
 #include "map/map.h"
 #include "member/member.h"
@@ -26,6 +27,7 @@ class DiskStates {
 
   const map::Map& map_;
   std::map<DiskId, const wire::DiskNews*> news_;
+  DriveStates drives_;
   int64_t now_ms_;
 };
 

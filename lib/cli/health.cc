@@ -44,6 +44,19 @@ std::string bands_text(const api::Value& bands) {
                      : fmt::format("; all stand {} more loss{}", stands, stands == 1 ? "" : "es"));
 }
 
+// Empty where no disk lies on a drive, and of an older service.
+std::string drives_text(const api::Value& drives) {
+  std::string text;
+  if (const int64_t all = drives["all"].integer_or_zero(); all > 0)
+    text = fmt::format("{}, {} direct", all, drives["direct"].integer_or_zero());
+  if (const int64_t* wear = drives["highestWearPercent"].integer())
+    text += fmt::format(", highest wear {} %", *wear);
+  if (const int64_t count = drives["disksUnknown"].integer_or_zero(); count > 0)
+    text += fmt::format("{}health unknown for {} disk{}", text.empty() ? "" : "; ", count,
+                        count == 1 ? "" : "s");
+  return text;
+}
+
 std::string volumes_text(const api::Value& volumes, const OutputOptions& output) {
   std::string text =
       fmt::format("{}, {} attachments, {}", volumes["all"].integer_or_zero(),
@@ -132,11 +145,14 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
       {"volumes", volumes_text(status["volumes"], output)},
       {"tasks", tasks_text(status["tasks"])},
   };
+  const std::string drives = drives_text(status["drives"]);
   std::string text;
   for (const auto& [name, value] : lines) {
     text += fmt::format("{:<12}{}\n", name, value);
     if (name == std::string_view("clients") && status["targets"]["all"].integer_or_zero() > 0)
       text += fmt::format("{:<12}{} up{}\n", "targets", counts(status["targets"]), then);
+    if (name == std::string_view("disks") && !drives.empty())
+      text += fmt::format("{:<12}{}\n", "drives", drives);
     if (name == std::string_view("disk sets") && status["bands"]["all"].integer_or_zero() > 0)
       text += fmt::format("{:<12}{}\n", "bands", bands_text(status["bands"]));
   }

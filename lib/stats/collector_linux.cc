@@ -7,6 +7,7 @@
 #include <mutex>
 #include <thread>
 
+#include "health/sheet_file_linux.h"
 #include "meter/names.h"
 #include "meter/outlet_linux.h"
 #include "stats/parts.h"
@@ -77,8 +78,12 @@ class NodeCollector final : public Collector {
   std::string scrape(Parts parts, Dialect dialect) override {
     const LocalServices services = ask(parts.has(Part::local));
     Samples own;
-    if (parts.has(Part::local))
-      own = local_samples(labels_.with("node", node_.id), cluster_, services);
+    if (parts.has(Part::local)) {
+      const Labels node = labels_.with("node", node_.id);
+      own = local_samples(node, cluster_, services);
+      const health::Sheet sheet = health::read_sheet(health::sheet_path(cluster_, node_.id));
+      add_drives(own, node, sheet, health::boot_ms());
+    }
     std::vector<const Samples*> all{&own};
     const meter::ServiceFigures management = management_of(services);
     if (management.is_active != 0 && parts.has(Part::cluster))

@@ -7,6 +7,7 @@
 #include "api/value.h"
 #include "base/ids.h"
 #include "check/facts.h"
+#include "health/drive.h"
 #include "stats/exposition.h"
 
 namespace sp::stats {
@@ -19,6 +20,8 @@ using LocalServices = std::map<ServiceId, LocalService>;
 
 // part_local.cc; `labels` has the node as well.
 Samples local_samples(const Labels& labels, ClusterId cluster, const LocalServices& services);
+// part_drives.cc; `labels` has the node as well.
+void add_drives(Samples& out, const Labels& labels, const health::Sheet& sheet, int64_t now_ms);
 // part_cluster.cc
 Samples cluster_samples(const Labels& labels, const api::Value& figures);  // of SpFigures
 // Of SpSpaceFigures and VolumeTemplatesStatus.

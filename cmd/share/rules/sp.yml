@@ -683,7 +683,62 @@ groups:
           when: 'The mean of all writes is over 10 times its median of the week, which needs 45 minutes with writes.'
           fix: 'sp-top disks'
 
-  # Of prometheus-node-exporter; drives also need prometheus-node-exporter-collectors.
+  # Of sp-drive. A serial number is text from outside: it stands in no command.
+  - name: drives
+    interval: 1m
+    rules:
+      - alert: DriveFailing
+        expr: |
+          max by (cluster, node, serial) (last_over_time(sp_drive_finding{code="DRIVE-FAILING"}[3m])) == 1
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is failing: drain its disks'
+          when: 'A drive warns, fails its own health check, has counted media errors within a day, or was reset three times within an hour.'
+          fix: 'sp-drive list'
+          see: 'DRIVE-FAILING'
+      - alert: DriveWornOut
+        expr: |
+          max by (cluster, node, serial) (last_over_time(sp_drive_finding{code="DRIVE-WORN"}[3m])) == 1
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is worn: order a new one'
+          when: 'A drive has used 90 % of its life, or its spare is below its threshold.'
+          fix: 'sp-drive list'
+          see: 'DRIVE-WORN'
+      - alert: DriveHot
+        expr: |
+          max by (cluster, node, serial) (last_over_time(sp_drive_finding{code="DRIVE-HOT"}[3m])) == 1
+        for: 5m
+        labels: {severity: warning, source: node}
+        annotations:
+          summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is too hot'
+          when: 'A drive has reached the temperature that it is made for.'
+          fix: 'sp-drive list'
+          see: 'DRIVE-HOT'
+      - alert: DriveUnseen
+        expr: |
+          max by (cluster, node, serial) (last_over_time(sp_drive_known[3m])) == 0
+          and on (cluster, node, serial) last_over_time(sp_drive_reading_age_seconds[3m])
+          and on (cluster, node, serial) last_over_time(sp_drive_disks[3m]) > 0
+        for: 15m
+        labels: {severity: unknown, source: node}
+        annotations:
+          summary: 'the health of drive {{ $labels.serial }} of node {{ $labels.node }} is not known'
+          when: 'A drive with disks has told its health before. It does not answer, or sp-drive does not run.'
+          fix: 'journalctl -u sp-drive'
+      - alert: DriveByKernel
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DRIVE-BY-KERNEL"}[30s])) > 0
+        for: 1h
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the kernel drives a drive for which sp.toml asks for the direct way'
+          when: 'A disk is named by its serial number, and vfio cannot be had for its drive.'
+          fix: 'sp-status'
+          see: 'DRIVE-BY-KERNEL'
+
+  # Of prometheus-node-exporter; drives also need prometheus-node-exporter-collectors. The alarms of
+  # drives leave out those for which an alarm of the group above fires.
   - name: hosts
     interval: 1m
     rules:
@@ -700,28 +755,43 @@ groups:
           fix: 'ps -eo rss,comm --sort=-rss'
       - alert: DriveWorn
         expr: |
-          max by (cluster, node, device) (100 * last_over_time(nvme_percentage_used_ratio[10m])) >= 90
-          or max by (cluster, node, device) (label_replace(
-            100 - last_over_time(smartmon_media_wearout_indicator_value[10m])
-            or 100 - last_over_time(smartmon_wear_leveling_count_value[10m]),
-            "device", "$1", "disk", "(?:/dev/)?(.*)"
-          )) >= 90
+          (
+            max by (cluster, node, device) (100 * last_over_time(nvme_percentage_used_ratio[10m])) >= 90
+            or max by (cluster, node, device) (label_replace(
+              100 - last_over_time(smartmon_media_wearout_indicator_value[10m])
+              or 100 - last_over_time(smartmon_wear_leveling_count_value[10m]),
+              "device", "$1", "disk", "(?:/dev/)?(.*)"
+            )) >= 90
+          )
+          unless on (cluster, node, device) (
+            last_over_time(sp_drive_device[10m])
+            and on (cluster, node, serial) last_over_time(sp_drive_finding{code="DRIVE-WORN"}[3m])
+          )
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.device }} of node {{ $labels.node }} has used {{ $value | printf "%.0f" }} % of its life'
-          when: 'A solid-state drive says that 90 % of its life is used.'
+          when: 'A solid-state drive tells the node exporter that 90 % of its life is used, and DriveWornOut does not fire for it.'
           fix: 'smartctl -a /dev/{{ $labels.device }}'
       - alert: DriveErrors
         expr: |
           max by (cluster, node, device) (
             last_over_time(nvme_media_errors_total[10m]) > min_over_time(nvme_media_errors_total[1d])
-            or last_over_time(nvme_critical_warning_total[10m]) > 0
+            or (
+              last_over_time(nvme_critical_warning_total[10m]) > 0
+              unless on (cluster, node, device) (
+                last_over_time(sp_drive_device[10m]) and on (cluster, node, serial) last_over_time(sp_drive_finding[10m])
+              )
+            )
             or label_replace(last_over_time(smartmon_device_smart_healthy[10m]) == 0, "device", "$1", "disk", "(?:/dev/)?(.*)")
+          )
+          unless on (cluster, node, device) (
+            last_over_time(sp_drive_device[10m])
+            and on (cluster, node, serial) last_over_time(sp_drive_finding{code="DRIVE-FAILING"}[3m])
           )
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.device }} of node {{ $labels.node }} reports errors'
-          when: 'A drive has counted media errors within a day, warns, or fails its own health check.'
+          when: 'A drive tells the node exporter that it has counted media errors within a day, warns, or fails its own health check. No alarm of sp-drive says the same.'
           fix: 'smartctl -a /dev/{{ $labels.device }}'
 
   # Entities are counted, not named: one cause makes thousands of them late.

@@ -16,7 +16,20 @@ function diskLook(disk, stale) {
   if (stale) return ['unknown', 'unknown'];
   if (disk.state !== 'up') return [{ draining: 'note', testing: 'warning' }[disk.state] ?? 'critical', disk.state];
   const tone = fillTone(disk.percent);
+  if (tone !== 'critical' && ['failing', 'worn', 'hot'].includes(disk.drive?.health)) return ['warning', disk.drive.health];
   return tone ? [tone, tone === 'critical' ? 'full' : 'filling'] : ['ok', 'up'];
+}
+
+// A figure that a drive does not tell, as a hard disk its wear, is left out.
+function driveFacts({ drive, serial }) {
+  if (!drive) return [];
+  if (['memory', 'model'].includes(drive.way)) return [['Way', drive.way]];
+  const figure = (value, unit) => value !== null ? `${value} ${unit}` : drive.health === 'unknown' && 'not known';
+  const word = text => text === 'unknown' ? 'not known' : text;
+  return [
+    ['Drive', drive.serial !== serial && drive.serial], ['Way', word(drive.way)], ['Health of the drive', word(drive.health)],
+    ['Wear', figure(drive.wearPercent, '%')], ['Temperature', figure(drive.celsius, '°C')],
+  ];
 }
 
 export function diskTile(disk, stale, remark) {
@@ -36,13 +49,16 @@ function nodeRow(node, stale) {
     h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')));
 }
 
-function tiles({ cluster, nodes, disks, volumes, space, sets, bands }) {
+function tiles({ cluster, nodes, disks, drives, volumes, space, sets, bands }) {
   const tile = (title, value, rest, remark) =>
     h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
   const missing = ({ up, all }) => up === all ? 'all are up' : `${all - up} down`;
   return h('.tiles',
     tile('Nodes', count(nodes.up), ` of ${nodes.all}`, missing(nodes)),
     tile('Disks', count(disks.up), ` of ${count(disks.all)}`, missing(disks)),
+    drives?.all > 0 && tile('Drives', count(drives.all), `, ${count(drives.direct)} direct`,
+      drives.disksUnknown ? `health not known for ${several(drives.disksUnknown, 'disk')}`
+        : drives.highestWearPercent === null ? 'none tells its wear' : `highest wear ${drives.highestWearPercent} %`),
     tile('Disk sets whole', count(sets.all - sets.degraded), ` of ${count(sets.all)}`,
       sets.waiting ? `${count(sets.waiting)} do not serve` : 'all serve'),
     bands?.all > 0 && tile('Bands whole', count(bands.all - bands.degraded), ` of ${count(bands.all)}`,
@@ -149,7 +165,7 @@ export function oneDisk({ name }) {
       ['Capacity', bytes(disk.capacity)], ['Used', serves ? bytes(disk.used) : 'not known'],
       ['Latency', disk.latencyUs > 0 && inUnit.seconds(disk.latencyUs / 1e6)],
       ['Errors', serves && count(disk.ioErrors)], ['Blocks repaired', serves && count(disk.blocksRepaired)],
-      ['Blocks lost', serves && count(disk.blocksLost)],
+      ['Blocks lost', serves && count(disk.blocksLost)], ...driveFacts(disk),
     ])), disk && commands(serves ? shell('sp-disk show', name) : 'sp-disk list')),
     disk && card('load', 'Load', rangeButtons(), curves('disk', name, ['iops', 'bytes', 'latency', 'space'])),
   ];

@@ -48,6 +48,28 @@ LocalServices node_of_all_kinds() {
            {false, meter::Snapshot{.service = {.has_quorum = 1, .is_active = 1}}}}};
 }
 
+// One drive, written at 100 s and current until 130 s.
+health::Sheet a_worn_drive() {
+  health::Drive drive{
+      {.serial = "S\"} 1", .model = "A\\B", .kind = "nvme", .devices = {"nvme0n1"}}};
+  drive.reading = {.wear_percent = 91,
+                   .spare_percent = 100,
+                   .celsius = 40,
+                   .critical_warning = 0,
+                   .media_errors = 2,
+                   .written_bytes = 4096,
+                   .unsafe_shutdowns = 1};
+  drive.read_ms = 100'000;
+  drive.valid_until_ms = 160'000;
+  return {100'000, 130'000, {drive}};
+}
+
+Samples local_with_drives(int64_t now_ms) {
+  Samples samples = local_samples(berlin.with("node", 1), 10, node_of_all_kinds());
+  add_drives(samples, berlin.with("node", 1), a_worn_drive(), now_ms);
+  return samples;
+}
+
 constexpr char some_figures[] = R"({"severity":"warning","sets":{"all":8,"readOnly":2},
   "tasks":[{"kind":"recovery","objectsAll":9,"objectsCompleted":4,"bytesMoved":7}],
   "figures":{"findings":[{"code":"DISK-DOWN","severity":"warning","count":2}],
@@ -127,7 +149,7 @@ TEST_CASE("an answer that is cut short, or is something else, is refused") {
 
 TEST_CASE("the parts make each metric of the catalogue, with the labels that it names") {
   const std::pair<Part, Samples> parts[] = {
-      {Part::local, local_samples(berlin.with("node", 1), 10, node_of_all_kinds())},
+      {Part::local, local_with_drives(100'000)},
       {Part::cluster, cluster_samples(berlin, json_of(some_figures))},
       {Part::space, space_samples(berlin, json_of(some_space), json_of(some_templates))},
       {Part::care, care_samples(berlin, some_care())}};
@@ -205,4 +227,17 @@ TEST_CASE("a failed test of a plan is none, and a site that was never called is 
   CHECK_EQ(values_of(samples, "sp_care_entities"), Numbers{2, 1, 1, 2});
   facts.problems.push_back({"", "line 3"});
   CHECK_EQ(values_of(care_samples(berlin, facts), "sp_care_config_valid"), Numbers{0});
+}
+
+TEST_CASE("a drive whose health is old has no figures, and stays worn") {
+  const std::map<std::string, std::string> drive{{"serial", "S\"} 1"}};
+  const Samples fresh = local_with_drives(130'000), old = local_with_drives(131'000);
+  CHECK(values_of(fresh, "sp_drive_wear_ratio", drive) == Numbers{0.91});
+  CHECK(values_of(fresh, "sp_drive_known", drive) == Numbers{1});
+  CHECK(values_of(fresh, "sp_drive_info", {{"model", "A\\B"}, {"way", "kernel"}}) == Numbers{1});
+  CHECK(values_of(old, "sp_drive_known", drive) == Numbers{0});
+  CHECK(values_of(old, "sp_drive_wear_ratio").empty());
+  CHECK(values_of(old, "sp_drive_critical_warning").empty());
+  CHECK(values_of(old, "sp_drive_reading_age_seconds") == Numbers{31});
+  CHECK(values_of(old, "sp_drive_finding", {{"code", "DRIVE-WORN"}}) == Numbers{1});
 }

@@ -1,0 +1,136 @@
+// sp-drive: the drives of this node, and their health.
+//   sp-drive list | show SERIAL | advise | serve
+// Exit codes: sp(7). A drive that is not well does not change them: sp-status(8) and sp-check(8) do
+// that.
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+
+#include "cli/daemon.h"
+#include "cli/exit_code.h"
+#include "drive_views.h"
+#include "health/service_linux.h"
+#include "health/sheet_file_linux.h"
+
+using namespace sp;
+
+namespace {
+
+struct Values {
+  cli::ClusterOptions cluster;
+  cli::OutputOptions output;
+  cli::DaemonOptions daemon;
+  health::ServiceOptions health;
+  std::string serial;
+};
+
+Status check_duration(const std::string& option, std::chrono::milliseconds value) {
+  if (value >= std::chrono::milliseconds(100) && value <= std::chrono::hours(6)) return {};
+  return Error(Code::invalid, option + ": 100ms to 6h");
+}
+
+Status check_sysfs(const std::string& sysfs) {
+  std::error_code ignored;
+  if (std::filesystem::is_directory(sysfs + "/block", ignored)) return {};
+  return Error(Code::invalid, "--sysfs: " + sysfs + " has no folder 'block'");
+}
+
+std::vector<health::NamedDisk> disks_of(const cli::NodeConfig& node) {
+  std::vector<health::NamedDisk> disks;
+  for (const auto& [instance, server] : node.servers)
+    for (const std::string& path : server.disks) disks.push_back({instance, path});
+  return disks;
+}
+
+// Reads sp.toml, and tells `v.health` of it.
+Result<cli::NodeConfig> own_node(Values& v) {
+  SP_TRY(const cli::Config config, v.cluster.load());
+  SP_TRY(cli::NodeConfig node, v.cluster.own(config));
+  v.health.sheet_path = health::sheet_path(config.cluster_id, node.id);
+  // Disks are added without a restart of the service. A file that is being edited changes nothing.
+  v.health.disks = [path = config.path, id = node.id, disks = disks_of(node)]() mutable {
+    const auto again = cli::load_config(path);
+    if (again.ok() && again->nodes.contains(id)) disks = disks_of(again->nodes.at(id));
+    return disks;
+  };
+  return node;
+}
+
+// A host that is not set up yet has drives, too.
+Result<cli::NodeConfig> own_node_or_none(Values& v) {
+  std::error_code ignored;
+  if (!v.cluster.config.empty() || std::getenv("SP_CONFIG") != nullptr ||
+      std::filesystem::exists(cli::config_path(""), ignored))
+    return own_node(v);
+  v.health.disks = [] { return std::vector<health::NamedDisk>(); };
+  return cli::NodeConfig();
+}
+
+Result<std::string> list(Values& v) {
+  SP_CHECK(own_node_or_none(v));
+  const health::Sheet sheet = health::look_at_drives(v.health, true);
+  return cli::drives_listed(sheet, health::boot_ms(), v.output);
+}
+
+Result<std::string> show(Values& v) {
+  SP_CHECK(own_node_or_none(v));
+  const health::Sheet sheet = health::look_at_drives(v.health, true);
+  return cli::drive_shown(sheet, v.serial, health::boot_ms(), v.output);
+}
+
+Result<std::string> advise(Values& v) {
+  SP_TRY(const cli::NodeConfig node, own_node_or_none(v));
+  std::vector<uint8_t> servers;
+  for (const auto& [instance, server] : node.servers) servers.push_back(instance);
+  const health::Sheet sheet = health::look_at_drives(v.health, false);
+  return cli::advice_listed(health::advise(v.health.sysfs, sheet.drives, node.id, servers),
+                            v.output);
+}
+
+int print(const Result<std::string>& text) {
+  if (!text.ok()) return cli::fail("sp-drive", text.error());
+  std::fwrite(text->data(), 1, text->size(), stdout);
+  return cli::exit_done;
+}
+
+Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, Values& v) {
+  SP_TRY(const cli::NodeConfig node, own_node(v));
+  SP_TRY(auto service, health::Service::start(daemon.host(), v.health));
+  daemon.ready("the drives of node " + std::to_string(node.id));
+  return std::shared_ptr<void>(std::move(service));
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  Values v;
+  cli::Options options("sp-drive", "The drives of this node, and their health.");
+  v.cluster.add(options);
+  v.output.add(options);
+  options.text("--sysfs", "PATH", v.health.sysfs, "Where sysfs is mounted (default /sys).")
+      .text("--smartctl", "PATH", v.health.smartctl, "The program that asks SATA and SAS drives.")
+      .duration("--timeout", v.health.pace.patience,
+                "How long a drive may take to tell its health (default 30s).")
+      .check([&] { return check_duration("--timeout", v.health.pace.patience); })
+      .check([&] { return check_sysfs(v.health.sysfs); });
+  options.verb("list", "All drives of this node.").run([&] { return print(list(v)); });
+  options.verb("show", "All that is known of one drive.")
+      .argument("SERIAL", v.serial, "Its serial number, or its device.")
+      .run([&] { return print(show(v)); });
+  options.verb("advise", "Say what would make the drives faster. Changes nothing.").run([&] {
+    return print(advise(v));
+  });
+  options.verb("serve", "Read the health of the drives, and tell the servers and sp-stat.")
+      .flag("--verbose", v.daemon.verbose, "Log debug messages too.")
+      .duration("--interval", v.health.pace.interval,
+                "How often drives are looked for, and NVMe drives asked (default 10s).")
+      .duration("--smartctl-interval", v.health.pace.smartctl_interval,
+                "How often SATA and SAS drives are asked (default 10m).")
+      .check([&] { return check_duration("--interval", v.health.pace.interval); })
+      .check([&] { return check_duration("--smartctl-interval", v.health.pace.smartctl_interval); })
+      .run([&] {
+        return cli::run_daemon("sp-drive", v.daemon,
+                               [&](cli::Daemon& daemon) { return serve(daemon, v); });
+      });
+  return options.execute(argc, argv);
+}
