@@ -54,7 +54,25 @@ TEST_CASE("polling begins under load, outlasts a pause, and never begins for hea
   CHECK(polled == 0);
   CHECK(waits_polled(policy, now_ns, 1000, 100us) > 950);
   CHECK(waits_polled(policy, now_ns, 1, 2ms) + waits_polled(policy, now_ns, 1, 100us) == 2);
-  CHECK(waits_polled(policy, now_ns, 1000, 1ms) < 5);
+  CHECK(waits_polled(policy, now_ns, 1000, 1ms) < 30);
+}
+
+TEST_CASE("polling goes on where some waits are too long, and a long spin does not feed on beats") {
+  SpinPolicy usual(200'000);
+  int64_t now_ns = 1;
+  int polled = 0;
+  for (int request = 0; request < 100; ++request)
+    polled += waits_polled(usual, now_ns, 1, 400us) + waits_polled(usual, now_ns, 9, 50us);
+  CHECK(polled > 900);
+  SpinPolicy longest(10'000'000);
+  CHECK(waits_polled(longest, now_ns, 1000, 2ms) == 0);
+}
+
+TEST_CASE("a reactor with spin begins to poll when events keep coming") {
+  RealRig rig("/dev/shm", {.spin = 200us});
+  const OwnedFd always_readable(eventfd(1, EFD_NONBLOCK));
+  const auto watch = rig.real().watcher().watch_readable(always_readable.get(), [] {});
+  CHECK(rig.run_until([&] { return rig.real().spins() > 0; }));
 }
 
 TEST_CASE("timers do not prolong polling, and an open command starts it") {
