@@ -7,6 +7,8 @@
 #include "cli/sandbox.h"
 #include "disk/discover.h"
 #include "health/sheet_file_linux.h"
+#include "io/pinning.h"
+#include "io/real_host.h"
 #include "member/member.h"
 #include "server/server.h"
 
@@ -21,6 +23,24 @@ struct Service {
   std::unique_ptr<server::Server> server;
 };
 
+constexpr std::chrono::microseconds spin_not_given(-1);
+
+// Before the reactor exists, so that its memory is local to that CPU as well.
+Status take_cpu(const cli::ClusterOptions& cluster, uint64_t instance,
+                cli::DaemonOptions& service) {
+  SP_TRY(const cli::Config config, cluster.load());
+  SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  const auto found = node.servers.find(static_cast<uint8_t>(instance));
+  // start() says that there is no such server.
+  const cli::ServerConfig own = found == node.servers.end() ? cli::ServerConfig() : found->second;
+  if (service.spin == spin_not_given) service.spin = own.spin;
+  if (!own.cpu) return {};
+  Status pinned = io::pin_to_cpu(*own.cpu);
+  if (pinned.ok()) return {};
+  return std::move(pinned).error().with(config.path + ": node." + std::to_string(node.id) +
+                                        ".server." + std::to_string(instance) + ".cpu");
+}
+
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
                                     uint64_t instance) {
   SP_TRY(const cli::Config config, cluster.load());
@@ -31,6 +51,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                                       std::to_string(instance) + " in " + config.path);
 
   cli::name_hidden_paths(daemon.host().log, "sp-serve@", found->second.disks);
+  if (const auto arena = daemon.real().use_arena(); !arena.ok())
+    daemon.host().log.warning("buffers come from the heap", {{"why", arena.error().message()}});
   server::ServerOptions options;
   SP_TRY(options.key.bytes, cli::load_key(config));
   options.self.cluster = config.cluster_id;
@@ -91,10 +113,13 @@ int main(int argc, char** argv) {
   cli::DaemonOptions service;
   std::optional<uint64_t> instance;
   cluster.add(options);
+  service.spin = spin_not_given;
   service.add(options);
   options.number("--instance", 1, 12, instance,
                  "Which server of this node, as numbered in sp.toml; 1 when not given.");
   options.run([&] {
+    if (const Status taken = take_cpu(cluster, instance.value_or(1), service); !taken.ok())
+      return cli::fail("sp-serve", taken.error());
     return cli::run_daemon("sp-serve", service, [&](cli::Daemon& daemon) {
       return start(daemon, cluster, instance.value_or(1));
     });
