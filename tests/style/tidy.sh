@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # make tidy: the rules of STYLE.md that a program can check. Prints each fault with what to do instead; exit 1 when there is one.
-# ALL=1 also runs clang-tidy over all sources (minutes).
+# clang-tidy runs over the newer sources (tidy_newer.sh); ALL=1 also runs it in depth over all of lib and cmd (minutes).
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 build=${BUILD:-build}
@@ -54,6 +54,7 @@ only_in 'CLI/' '^lib/cli/.*\.cc'
 only_in 'toml' '^lib/cli/.*\.cc'
 only_in 'fuse' '^$' # nobody: FUSE is spoken by its kernel interface
 only_in 'blkid|libnvme' '^lib/(disk|health)/.*\.cc'
+only_in 'libfdisk' '^lib/disk/.*\.cc'
 only_in 'isa-l' '^lib/base/.*\.cc'
 only_in 'tsl/' '^lib/base/flat_map\.h'
 
@@ -181,6 +182,7 @@ if [ "$faults" -eq 0 ]; then
 fi
 
 # --- clang-tidy -------------------------------------------------------------------------------------
+tests/style/tidy_newer.sh || fault "clang-tidy: see above"
 if [ -n "${ALL:-}" ]; then
   cmake -S . -B "$build-tidy" -G Ninja -DSP_TOGETHER=OFF >/dev/null # for the command of each source
   sources 'lib/*.cc' 'cmd/*.cc' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build-tidy" 2>/dev/null ||
