@@ -1,17 +1,19 @@
 // sp-disk-init: makes a device or a file a disk of a cluster; lists devices and what they hold.
 //
-//   sp-disk-init [--cluster ID] --id N [--size SIZE] [--sparse] [--dry-run] [--force-overwrite
-//   NAME]... DEVICE sp-disk-init --list
+//   sp-disk-init [--cluster ID] --id N [--size SIZE | --parts N] [--leave-unused] [--sparse]
+//                [--dry-run] [--force-overwrite NAME]... DEVICE
+//   sp-disk-init --list
 //
-// Exit codes: 0 done; 2 usage; 3 no such device; 5 the device holds something or is in use; others
-// as in sp(7).
+// Exit codes: 0 done; 2 usage; 3 no such device; 5 the device holds something, is in use or is too
+// large; others as in sp(7).
 #include <cstdio>
 
 #include "base/limits.h"
 #include "cli/exit_code.h"
 #include "cli/output.h"
 #include "disk/discover.h"
-#include "disk/init.h"
+#include "disk/init_parts.h"
+#include "disk/large_drives.h"
 #include "io/real_host.h"
 
 using namespace sp;
@@ -38,19 +40,21 @@ int list_devices(const cli::OutputOptions& output) {
   return cli::exit_done;
 }
 
-void print_superblock(const std::string& path, const disk::Superblock& made,
-                      const cli::OutputOptions& output) {
+void print_disks(const std::vector<disk::MadeDisk>& disks, const cli::OutputOptions& output) {
   cli::Table table({{"device", "DEVICE"},
                     {"disk", "DISK"},
                     {"cluster", "CLUSTER"},
                     {"size", "SIZE"},
                     {"data", "DATA"},
                     {"log", "LOG"}});
-  char cluster[17];
-  std::snprintf(cluster, sizeof cluster, "%016llx", static_cast<unsigned long long>(made.cluster));
-  table.add({path, uint64_t{made.disk}, std::string(cluster),
-             cli::Bytes64{made.layout.device_bytes}, cli::Bytes64{made.layout.data_bytes},
-             cli::Bytes64{made.layout.log_bytes}});
+  for (const auto& [path, made] : disks) {
+    char cluster[17];
+    std::snprintf(cluster, sizeof cluster, "%016llx",
+                  static_cast<unsigned long long>(made.cluster));
+    table.add({path, uint64_t{made.disk}, std::string(cluster),
+               cli::Bytes64{made.layout.device_bytes}, cli::Bytes64{made.layout.data_bytes},
+               cli::Bytes64{made.layout.log_bytes}});
+  }
   table.print(output);
 }
 
@@ -69,13 +73,29 @@ Result<ClusterId> cluster_of(const std::string& text, const cli::ClusterOptions&
   return id;
 }
 
+Result<std::vector<disk::MadeDisk>> make_disks(const disk::InitRequest& request,
+                                               std::optional<uint64_t> parts) {
+  SP_TRY(const auto host,
+         io::RealHost::create({.name = "sp-disk-init", .log_least = LogLevel::warning}));
+  const auto initialise_now = [&host](const disk::InitRequest& one) {
+    std::optional<Result<disk::Superblock>> made;
+    disk::initialise(host->host(), one,
+                     [&made](Result<disk::Superblock> result) { made = std::move(result); });
+    host->run_until([&made] { return made.has_value(); }, std::chrono::hours(24 * 365));
+    return std::move(*made);
+  };
+  if (parts) return disk::initialise_parts(request, static_cast<uint32_t>(*parts), initialise_now);
+  SP_TRY(const disk::Superblock made, initialise_now(request));
+  return std::vector<disk::MadeDisk>{{request.path, made}};
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   cli::Options options("sp-disk-init", "Make a device or a file a disk of a cluster.");
   disk::InitRequest request;
   std::string cluster_text;
-  std::optional<uint64_t> id;
+  std::optional<uint64_t> id, parts;
   bool list = false, sparse = false;
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
@@ -84,6 +104,10 @@ int main(int argc, char** argv) {
       .text("--cluster", "ID", cluster_text,
             "Id of the cluster, 16 hexadecimal digits; otherwise that of sp.toml(5).")
       .room("--size", request.create_bytes, "Make DEVICE as a file of this size.")
+      .number("--parts", 1, disk::parts_max, parts,
+              "Split DEVICE into so many equal partitions, each a disk, with ids in a row.")
+      .flag("--leave-unused", request.leave_unused,
+            "Accept that a disk uses no more than 16 TiB of a larger DEVICE.")
       .flag("--sparse", sparse,
             "Do not write all of a file: blocks are allocated on their first use.")
       .flag("--dry-run", request.dry_run,
@@ -97,6 +121,8 @@ int main(int argc, char** argv) {
     if (list && !request.path.empty()) return Error(Code::invalid, "--list takes no DEVICE");
     if (!list && (request.path.empty() || !id))
       return Error(Code::invalid, "DEVICE and --id are needed");
+    if (parts && request.create_bytes)
+      return Error(Code::invalid, "--parts splits a drive, --size makes a file: give one of them");
     return {};
   });
   if (auto code = options.parse(argc, argv)) return *code;
@@ -107,13 +133,8 @@ int main(int argc, char** argv) {
   request.cluster = *cluster_id;
   request.disk = static_cast<DiskId>(*id);
   request.write_in_full = !sparse;
-  auto host = io::RealHost::create({.name = "sp-disk-init", .log_least = LogLevel::warning});
-  if (!host.ok()) return cli::fail("sp-disk-init", host.error());
-  std::optional<Result<disk::Superblock>> made;
-  disk::initialise((*host)->host(), request,
-                   [&made](Result<disk::Superblock> result) { made = std::move(result); });
-  (*host)->run_until([&made] { return made.has_value(); }, std::chrono::hours(24 * 365));
-  if (!made->ok()) return cli::fail("sp-disk-init", made->error());
-  print_superblock(request.path, **made, output);
+  const auto made = make_disks(request, parts);
+  if (!made.ok()) return cli::fail("sp-disk-init", made.error());
+  print_disks(*made, output);
   return cli::exit_done;
 }

@@ -38,12 +38,12 @@ plain='^[A-Za-z0-9][A-Za-z0-9_.-]*$'
 # The disks of node N are N01 to N99, and the last id is 4095.
 [ "$nodes" -le 40 ] || fail 2 "at most 40 servers: add the others to sp.toml(5) afterwards"
 
-address=() disks=() name=() holders=0 own=''
+address=() drives=() disks=() name=() ids=() holders=0 own=''
 for ((node = 1; node <= nodes; node++)); do
   [[ ${words[node]} =~ ^[0-9A-Fa-f:][0-9A-Fa-f:.]*(,/[A-Za-z0-9_./:@+=#-]+){0,99}$ && ${words[node]%%,*} == *[.:]* ]] ||
     fail 2 "'${words[node]}' is no server: write its IP address and the paths of up to 99 disks, with commas between"
   IFS=, read -r "address[node]" list <<<"${words[node]}"
-  disks[node]=${list//,/ }
+  drives[node]=${list//,/ }
   [ -z "$list" ] || holders=$((holders + 1))
   [ -z "$(ip -o addr show to "${address[node]}" 2>/dev/null)" ] || own=$node
 done
@@ -78,23 +78,77 @@ write_config() {
   done
 }
 
-# Calls FUNCTION NODE ID PATH for each disk of a node.
+# Runs on the server of a drive. Prints "PATH,PARTS": a path that is the same after a reboot, and how many disks the drive becomes.
+describe_drive() { # path
+  local LC_ALL=C path=$1 parts=1 link sys
+  if [ -b "$1" ] && [ ! -L "$1" ]; then
+    for link in /dev/disk/by-id/*; do
+      # A name of LVM's goes with the content of the drive.
+      [[ $link -ef $1 && $link =~ ^[A-Za-z0-9_./:@+=#-]+$ && $link != */lvm-pv-uuid-* ]] || continue
+      path=$link
+      break
+    done
+  fi
+  sys=/sys/class/block/$(basename "$(readlink -f "$1")")
+  # Only where the names of partitions can be told beforehand, and the kernel makes some. 8 TiB are 2^34 sectors.
+  if [[ -b $1 && (! -L $path || $path == /dev/disk/by-id/* || $path == /dev/disk/by-path/*) && -e $sys/ext_range && $(<"$sys/ext_range") -gt 1 ]]; then
+    parts=$((($(<"$sys/size") - 1) / (1 << 34) + 1))
+  fi
+  echo "$path,$parts"
+}
+disk_paths() { # path, parts
+  local part
+  for ((part = 1; part <= $2; part++)); do
+    case $2,$1 in
+      1,*) echo "$1" ;;
+      *,/dev/disk/*) echo "$1-part$part" ;;
+      *[0-9]) echo "${1}p$part" ;;
+      *) echo "$1$part" ;;
+    esac
+  done
+}
+# Makes drives[node] a list of "PATH,PARTS", and disks[node] the paths for sp.toml. A path that sp.toml has already stays as it is.
+plan_disks() { # node
+  local path drive planned=() paths=() disk
+  for path in ${drives[$1]}; do
+    if grep -sFx -A1 "[node.$1.server.1]" /etc/sp/sp.toml | grep -F "\"$path\"" >/dev/null; then
+      drive=$path,1
+    else
+      drive=$(on "$1" bash -c "$(declare -f describe_drive); describe_drive \"\$1\"" bash "$path" </dev/null) || fail 7 "${address[$1]} does not answer"
+    fi
+    planned+=("$drive")
+    mapfile -t -O "${#paths[@]}" paths < <(disk_paths "${drive%,*}" "${drive#*,}")
+  done
+  [ "${#paths[@]}" -le 99 ] || fail 2 "${name[$1]}: its drives make ${#paths[@]} disks of up to 8 TiB, and 99 are the most: add the others to sp.toml(5) afterwards"
+  drives[$1]=${planned[*]} disks[$1]=${paths[*]}
+  for ((disk = 1; disk <= ${#paths[@]}; disk++)); do ids+=($(($1 * 100 + disk))); done
+}
+
+# Calls FUNCTION NODE ID PATH for each disk of a node, or FUNCTION NODE ID PATH --parts N for a drive that is still to be split.
 each_disk() { # function, node
-  local disk=$(($2 * 100)) path
-  for path in ${disks[$2]}; do "$1" "$2" $((++disk)) "$path"; done
+  local disk=$(($2 * 100 + 1)) drive path paths
+  for drive in ${drives[$2]}; do
+    mapfile -t paths < <(disk_paths "${drive%,*}" "${drive#*,}")
+    if [ "${#paths[@]}" -gt 1 ] && ! is_made "$2" "$disk" "${paths[0]}"; then
+      "$1" "$2" "$disk" "${drive%,*}" --parts "${#paths[@]}"
+      disk=$((disk + ${#paths[@]}))
+    else
+      for path in "${paths[@]}"; do "$1" "$2" $((disk++)) "$path"; done
+    fi
+  done
 }
 is_made() { on "$1" sp-disk-scan --format=tsv --no-header "$3" 2>/dev/null </dev/null | awk -F'\t' -v disk="$2" -v id="$id" '$2 == disk && $3 == id { ours = 1 } END { exit !ours }'; }
 check_disk() {
-  ids+=("$2")
-  [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --cluster "$id" --id "$2" --dry-run "$3" >/dev/null </dev/null ||
-    fail $? "${name[$1]}: $3 is left as it is, and nothing was changed. To lose what it holds, run wipefs --all on it"
+  [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --cluster "$id" --id "$2" --dry-run "${@:3}" >/dev/null </dev/null ||
+    fail $? "${name[$1]}: $3 is left as it is, and nothing was changed. If it holds something that may be lost, run wipefs --all on it"
 }
-make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "$3" >/dev/null </dev/null; }
+make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "${@:3}" >/dev/null </dev/null; }
 
 for ((node = 1; node <= nodes; node++)); do
   name[node]=$(on "$node" uname -n </dev/null) || fail 7 "cannot log in to ${address[node]} as root with ssh"
   [[ ${name[node]} =~ $plain ]] || fail 2 "${address[node]} has a host name that no node can have: set one with hostnamectl"
   on "$node" sp-beacon --version >/dev/null </dev/null || fail 3 "${name[node]}: install the package sp there first"
+  plan_disks "$node"
 done
 
 id=$(sed -nE 's/^id = "([0-9a-f]{16})"$/\1/p' /etc/sp/sp.toml 2>/dev/null || true)
@@ -105,7 +159,7 @@ sp-status --config "$stage/sp.toml" --show-config >/dev/null
 (umask 077 && random_hex 32 >"$stage/key" && random_hex 16 >"$stage/token")
 for file in key token; do [ ! -e "/etc/sp/$file" ] || cp "/etc/sp/$file" "$stage/$file"; done
 
-ids=() serves=() begun=''
+serves=() begun=''
 for ((node = 1; node <= nodes; node++)); do
   for file in sp.toml key token; do
     there=$(has "$node" "/etc/sp/$file")
@@ -130,6 +184,7 @@ for node in "$own" $(seq "$nodes" | grep -vx "$own" || true); do
   tar -C "$stage" -c key token sp.toml | on "$node" tar -C /etc/sp -xm --skip-old-files
   on "$node" sync /etc/sp /etc/sp/{key,token,sp.toml} </dev/null
   each_disk make_disk "$node"
+  on "$node" sh -c 'udevadm settle 2>/dev/null || true' </dev/null # for the names of new partitions
 done
 
 # The first voter makes the cluster, once: the option is gone before the unit can start again.

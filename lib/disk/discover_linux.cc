@@ -15,6 +15,7 @@
 #include "base/buffer.h"
 #include "disk/discover.h"
 #include "disk/foreign.h"
+#include "io/file_lock.h"
 
 namespace sp::disk {
 
@@ -168,6 +169,12 @@ Result<std::vector<Device>> discover_devices() {
     device.read_only = first_line(directory / "ro") == "1";
     device.used_by = user_of(directory, device.path);
     look_at(device);
+    const bool is_partition = !first_line(directory / "partition").empty();
+    const std::string sector_bytes =
+        first_line(directory / (is_partition ? "../queue" : "queue") / "logical_block_size");
+    const Status usable =
+        io::check_sector_size("it", std::strtoull(sector_bytes.c_str(), nullptr, 10));
+    if (!usable.ok()) device.problem = usable.error().message();
     devices.push_back(std::move(device));
   }
   if (failed) return Error(Code::io, "reading /sys/class/block: " + failed.message());

@@ -1,11 +1,15 @@
 #include "disk/init.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 
 #include "base/limits.h"
+#include "base/units.h"
 #include "disk/discover.h"
 #include "disk/foreign.h"
+#include "disk/large_drives.h"
 
 namespace sp::disk {
 
@@ -45,7 +49,7 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
             Code::exists,
             request_.path + " exists: remove it, or leave out --size to format it as it is");
       if (disk.error().code() != Code::not_found) return std::move(disk).error();
-      SP_CHECK(plan_layout(*request_.create_bytes));
+      SP_CHECK(plan(*request_.create_bytes));
       if (request_.dry_run)
         return Error(Code::not_found, request_.path + " would be made with " +
                                           std::to_string(*request_.create_bytes) + " bytes");
@@ -57,7 +61,29 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
     }
     if (!disk.ok()) return std::move(disk).error();
     disk_ = std::move(disk).value();
+    if (request_.clear_only) return {};
+    SP_TRY(layout_, plan(disk_->size_bytes()));
     return {};
+  }
+
+  Result<Layout> plan(uint64_t device_bytes) const {
+    if (request_.leave_unused) return plan_layout_with_rest(device_bytes);
+    auto layout = plan_layout(device_bytes);
+    if (layout.ok() || layout.error().code() != Code::refused) return layout;
+    return Error(Code::refused,
+                 fmt::format("{}: {}: split it with --parts {}, or accept that with --leave-unused",
+                             request_.path, layout.error().message(), parts_advised(device_bytes)));
+  }
+
+  void warn_if_large() const {
+    if (layout_.device_bytes <= disk_bytes_advised) return;
+    host_.log.warning(
+        fmt::format("{} is one disk of {} for {} of data. Above {} a server needs up to 1 GiB more "
+                    "memory for each TiB; {} parts avoid that (--parts)",
+                    request_.path, format_size(layout_.device_bytes),
+                    format_size(layout_.data_bytes), format_size(disk_bytes_advised),
+                    parts_advised(layout_.device_bytes)),
+        {});
   }
 
   // Nothing is there, or it may be lost, and is.
@@ -70,21 +96,18 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
   }
 
   void write() {
+    warn_if_large();
     FormatOptions options;
     options.cluster = request_.cluster;
     options.disk = request_.disk;
     options.write_in_full = request_.write_in_full;
     options.progress = request_.progress;
-    if (request_.dry_run) {
-      auto layout = plan_layout(disk_->size_bytes());
-      if (!layout.ok()) {
-        finish(std::move(layout).error());
-        return;
-      }
+    options.layout = layout_;
+    if (request_.dry_run || request_.clear_only) {
       Superblock planned;
       planned.cluster = request_.cluster;
       planned.disk = request_.disk;
-      planned.layout = *layout;
+      planned.layout = layout_;
       finish(planned);
       return;
     }
@@ -104,6 +127,7 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
   io::Host& host_;
   InitRequest request_;
   Callback<void(Result<Superblock>)> done_;
+  Layout layout_;
   std::unique_ptr<io::Disk> disk_;
 };
 

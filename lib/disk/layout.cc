@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "base/units.h"
+#include "disk/large_drives.h"
 #include "disk/superblock.h"
 
 namespace sp::disk {
@@ -27,6 +28,13 @@ uint64_t index_home_bytes(uint64_t slots) {
 }  // namespace
 
 Result<Layout> plan_layout(uint64_t device_bytes, uint16_t minor) {
+  SP_TRY(const Layout layout, plan_layout_with_rest(device_bytes, minor));
+  if (slot_count(layout) < slots_max) return layout;
+  return Error(Code::refused, "a disk of " + format_size(device_bytes) + " would hold only " +
+                                  format_size(layout.data_bytes) + " of data");
+}
+
+Result<Layout> plan_layout_with_rest(uint64_t device_bytes, uint16_t minor) {
   if (device_bytes < device_bytes_min)
     return Error(Code::invalid, "the device has " + format_size(device_bytes) +
                                     "; a disk needs at least " + format_size(device_bytes_min));

@@ -4,7 +4,7 @@ set -euo pipefail
 
 packages=(
   g++ cmake ninja-build make git pkg-config ccache mold
-  libfmt-dev libisal-dev liburing-dev libblkid-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
+  libfmt-dev libisal-dev liburing-dev libblkid-dev libfdisk-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
   libtcmalloc-minimal4 robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev
   clang libclang-rt-14-dev clang-tidy clang-format
   bats bats-assert bats-support bats-file shellcheck mandoc systemd

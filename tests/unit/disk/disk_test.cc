@@ -11,9 +11,9 @@ using namespace sp::disk;
 TEST_CASE(
     "a layout exists for every size from the smallest on, keeps its rules, and loses little") {
   CHECK(plan_layout(device_bytes_min - 1).error().code() == Code::invalid);
-  for (const uint64_t size : {device_bytes_min, device_bytes_min + 4096, device_bytes_min + 12345,
-                              uint64_t{100} << 20, uint64_t{1} << 30, (uint64_t{1} << 40) + 512,
-                              uint64_t{8} << 40, uint64_t{16} << 40, uint64_t{20} << 40}) {
+  for (const uint64_t size :
+       {device_bytes_min, device_bytes_min + 4096, device_bytes_min + 12345, uint64_t{100} << 20,
+        uint64_t{1} << 30, (uint64_t{1} << 40) + 512, uint64_t{8} << 40, uint64_t{16} << 40}) {
     CAPTURE(size);
     const auto layout = plan_layout(size);
     REQUIRE(layout.ok());
@@ -21,8 +21,7 @@ TEST_CASE(
     CHECK(layout->device_bytes <= size);
     CHECK(layout->log_bytes >= 4 << 20);
     CHECK(layout->log_bytes <= size / 8);
-    if (size > 1 << 30 && size <= uint64_t{16} << 40)
-      CHECK(double(layout->data_bytes) / double(size) > 0.98);
+    if (size > 1 << 30) CHECK(double(layout->data_bytes) / double(size) > 0.98);
   }
 }
 

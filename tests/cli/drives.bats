@@ -1,0 +1,154 @@
+# Large drives, parts, sector sizes and CPUs. The drives are loop devices over sparse files in memory, which takes root.
+load helper
+
+setup() { loops=() files=(); }
+teardown() {
+  local loop
+  for loop in "${loops[@]}"; do
+    delete_parts "$loop"
+    losetup --detach "$loop"
+  done
+  rm -f "${files[@]}"
+}
+delete_parts() { partx --delete "$1" 2>/dev/null || true; }
+make_file() { # size: sets $file
+  file=$(mktemp /dev/shm/sp-drive-XXXXXX)
+  files+=("$file")
+  truncate -s "$1" "$file"
+}
+make_drive() { # size, options of losetup: sets $drive
+  make_file "$1"
+  drive=$(losetup --find --show --partscan "${@:2}" "$file" 2>/dev/null) || skip "no such loop device here"
+  loops+=("$drive")
+}
+init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-header --exact "$@"; }
+
+@test "a drive of 8 to 16 TiB is one disk with a warning, and a larger one is not cut off unasked" {
+  make_file 8T
+  init --id 7 --dry-run "$file"
+  assert_success
+  refute_output --partial warning
+  truncate -s 16T "$file"
+  init --id 7 --dry-run "$file"
+  assert_success
+  assert_output --regexp "warning.*2 parts"
+  truncate -s 30T "$file"
+  init --id 7 "$file"
+  assert_failure 5
+  assert_output --partial "--parts 4"
+  assert_equal "$(stat -c %b "$file")" 0
+  init --id 7 --dry-run --leave-unused "$file"
+  assert_success
+  assert_output --partial "30 TiB for 16.0 TiB of data"
+  init --id 7 --size 30T "$file.new"
+  assert_failure 5
+  [ ! -e "$file.new" ]
+}
+
+@test "--parts makes equal disks with ids in a row, and can be repeated" {
+  for sector in 512 4096; do
+    make_drive 200M --sector-size "$sector"
+    init --id 7 --parts 3 --dry-run "$drive"
+    assert_success
+    planned=$output
+    assert_equal "$(stat -c %b "$file")" 0
+    init --id 7 --parts 3 "$drive"
+    assert_success
+    assert_output "$planned"
+    assert_equal "$(cut -f1,2,4 <<<"$output" | xargs)" "${drive}p1 7 69206016 ${drive}p2 8 69206016 ${drive}p3 9 69206016"
+    sfdisk --verify "$drive"
+    assert_equal "$(sfdisk --json "$drive" | jq -r '.partitiontable | .label, .partitions[2].type' | xargs)" "gpt 5E7B0C1D-8A43-4F6E-9D52-53504449534B"
+    init --id 7 --parts 3 "$drive"
+    assert_failure 5
+    assert_output --partial "${drive}p1 holds disk 7"
+    init --id 7 --parts 2 --force-overwrite gpt --force-overwrite cluster-disk "$drive"
+    assert_failure 5
+    assert_output --partial partitioned
+    init --id 17 --parts 3 --force-overwrite cluster-disk "$drive"
+    assert_success
+  done
+}
+
+@test "--parts loses nothing that was not named" {
+  make_drive 200M
+  init --id 7 "$drive"
+  before=$(cksum <"$file")
+  init --id 8 --parts 2 "$drive"
+  assert_failure 5
+  assert_output --partial "--force-overwrite cluster-disk"
+  assert_equal "$(cksum <"$file")" "$before"
+  init --id 8 --parts 2 --force-overwrite cluster-disk "$drive"
+  assert_success
+  # With a file system in the second part, the first one is not formatted either.
+  mkfs.ext4 -qF "${drive}p2"
+  init --id 18 --parts 2 --force-overwrite cluster-disk "$drive"
+  assert_failure 5
+  init --id 18 --dry-run "${drive}p1"
+  assert_output --partial "holds disk 8"
+}
+
+@test "128 TiB are 16 parts, and wrong numbers of parts are refused" {
+  make_drive 128T
+  init --id 101 --dry-run "$drive"
+  assert_output --partial "--parts 16"
+  init --id 101 --parts 16 --dry-run "$drive"
+  assert_success
+  assert_line --index 15 --regexp "^${drive}p16	116	"
+  init --id 101 --parts 4 "$drive"
+  assert_failure 5
+  assert_output --partial "--parts 16"
+  init --id 4081 --parts 16 "$drive"
+  assert_failure 2
+  init --id 101 --parts 16 "$file"
+  assert_failure 2
+  assert_equal "$(stat -c %b "$file")" 0
+  make_drive 100M
+  init --id 101 --parts 4 "$drive"
+  assert_failure 2
+  assert_output --partial "needs at least"
+}
+
+@test "sectors above 4096 bytes are refused by name" {
+  make_drive 100M --sector-size 8192
+  for command in "sp-disk-init --cluster 1122334455667788 --id 7" "sp-disk-init --cluster 1122334455667788 --id 7 --parts 2" \
+    sp-disk-check sp-disk-scan "sp-disk-read --list"; do
+    # shellcheck disable=SC2086
+    run $command "$drive"
+    assert_failure
+    assert_output --partial "sectors of 8192 bytes"
+  done
+  run sp-disk-init --list
+  assert_line --regexp "^$drive .*sectors of 8192 bytes"
+}
+
+@test "sp-setup writes lasting names, and splits a large drive" {
+  [ ! -e /etc/sp/sp.toml ] || skip "this host is a node"
+  unshare --mount true || skip "no mount namespace here"
+  make_drive 100M
+  small=$drive
+  make_drive 100M
+  nameless=$drive
+  make_drive 20T
+  # A /dev of its own, with the links that udev would make.
+  dev=$BATS_TEST_TMPDIR/dev
+  mkdir "$dev"
+  run unshare --mount bash -ec "mount -t tmpfs dev $dev
+    cp -a /dev/{null,urandom,fd} $small $nameless $drive $dev
+    mkdir -p $dev/disk/by-id
+    ln -s $small $dev/disk/by-id/lvm-pv-uuid-1
+    ln -s $small $dev/disk/by-id/nvme-Small_1
+    ln -s $drive $dev/disk/by-id/nvme-Large_2
+    mount --bind $dev /dev
+    bash $SP_SOURCE/cmd/sp-setup.sh --dry-run test 127.0.0.1,$small,$drive,$nameless"
+  assert_success
+  large=/dev/disk/by-id/nvme-Large_2
+  assert_line "disks = [\"/dev/disk/by-id/nvme-Small_1\", \"$large-part1\", \"$large-part2\", \"$large-part3\", \"$nameless\"]"
+}
+
+@test "a server whose cpu does not exist says so" {
+  make_config
+  printf '[node.1.server.1]\ndisks = []\ncpu = 8191\n' >>"$SP_CONFIG"
+  run timeout 60 sp-serve
+  assert_failure 2
+  assert_output --partial "node.1.server.1.cpu: CPU 8191 does not exist"
+}
