@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "store/check.h"
 #include "store/log_page.h"
 #include "store/record_views.h"
 #include "store/slot_table.h"
@@ -143,8 +144,10 @@ struct Search : std::enable_shared_from_this<Search> {
       ++at;
       return next();
     }
-    if (region == 0 && position == 0)
+    if (region == 0 && position == 0) {
       rewrites.emplace(*disks->disks[at].store, store::announced_page_count(superblock));
+      take_open_page(superblock.layout);
+    }
     const uint64_t size = std::min(chunk_bytes, regions[region].bytes - position);
     disks->disks[at].store->device().read(
         regions[region].offset + position, chunk.mutable_bytes().first(size),
@@ -155,6 +158,13 @@ struct Search : std::enable_shared_from_this<Search> {
           self->position += size;
           self->next();
         });
+  }
+
+  // The newest writes are in a cap, not in the ring.
+  void take_open_page(const disk::Layout& layout) {
+    store::RecordCursor cursor(store::log_position_of(*disks->disks[at].store).open_records,
+                               {disk::slot_count(layout), disk::table_page_count(layout)});
+    for (store::Record record; cursor.next(record);) take_record(record);
   }
 
   void take_page(Bytes page, std::optional<uint32_t> first_page, uint64_t within) {

@@ -1,5 +1,6 @@
 #include "disk/superblock.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstring>
 #include <memory>
@@ -133,7 +134,15 @@ void read_superblock_copies(io::Disk& disk, Callback<void(Result<SuperblockCopie
 
 Result<Superblock> choose_superblock(const SuperblockCopies& copies, uint64_t device_bytes) {
   const auto& [first, last] = copies;
-  if (first.ok() && last.ok() && encode_superblock(*first) != encode_superblock(*last)) {
+  // They differ in the minor version while the format is being raised. The higher one counts.
+  const uint16_t minor =
+      std::max(first.ok() ? first->minor : uint16_t{0}, last.ok() ? last->minor : uint16_t{0});
+  const auto raised = [minor](Superblock copy) {
+    copy.minor = minor;
+    return copy;
+  };
+  if (first.ok() && last.ok() &&
+      encode_superblock(raised(*first)) != encode_superblock(raised(*last))) {
     SP_PROBE(disk_superblocks_differ);
     return Error(
         Code::damaged,
@@ -149,7 +158,7 @@ Result<Superblock> choose_superblock(const SuperblockCopies& copies, uint64_t de
     return std::move(error).with("neither copy of the superblock can be used");
   }
   if (!first.ok() || !last.ok()) SP_PROBE(disk_superblock_from_other_copy);
-  Superblock superblock = first.ok() ? *first : *last;
+  Superblock superblock = raised(first.ok() ? *first : *last);
   if (superblock.layout.device_bytes > device_bytes)
     return Error(Code::damaged, "the device has " + format_size(device_bytes) + " but had " +
                                     format_size(superblock.layout.device_bytes) +

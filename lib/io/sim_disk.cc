@@ -18,6 +18,7 @@ namespace {
 class SimDisk;
 using Kind = SimDisks::Kind;
 constexpr int64_t lie_fresh_ns = 100'000'000;
+constexpr int64_t durable_lie_fresh_ns = 200'000'000;
 
 struct Operation {
   SimDisks::Medium* medium = nullptr;
@@ -75,6 +76,8 @@ struct SimDisks::Medium {
   int64_t lied_ns = 0;
   uint64_t lied_order = 0;
   bool flushed_since = false;
+  int64_t first_durable_ns = -1;      // of the durable writes since
+  uint64_t proof_after = UINT64_MAX;  // a durable write of a later order ends the lie
   bool forgot = false;
 
   void lied(Lie kind, int64_t now_ns, uint64_t order) {
@@ -82,6 +85,17 @@ struct SimDisks::Medium {
     lied_ns = now_ns;
     lied_order = order;
     flushed_since = false;
+    first_durable_ns = -1;
+    proof_after = UINT64_MAX;
+  }
+  // A user of durable writes may keep its newest ones apart for a while, and rely on the one before
+  // them to find them.
+  void written_durably(const Operation& write, int64_t now_ns, uint64_t order) {
+    if (lie == Lie::none || write.order <= lied_order) return;
+    if (first_durable_ns < 0) first_durable_ns = now_ns;
+    if (lie == Lie::flush || write.order > proof_after) lie = Lie::none;
+    if (now_ns - first_durable_ns >= durable_lie_fresh_ns)
+      proof_after = std::min(proof_after, order);
   }
   void flushed(const Operation& flush, int64_t now_ns, uint64_t order) {
     if (lie == Lie::none || flush.order <= lied_order) return;
@@ -442,7 +456,7 @@ void SimDisks::State::write_durably(Operation& operation) {
   }
   if (medium.lie == Medium::Lie::flush) medium.content.make_durable(operation.mark);
   medium.content.write_durable(std::move(operation.data));
-  medium.flushed(operation, core.now_ns(), order);
+  medium.written_durably(operation, core.now_ns(), order);
 }
 
 uint64_t SimDisks::State::elsewhere(const Medium& medium, uint64_t size) {

@@ -58,7 +58,8 @@ class SimDisks {
   bool harmed(const std::string& path, uint64_t offset, uint64_t size) const;
   bool harmed(const std::string& path) const;
   // A write or flush that the disk lied about, or is going to, may be the newest of its user: until
-  // two more flushes have come through, one of them at least 100 ms later.
+  // two more flushes have come through, one of them at least 100 ms later; or durable writes
+  // for 200 ms, and one more.
   bool may_have_lied(const std::string& path) const;
   // Its user ended while a lie was fresh: what it acknowledged last may be gone without a trace.
   // Until it is wiped.

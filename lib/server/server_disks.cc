@@ -19,6 +19,8 @@ struct Opening {
   std::unique_ptr<io::Disk> disk;
 };
 
+// From here on no program of this cluster is too old for such a disk.
+constexpr uint32_t level_of_disk_format_3 = 9;
 constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
 
 void open_store(io::Host& host, const std::shared_ptr<Opening>& work) {
@@ -175,6 +177,8 @@ void ServerImpl::check_disks() {
         it = primaries_.erase(it);
       }
     }
+    if (!disk->failed && context_.map().cluster.feature_level >= level_of_disk_format_3)
+      disk->store->raise_format();
     if (disk->failed && !failure_known(*disk) && !disk->failure_in_flight) tell_failure(*disk);
   }
   // Registered again as it was, after a connection was lost, it would be up again.

@@ -59,7 +59,12 @@ void Cluster::add_nodes() {
     node.voting = i < voters || i >= first_spare;
     node.belongs = i < first_spare;
     node.beacon.host = &world.add_host("beacon." + std::to_string(node.id), node.ip);
-    if ((setup.older >> i & 1) != 0) node.beacon.versions = older_version;
+    if ((setup.older >> i & 1) != 0) {
+      node.beacon.versions = older_version;
+      // Their disks are raised with the feature level; the others stay as they are.
+      if (setup.older_disks_can_be_raised)
+        node.beacon.versions.disk_minor_newest = disk::index_minor_least;
+    }
     if (i < setup.storage_nodes || i >= first_spare) add_server(node);
     const bool clients_here =
         setup.clients_on_storage ? i < setup.client_nodes : i >= voters && i < first_spare;

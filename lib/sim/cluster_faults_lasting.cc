@@ -258,7 +258,11 @@ void ClusterFaults::damage_superblock(const Draws& draws) {
   const uint64_t at = draws->below(2) == 0 ? 0 : second;
   if (!is_untouched(slot)) return;
   if (!differ) {
-    if (!disks.harmed(slot.path(), second - at, limits::block_bytes))
+    // A crash may have torn the other one while the format was raised.
+    Buffer other = Buffer::allocate(limits::block_bytes);
+    disks.peek(slot.path(), second - at, other.mutable_bytes());
+    if (!disks.harmed(slot.path(), second - at, limits::block_bytes) &&
+        disk::decode_superblock(other.bytes()).ok())
       disks.corrupt(slot.path(), at, 512);
     return;
   }

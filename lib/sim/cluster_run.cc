@@ -70,6 +70,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.keep_deleted = seconds(knobs.number(Knob::trash_s));
   setup.spare_nodes = std::min(knobs.number(Knob::spares), others);
   setup.older = older_nodes(options.seed, knobs.number(Knob::older));
+  setup.older_disks_can_be_raised = mix64(options.seed ^ 0xd15cu) % 3 != 0;
   setup.volumes = knobs.number(Knob::volumes);
   setup.clients_per_node = std::max(knobs.number(Knob::clients),
                                     (setup.volumes + setup.client_nodes - 1) / setup.client_nodes);

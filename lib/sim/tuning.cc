@@ -50,6 +50,9 @@ void draw_store(const Draw& draw, store::Options& store) {
   draw.one_of("store.removal_blocks", store.removal_blocks_max, {1u, 40u});
   draw.one_of("store.home_batch", store.home_batch_pages, {1u, 2u});
   draw.one_of("store.index_turn", store.index_turn_objects, {1u, 3u});
+  draw.one_of("store.discard_stretch", store.discard_stretch_slots, {4u, 32u});
+  draw.one_of<io::Duration>("store.discard", store.discard_delay,
+                            {milliseconds(30), milliseconds(500)});
   draw.one_of<io::Duration>("store.lazy", store.lazy_delay, {milliseconds(2), milliseconds(200)});
 }
 

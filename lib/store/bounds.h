@@ -7,14 +7,26 @@ namespace sp::store {
 
 constexpr uint32_t round_pages_max = 64;     // log pages of one round; fewer where the log is small
 constexpr uint32_t round_blocks_max = 2048;  // calls are taken into a round until it has so many
+constexpr uint32_t capped_blocks_max = 16;   // a round with more is sealed
+constexpr uint32_t capped_calls_max = 32;
+// A round of more commands is written to the cache of a drive that has one, and flushed.
+constexpr uint32_t durable_commands_max = 2;
+// Free space is discarded in aligned pieces of 1 MiB, after one to two times this delay.
+constexpr uint32_t discard_stretch_slots = 256;
+constexpr auto discard_delay = std::chrono::minutes(30);
 // Blocks that a set or volume which is removed loses with each round; an object counts as some
 // more.
 constexpr uint32_t removal_blocks_max = 16384;
 // Until decisions, and the proof that the last round was whole, are written when nothing else is.
 constexpr auto lazy_delay = std::chrono::milliseconds(20);
-constexpr uint32_t home_batch_pages = 256;  // table pages written home at a time
-// Objects that a saved index is told of in one turn, as long as they fill no device write.
-constexpr uint32_t index_turn_objects = 4096;
+constexpr uint32_t home_batch_pages = 256;  // table pages written home at a time, at the most
+// Upkeep of the log goes in small pieces, so that no call waits long for it, unless it falls
+// behind: table pages in one turn beside those that keep up with the writes, and log pages in one
+// round.
+constexpr uint32_t gentle_home_pages = 8;
+constexpr uint32_t gentle_reclaim_pages = 8;
+// Objects that a saved index is told of in one turn, as long as they fill no chunk.
+constexpr uint32_t index_turn_objects = 256;
 // Slot table entries in memory, where the table has more; about 2 GiB of data take 16 MiB.
 constexpr uint64_t table_bytes_max = 64ull << 20;
 constexpr size_t relief_pages_max = 4096;  // written home at a time to make room for others

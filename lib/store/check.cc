@@ -312,6 +312,10 @@ void check(io::Host& host, std::unique_ptr<io::Disk> disk, const CheckOptions& o
   std::make_shared<Checker>(host, std::move(disk), options, std::move(done))->run();
 }
 
+const LogPosition& log_position_of(const Store& store) {
+  return static_cast<const StoreImpl&>(store).log_position();
+}
+
 std::optional<Location> locate(const Store& store, ObjectId id, uint16_t block) {
   const auto& impl = static_cast<const StoreImpl&>(store);
   const State& state = impl.state();

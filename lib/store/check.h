@@ -11,6 +11,7 @@
 
 #include "disk/superblock.h"
 #include "io/host.h"
+#include "store/log_page.h"
 #include "store/store.h"
 
 namespace sp::store {
@@ -86,6 +87,9 @@ struct BlockName {
 };
 // "VOLUME:OBJECT:BLOCK", decimal. Code::invalid.
 Result<BlockName> parse_block_name(std::string_view text);
+
+// Of a store made by Store::open: how its log ended then.
+const LogPosition& log_position_of(const Store& store);
 
 // Where the decided content of a block lies; nullopt when the block holds none. For a store made by
 // Store::open.

@@ -215,7 +215,7 @@ void IndexSaver::sweep() {
     }
     auto& objects = set->second.objects;
     for (auto it = objects.lower_bound(sweep_object_); it != objects.end(); ++it) {
-      if (told++ == turn_objects_ || index_.chunks - chunks_before >= piece_chunks || full_) {
+      if (told++ == turn_objects_ || index_.chunks != chunks_before || full_) {
         sweep_object_ = it->first;
         return;
       }
@@ -261,7 +261,7 @@ void IndexSaver::go_on() {
     return;
   }
   turn_posted_ = true;
-  host_.reactor.post([this, alive = alive_] {
+  host_.reactor.post_last([this, alive = alive_] {
     if (!*alive) return;
     turn_posted_ = false;
     go_on();

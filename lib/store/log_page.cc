@@ -25,7 +25,9 @@ bool place_possible(const LogPageHeader& header) {
 bool possible(const LogPageHeader& header) {
   return place_possible(header) && header.round_pages != 0 &&
          header.lsn - header.round_first < header.round_pages && header.tail_lsn != 0 &&
-         header.tail_lsn <= header.lsn && header.record_bytes <= log_payload_bytes;
+         header.tail_lsn <= header.lsn && header.record_bytes <= log_payload_bytes &&
+         header.settled == settled_bytes(header) &&
+         (header.settled == 0 || header.lsn == header.round_first);
 }
 
 bool of_this_disk(const LogPageHeader& header, const disk::Superblock& superblock) {
@@ -33,12 +35,9 @@ bool of_this_disk(const LogPageHeader& header, const disk::Superblock& superbloc
          header.uuid == superblock.uuid;
 }
 
-}  // namespace
-
-void seal_log_page(MutableBytes page, const disk::Superblock& superblock, LogPageHeader header) {
+void seal_page(MutableBytes page, const disk::Superblock& superblock, LogPageHeader header) {
   SP_ASSERT_OP(page.size(), ==, page_bytes);
   SP_ASSERT_OP(header.record_bytes, <=, log_payload_bytes);
-  header.magic = log_page_magic;
   header.cluster = superblock.cluster;
   header.uuid = superblock.uuid;
   header.crc = 0;
@@ -47,6 +46,35 @@ void seal_log_page(MutableBytes page, const disk::Superblock& superblock, LogPag
               log_payload_bytes - header.record_bytes);
   header.crc = page_crc(page);
   std::memcpy(page.data(), &header, sizeof header);
+}
+
+}  // namespace
+
+void seal_log_page(MutableBytes page, const disk::Superblock& superblock, LogPageHeader header) {
+  header.magic = log_page_magic;
+  seal_page(page, superblock, header);
+}
+
+void seal_cap(MutableBytes page, const disk::Superblock& superblock, LogPageHeader header,
+              uint64_t nonce) {
+  SP_ASSERT_OP(header.record_bytes, <=, cap_records_max);
+  header.magic = cap_magic;
+  header.round_first = nonce;
+  seal_page(page, superblock, header);
+}
+
+std::optional<FoundCap> open_cap(Bytes page, const disk::Superblock& superblock, uint64_t nonce) {
+  const auto header = load<LogPageHeader>(page);
+  if (header.magic != cap_magic || header.cluster != superblock.cluster ||
+      header.uuid != superblock.uuid || header.round_first != nonce)
+    return std::nullopt;
+  return FoundCap{header, header.crc == page_crc(page) && header.record_bytes <= cap_records_max};
+}
+
+uint32_t settled_bytes(const LogPageHeader& header) {
+  const bool is_possible = header.settled <= header.record_bytes &&
+                           header.settled <= cap_records_max && header.settled % 8 == 0;
+  return is_possible ? header.settled : 0;
 }
 
 Result<LogPageHeader> open_log_page(Bytes page, const disk::Superblock& superblock) {

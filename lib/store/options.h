@@ -29,6 +29,13 @@ struct Stats {
   uint64_t calls_open = 0;            // reads and changes that have not completed
 };
 
+// Since the disk was opened.
+struct WriteCounts {
+  uint64_t rounds = 0;
+  uint64_t rounds_of_one_command = 0;
+  uint64_t bytes_discarded = 0;  // of free space
+};
+
 struct Options {
   bool verify_only = false;  // open read-only: nothing is written, not even recovery
                              // (sp-disk-check); what is decided then is seen, and not remembered
@@ -41,6 +48,8 @@ struct Options {
   uint32_t home_batch_pages = store::home_batch_pages;
   uint32_t index_turn_objects = store::index_turn_objects;
   io::Duration lazy_delay = store::lazy_delay;
+  uint32_t discard_stretch_slots = store::discard_stretch_slots;
+  io::Duration discard_delay = store::discard_delay;
   uint16_t disk_minor_newest = Versions().disk_minor_newest;
   // Of slot table entries in memory; as large as the administrator says (sp.toml, table_memory).
   uint64_t table_bytes_max = store::table_bytes_max;

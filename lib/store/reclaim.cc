@@ -36,7 +36,13 @@ void StoreImpl::consider_reclaim() {
   want_round_ = true;  // also when there is nothing to say again
 }
 
+bool StoreImpl::is_reclaim_urgent() const {
+  return log_used() > log_pages_ * 3 / 4 || !checkpoints_active_.empty();
+}
+
 bool StoreImpl::collect(uint32_t pages_limit) {
+  if (!is_reclaim_urgent())
+    pages_limit = std::min(pages_limit, builder_.pages() + gentle_reclaim_pages);
   return collect_sets(pages_limit) && collect_tombstones(pages_limit) && collect_homes(pages_limit);
 }
 
@@ -217,7 +223,8 @@ void StoreImpl::reclaim_after_round(uint64_t published_tail) {
     std::sort(reclaim_pages_.begin(), reclaim_pages_.end());
     reclaim_ = Reclaim::homes;
     reclaim_at_ = 0;
-    write_homes();
+    blocks_since_homes_ = 0;
+    write_homes_soon();
   } else if (reclaim_ == Reclaim::publishing && published_tail >= reclaim_target_) {
     reclaim_ = Reclaim::idle;
     std::vector<Done> finished = std::move(checkpoints_active_);
@@ -229,9 +236,21 @@ void StoreImpl::reclaim_after_round(uint64_t published_tail) {
   }
 }
 
+// One batch a turn, after the calls of that turn. Each block that was written may have changed a
+// page, and the batch makes up for that.
+void StoreImpl::write_homes_soon() {
+  host_.reactor.post_last([this, alive = alive_] {
+    if (!*alive || failure_) return;
+    const uint64_t gentle = gentle_home_pages + std::exchange(blocks_since_homes_, 0);
+    home_batch_ =
+        std::min<uint64_t>(options_.home_batch_pages, is_reclaim_urgent() ? UINT64_MAX : gentle);
+    write_homes();
+  });
+}
+
 void StoreImpl::write_homes() {
   SlotTable& table = state_.table();
-  const size_t end = std::min(reclaim_pages_.size(), reclaim_at_ + options_.home_batch_pages);
+  const size_t end = std::min(reclaim_pages_.size(), reclaim_at_ + home_batch_);
   const auto step = [this](Status status) { homes_step(std::move(status)); };
   if (reclaim_at_ == end) {
     reclaim_flushing_ = true;
@@ -286,7 +305,7 @@ void StoreImpl::homes_step(Status status) {
     return;
   }
   if (!reclaim_flushing_) {
-    if (--reclaim_outstanding_ == 0) write_homes();
+    if (--reclaim_outstanding_ == 0) write_homes_soon();
     return;
   }
   reclaim_flushing_ = false;

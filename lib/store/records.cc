@@ -63,6 +63,16 @@ bool operations_valid(const Record& record) {
          record.body.size() == sizeof(SetVersionBody) + head.count * sizeof(OperationEntry);
 }
 
+bool lanes_valid(const Record& record, const Bounds& bounds) {
+  if (record.body.size() != sizeof(LanesBody)) return false;
+  const auto body = record.head<LanesBody>();
+  for (size_t i = 0; i < 2; i++)
+    if (body.slots[i] > lane_slots_max ||
+        uint64_t{body.first_slot[i]} + body.slots[i] > bounds.slots)
+      return false;
+  return true;
+}
+
 }  // namespace
 
 bool is_valid(const Record& record, const Bounds& bounds) {
@@ -82,6 +92,7 @@ bool is_valid(const Record& record, const Bounds& bounds) {
     case RecordKind::operations: return operations_valid(record);
     case RecordKind::opened: return record.body.size() == sizeof(OpenedBody);
     case RecordKind::index: return record.body.size() == sizeof(IndexBody);
+    case RecordKind::lanes: return lanes_valid(record, bounds);
   }
   return false;
 }

@@ -30,6 +30,7 @@ enum class RecordKind : uint8_t {
   operations = 13,  // SetVersionBody, then OperationEntry...: client operations, said again
   opened = 14,      // OpenedBody: a session begins; what the one before left torn is void
   index = 15,       // IndexBody: this saved index is on the device, whole
+  lanes = 16,       // LanesBody: where the caps of the next page may lie
 };
 constexpr uint8_t flag_relogged = 1;  // of a write: said again, its data are long on the disk
 // Of recovered: no copy had the content of these blocks. What is in their slots proves nothing of
@@ -139,6 +140,20 @@ struct IndexBody {
   uint32_t reserved;
 };
 static_assert(sizeof(IndexBody) == 24);
+
+struct LanesBody {
+  uint64_t nonce;  // drawn for each round: so no client can write a block that passes for a cap
+  uint32_t first_slot[2];
+  uint16_t slots[2];
+  uint32_t reserved;
+};
+static_assert(sizeof(LanesBody) == 24);
+constexpr uint32_t lane_slots_max = 1008;
+
+// All other records stand in sealed rounds only.
+constexpr bool may_be_capped(RecordKind kind, uint8_t flags) {
+  return (kind == RecordKind::write || kind == RecordKind::decide) && flags == 0;
+}
 
 constexpr size_t padded(size_t bytes) { return (bytes + 7) / 8 * 8; }
 constexpr size_t write_record_bytes(size_t blocks) {

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "base/probe.h"
+#include "disk/rewrite_superblocks.h"
 #include "store/needs.h"
 #include "store/record_views.h"
 #include "store/salvage.h"
@@ -47,34 +48,37 @@ uint64_t Recovery::page_offset(uint64_t lsn) const {
 }
 
 void Recovery::run() {
-  disk::read_superblock(
-      host_, *disk_, [self = shared_from_this()](Result<disk::Superblock> superblock) {
-        if (!superblock.ok()) {
-          self->fail(std::move(superblock).error());
-          return;
-        }
-        if (Status known = disk::check_minor(*superblock, self->options_.disk_minor_newest);
-            !known.ok()) {
-          self->fail(std::move(known).error());
-          return;
-        }
-        self->superblock_ = *superblock;
-        const disk::Layout& layout = superblock->layout;
-        self->bounds_ = {disk::slot_count(layout), announced_page_count(*superblock)};
-        self->table_at_ = static_cast<uint32_t>(disk::table_page_count(layout));
-        self->table_end_ = announced_page_count(*superblock);
-        self->pages_.resize(disk::log_page_count(layout));
-        self->claimed_.resize(self->bounds_.slots);
-        self->homes_.resize(self->bounds_.table_pages);
-        self->chunk_ = Buffer::allocate(chunk_bytes);
-        const auto group = std::min<uint64_t>(group_pages, self->bounds_.table_pages);
-        self->even_homes_ = Buffer::allocate(size_t{group} * page_bytes);
-        self->odd_homes_ = Buffer::allocate(size_t{group} * page_bytes);
-        self->device_ = self->disk_.get();
-        self->store_ = std::make_unique<StoreImpl>(self->host_, std::move(self->disk_), *superblock,
-                                                   self->options_);
-        self->scan_log();
-      });
+  disk::read_superblock_copies(*disk_,
+                               [self = shared_from_this()](Result<disk::SuperblockCopies> copies) {
+                                 if (!copies.ok()) return self->fail(std::move(copies).error());
+                                 self->take_superblock(*copies);
+                               });
+}
+
+void Recovery::take_superblock(const disk::SuperblockCopies& copies) {
+  auto superblock = disk::choose_superblock(copies, disk_->size_bytes());
+  if (!superblock.ok()) return fail(std::move(superblock).error());
+  if (Status known = disk::check_minor(*superblock, options_.disk_minor_newest); !known.ok())
+    return fail(std::move(known).error());
+  superblock_ = *superblock;
+  if (!copies.first.ok() || !copies.last.ok())
+    superblocks_ = Superblocks::one_broken;
+  else if (copies.first->minor != copies.last->minor)
+    superblocks_ = Superblocks::one_older;
+  const disk::Layout& layout = superblock_.layout;
+  bounds_ = {disk::slot_count(layout), announced_page_count(superblock_)};
+  table_at_ = static_cast<uint32_t>(disk::table_page_count(layout));
+  table_end_ = announced_page_count(superblock_);
+  pages_.resize(disk::log_page_count(layout));
+  claimed_.resize(bounds_.slots);
+  homes_.resize(bounds_.table_pages);
+  chunk_ = Buffer::allocate(chunk_bytes);
+  const auto group = std::min<uint64_t>(group_pages, bounds_.table_pages);
+  even_homes_ = Buffer::allocate(size_t{group} * page_bytes);
+  odd_homes_ = Buffer::allocate(size_t{group} * page_bytes);
+  device_ = disk_.get();
+  store_ = std::make_unique<StoreImpl>(host_, std::move(disk_), superblock_, options_);
+  scan_log();
 }
 
 void Recovery::read_range(uint64_t offset, uint64_t size,
@@ -115,13 +119,15 @@ void Recovery::scan_log() {
       if (!header.ok()) {
         const auto broken = broken_log_page(page, superblock_);
         if (broken && broken->lsn % pages_.size() == position)
-          broken_.push_back({broken->lsn, broken->stable_lsn, broken->session});
+          broken_.push_back(
+              {broken->lsn, broken->stable_lsn, broken->session, settled_bytes(*broken)});
         foreign_ = foreign_ || is_foreign_log_page(page, superblock_);
         continue;
       }
       if (header->lsn % pages_.size() != position) continue;
       pages_[position] = {header->lsn,     header->round_first,      header->tail_lsn,
-                          header->session, header->previous_session, header->round_pages};
+                          header->session, header->previous_session, header->round_pages,
+                          header->settled};
     }
     return {};
   };
@@ -169,23 +175,42 @@ void Recovery::choose_round() {
   if (proven) {
     SP_PROBE(store_round_proven_by_torn_one);
     void_lsn_ = last_.round_first + last_.round_pages;
-    accept_round();
-    return;
   }
+  round_proven_ = proven;
+  read_round();
+}
+
+// What the newest sealed round has placed, and where the caps behind it may be.
+void Recovery::read_round() {
   expected_.clear();
-  const auto visit = [this](const Record& record, uint64_t) -> Status {
-    if ((record.flags & flag_relogged) == 0)
-      for_each_placed(record, [this](uint32_t slot, uint64_t crc) {
-        expected_.push_back({slot, crc});
-      });
+  lanes_.reset();
+  const auto visit = [this, passed = size_t{0}](const Record& record,
+                                                uint64_t lsn) mutable -> Status {
+    if (lsn != last_.round_first || passed >= at(lsn).settled ||
+        SP_PLANTED_BUG(store_verifies_settled_records))
+      expect_data_of(record);
+    passed += record_bytes({record.body});
+    if (record.kind != RecordKind::lanes) return {};
+    if (!has_caps(superblock_)) return unknown_record(lsn);
+    lanes_ = record.head<LanesBody>();
     return {};
   };
   read_records(last_.round_first, last_.round_first + last_.round_pages - 1, visit,
-               &Recovery::verify_data);
+               &Recovery::search_caps);
+}
+
+void Recovery::expect_data_of(const Record& record) {
+  if ((record.flags & flag_relogged) != 0) return;
+  for_each_placed(record, [this](uint32_t slot, uint64_t crc) {
+    expected_.push_back({slot, crc});
+  });
 }
 
 // No later page proves that the newest round was whole: its data have to.
-void Recovery::verify_data() {
+void Recovery::verify_data(Next whole, Next torn) {
+  data_whole_ = whole;
+  data_torn_ = torn;
+  unreadable_ = false;
   std::sort(expected_.begin(), expected_.end(),
             [](const Expected& a, const Expected& b) { return a.slot < b.slot; });
   expected_at_ = 0;
@@ -198,7 +223,7 @@ void Recovery::verify_data_step(Status status) {
     return;
   }
   if (expected_at_ == expected_.size()) {
-    accept_round();
+    (this->*data_whole_)();
     return;
   }
   size_t count = 1;
@@ -217,7 +242,7 @@ void Recovery::verify_data_step(Status status) {
                             self->expected_[self->expected_at_ + i].crc ||
                         SP_PLANTED_BUG(store_takes_torn_round))
                       continue;
-                    self->round_is_void();
+                    (self.get()->*self->data_torn_)();
                     return;
                   }
                   self->expected_at_ += count;
@@ -230,7 +255,7 @@ void Recovery::verify_data_step(Status status) {
 void Recovery::verify_unreadable(Status read) {
   if (std::exchange(unreadable_, true)) {
     SP_PROBE(store_round_torn_before_unreadable_sector);
-    return round_is_void();
+    return (this->*data_torn_)();
   }
   auto error = std::make_shared<Status>(std::move(read));
   reads_at_all(*device_, [self = shared_from_this(), error](bool reads) {
@@ -244,6 +269,9 @@ void Recovery::round_is_void() {
                  {{"disk", superblock_.disk}, {"lsn", last_.round_first}});
   const PageInfo torn = last_;
   void_lsn_ = torn.round_first;
+  void_page_.lsn = void_lsn_;
+  if (at(void_lsn_).lsn == void_lsn_ && at(void_lsn_).session == torn.session)
+    void_page_ = at(void_lsn_);
   if (torn.round_first == 1) {
     // The very first round of the disk.
     last_ = PageInfo{};
@@ -258,7 +286,8 @@ void Recovery::round_is_void() {
                  " is not what was written"));
     return;
   }
-  accept_round();
+  round_proven_ = true;
+  read_round();
 }
 
 void Recovery::accept_round() {
@@ -381,7 +410,7 @@ void Recovery::survey_log() {
     return {};
   };
   read_records(tail_, last_.round_first + last_.round_pages - 1, visit,
-               &Recovery::load_saved_index);
+               &Recovery::survey_open_page);
 }
 
 void Recovery::load_tables() {
@@ -540,6 +569,10 @@ void Recovery::replay() {
   }
   if (replay_.lsn == 0) replay_.lsn = saved_ ? saved_->body.lsn : tail_;
   const uint64_t end = last_.round_first + last_.round_pages;
+  if (replay_.lsn == end && open_page_) {
+    replay_.pages = open_page_.bytes();
+    return replay_step();
+  }
   if (replay_.lsn >= end) {
     finish();
     return;
@@ -614,9 +647,21 @@ void Recovery::finish() {
   // were told of it.
   device_->flush([self = shared_from_this()](Status status) {
     if (status.ok())
-      self->start();
+      self->finish_raising();
     else
       self->fail(std::move(status).error().with("opening the disk"));
+  });
+}
+
+// Nothing of format 1.3 may be written while a copy says 1.2. A broken copy, which a crash while
+// raising may have left, misleads nobody: the disk is opened also when it cannot be repaired.
+void Recovery::finish_raising() {
+  if (superblocks_ == Superblocks::equal || superblock_.minor < caps_minor_least ||
+      SP_PLANTED_BUG(store_leaves_disk_half_raised))
+    return start();
+  disk::rewrite_superblocks(*device_, superblock_, [self = shared_from_this()](Status status) {
+    if (status.ok() || self->superblocks_ == Superblocks::one_broken) return self->start();
+    self->fail(std::move(status).error().with("opening the disk"));
   });
 }
 
@@ -628,6 +673,10 @@ void Recovery::start() {
   position.saved_lsn = saved_lsn_ != 0 ? saved_lsn_ : tail_;
   position.saved_home = saved_home_;
   position.next_lsn = last_.lsn == 0 ? 1 : last_.round_first + last_.round_pages;
+  if (open_page_) {
+    const Bytes records = log_payload(open_page_.bytes(), load<LogPageHeader>(open_page_.bytes()));
+    position.open_records.assign(records.begin(), records.end());
+  }
   const auto started = [this](Status status) {
     if (!status.ok())
       fail(std::move(status).error().with("opening the disk"));

@@ -1,7 +1,8 @@
 // Recovery: from a formatted device to a running StoreImpl.
 //
-//   superblock -> all log pages -> the last whole round -> what the log says of slots and table
-//   pages -> bit pages -> table pages -> the log's records -> start
+//   superblock -> all log pages -> the last whole round -> the caps behind it (recovery_caps.cc)
+//   -> what the log says of slots and table pages -> bit pages -> table pages -> the log's records
+//   -> start
 //
 // Where the log names a saved index, that takes the place of the table pages, and the records are
 // replayed from there on (recovery_saved.cc). Whatever is wrong with it: the table tells all.
@@ -15,6 +16,7 @@
 #include <optional>
 #include <vector>
 
+#include "store/cap_search.h"
 #include "store/entry_batch.h"
 #include "store/needs.h"
 #include "store/saved_index.h"
@@ -37,6 +39,7 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
     uint32_t session = 0;
     uint32_t previous_session = 0;
     uint32_t round_pages = 0;
+    uint32_t settled = 0;
   };
   struct HomeExpected {
     uint64_t sequence = 0;  // 0: never written home
@@ -59,12 +62,22 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   Result<Bytes> payload_of(Bytes page, uint64_t lsn) const;
   Error unknown_record(uint64_t lsn) const;
 
+  void take_superblock(const disk::SuperblockCopies& copies);
   void scan_log();
   void choose_round();
   bool round_whole(const PageInfo& round) const;
   bool proven_by_broken_page(const PageInfo& round) const;
-  void verify_round();
-  void verify_data();
+  void read_round();
+  void expect_data_of(const Record& record);
+  void search_caps();
+  void search_next_place();
+  void judge_round();
+  void judge_caps();
+  void take_whole_cap();
+  void cut_cap();
+  void take_open_page(Bytes records);
+  void survey_open_page();
+  void verify_data(Next whole, Next torn);
   void verify_data_step(Status status);
   void verify_unreadable(Status read);
   void accept_round();
@@ -91,6 +104,7 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   void replay();
   void replay_step();
   void finish();
+  void finish_raising();
   void start();
 
   const PageInfo& at(uint64_t lsn) const { return pages_[lsn % pages_.size()]; }
@@ -107,12 +121,25 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   std::vector<PageInfo> pages_;
   struct BrokenPage {
     uint64_t lsn, stable_lsn;
-    uint32_t session;
+    uint32_t session, settled;
   };
   std::vector<BrokenPage> broken_;  // broken, but they say where they belong
   bool foreign_ = false;            // pages of another disk are there
   PageInfo last_;                   // the accepted round; lsn 0: the log is empty
   uint64_t void_lsn_ = 0;           // of the round that was torn; 0: none was
+  PageInfo void_page_;         // the first one of a void round; only its lsn where it is broken
+  bool round_proven_ = false;  // last_ is, by the ring
+  std::optional<LanesBody> lanes_;  // that last_ names
+  std::optional<CapSearch> caps_;
+  std::vector<std::pair<uint64_t, uint64_t>> cap_places_;  // still to be read: offset, bytes
+  Buffer open_page_;  // behind last_, if caps hold records of it
+  // A crash may have come between the two superblocks when the format was raised.
+  enum class Superblocks : uint8_t {
+    equal,
+    one_broken,
+    one_older
+  } superblocks_ = Superblocks::equal;
+  Next data_whole_ = nullptr, data_torn_ = nullptr;
   struct Expected {
     uint32_t slot;
     uint64_t crc;

@@ -9,8 +9,7 @@ namespace sp::store {
 
 namespace {
 
-constexpr uint32_t joined_blocks_max = 64;  // pieces are copied together up to here
-constexpr uint32_t copied_blocks_max = 16;  // larger pieces are written from where they lie
+constexpr size_t joined_bytes_max = 1 << 20;  // a write takes further pieces up to here
 
 bool aligned(const std::byte* at) {
   return reinterpret_cast<uintptr_t>(at) % Buffer::alignment == 0;
@@ -18,14 +17,30 @@ bool aligned(const std::byte* at) {
 
 }  // namespace
 
-RoundBuilder::RoundBuilder(uint32_t pages_max)
-    : pages_max_(pages_max), memory_(Buffer::zeroed(size_t{pages_max} * page_bytes)) {}
+RoundBuilder::RoundBuilder(uint32_t pages_max, uint64_t data_offset)
+    : pages_max_(pages_max),
+      data_offset_(data_offset),
+      memory_(Buffer::zeroed(size_t{pages_max} * page_bytes)) {}
 
 void RoundBuilder::begin(uint64_t first_lsn) {
   first_lsn_ = first_lsn;
   used_.clear();
+  if (settled_ > 0) used_.push_back(settled_);
+  to_be_written_ = false;
+  may_be_capped_ = true;
   pieces_.clear();
+  log_pieces_.clear();
 }
+
+void RoundBuilder::reopen(Bytes records) {
+  SP_ASSERT_OP(records.size(), <=, cap_records_max);
+  std::copy(records.begin(), records.end(), memory_.data() + sizeof(LogPageHeader));
+  settled_ = static_cast<uint32_t>(records.size());
+}
+
+void RoundBuilder::keep_open() { settled_ = used_[0]; }
+
+void RoundBuilder::close() { settled_ = 0; }
 
 uint32_t RoundBuilder::pages_with(size_t count, size_t bytes) const {
   if (count == 0) return pages();
@@ -43,7 +58,15 @@ uint64_t RoundBuilder::append(RecordKind kind, uint8_t flags, std::initializer_l
   const size_t at = size_t{pages() - 1} * page_bytes + sizeof(LogPageHeader) + used_.back();
   encode_record(memory_.mutable_bytes().subspan(at, size), kind, flags, parts);
   used_.back() += static_cast<uint32_t>(size);
+  to_be_written_ = true;
+  may_be_capped_ = may_be_capped_ && may_be_capped(kind, flags);
   return first_lsn_ + pages() - 1;
+}
+
+void RoundBuilder::write_anyway() {
+  if (used_.empty()) add_page();
+  to_be_written_ = true;
+  may_be_capped_ = false;
 }
 
 void RoundBuilder::add_page() {
@@ -62,12 +85,26 @@ void RoundBuilder::add_data(uint32_t slot, const std::byte* from) {
   pieces_.push_back({slot, 1, from});
 }
 
+bool RoundBuilder::fits_cap() const {
+  return may_be_capped_ && pages() == 1 && used_[0] <= cap_records_max;
+}
+
+Bytes RoundBuilder::cap(const disk::Superblock& superblock, LogPageHeader header, uint64_t nonce) {
+  header.lsn = first_lsn_;
+  header.round_pages = 1;
+  header.record_bytes = static_cast<uint16_t>(used_[0]);
+  header.settled = static_cast<uint16_t>(settled_);
+  seal_cap(memory_.mutable_bytes().first(page_bytes), superblock, header, nonce);
+  return page_bytes_at(0, 1);
+}
+
 void RoundBuilder::seal(const disk::Superblock& superblock, LogPageHeader header) {
   header.round_first = first_lsn_;
   header.round_pages = pages();
   for (uint32_t i = 0; i < pages(); i++) {
     header.lsn = first_lsn_ + i;
-    header.record_bytes = used_[i];
+    header.record_bytes = static_cast<uint16_t>(used_[i]);
+    header.settled = static_cast<uint16_t>(i == 0 ? settled_ : 0);
     seal_log_page(memory_.mutable_bytes().subspan(size_t{i} * page_bytes, page_bytes), superblock,
                   header);
   }
@@ -77,30 +114,30 @@ Bytes RoundBuilder::page_bytes_at(uint32_t index, uint32_t count) const {
   return memory_.bytes().subspan(size_t{index} * page_bytes, size_t{count} * page_bytes);
 }
 
-std::vector<RoundBuilder::DataWrite>& RoundBuilder::join_data(std::vector<Buffer>& staging) {
+void RoundBuilder::add_pages(uint64_t offset, Bytes pages) {
+  log_pieces_.emplace_back(offset, pages);
+}
+
+void RoundBuilder::gather(uint64_t offset, Bytes bytes) {
+  const bool joins = !writes_.empty() && offset == gathered_end_ &&
+                     writes_.back().piece_count < io::gather_pieces_max &&
+                     offset + bytes.size() - writes_.back().offset <= joined_bytes_max;
+  if (!joins) writes_.push_back({offset, static_cast<uint32_t>(gathered_.size()), 0});
+  writes_.back().piece_count++;
+  gathered_.push_back(bytes);
+  gathered_end_ = offset + bytes.size();
+}
+
+const std::vector<RoundBuilder::DeviceWrite>& RoundBuilder::join_writes(
+    std::vector<Buffer>& staging) {
   writes_.clear();
-  for (size_t i = 0; i < pieces_.size();) {
-    // Small pieces at adjacent slots become one device write.
-    uint32_t count = pieces_[i].count;
-    size_t end = i + 1;
-    while (end < pieces_.size() && pieces_[end].slot == pieces_[i].slot + count &&
-           pieces_[end].count <= copied_blocks_max && pieces_[i].count <= copied_blocks_max &&
-           count + pieces_[end].count <= joined_blocks_max)
-      count += pieces_[end++].count;
-    if (end == i + 1 && aligned(pieces_[i].from)) {
-      writes_.push_back({pieces_[i].slot, {pieces_[i].from, size_t{count} * page_bytes}});
-    } else {
-      Buffer joined = Buffer::allocate(size_t{count} * page_bytes);
-      std::byte* to = joined.data();
-      for (size_t k = i; k < end; k++) {
-        std::memcpy(to, pieces_[k].from, size_t{pieces_[k].count} * page_bytes);
-        to += size_t{pieces_[k].count} * page_bytes;
-      }
-      writes_.push_back({pieces_[i].slot, joined.bytes()});
-      staging.push_back(std::move(joined));
-    }
-    i = end;
+  gathered_.clear();
+  for (const DataPiece& piece : pieces_) {
+    Bytes bytes{piece.from, size_t{piece.count} * page_bytes};
+    if (!aligned(piece.from)) bytes = staging.emplace_back(Buffer::copy_of(bytes)).bytes();
+    gather(data_offset_ + uint64_t{piece.slot} * page_bytes, bytes);
   }
+  for (const auto& [offset, pages] : log_pieces_) gather(offset, pages);
   return writes_;
 }
 

@@ -1,4 +1,4 @@
-// Rounds of StoreImpl: forming them from the queue, writing them, and letting them take effect.
+// Rounds of StoreImpl: forming them from the queue, and letting them take effect.
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -60,6 +60,7 @@ void StoreImpl::wake() {
 
 void StoreImpl::pump() {
   if (round_active_ || failure_ || options_.verify_only || late_timer_.armed()) return;
+  if (raises_now()) return;
   consider_reclaim();
   if (queue_.empty() && removals_.empty() && !want_round_ && reclaim_ != Reclaim::logging) return;
   if (const uint32_t draw = SP_BUGGIFY(store_round_late, host_)) {
@@ -93,6 +94,7 @@ void StoreImpl::form_round() {
         "the log is full of state that cannot leave it: undecided writes, tombstones, operations"));
     return;
   }
+  round_capped_ = plan_cap();
   const uint32_t to_keep = pages_for_decides() + (removals_.empty() ? 0 : 1);
   const uint32_t kept = std::min(limit - 1, to_keep);
   const bool all_said = say_again(limit - kept);
@@ -125,9 +127,15 @@ void StoreImpl::form_round() {
     log_saved_index();
     std::swap(round_commits_, state_.commits());
   }
-  if (builder_.pages() == 0 && (want_round_ || !round_commits_.empty())) builder_.add_page();
+  // A checkpoint is of whole pages, so it needs the open one sealed.
+  const bool checkpoints =
+      builder_.has_open_records() &&
+      std::any_of(round_operations_.begin(), round_operations_.end(),
+                  [](const Operation* call) { return call->kind == Operation::Kind::checkpoint; });
+  if (want_round_ || checkpoints || (!builder_.is_to_be_written() && !round_commits_.empty()))
+    builder_.write_anyway();
   want_round_ = !all_said;
-  if (builder_.pages() == 0) {
+  if (!builder_.is_to_be_written()) {
     // Nothing to write: refused or dropped calls only, or all wait for reclaim or for reads.
     if (!round_operations_.empty()) {
       round_active_ = true;
@@ -180,7 +188,9 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
   if (table.free_count() < count) {
     // What was replaced becomes free when this round's decisions are durable and the readers are
     // gone.
-    if (!state_.commits().empty() || !releasing_.empty() || !removals_.empty()) {
+    if (lanes_.slots_held() > 0) want_round_ = true;  // sealing frees the slot of the cap
+    if (!state_.commits().empty() || !releasing_.empty() || !removals_.empty() ||
+        lanes_.slots_held() > 0 || discarder_.slots_held() > 0) {
       SP_PROBE(store_waits_for_freed_slots);
       return Taken::wait;
     }
@@ -190,7 +200,8 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
               "the disk has no free blocks: delete volumes, or move disk sets to other disks");
     return Taken::yes;
   }
-  for (size_t i = 0; i < count; i++) slots.push_back(*table.allocate());
+  for (size_t i = 0; i < count; i++)
+    slots.push_back(round_capped_ ? lanes_.allocate() : *table.allocate());
   return Taken::yes;
 }
 
@@ -459,64 +470,6 @@ void StoreImpl::log_decides() {
   forgets_pending_.clear();
 }
 
-void StoreImpl::submit_round() {
-  LogPageHeader header{};
-  header.session = session_;
-  header.previous_session = previous_session_;
-  header.stable_lsn = builder_.first_lsn();  // one round at a time: all before it are durable
-  header.tail_lsn = round_tail_;
-  builder_.seal(superblock_, header);
-  round_active_ = true;
-  round_flushing_ = false;
-  const auto step = [this, keeper = keeper_.lock()](Status status) {
-    round_step(std::move(status));
-  };
-  const auto& writes = builder_.join_data(staging_);
-  const uint64_t ring_at = builder_.first_lsn() % log_pages_;
-  const auto before_wrap =
-      static_cast<uint32_t>(std::min<uint64_t>(builder_.pages(), log_pages_ - ring_at));
-  const uint32_t after_wrap = builder_.pages() - before_wrap;
-  const bool wraps = after_wrap > 0 && !SP_PLANTED_BUG(store_counts_no_wrapped_write);
-  round_outstanding_ = static_cast<uint32_t>(writes.size()) + (wraps ? 2 : 1);
-  device_bytes_written_ += uint64_t{builder_.pages()} * page_bytes;
-  for (const RoundBuilder::DataWrite& write : writes) {
-    device_bytes_written_ += write.bytes.size();
-    disk_->write(state_.table().slot_offset(write.slot), write.bytes, step);
-  }
-  disk_->write(superblock_.layout.log_offset + ring_at * page_bytes,
-               builder_.page_bytes_at(0, before_wrap), step);
-  if (after_wrap == 0) return;
-  SP_PROBE(store_round_wraps);
-  disk_->write(superblock_.layout.log_offset, builder_.page_bytes_at(before_wrap, after_wrap),
-               step);
-}
-
-void StoreImpl::round_step(Status status) {
-  if (failure_) return;
-  if (!status.ok() && round_flushing_ && SP_PLANTED_BUG(store_repeats_failed_flush)) {
-    disk_->flush([this, keeper = keeper_.lock()](Status again) { round_step(std::move(again)); });
-    return;
-  }
-  const bool believed = round_flushing_ ? SP_PLANTED_BUG(store_believes_failed_flush)
-                                        : SP_PLANTED_BUG(store_believes_failed_write);
-  if (!status.ok() && !believed) {
-    fail(std::move(status).error().with(round_flushing_ ? "flushing the log"
-                                                        : "writing to the log or to blocks"));
-    return;
-  }
-  if (round_flushing_) {
-    settle_round();
-    return;
-  }
-  if (--round_outstanding_ > 0) return;
-  if (SP_PLANTED_BUG(store_acknowledges_unflushed)) {
-    settle_round();
-    return;
-  }
-  round_flushing_ = true;
-  disk_->flush([this, keeper = keeper_.lock()](Status flushed) { round_step(std::move(flushed)); });
-}
-
 bool StoreImpl::is_proven(uint32_t slot) const {
   return std::none_of(unproven_.begin(), unproven_.end(), [slot](const DataPiece& piece) {
     return slot >= piece.slot && slot - piece.slot < piece.count;
@@ -539,6 +492,7 @@ void StoreImpl::release_slots() {
   while (!releasing_.empty() && (!reads_.any_up_to(releasing_.front().read_number) ||
                                  SP_PLANTED_BUG(store_reuses_slots_being_read))) {
     state_.table().release(releasing_.front().slot);
+    discarder_.freed(releasing_.front().slot);
     releasing_.pop_front();
   }
 }
@@ -580,16 +534,26 @@ void StoreImpl::apply(Operation& operation) {
   }
 }
 
+void StoreImpl::advance_log() {
+  builder_.swap_pieces(unproven_);
+  lanes_.round_durable();
+  blocks_since_homes_ += round_blocks_;
+  if (round_capped_) return builder_.keep_open();
+  stable_tail_ = round_tail_;
+  previous_session_ = session_;
+  next_lsn_ += builder_.pages();
+  builder_.close();
+  // All that the timer was armed for is done; what this round owes is counted from here.
+  if (has_caps(superblock_)) lazy_timer_.cancel();
+}
+
 void StoreImpl::round_durable() {
-  const bool written = builder_.pages() > 0;  // else there were only calls that change nothing
-  if (written) {
-    stable_tail_ = round_tail_;
-    previous_session_ = session_;
-    next_lsn_ += builder_.pages();
-    builder_.swap_pieces(unproven_);
-  }
+  const bool written = builder_.is_to_be_written();  // else its calls change nothing
+  const bool sealed = written && !round_capped_;
+  // An open page has to be sealed, and one that held promises needs its proof then.
+  bool acknowledged = written && (round_capped_ || builder_.has_open_records());
+  if (written) advance_log();
   settle_commits();
-  bool acknowledged = false;
   for (Operation* operation : round_operations_) {
     acknowledged |= operation->effective;
     apply(*operation);
@@ -599,9 +563,11 @@ void StoreImpl::round_durable() {
   staging_.clear();
   round_active_ = false;
   // A round that promised something is followed by another one, which proves that it was whole.
-  if (acknowledged || !state_.commits().empty() || !decides_pending_.empty()) arm_lazy();
-  if (written) save_index_after_round();
-  if (written) reclaim_after_round(round_tail_);
+  if (acknowledged || !state_.commits().empty() || !decides_pending_.empty() ||
+      !forgets_pending_.empty())
+    arm_lazy();
+  if (sealed) save_index_after_round();
+  if (sealed) reclaim_after_round(round_tail_);
   const auto alive = alive_;
   std::vector<Operation*> finished = std::move(round_operations_);
   round_operations_.clear();
@@ -611,6 +577,7 @@ void StoreImpl::round_durable() {
   round_operations_.clear();
   if (started_) {
     keeper_.reset();
+    discarder_.start(*disk_);
     started_.call_once(Status{});
     if (!*alive) return;
   }
@@ -637,6 +604,7 @@ void StoreImpl::complete(std::vector<Operation*>& operations) {
 
 void StoreImpl::arm_lazy() {
   if (lazy_timer_.armed() || failure_) return;
+  lazy_since_ = host_.clock.now();
   lazy_timer_.arm(options_.lazy_delay, [this] {
     want_round_ = true;
     pump();
@@ -655,6 +623,7 @@ void StoreImpl::fail(Error error) {
   // What a disk has lost of itself says nothing of blocks, which other copies have.
   failure_ = error.code() == Code::damaged ? Error(Code::io, error.message()) : std::move(error);
   lazy_timer_.cancel();
+  discarder_.stop();
   host_.log.error("store failed: the disk has to be retired",
                   {{"disk", superblock_.disk}, {"error", failure_->message()}});
   // Memory of writes still on their way stays until the store is destroyed: operations are not

@@ -104,8 +104,7 @@ void SlotTable::clear(uint32_t slot, uint64_t lsn) {
   owned_.clear(slot);
 }
 
-std::optional<uint32_t> SlotTable::allocate() {
-  if (free_count_ == 0) return std::nullopt;
+uint32_t SlotTable::free_at_cursor() const {
   // The rest of the cursor's word, then the next word that has one, by the summary; at most one
   // lap.
   size_t word = cursor_ / 64;
@@ -121,12 +120,47 @@ std::optional<uint32_t> SlotTable::allocate() {
     word = at * 64 + static_cast<size_t>(std::countr_zero(words));
     bits = free_.word(word);
   }
-  const auto slot = static_cast<uint32_t>(word * 64 + static_cast<size_t>(std::countr_zero(bits)));
-  free_.clear(slot);
-  if (free_.word(word) == 0) summary_[word / 64] &= ~(uint64_t{1} << (word % 64));
-  free_count_--;
+  return static_cast<uint32_t>(word * 64 + static_cast<size_t>(std::countr_zero(bits)));
+}
+
+std::optional<uint32_t> SlotTable::allocate() {
+  if (free_count_ == 0) return std::nullopt;
+  const uint32_t slot = free_at_cursor();
+  take(slot);
   cursor_ = slot + 1;
   return slot;
+}
+
+void SlotTable::take(uint32_t slot) {
+  const bool was_free = free_.clear(slot);
+  SP_ASSERT(was_free);
+  const size_t word = slot / 64;
+  if (free_.word(word) == 0) summary_[word / 64] &= ~(uint64_t{1} << (word % 64));
+  free_count_--;
+}
+
+std::pair<uint32_t, uint32_t> SlotTable::pass(uint32_t count) {
+  if (free_count_ == 0) return {0, 0};
+  const uint32_t first = free_at_cursor();
+  cursor_ = first + std::min(count, slot_count_ - first);
+  return {first, cursor_};
+}
+
+uint32_t SlotTable::next_free(uint32_t from, uint32_t end) const {
+  for (uint64_t at = from; at < end; at = (at / 64 + 1) * 64) {
+    const uint64_t bits = free_.word(at / 64) >> (at % 64);
+    if (bits != 0)
+      return static_cast<uint32_t>(std::min<uint64_t>(at + std::countr_zero(bits), end));
+  }
+  return end;
+}
+
+bool SlotTable::all_free(uint32_t first, uint32_t end) const {
+  for (uint64_t at = first; at < end; at = (at / 64 + 1) * 64) {
+    const uint64_t in_use = ~free_.word(at / 64) >> (at % 64);
+    if (in_use != 0) return at + std::countr_zero(in_use) >= end;
+  }
+  return true;
 }
 
 void SlotTable::release(uint32_t slot) {

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -97,7 +98,13 @@ class SlotTable {
 
   // allocation. Successive calls give adjacent slots where the device allows.
   std::optional<uint32_t> allocate();
+  void take(uint32_t slot);  // this free one
   void release(uint32_t slot);
+  // The allocator goes past so many slots from its next free one on, without taking them: the first
+  // one and the end. Fewer at the end of the disk, none when nothing is free.
+  std::pair<uint32_t, uint32_t> pass(uint32_t count);
+  uint32_t next_free(uint32_t from, uint32_t end) const;  // `end`: there is none
+  bool all_free(uint32_t first, uint32_t end) const;
   uint32_t free_count() const { return free_count_; }
   bool is_free(uint32_t slot) const { return free_.test(slot); }
   void rebuild_free();  // after recovery: what has no owner is free
@@ -140,6 +147,7 @@ class SlotTable {
   uint64_t memory_bytes() const;
 
  private:
+  uint32_t free_at_cursor() const;
   uint64_t sequence(uint32_t page) const;
   void set_sequence(uint32_t page, uint64_t sequence);
   void put_entries(uint32_t page, MutableBytes out);

@@ -188,6 +188,7 @@ Status State::replay(const Record& record, uint64_t lsn) {
     }
     case RecordKind::homes:  // these two are taken up before the tables are read
     case RecordKind::index:
+    case RecordKind::lanes:
     case RecordKind::opened: break;
   }
   SP_CHECK(status);

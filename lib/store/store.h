@@ -190,6 +190,10 @@ class Store {
   // could be saved, because the index is too large or in the middle of something: then the next
   // opening takes longer.
   virtual void save_index(Done durable) = 0;
+  // Makes a disk of format 1.2 one of 1.3 soon, for good; others stay as they are. Calls go on.
+  virtual void raise_format() = 0;
+  virtual uint16_t format_minor() const = 0;
+  virtual WriteCounts write_counts() const = 0;
   virtual Space space() const = 0;  // at no cost; stats() looks at every set
   virtual Stats stats() const = 0;
   virtual std::optional<Error> failure() const = 0;

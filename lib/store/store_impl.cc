@@ -16,9 +16,12 @@ StoreImpl::StoreImpl(io::Host& host, std::unique_ptr<io::Disk> disk,
       loader_(host, superblock, state_.table()),
       log_pages_(disk::log_page_count(superblock.layout)),
       log_reserve_(log_pages_ / 8),
-      builder_(static_cast<uint32_t>(std::min<uint64_t>(options.round_pages_max, log_pages_ / 8))),
+      builder_(static_cast<uint32_t>(std::min<uint64_t>(options.round_pages_max, log_pages_ / 8)),
+               superblock.layout.data_offset),
+      lanes_(state_.table()),
       home_images_(Buffer::allocate(
           std::min<size_t>(options.home_batch_pages, state_.table().page_count()) * page_bytes)),
+      discarder_(host, state_.table(), options, [this] { pump(); }),
       saver_(host, superblock, state_, options),
       lazy_timer_(host.reactor),
       late_timer_(host.reactor),
@@ -56,6 +59,8 @@ void StoreImpl::start(const LogPosition& position, Done started,
     });
     return;
   }
+  // This round seals the open page. It places no data: they might fall on the cap.
+  if (!SP_PLANTED_BUG(store_opening_drops_open_page)) builder_.reopen(position.open_records);
   builder_.begin(next_lsn_);
   const OpenedBody body{host_.clock.wall_ms()};
   builder_.append(RecordKind::opened, 0, {struct_bytes(body)});
@@ -390,16 +395,20 @@ Stats StoreImpl::stats() const {
   Stats stats;
   stats.blocks_total = state_.table().slot_count();
   stats.blocks_used = state_.blocks_decided() + state_.blocks_undecided();
-  stats.blocks_free = state_.table().free_count();
+  stats.blocks_free = state_.table().free_count() + lanes_.slots_held() + discarder_.slots_held();
   stats.objects_total = object_limit();
   stats.objects_used = state_.objects_filled();
   stats.log_pages_total = log_pages_;
-  stats.memory_bytes = state_.memory_bytes() + saver_.memory_bytes() +
+  stats.memory_bytes = state_.memory_bytes() + saver_.memory_bytes() + discarder_.memory_bytes() +
                        (home_images_.size() + size_t{builder_.pages_max()} * page_bytes);
   stats.table_bytes = state_.table().pages().bytes();
   stats.device_bytes_written = device_bytes_written_ + saver_.bytes_written();
   stats.calls_open = operations_.size() - operations_free_.size() + reads_.open();
   return stats;
+}
+
+WriteCounts StoreImpl::write_counts() const {
+  return {rounds_, rounds_of_one_command_, discarder_.bytes_discarded()};
 }
 
 io::Disk& StoreImpl::device() {

@@ -2,14 +2,17 @@
 // the next. Effects on State happen when the round is durable, in the order of the calls. Reclaim,
 // in the background, frees the log: it says sticky state again, writes dirty table pages home, and
 // then moves the tail. What needs slot table entries that are not in memory waits for them
-// (waits.cc). More of it: rounds.cc, removals.cc, reads.cc, reclaim.cc, saving.cc.
+// (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc, reclaim.cc, saving.cc,
+// raising.cc.
 #pragma once
 #include <deque>
 #include <unordered_map>
 
 #include "io/host.h"
 #include "store/calls.h"
+#include "store/discarder.h"
 #include "store/index_saver.h"
+#include "store/lanes.h"
 #include "store/round.h"
 #include "store/shared_device.h"
 #include "store/store.h"
@@ -55,6 +58,9 @@ class StoreImpl final : public Store {
   uint64_t tombstone_bytes(SetId set) const override;
   void checkpoint(Done durable) override;
   void save_index(Done durable) override;
+  void raise_format() override;
+  uint16_t format_minor() const override { return superblock_.minor; }
+  WriteCounts write_counts() const override;
   Space space() const override;
   Stats stats() const override;
   std::optional<Error> failure() const override { return failure_; }
@@ -102,11 +108,14 @@ class StoreImpl final : public Store {
   bool say_again(uint32_t pages_limit);
   void log_write(const WriteRecord& record, uint8_t flags, std::span<const uint64_t> crcs,
                  std::span<const uint32_t> slots, uint64_t& lsn);
+  bool plan_cap(), is_seal_due() const;
+  void add_cap(const LogPageHeader&header), add_ring_pages(const LogPageHeader&header);
   void submit_round(), round_durable(), round_step(Status status);
+  void advance_log();
   void apply(Operation& operation);
   void complete(std::vector<Operation*>& operations);
   void settle_commits(), release_slots(), arm_lazy();
-  bool waits_for_removal(const Operation& operation) const, begin_removal(Operation& operation);
+  bool waits_for_removal(const Operation&operation) const, begin_removal(Operation&operation);
   void take_removal(uint32_t pages_limit, bool says_again);
   void apply_removal(const Operation& operation);
   void decided(SetId set), fail(Error error);
@@ -129,11 +138,16 @@ class StoreImpl final : public Store {
   bool collect_operations(SetId id, SetState& set, uint32_t pages_limit);
   bool anything_before(uint64_t lsn);
   void reclaim_after_round(uint64_t published_tail);
-  void write_homes(), homes_step(Status status);
+  bool is_reclaim_urgent() const;
+  void write_homes_soon(), write_homes(), homes_step(Status status);
 
   // saved index
   void log_saved_index(), save_index_after_round();
   void index_saved(Result<IndexBody> saved);
+
+  // format
+  bool raises_now();
+  void adopt_format_3();
 
   io::Host& host_;
   disk::Superblock superblock_;
@@ -158,6 +172,11 @@ class StoreImpl final : public Store {
   uint64_t blocks_queued_ = 0;  // of writes that have not completed
   RoundBuilder builder_;
   bool round_active_ = false, round_flushing_ = false, waking_ = false, want_round_ = false;
+  Lanes lanes_;
+  bool round_capped_ = false;    // while it is formed: as far as is known
+  bool round_by_flush_ = false;  // else by durable writes
+  uint64_t rounds_ = 0, rounds_of_one_command_ = 0;
+  io::Instant lazy_since_;                           // when lazy_timer_ was armed
   std::unordered_map<SetId, Version> round_newest_;  // of the prepares taken into it
   uint32_t round_outstanding_ = 0, round_blocks_ = 0, round_growth_ = 0;
   uint64_t round_tail_ = 0, device_bytes_written_ = 0;
@@ -185,11 +204,15 @@ class StoreImpl final : public Store {
   uint32_t homes_from_ = 0;              // table pages below it are among them, or need none
   size_t reclaim_at_ = 0, reclaim_outstanding_ = 0;
   bool reclaim_flushing_ = false, relief_ = false;  // relief: of the table's share of memory
+  uint64_t home_batch_ = 0, blocks_since_homes_ = 0;
   Buffer home_images_;
   bool step_begins_ = false;     // a reclaim whose first homes record is still to be logged
   bool homes_are_told_ = false;  // by flag_homes_before_done: one whole reclaim is behind
   std::vector<Done> checkpoints_waiting_, checkpoints_active_;
 
+  enum class Raise : uint8_t { no, wanted, writing };
+  Raise raise_ = Raise::no;
+  Discarder discarder_;
   IndexSaver saver_;
   SavedIndexes saved_;
   io::Timer lazy_timer_, late_timer_;  // late: of a round that the simulator holds back

@@ -81,6 +81,10 @@ struct BasicMedium {
   uint64_t stop_at = ~uint64_t{0};   // from this operation on nothing completes
   bool hold_reads = false;           // reads wait, and see what is there when they are let go
   std::deque<std::function<void()>> held_reads;
+  io::DiskTraits traits;
+  std::vector<std::pair<uint64_t, uint64_t>> discards;  // offset and size, where it wants them
+  bool hold_discards = false;                           // they take effect when they are let go
+  std::deque<std::function<void()>> held_discards;
   uint64_t fail_at = ~uint64_t{0}, fail_count = 1;  // operations that are refused with Code::io
   uint64_t unreadable_from = 0, unreadable_to = 0;  // reads that touch these bytes fail
 
@@ -123,6 +127,7 @@ class BasicDisk final : public io::Disk {
   ~BasicDisk() override { *alive_ = false; }
   uint64_t size_bytes() const override { return medium_.bytes.size(); }
   uint32_t alignment() const override { return 4096; }
+  io::DiskTraits traits() const override { return medium_.traits; }
 
   void read(uint64_t offset, MutableBytes into, io::DiskDone done) override {
     check(offset, into);
@@ -184,8 +189,16 @@ class BasicDisk final : public io::Disk {
     medium_.settle();
     finish(std::move(done), Status{});
   }
-  void discard(uint64_t, uint64_t, io::DiskDone done) override {
-    finish(std::move(done), Status{});
+  void discard(uint64_t offset, uint64_t size, io::DiskDone done) override {
+    if (!medium_.traits.wants_discards) return finish(std::move(done), Status{});
+    if (medium_.operations > medium_.stop_at) return;
+    medium_.discards.emplace_back(offset, size);
+    const auto work = [this, offset, size, kept = std::make_shared<io::DiskDone>(std::move(done))] {
+      copy_in(medium_.bytes, offset, std::vector<std::byte>(size));
+      finish(std::move(*kept), Status{});
+    };
+    if (medium_.hold_discards) return medium_.held_discards.push_back(work);
+    work();
   }
 
  private:

@@ -7,7 +7,6 @@
 
 #include "crash/explorer.h"
 #include "crash/store/crash_model.h"
-#include "crash/store/raising.h"
 #include "store/check.h"
 
 using namespace sp;
@@ -47,7 +46,7 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
     REQUIRE(rig.open().ok());
     Runner runner(rig, world);
     for (size_t i = 0; i + 1 < verbs.size(); i++) REQUIRE(runner.run(verbs[i]));
-    if (raised_) raise_at_rest(rig);
+    if (raised_) rig.raise_at_rest();
     medium.stop_at = medium.operations + stop;
     if (runner.run(verbs.back())) rig.settle();
     return medium.stopped();
@@ -138,6 +137,10 @@ Scene scene_of(const char* name, uint64_t slots, uint64_t index_chunks = 0) {
   return {name, StoreRig::formatted(small_layout(128, slots, index_chunks)), World{}};
 }
 
+Scene capped_scene_of(const char* name, uint64_t slots) {
+  return {name, StoreRig::formatted(with_caps(small_layout(128, slots))), World{}};
+}
+
 // Runs what a scene begins with, and leaves nothing in the cache.
 template <class Body>
 void prepare_scene(Scene& scene, Body&& body) {
@@ -155,7 +158,7 @@ void prepare_scene(Scene& scene, Body&& body) {
 }
 
 Scene new_disk() {
-  Scene scene = scene_of("new disk", 130);
+  Scene scene = capped_scene_of("new disk", 130);
   prepare_scene(scene, [](StoreRig&, Runner&) {});
   return scene;
 }
@@ -174,6 +177,23 @@ Scene used_disk() {
     for (int i = 0; i < 170; i++) {
       REQUIRE(runner.run(Verb::write_two));
       REQUIRE(runner.run(Verb::decide_both));
+    }
+  });
+  return scene;
+}
+
+// As used_disk, and a reclaim is due with the next sealed round or the one after it.
+Scene used_disk_with_caps() {
+  Scene scene = capped_scene_of("used disk with caps", 130);
+  prepare_scene(scene, [&scene](StoreRig& rig, Runner& runner) {
+    const auto reclaim_is_near = [&scene] {
+      const store::LogPageHeader newest = newest_page(scene.medium).header;
+      return newest.lsn > 128 && newest.lsn - newest.tail_lsn >= 60;
+    };
+    while (!reclaim_is_near()) {
+      REQUIRE(runner.run(Verb::write_two));
+      REQUIRE(runner.run(Verb::decide_both));
+      rig.settle();
     }
   });
   return scene;
@@ -204,8 +224,8 @@ Scene disk_at_end_of_log() {
 }
 
 // No room for growth; a few free slots are left for overwrites.
-Scene full_disk() {
-  Scene scene = scene_of("full disk", 130);
+Scene full_disk(bool capped) {
+  Scene scene = capped ? capped_scene_of("full disk with caps", 130) : scene_of("full disk", 130);
   prepare_scene(scene, [&scene](StoreRig& rig, Runner& runner) {
     REQUIRE(runner.run(Verb::write_two));
     REQUIRE(runner.run(Verb::decide_both));
@@ -226,7 +246,8 @@ Scene full_disk() {
 // The table names blocks that were replaced or discarded since, in the slots that come next. The
 // newest of these changes are in the log only, some before a saved index and some behind it.
 Scene disk_with_old_entries(const char* name, uint16_t minor) {
-  Scene scene{name, formatted_as(minor, small_layout(128, 130, chunks_with_bits)), World{}};
+  Scene scene{name, StoreRig::formatted(with_caps(small_layout(128, 130, chunks_with_bits)), minor),
+              World{}};
   scene.with_bits = true;
   prepare_scene(scene, [](StoreRig&, Runner& runner) {
     for (const Verb verb :
@@ -254,6 +275,7 @@ TEST_CASE(
 
 TEST_CASE("a disk whose log wraps while it crashes has what was acknowledged and nothing else") {
   run_scene(used_disk(), 2, 2, 8);
+  run_scene(used_disk_with_caps(), 12, 2, 16);
 }
 
 TEST_CASE(
@@ -263,7 +285,8 @@ TEST_CASE(
 }
 
 TEST_CASE("a full disk that crashes has what was acknowledged and nothing else") {
-  run_scene(full_disk(), 3, 2, 8);
+  run_scene(full_disk(false), 3, 2, 16);
+  run_scene(full_disk(true), 11, 2, 16);
 }
 
 // Decisions, an undecided write and a discard stand before, beside and behind what it tells.

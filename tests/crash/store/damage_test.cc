@@ -202,7 +202,9 @@ TEST_CASE("the offline check names only the block whose sector cannot be read") 
 TEST_CASE("both superblocks gone is no disk of ours; one of them is enough") {
   FakeMedium medium = used_disk();
   std::fill_n(medium.bytes.begin(), 4096, std::byte{0});
-  CHECK(verdict_of(medium) == Verdict::whole);
+  FakeMedium repaired = medium;
+  CHECK(verdict_of(repaired) == Verdict::whole);
+  CHECK(disk::decode_superblock(Bytes(repaired.bytes).first(4096)).ok());
   std::fill_n(medium.bytes.end() - 4096, 4096, std::byte{0});
   StoreRig rig(medium);
   CHECK(rig.open().error().code() == Code::not_found);
@@ -223,7 +225,7 @@ TEST_CASE("a last round whose data did not arrive is void as a whole") {
                        crc_a, a, 0, [&](Status s) { first = std::move(s); });
     rig.store->prepare(StoreRig::record(store::WriteKind::data, the_object, 22, 1, Version(1, 51)),
                        crc_b, b, 0, [&](Status s) { second = std::move(s); });
-    medium.stop_at = medium.operations + 2;
+    medium.stop_at = medium.operations + 1;
     rig.settle();
     CHECK_FALSE(first.has_value());
     REQUIRE(medium.unflushed.size() == 2);
@@ -300,7 +302,7 @@ TEST_CASE("a last round of which only some log pages arrived is void as a whole"
           StoreRig::record(store::WriteKind::data, the_object, static_cast<uint16_t>(100 + 100 * n),
                            100, Version(1, 70 + n)),
           crcs, data, 0, [](Status) {});
-    medium.stop_at = medium.operations + 9;  // eight data writes, one of log pages
+    medium.stop_at = medium.operations + 4;  // four data writes, one of log pages
     rig.settle();
   }
   const FakeMedium at_crash = medium;
@@ -467,5 +469,26 @@ TEST_CASE("an error of the device on a write or a flush ends the store") {
     CHECK(rig.write(the_object, 1, 1, Version(1, 90), 90).error().code() == Code::io);
     CHECK(rig.put_set({the_set, 1, false, {}}).error().code() == Code::io);
     CHECK(rig.read(the_object, 1).status.error().code() == Code::io);
+  }
+}
+
+TEST_CASE("an error of the device in a round that is flushed ends the store") {
+  for (uint64_t at = 0; at < 5; at++) {  // three data writes, one of the log, the flush
+    CAPTURE(at);
+    FakeMedium medium = used_disk(2000);
+    StoreRig rig(medium);
+    REQUIRE(rig.open().ok());
+    rig.settle();
+    medium.fail_at = medium.operations + at;
+    const Buffer data = block_of(70, 200);
+    size_t refused = 0;
+    for (uint64_t n = 0; n < 3; n++)
+      rig.store->prepare(StoreRig::record(store::WriteKind::data, the_object,
+                                          static_cast<uint16_t>(200 * n), 200, Version(1, 70 + n)),
+                         crcs_of(data), data, 0,
+                         [&refused](const Status& status) { refused += status.ok() ? 0 : 1; });
+    rig.settle();
+    CHECK(refused == 3);
+    CHECK(rig.store->failure().has_value());
   }
 }

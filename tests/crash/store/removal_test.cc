@@ -39,7 +39,7 @@ void interrupt_everywhere(bool of_set, const Remove& remove) {
   const FakeMedium before = filled();
   io::SeededRandom random(1);
   bool stopped = true, some_are_there = false, some_are_gone = false;
-  for (uint64_t stop = 1; stopped; stop += 5) {
+  for (uint64_t stop = 0; stopped; stop += 3) {
     FakeMedium medium = before;
     bool durable = false;
     {

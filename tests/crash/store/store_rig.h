@@ -30,6 +30,20 @@ inline disk::Layout small_layout(uint64_t log_pages = 128, uint64_t slots = 600,
   return layout;
 }
 
+// Chunks of one home with which a small disk has room for its bit pages, a saved index and the copy
+// of the agreed state.
+constexpr uint64_t chunks_with_bits = 3;
+
+// A small layout has no room for the spare homes, so each of its rounds is sealed and is a page of
+// the log. This gives it that room.
+inline disk::Layout with_caps(disk::Layout layout) {
+  const uint64_t shift = store::spare_home_offset(2) - layout.log_offset;
+  for (uint64_t* offset : {&layout.log_offset, &layout.table_offset, &layout.data_offset,
+                           &layout.index_offset, &layout.device_bytes})
+    *offset += shift;
+  return layout;
+}
+
 inline Buffer block_of(uint64_t stamp, size_t count = 1) {
   Buffer data = Buffer::allocate(count * 4096);
   for (size_t block = 0; block < count; block++) {
@@ -73,7 +87,8 @@ class StoreRig {
     store.reset();
   }
 
-  static FakeMedium formatted(const disk::Layout& layout) {
+  static FakeMedium formatted(const disk::Layout& layout,
+                              uint16_t minor = Versions().disk_minor_newest) {
     FakeMedium medium(layout.device_bytes);
     FakeMachine machine(7);
     FakeDisk disk(machine.reactor, medium);
@@ -81,6 +96,7 @@ class StoreRig {
     options.cluster = 0x1122334455667788;
     options.disk = 5;
     options.layout = layout;
+    options.minor = minor;
     bool done = false;
     disk::format(machine.host, disk, options,
                  [&done](Result<disk::Superblock> made) { done = made.ok(); });
@@ -227,6 +243,12 @@ class StoreRig {
       outcome = made.ok() ? Status{} : Status(made.error());
     });
     return wait(outcome);
+  }
+  void raise_at_rest() {
+    settle();
+    store->raise_format();
+    settle();
+    SP_ASSERT(store->format_minor() == 3);
   }
   // Lets timers fire and everything finish.
   void settle() {

@@ -5,7 +5,7 @@
 #include <array>
 #include <map>
 
-#include "crash/store/raising.h"
+#include "crash/store/store_rig.h"
 #include "store/accounts.h"
 #include "store/check.h"
 
@@ -123,7 +123,7 @@ class Run {
     rig_->options.index_turn_objects = 1;
     rig_->options.ignore_saved_index = often_by_table && seed % 2 == 0;
   }
-  void raise() { raise_at_rest(*rig_); }
+  void raise() { rig_->raise_at_rest(); }
   void reopen() {
     if (random_.below(2) == 0)
       rig_->settle();  // else as after kill -9: completed, not flushed, but still in the cache
@@ -330,11 +330,13 @@ TEST_CASE("random operations agree with a model on a disk that is full most of t
   CHECK(full > 100);
 }
 
-TEST_CASE("random operations agree with a model on disks with owned bits, also on raised ones") {
+TEST_CASE(
+    "random operations agree with a model on disks with caps and owned bits, also on raised ones") {
   for (uint64_t seed = 21; seed <= 26; seed++) {
     CAPTURE(seed);
     const bool raised = seed % 2 == 0;
-    Run run(seed, formatted_as(raised ? 2 : 3, small_layout(128, seed < 24 ? 300 : 1500, 4)));
+    Run run(seed, StoreRig::formatted(with_caps(small_layout(128, seed < 24 ? 300 : 1500, 4)),
+                                      raised ? 2 : 3));
     run.often_by_table = true;
     for (int i = 0; i < 2000; i++) {
       if (raised && i == 700) run.raise();

@@ -27,7 +27,7 @@ disk::Superblock superblock() {
 }  // namespace
 
 TEST_CASE("records come back from a page as they were appended, and pages are filled one by one") {
-  RoundBuilder builder(4);
+  RoundBuilder builder(4, 0);
   builder.begin(7);
   const SetVersionBody body{5, 6, 0};
   size_t count = 0;
@@ -61,7 +61,7 @@ TEST_CASE("records come back from a page as they were appended, and pages are fi
 }
 
 TEST_CASE("every flipped bit of a log page is noticed") {
-  RoundBuilder builder(1);
+  RoundBuilder builder(1, 0);
   builder.begin(1);
   builder.append(RecordKind::opened, 0, {struct_bytes(OpenedBody{1})});
   LogPageHeader header{};

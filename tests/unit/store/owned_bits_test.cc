@@ -4,7 +4,8 @@
 #include <doctest/doctest.h>
 
 #include "base/probe.h"
-#include "crash/store/raising.h"
+#include "crash/store/store_rig.h"
+#include "store/store_impl.h"
 #include "disk/state_copy.h"
 #include "store/accounts.h"
 
@@ -19,7 +20,7 @@ struct BitsDisk {
   static constexpr ObjectId object{9, 4}, other{9, 5};
 
   explicit BitsDisk(uint16_t minor = 3, uint64_t slots = 126, uint64_t chunks = chunks_with_bits)
-      : layout(small_layout(1024, slots, chunks)), medium(formatted_as(minor, layout)) {
+      : layout(small_layout(1024, slots, chunks)), medium(StoreRig::formatted(layout, minor)) {
     reopen();
     REQUIRE(rig->put_set({set, 1, false, {}}).ok());
     write(object, 0, 100);
@@ -184,7 +185,7 @@ TEST_CASE("owned bits: a raised disk keeps what it freed before and after") {
     disk.discard(10, 10);
     REQUIRE(disk.rig->save_index().ok());
     disk.discard(20, 10);
-    raise_at_rest(*disk.rig);
+    disk.rig->raise_at_rest();
     SUBCASE("and goes on") { disk.discard(30, 10); }
     SUBCASE("and crashes at once") {
       disk.reopen(by_table);
@@ -210,7 +211,7 @@ TEST_CASE("owned bits: they take the place of a saved index of minor 2, and keep
     const auto there = disk.bytes_at(store::bit_home_offset(disk.layout, 0, home), 8);
     REQUIRE(load<uint64_t>(there) == store::index_chunk_magic);
   }
-  raise_at_rest(*disk.rig);
+  disk.rig->raise_at_rest();
   const uint64_t opened = times_passed("store_opened_by_saved_index");
   disk.reopen(false);
   CHECK(times_passed("store_opened_by_saved_index") > opened);
