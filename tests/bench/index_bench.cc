@@ -40,7 +40,7 @@ class WithoutData final : public io::Disk {
   }
   void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable durable,
                       io::DiskDone done) override {
-    // The pages of the log among them have to be there when the disk is opened again.
+    if (is_data(offset)) return finish(std::move(done));
     disk_->write_gathered(offset, pieces, durable, std::move(done));
   }
   void flush(io::DiskDone done) override { finish(std::move(done)); }  // the process stays

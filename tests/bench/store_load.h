@@ -52,7 +52,7 @@ struct StoreLoad {
   uint64_t block_number(uint64_t n) const {
     switch (order) {
       case Order::sequential: return n % blocks;
-      case Order::scattered: return n % blocks * 11'400'714'819 % blocks;  // a prime
+      case Order::scattered: return n % blocks * 2'654'435'761 % blocks;  // a prime
       case Order::random: return mix64(n ^ salt) % blocks;
     }
     return 0;
@@ -133,8 +133,10 @@ Status blocking(io::RealHost& real, Call&& call) {
   return std::move(*outcome);
 }
 
-inline Status format(io::RealHost& real, io::Disk& disk) {
+inline Status format(io::RealHost& real, io::Disk& disk,
+                     uint16_t minor = Versions().disk_minor_newest) {
   disk::FormatOptions options;
+  options.minor = minor;
   options.cluster = 1;
   options.disk = 1;
   options.write_in_full = false;
