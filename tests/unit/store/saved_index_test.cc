@@ -109,11 +109,16 @@ TEST_CASE("a disk opens by its saved index, with what was written since") {
 }
 
 TEST_CASE("a disk that was never told to saves its index when a quarter of the log is used") {
-  Disk disk(128);
-  for (uint32_t i = 0; i < 300; i++) disk.write(i % objects, static_cast<uint16_t>(i % 11), 2);
-  disk.rig->settle();
-  CHECK(disk.reopen());
-  disk.check();
+  for (const uint32_t writes : {280u, 290u, 300u, 310u}) {
+    CAPTURE(writes);
+    Disk disk(128);
+    // A tombstone that is said again may need a table page of an earlier moment, and so the table.
+    disk.rig->store->forget_tombstones(set, v(disk.sequence));
+    for (uint32_t i = 0; i < writes; i++) disk.write(i % objects, static_cast<uint16_t>(i % 11), 2);
+    disk.rig->settle();
+    CHECK(disk.reopen());
+    disk.check();
+  }
 }
 
 TEST_CASE("what changes while the index is saved is in it as it was, and then in the log") {
