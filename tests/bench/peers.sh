@@ -1,60 +1,77 @@
 #!/usr/bin/env bash
-# peers.sh: other block storage, from Debian's packages, under the same loads as ours: one after the other, on this machine. Prints a table in Markdown.
+# peers.sh: ours beside other block storage, on the same medium and under the same loads. Prints a section in Markdown. `make bench` runs it, too.
 #
-#   PEER="ceph nbdkit tgt" tests/bench/peers.sh     any of them; all when PEER is not given. `make bench` with PEER runs it, too.
+#   VITASTOR=FOLDER tests/bench/peers.sh           a build or an installation that has vitastor-osd and libfio_vitastor.so somewhere below FOLDER
+#   PEER="ceph nbdkit tgt" tests/bench/peers.sh    any of these packages of Debian; all three when neither PEER nor VITASTOR is given
 #
-# ours    three servers, three copies; sp-bench.
-# ceph    one monitor, three OSDs (BlueStore), three copies, min_size 2; an RBD image without a cache in the client; fio's engine rbd.
-# nbdkit  its file plugin, one copy; fio's engine nbd.
-# tgt     an iSCSI target, one copy; qemu-img bench, since fio speaks no iSCSI and iscsi-perf only reads. It has no mixed load and no percentiles (the mean
-#         stands there), takes places in order, and does a fixed number of operations.
+# Ours has three servers and three copies; peer_systems.sh has the peers. Each disk is a file that was written all over, each image is filled first, and all
+# connections are TCP on loopback. Ours and one peer run at a time. They take turns at each load, REPEATS times, and the table has the medians. A peer that
+# cannot run is left out, with a line that says what it lacks. All that is started here ends with the script.
 #
-# Each disk is a file on tmpfs that was written all over, each image is filled first, and all connections are TCP on loopback. Loads follow each other as in the
-# table: large reads find what small writes have left. CPU is user and system time for each operation: of all processes of the service, and of the one that
-# makes the load. Latencies of 70/30 are those of the writes. A peer that is not installed is left out, with a line that says how to install it. All that is
-# started here ends with the script.
-#
-# SECONDS_EACH=4: of each row. SIZE_MIB=2048: of the image; with three copies four times that and 8 GiB have to be free. SKIP_OURS=1: the peers alone.
-# PEER_DIR=/dev/shm: the folder of the disks. Ceph needs O_DIRECT there, which tmpfs does not have with every kernel.
+# MEDIA="/dev/shm /var/tmp": a folder for each medium. PEER_DIR stands for the first one, DISK_DIR or TMPDIR for the second.
+# SECONDS_EACH=2: of each turn. REPEATS=3. SIZE_MIB=1024: of the image. One peer on two media takes about 5 minutes.
+# BUILD=build: where our programs are. SKIP_OURS=1: the peers alone. KEEP=1: the section replaces the one in RESULTS.md.
+# shellcheck disable=SC2034,SC2154 # what peer_systems.sh uses and sets
 set -euo pipefail
 shopt -s inherit_errexit
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && realpath -m "${BUILD:-build}")
-export PATH=$build/bin:$PATH:/usr/sbin SP_NODE=1
-seconds=${SECONDS_EACH:-4} size=${SIZE_MIB:-2048} port=$((20000 + RANDOM % 10000))
+export PATH=$build/bin:$PATH:/usr/sbin SP_NODE=1 LC_ALL=C
+seconds=${SECONDS_EACH:-2} repeats=${REPEATS:-3} size=${SIZE_MIB:-1024} ramp_ms=250
+our_port=$((20000 + RANDOM % 8000))
+port=$((our_port + 100))
+heading="## Beside other block storage"
+# In this order: large reads find an image that was written in order, and later what small writes have left of it.
 loads=( # name, percent of reads, depth, block in bytes
-  "4 KiB read, depth 1|100|1|4096" "4 KiB read, depth 32|100|32|4096"
-  "4 KiB write, depth 1|0|1|4096" "4 KiB write, depth 32|0|32|4096" "4 KiB 70/30, depth 32|70|32|4096"
-  "1 MiB read, depth 8|100|8|1048576" "1 MiB write, depth 8|0|8|1048576"
+  "1 MiB read, depth 8|100|8|1048576"
+  "4 KiB write, depth 1|0|1|4096" "4 KiB read, depth 1|100|1|4096"
+  "4 KiB write, depth 32|0|32|4096" "4 KiB read, depth 32|100|32|4096" "4 KiB 70/30, depth 32|70|32|4096"
+  "1 MiB read after small writes, depth 8|100|8|1048576" "1 MiB write, depth 8|0|8|1048576"
 )
-declare -A packages=([ours]="" [ceph]="ceph-osd ceph-mon ceph-common fio jq" [nbdkit]="nbdkit fio jq" [tgt]="tgt qemu-utils qemu-block-extra")
-declare -A load=([ours]=by_sp_bench [ceph]=by_fio [nbdkit]=by_fio [tgt]=by_qemu) copies=([ours]=3 [ceph]=3 [nbdkit]=1 [tgt]=1)
-for peer in ${PEER:=ceph nbdkit tgt}; do
-  [ -n "${packages[$peer]:-}" ] || { echo "PEER: any of ceph, nbdkit and tgt, not '$peer'" >&2; exit 2; }
-done
+# shellcheck disable=SC1091
+. "$root/tests/bench/peer_systems.sh"
 
-work=$(realpath "$(mktemp -d "${PEER_DIR:-/dev/shm}/sp-peers.XXXXXX")")
-daemons=() rows=()
-cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster"; }
-stop() { # what runs, with its disks
-  if [ -e "$work/cluster" ]; then
-    cluster down >/dev/null 2>&1 || true
-  elif [ "${#daemons[@]}" -gt 0 ]; then
-    kill -9 "${daemons[@]}" 2>/dev/null || true
-    wait "${daemons[@]}" 2>/dev/null || true
+refuse() { echo "peers.sh: $*" >&2; exit 2; }
+for setting in "SECONDS_EACH=$seconds" "REPEATS=$repeats" "SIZE_MIB=$size"; do
+  [[ ${setting#*=} =~ ^[1-9][0-9]*$ ]] || refuse "$setting: give a whole number above 0"
+done
+[ "$size" -ge 64 ] || refuse "SIZE_MIB=$size: give at least 64"
+[ -n "${PEER:-}${VITASTOR:-}" ] || PEER="ceph nbdkit tgt"
+for peer in ${PEER:=}; do
+  [[ $peer =~ ^(ceph|nbdkit|tgt)$ ]] || refuse "PEER: any of ceph, nbdkit and tgt, not '$peer'; Vitastor is given as VITASTOR=FOLDER"
+done
+if [ -n "${VITASTOR:-}" ]; then
+  VITASTOR=$(realpath -m "$VITASTOR") PEER="vitastor $PEER"
+  for file in vitastor-osd libfio_vitastor.so; do
+    [ -n "$(of_vitastor "$file")" ] || refuse "VITASTOR: there is no $file below $VITASTOR; name the folder of a build or an installation"
+  done
+fi
+for medium in ${MEDIA:=${PEER_DIR:-/dev/shm} ${DISK_DIR:-${TMPDIR:-/var/tmp}}}; do
+  [[ -d $medium && -w $medium ]] || refuse "MEDIA: $medium is no folder that can be written to"
+done
+[ -n "${SKIP_OURS:-}" ] || [ -x "$build/bin/sp-bench" ] || refuse "there is no sp-bench in $build/bin: run make, or give BUILD=FOLDER"
+
+work=$(realpath "$(mktemp -d "${TMPDIR:-/tmp}/sp-peers.XXXXXX")") # logs and results
+disks='' place='' daemons=() our_daemons=()
+cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$disks/cluster"; }
+stop_peer() {
+  if [ "${#daemons[@]}" -gt 0 ]; then
+    { kill -9 "${daemons[@]}" && wait "${daemons[@]}"; } 2>/dev/null || true
   fi
-  daemons=()
-  rm -rf "${work:?}"/*
+  [ -z "$place" ] || rm -rf "$place"
+  daemons=() place=''
 }
-finish() { # also after Ctrl-C or a failure: prints what was measured
-  local code=$?
-  [[ $code =~ ^(0|130|143)$ ]] || tail -n 5 "$work/log" >&2 || true
-  stop
-  rmdir "$work"
-  [ "${#rows[@]}" -gt 0 ] || return 0
-  echo "| load | service | ops/s | MiB/s | median / p99 us | CPU us of the service | CPU us of the client |"
-  echo "|---|---|---|---|---|---|---|"
-  printf '%s\n' "${rows[@]}" | sort -s -n -k 1,1 | cut -f 2
+leave_medium() {
+  stop_peer
+  [ -n "$disks" ] || return 0
+  [ ! -e "$disks/cluster" ] || cluster down >/dev/null 2>&1 || true
+  rm -rf "$disks"
+  our_daemons=() disks=''
+}
+finish() {
+  [[ $? =~ ^(0|130|143)$ ]] || tail -n 10 "$work/log" >&2 2>/dev/null || true
+  leave_medium
+  rm -rf "$work"
 }
 trap finish EXIT
 trap 'exit 130' INT
@@ -62,158 +79,147 @@ trap 'exit 143' TERM HUP
 
 # A session of its own: Ctrl-C reaches the load first, which would else wait for its servers.
 launch() { setsid "$@" >>"$work/log" 2>&1 </dev/null & daemons+=($!); }
-quietly() { timeout --foreground -k 5 300 "$@" >>"$work/log" 2>&1 </dev/null; }
+quietly() { timeout --foreground -k 5 600 "$@" >>"$work/log" 2>&1 </dev/null; }
 await() { # command...
-  for _ in $(seq 100); do
-    ! quietly "$@" || return 0
+  local deadline=$((SECONDS + 60))
+  until "$@" >>"$work/log" 2>&1 </dev/null; do
+    [ "$SECONDS" -lt "$deadline" ] || { echo "waited in vain for: $*" >>"$work/log" && return 1; }
     sleep 0.1
   done
-  echo "waited in vain for: $*" >>"$work/log"
-  return 1
 }
-disk() { head -c "$2M" /dev/zero >"$1"; } # file, MiB
-cpu_us() { sed 's/.*) //' "$@" | awk -v hz="$(getconf CLK_TCK)" '{ ticks += $12 + $13 } END { printf "%.0f", ticks * 1e6 / hz }'; } # files like /proc/PID/stat
-daemons_us() {
-  local files=("${daemons[@]/%//stat}")
+
+# --- counters ---------------------------------------------------------------------------------------
+cpu_us() { # files like /proc/PID/stat
+  sed 's/.*) //' /dev/null "$@" | awk -v hz="$(getconf CLK_TCK)" '{ ticks += $12 + $13 } END { printf "%.0f", ticks * 1e6 / hz }'
+}
+processes_us() { # pid...
+  local files=("${@/%//stat}")
   cpu_us "${files[@]/#//proc/}"
 }
+# Flushes that the device below the disks has done; -1 without a device. A partition has none of its own.
+device_flushes() {
+  local device
+  device=/sys/dev/block/$(stat -c %Hd:%Ld "$disks")
+  [ ! -e "$device/partition" ] || device=$device/..
+  awk '{ print (NF >= 16 ? $16 : -1) }' "$device/stat" 2>/dev/null || echo -1
+}
+counters() { echo "$(processes_us "${our_daemons[@]}") $(processes_us "${daemons[@]}") $(device_flushes) ${EPOCHREALTIME/./}"; }
 
-# Loads: percent of reads, depth, block. They print operations, operations a second, median and 99 % in us, CPU us of the client for each operation.
+# --- loads ------------------------------------------------------------------------------------------
+# They take percent of reads, depth and block. They print: operations with those of the ramp, operations a second, median and 99 % in us (0: not known),
+# CPU us of the client for each operation.
 by_sp_bench() {
-  sp-bench bench --yes --format=tsv --ramp 0s --time "${seconds}s" --reads "$1" --depth "$2" --block "$3" \
-    --pattern "$([ "$3" -eq 4096 ] && echo random || echo sequential)" 2>>"$work/log" | awk -F'\t' '
-      $1 == "read" || $1 == "write" { count += $2; rate += $3; if ($2 > 0) { median = $6; tail = $7 } }
+  sp-bench bench --yes --format=tsv --ramp "${ramp_ms}ms" --time "${seconds}s" --reads "$1" --depth "$2" --block "$3" \
+    --pattern "$([ "$3" -eq 4096 ] && echo random || echo sequential)" 2>>"$work/log" |
+    awk -F'\t' -v ms=$((1000 * seconds + ramp_ms)) '
+      $1 == "read" || $1 == "write" { rate += $3; if ($2 > 0) { median = $6; tail = $7 } }
       $1 == "client" { client = $2 }
-      END { print count, rate, median, tail, client }'
+      END { print rate * ms / 1000, rate, median, tail, client }'
 }
 by_fio() { # its own usr_cpu and sys_cpu leave out the threads of librbd
+  # shellcheck disable=SC2016 # for the shell that fio starts
   local stat='cat /proc/$PPID/stat' client
   (cd "$work" && quietly fio --name=bench "${engine[@]}" --rw="$([ "$3" -eq 4096 ] && echo randrw || echo rw)" --rwmixread="$1" --iodepth="$2" --bs="$3" \
-    --size="${size}M" --time_based --runtime="$seconds" --randrepeat=0 --norandommap --lat_percentiles=1 --clat_percentiles=0 \
+    --size="${size}M" --time_based --ramp_time="${ramp_ms}ms" --runtime="$seconds" --randrepeat=0 --norandommap --lat_percentiles=1 --clat_percentiles=0 \
     --exec_prerun="$stat" --exec_postrun="$stat" --output-format=json --output=fio)
   client=$(($(cpu_us "$work/bench.postrun.txt") - $(cpu_us "$work/bench.prerun.txt")))
-  sed -n '/^{/,$p' "$work/fio" | jq -r --argjson client "$client" '.jobs[0] | (.read.total_ios + .write.total_ios) as $count |
+  sed -n '/^{/,$p' "$work/fio" | jq -r --argjson client "$client" --argjson ms $((1000 * seconds + ramp_ms)) '.jobs[0] |
+    (.read.iops + .write.iops) as $rate | ($rate * $ms / 1000) as $count |
     (if .write.total_ios > 0 then .write else .read end).lat_ns.percentile as $latency |
-    [$count, .read.iops + .write.iops, $latency["50.000000"] / 1000, $latency["99.000000"] / 1000, $client / $count] | join(" ")'
+    [$count, $rate, $latency["50.000000"] / 1000, $latency["99.000000"] / 1000, $client / $count] | join(" ")'
 }
-by_qemu() {
+by_qemu() { # has no percentiles, and does a fixed number of operations
   local count=$((seconds * ($3 > 4096 ? 300 : $2 > 1 ? 10000 : 5000))) writes=() TIMEFORMAT='cpu %U %S'
   [ "$1" -gt 0 ] || writes=(-w --pattern=1)
-  { time qemu-img bench -f raw -t none -c "$count" -d "$2" -s "$3" "${writes[@]}" "$image" </dev/null; } 2>&1 | awk -v count="$count" -v depth="$2" '
+  { time qemu-img bench -f raw -t none -c "$count" -d "$2" -s "$3" "${writes[@]}" "$image" </dev/null; } 2>&1 | awk -v count="$count" '
     /^Run completed/ { seconds = $4 }
     /^cpu/ { cpu = $2 + $3 }
-    END { print count, count / seconds, "mean", seconds * depth * 1e6 / count, cpu * 1e6 / count }'
+    END { print count, count / seconds, 0, 0, cpu * 1e6 / count }'
 }
 
+# --- the run ----------------------------------------------------------------------------------------
+fill_ours() { quietly sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
 start_ours() {
-  cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$port" --devices "$work/dev" >>"$work/log"
-  export SP_CONFIG=$work/cluster/sp.toml
+  cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" >>"$work/log"
+  export SP_CONFIG=$disks/cluster/sp.toml
   quietly sp-volume create bench --size "${size}M" --template demo
-  # Everything once, in order; then so much again that each place of the disks was written.
-  quietly sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$size"
-  quietly sp-bench bench --yes --reads 0 --block 64K --depth 16 --ramp 0s --time 10m --operations $((21 * size))
-  mapfile -t daemons < <(cat "$work"/cluster/run/*.pid)
-}
-start_ceph() {
-  local number id
-  id=$(cat /proc/sys/kernel/random/uuid)
-  export CEPH_CONF=$work/ceph.conf
-  # A disk in a file counts as a rotating one: bluestore_debug_enforce_settings and osd_op_num_* are what Ceph takes by itself for flash.
-  # Debian builds the OSD without tcmalloc, for which Ceph is made, though it installs it: large writes cost less than half with it, and the cache is that of the unit.
-  cat >"$CEPH_CONF" <<END
-[global]
-fsid = $id
-mon_host = [v2:127.0.0.1:$port]
-public_addr = 127.0.0.1
-cluster_addr = 127.0.0.1
-auth_cluster_required = none
-auth_service_required = none
-auth_client_required = none
-run_dir = $work
-crash_dir = $work
-admin_socket =
-log_file = $work/\$name.log
-mon_cluster_log_file = $work/cluster.log
-mon_data = $work/mon
-osd_data = $work/osd\$id
-osd_crush_chooseleaf_type = 0
-osd_pool_default_size = 3
-osd_pool_default_min_size = 2
-bluestore_debug_enforce_settings = ssd
-osd_op_num_shards = 8
-osd_op_num_threads_per_shard = 2
-rbd_cache = false
-END
-  mkdir "$work/mon" "$work/osd0" "$work/osd1" "$work/osd2"
-  quietly monmaptool --create --fsid "$id" --addv a "[v2:127.0.0.1:$port]" "$work/monmap"
-  quietly ceph-mon -f --mkfs -i a --monmap "$work/monmap"
-  launch ceph-mon -f -i a
-  for number in 0 1 2; do
-    disk "$work/osd$number/block" $((size + 2048))
-    id=$(cat /proc/sys/kernel/random/uuid)
-    quietly ceph osd new "$id"
-    quietly ceph-osd -f --mkfs -i "$number" --osd-uuid "$id"
-    launch env LD_PRELOAD=libtcmalloc.so.4 TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES=134217728 ceph-osd -f -i "$number"
-  done
-  quietly ceph osd pool create rbd 128
-  quietly rbd create --size "$size" bench
-  engine=(--ioengine=rbd --clientname=admin --pool=rbd --rbdname=bench)
-  quietly fio --name=fill "${engine[@]}" --rw=write --bs=1M --iodepth=8 --size="${size}M"
-}
-start_nbdkit() {
-  disk "$work/disk" "$size"
-  launch nbdkit -f -i 127.0.0.1 -p "$port" -P "$work/ready" file "$work/disk"
-  await test -s "$work/ready"
-  engine=(--ioengine=nbd --uri="nbd://127.0.0.1:$port")
-}
-start_tgt() {
-  local target=(tgtadm --lld iscsi --tid 1) name=iqn.2000-01.localhost:bench
-  export TGT_IPC_SOCKET=$work/tgt
-  disk "$work/disk" "$size"
-  launch tgtd -f --iscsi "portal=127.0.0.1:$port"
-  await "${target[@]}" --op new --mode target --targetname "$name"
-  quietly "${target[@]}" --op new --mode logicalunit --lun 1 --backing-store "$work/disk"
-  quietly "${target[@]}" --op bind --mode target --initiator-address 127.0.0.1
-  image=iscsi://127.0.0.1:$port/$name/1
+  # With the filling that follows, each place of the disks has been written.
+  fill_ours $((size * 3 / 2))
+  mapfile -t our_daemons < <(cat "$disks"/cluster/run/*.pid)
 }
 
-measure() { # service, its name in the table
-  local i name reads depth block from result
-  "start_$1"
-  for i in "${!loads[@]}"; do
-    IFS='|' read -r name reads depth block <<<"${loads[i]}"
+# Prints a line for each turn, as peer_table.awk reads it.
+take_turns() { # peer
+  local each reads depth block round order system before result
+  for each in "${loads[@]}"; do
+    IFS='|' read -r _ reads depth block <<<"$each"
     if [ "$1" = tgt ] && [ "$reads" = 70 ]; then continue; fi
-    from=$(daemons_us)
-    result=$("${load[$1]}" "$reads" "$depth" "$block")
-    rows+=("$(awk -v i="$i" -v name="$name" -v who="$2" -v block="$block" -v spent="$(($(daemons_us) - from))" '{
-      latency = $3 == "mean" ? sprintf("mean %.0f", $4) : sprintf("%.0f / %.0f", $3, $4)
-      printf "%d\t| %s | %s | %.0f | %.0f | %s | %.1f | %.1f |\n", i, name, who, $2, $2 * block / 1048576, latency, spent / $1, $5 }' <<<"$result")")
+    for round in $(seq "$repeats"); do
+      if ((round % 2)); then order="ours $1"; else order="$1 ours"; fi
+      for system in $order; do
+        if [ "$system" = ours ] && [ -n "${SKIP_OURS:-}" ]; then continue; fi
+        before=$(counters)
+        result=$("${load[$system]}" "$reads" "$depth" "$block")
+        echo "$each|$([ "$system" = ours ] && echo ours || echo peer)|$round|$(tr ' ' '|' <<<"$result $before $(counters)")"
+      done
+    done
   done
-  stop
-}
-obstacle() { # service: prints what has to be done before it can be measured
-  local package missing=() free need=$((${copies[$1]} > 1 ? 4 * (size + 2048) : 2 * size))
-  for package in ${packages[$1]}; do
-    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
-  done
-  free=$({ df -m --output=avail "$work" | tail -n 1 && awk '/^MemAvailable/ { print int($2 / 1024) }' /proc/meminfo; } | sort -n | head -n 1)
-  if [ "${#missing[@]}" -gt 0 ]; then echo "apt-get install --no-install-recommends ${missing[*]}"
-  elif [ "$1" = ours ] && ! command -v sp-bench >/dev/null; then echo "make build"
-  elif [ "$free" -lt "$need" ]; then echo "free $need MiB of memory and of $(dirname "$work"), where $free are; or give a smaller SIZE_MIB than $size"
-  elif [ "$1" = ceph ] && ! dd if=/dev/zero of="$work/direct" bs=4096 count=1 oflag=direct status=none 2>/dev/null; then
-    echo "give PEER_DIR=FOLDER of a file system with O_DIRECT, which $(dirname "$work") has not"
-  fi
 }
 
-services=$PEER
-[ -n "${SKIP_OURS:-}" ] || services="ours $PEER"
-for service in $services; do
-  todo=$(obstacle "$service")
-  if [ -n "$todo" ]; then
-    echo "peers.sh: $service is left out; to have it: $todo" >&2
-    continue
-  fi
-  echo "peers.sh: $service ..." >&2
-  version=$(dpkg-query -W -f '${Version}' "${packages[$service]%% *}" 2>/dev/null | sed -E 's/^[0-9]+://; s/[-+].*//' || true)
-  measure "$service" "$service${version:+ $version}, ${copies[$service]} $([ "${copies[$service]}" -gt 1 ] && echo copies || echo copy)"
-done
+measure_on() { # folder
+  local peer todo kind
+  kind=$(df --output=fstype "$1" | tail -n 1)
+  disks=$(realpath "$(mktemp -d "$1/sp-peers.XXXXXX")")
+  for peer in $PEER; do
+    todo=$(obstacle "$peer" "$1")
+    if [ -n "$todo" ]; then
+      echo "peers.sh: $peer on $kind is left out; to have it: $todo" >&2
+      continue
+    fi
+    echo "peers.sh: $peer on $kind ..." >&2
+    if [ -z "${SKIP_OURS:-}" ]; then
+      [ -e "$disks/cluster" ] || start_ours
+      fill_ours "$size"
+    fi
+    place=$disks/$peer
+    mkdir "$place"
+    "start_$peer"
+    sync -f "$disks"
+    take_turns "$peer" >"$work/turns"
+    stop_peer
+    echo "| ${title[$peer]} $(version_of "$peer") | ${traits[$peer]} |" >"$work/traits-$peer"
+    awk -F'|' -v medium="files on $kind" -v peer="${title[$peer]}" -f "$root/tests/bench/peer_table.awk" "$work/turns" >>"$work/tables"
+  done
+  leave_medium
+}
+
+section() {
+  echo "$heading"
+  fold -s -w 100 <<END | sed 's/ *$//'
+\`peers.sh\` at commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown), on $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)) with Linux $(uname -r | cut -d- -f1). \
+Each table is one run on one medium, with all processes on this machine and TCP on loopback. \
+Ours and the peer take turns of $seconds s on an image of $size MiB. Each figure is the median of a system's turns, of which there are $repeats. \
+A ratio is ours divided by the peer's: below 1 is better for times, above 1 for rates. \
+CPU is user and system time for each operation, of all services and of the program that makes the load. \
+On tmpfs a flush has nothing to do.
+END
+  echo
+  echo "| system | copies | checksums | before it acknowledges a write | load |"
+  echo "|---|---|---|---|---|"
+  [ -n "${SKIP_OURS:-}" ] || echo "| ours | ${traits[ours]} |"
+  cat "$work"/traits-* "$work/tables"
+}
+
+keep() { # file with the section
+  local page=$root/tests/bench/RESULTS.md
+  grep -qxF "$heading" "$page" || refuse "$page has no line '$heading'"
+  awk -v heading="$heading" -v section="$1" '
+    /^## / { replaced = $0 == heading; if (replaced) { while ((getline line <section) > 0) print line; print "" } }
+    !replaced' "$page" >"$work/page"
+  cp "$work/page" "$page"
+}
+
+for medium in $MEDIA; do measure_on "$medium"; done
+[ -s "$work/tables" ] || { echo "peers.sh: no peer could be measured" >&2 && exit 1; }
+section | tee "$work/section"
+[ -z "${KEEP:-}" ] || keep "$work/section"

@@ -4,7 +4,7 @@
 # Three servers, three copies, one disk each, on loopback: disks in memory, on tmpfs through io_uring, and in files of DISK_DIR (default: TMPDIR). The
 # volume and all places of the disks are written first. The floor of a row is the skeleton (the same processes, connections and bytes, and nothing else).
 # SECONDS_EACH=4: of each row. SKIP_FLOORS=1: without io_bench and sim_bench. INDEX_GIB=64: the size of the large disk.
-# PEER="ceph nbdkit tgt": beside these as well, as far as they are installed (peers.sh); SKIP_OURS=1: nothing but these.
+# VITASTOR=FOLDER, PEER="ceph nbdkit tgt": ours beside these, with the disks of both in files on the same medium (peers.sh); SKIP_OURS=1: nothing but these.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ -z "${SKIP_OURS:-}" ] || exec "$root/tests/bench/peers.sh"
@@ -19,7 +19,7 @@ trap 'cluster down >/dev/null 2>&1; rm -rf "$dir" "$work"' EXIT
 ninja -C "$build" --quiet io_bench erasure_bench store_bench index_bench sim_bench skeleton_bench volumes_bench >&2
 # Before the long rest, so that a package that is missing shows at once.
 peers=
-[ -z "${PEER:-}" ] || peers=$("$root/tests/bench/peers.sh")
+[ -z "${PEER:-}${VITASTOR:-}" ] || peers=$(KEEP='' "$root/tests/bench/peers.sh")
 if [ -n "${KEEP:-}" ]; then exec > >(tee "$root/tests/bench/RESULTS.md"); fi
 
 skeleton() { # read|write, depth, block: CPU us of servers, of the client; median us; ops/s
@@ -126,7 +126,22 @@ $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), Li
 Compare only figures of one run: the speed of such a machine changes by the hour.
 
 END
-section "Reads and writes" "Three servers with a disk each, three copies, on loopback (\`sp-bench\`). The *skeleton* has the same processes, connections and bytes, with CRC-64 and one copy into memory, and does nothing else. Its figures stand beside those of the servers and the client; a ratio is ours divided by its."
+if [ -n "$peers" ]; then
+  printf '%s\n\n' "$peers"
+else
+  section "Beside other block storage" "This run had no peer. \`make bench VITASTOR=FOLDER\` and \`PEER=\"ceph nbdkit tgt\"\` name some."
+fi
+mkdir -p "$work/tmpfs" && dir=$work/tmpfs
+section "Disks in files" "Three servers with a disk each, three copies, on loopback (\`sp-bench\`). The *skeleton* has the same processes, connections and bytes, with CRC-64 and one copy into memory, and does nothing else. Its figures stand beside those of the servers and the client; a ratio is ours divided by its."
+start
+rows "files on tmpfs through io_uring"
+cluster down >/dev/null
+dir=$(mktemp -d "${DISK_DIR:-${TMPDIR:-/tmp}}/sp-bench.XXXXXX")
+start
+rows "files of $(df --output=fstype "$dir" | tail -1) through io_uring"
+cluster down >/dev/null
+rm -rf "$dir" && dir=$work
+section "Disks in memory" "The same rows with disks that the servers map into their memory. No request goes to the kernel's storage, so these figures show the cost of the network and of our own code. They compare with no other system."
 start --memory
 rows "disks in memory"
 depth_1 "disks in memory"
@@ -146,25 +161,6 @@ volumes_bench clients "${CLIENTS:-1000}" "$seconds"
 echo "\`\`\`"
 echo
 cluster down >/dev/null
-mkdir -p "$work/tmpfs" && dir=$work/tmpfs
-section "Disks in files" "The same rows as for disks in memory, through io_uring."
-start
-rows "files on tmpfs through io_uring"
-cluster down >/dev/null
-dir=$(mktemp -d "${DISK_DIR:-${TMPDIR:-/tmp}}/sp-bench.XXXXXX")
-start
-rows "files of $(df --output=fstype "$dir" | tail -1) through io_uring"
-cluster down >/dev/null
-rm -rf "$dir" && dir=$work
-section "Other block storage" "Measured apart from this run, on such a machine: three daemons, three copies, memory-backed files. Vitastor's defaults neither flush nor checksum."
-cat <<'END'
-| | write, depth 1 | write, depth 32: CPU of daemons, client | read, depth 1 | read, depth 32: CPU | 1 MiB write | 1 MiB read |
-|---|---|---|---|---|---|---|
-| Vitastor 3.0.8 | 193 us | 74, 13 us | 82 us | 20, 11 us | 558 MiB/s | 1820 MiB/s |
-| Ceph 16.2 | 1314 us | 1081, 89 us | 233 us | 91, 32 us | 320 MiB/s | 1672 MiB/s |
-
-END
-[ -z "$peers" ] || printf 'Packages of Debian in this run, by `tests/bench/peers.sh`:\n\n%s\n\n' "$peers"
 section "Parts by themselves" "\`io_bench\` has the floors of this machine, \`sim_bench\` the simulator, \`store_bench\` a store on a disk in memory, \`index_bench\` one disk of ${INDEX_GIB:-64} GiB."
 echo '```'
 [ -n "${SKIP_FLOORS:-}" ] || { io_bench "${DISK_DIR:-${TMPDIR:-/tmp}}"; sim_bench; }

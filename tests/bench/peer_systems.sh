@@ -1,0 +1,166 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034,SC2154 # what peers.sh sets and uses
+# peer_systems.sh, sourced by peers.sh: how each peer is set up, and what is said of it. start_NAME puts its disks into $place, listens on loopback from
+# $port on, fills an image of $size MiB, and sets `engine` (options of fio) or `image` (for qemu-img).
+
+declare -A packages=(
+  [vitastor]="etcd-server etcd-client fio jq"
+  [ceph]="ceph-osd ceph-mon ceph-common fio jq"
+  [nbdkit]="nbdkit fio jq"
+  [tgt]="tgt qemu-utils qemu-block-extra"
+)
+declare -A title=([vitastor]=Vitastor [ceph]=Ceph [nbdkit]=nbdkit [tgt]=tgt)
+declare -A load=([ours]=by_sp_bench [vitastor]=by_fio [ceph]=by_fio [nbdkit]=by_fio [tgt]=by_qemu)
+# copies | checksums | before a write is acknowledged | load
+declare -A traits=(
+  [ours]="3 | CRC-64 of each 4 KiB | flushes: the write is durable | sp-bench"
+  [vitastor]="3 | CRC-32C of each 4 KiB | does not flush: the write may be in a drive's cache | fio, its client library"
+  [ceph]="3 | CRC-32C of each 4 KiB | flushes: the write is durable | fio, librbd without a cache"
+  [nbdkit]="1 | none | does not flush: the write is in the page cache | fio, libnbd"
+  [tgt]="1 | none | does not flush: the write is in the page cache | qemu-img bench, places in order"
+)
+
+of_vitastor() { find -L "$VITASTOR" -type f -name "$1" -print -quit 2>/dev/null || true; } # name of a file
+
+version_of() { # peer
+  if [ "$1" = vitastor ]; then
+    "$(of_vitastor vitastor-osd)" --help | awk 'NR == 1 { print $NF }'
+  else
+    dpkg-query -W -f '${Version}' "${packages[$1]%% *}" | sed -E 's/^[0-9]+://; s/[-+].*//'
+  fi
+}
+
+# Prints what has to be done before a peer can be measured in a folder; nothing when it can.
+obstacle() { # peer, folder
+  local package missing=() free need=$((9 * size))
+  for package in ${packages[$1]}; do
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+  done
+  case $1 in
+    vitastor) need=$((13 * size)) ;;
+    ceph) need=$((10 * size + 8192)) ;;
+  esac
+  free=$(df -m --output=avail "$2" | tail -n 1)
+  if [ "$(stat -f -c %T "$2")" = tmpfs ]; then
+    free=$(awk -v free="$free" '/^MemAvailable/ { print ($2 / 1024 < free ? int($2 / 1024) : free + 0) }' /proc/meminfo)
+  fi
+  if [ "${#missing[@]}" -gt 0 ]; then
+    echo "apt-get install --no-install-recommends ${missing[*]}"
+  elif [ "$free" -lt "$need" ]; then
+    echo "free $need MiB in $2, which has $((free)); or give a smaller SIZE_MIB than $size"
+  elif [[ ${traits[$1]} == 3* ]] && ! takes_direct_writes "$2"; then
+    echo "give MEDIA=FOLDER of a file system with O_DIRECT, which $2 has not"
+  fi
+}
+takes_direct_writes() { # folder
+  local file code=0
+  file=$(mktemp "$1/sp-peers.XXXXXX")
+  dd if=/dev/zero of="$file" bs=4096 count=1 oflag=direct status=none 2>/dev/null || code=$?
+  rm -f "$file"
+  return "$code"
+}
+
+# Written all over, on the medium, and out of the page cache.
+disk() { # file, MiB
+  dd if=/dev/zero of="$1" bs=1M count="$2" conv=fsync status=none
+  dd if="$1" iflag=nocache count=0 status=none
+}
+
+# One etcd and three OSDs, with the options that vitastor-disk gives a flash drive whose cache it trusts, and with checksums. The placement groups are
+# written into etcd here, so that no monitor has to run.
+start_vitastor() {
+  local number groups=48 etcd=http://127.0.0.1:$port members=http://127.0.0.1:$((port + 1)) library
+  local journal_mib=32 metadata_mib=$((size / 64 + 8))
+  local keys=(env ETCDCTL_API=3 etcdctl --endpoints "$etcd")
+  launch etcd --name bench --data-dir "$place/etcd" --listen-client-urls "$etcd" --advertise-client-urls "$etcd" \
+    --listen-peer-urls "$members" --initial-advertise-peer-urls "$members" --initial-cluster "bench=$members" --max-txn-ops 100000
+  await "${keys[@]}" put /vitastor/config/global '{"immediate_commit": "all"}'
+  quietly "${keys[@]}" put /vitastor/config/pools "$(jq -cn --argjson groups "$groups" '{"1": {name: "bench", scheme: "replicated", pg_size: 3,
+    pg_minsize: 2, pg_count: $groups, failure_domain: "osd", immediate_commit: "all"}}')"
+  quietly "${keys[@]}" put /vitastor/pg/config "$(jq -cn --argjson groups "$groups" '{items: {"1": [range(1; $groups + 1) |
+    {key: tostring, value: {osd_set: [1, 2, 3], primary: (. % 3 + 1)}}] | from_entries}}')"
+  quietly "${keys[@]}" put /vitastor/config/inode/1/1 "{\"name\": \"bench\", \"size\": $((size * 1048576))}"
+  echo "{\"etcd_address\": \"$etcd\", \"use_rdma\": false}" >"$place/vitastor.conf"
+  for number in 1 2 3; do
+    disk "$place/osd$number" $((2 * size + journal_mib + metadata_mib))
+    launch "$(of_vitastor vitastor-osd)" --config_path "$place/vitastor.conf" --osd_num "$number" \
+      --bind_address 127.0.0.1 --bind_port $((port + 1 + number)) --data_device "$place/osd$number" --meta_format 3 \
+      --journal_offset 0 --meta_offset $((journal_mib * 1048576)) --data_offset $(((journal_mib + metadata_mib) * 1048576)) \
+      --journal_no_same_sector_overwrites true --journal_sector_buffer_count 1024 \
+      --data_csum_type crc32c --disable_data_fsync true --immediate_commit all
+  done
+  await groups_active "$groups" "${keys[@]}"
+  library=$(of_vitastor libfio_vitastor.so)
+  export LD_LIBRARY_PATH=${library%/*}${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} # the client library lies beside it
+  engine=(--thread --ioengine="$library" --conf="$place/vitastor.conf" --image=bench --direct=1)
+  quietly fio --name=fill "${engine[@]}" --rw=write --bs=1M --iodepth=8 --size="${size}M"
+}
+groups_active() { # how many, etcdctl...
+  "${@:2}" get --prefix /vitastor/pg/state/1/ --print-value-only | jq -se --argjson groups "$1" 'map(select(.state == ["active"])) | length == $groups'
+}
+
+# One monitor and three OSDs with BlueStore.
+start_ceph() {
+  local number id
+  id=$(cat /proc/sys/kernel/random/uuid)
+  export CEPH_CONF=$place/ceph.conf
+  # A disk in a file counts as a rotating one: bluestore_debug_enforce_settings and osd_op_num_* are what Ceph takes by itself for flash.
+  # Debian builds the OSD without tcmalloc, for which Ceph is made, though it installs it: large writes cost less than half with it, and the cache is that of the unit.
+  cat >"$CEPH_CONF" <<END
+[global]
+fsid = $id
+mon_host = [v2:127.0.0.1:$port]
+public_addr = 127.0.0.1
+cluster_addr = 127.0.0.1
+auth_cluster_required = none
+auth_service_required = none
+auth_client_required = none
+run_dir = $place
+crash_dir = $place
+admin_socket =
+log_file = $place/\$name.log
+mon_cluster_log_file = $place/cluster.log
+mon_data = $place/mon
+osd_data = $place/osd\$id
+osd_crush_chooseleaf_type = 0
+osd_pool_default_size = 3
+osd_pool_default_min_size = 2
+bluestore_debug_enforce_settings = ssd
+osd_op_num_shards = 8
+osd_op_num_threads_per_shard = 2
+rbd_cache = false
+END
+  mkdir "$place/mon" "$place/osd0" "$place/osd1" "$place/osd2"
+  quietly monmaptool --create --fsid "$id" --addv a "[v2:127.0.0.1:$port]" "$place/monmap"
+  quietly ceph-mon -f --mkfs -i a --monmap "$place/monmap"
+  launch ceph-mon -f -i a
+  for number in 0 1 2; do
+    disk "$place/osd$number/block" $((size + 2048))
+    id=$(cat /proc/sys/kernel/random/uuid)
+    quietly ceph osd new "$id"
+    quietly ceph-osd -f --mkfs -i "$number" --osd-uuid "$id"
+    launch env LD_PRELOAD=libtcmalloc.so.4 TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES=134217728 ceph-osd -f -i "$number"
+  done
+  quietly ceph osd pool create rbd 128
+  quietly rbd create --size "$size" bench
+  engine=(--ioengine=rbd --clientname=admin --pool=rbd --rbdname=bench)
+  quietly fio --name=fill "${engine[@]}" --rw=write --bs=1M --iodepth=8 --size="${size}M"
+}
+
+start_nbdkit() {
+  disk "$place/disk" "$size"
+  launch nbdkit -f -i 127.0.0.1 -p "$port" -P "$place/ready" file "$place/disk"
+  await test -s "$place/ready"
+  engine=(--ioengine=nbd --uri="nbd://127.0.0.1:$port")
+}
+
+start_tgt() {
+  local target=(tgtadm --lld iscsi --tid 1) name=iqn.2000-01.localhost:bench
+  export TGT_IPC_SOCKET=$place/tgt
+  disk "$place/disk" "$size"
+  launch tgtd -f --iscsi "portal=127.0.0.1:$port"
+  await "${target[@]}" --op new --mode target --targetname "$name"
+  quietly "${target[@]}" --op new --mode logicalunit --lun 1 --backing-store "$place/disk"
+  quietly "${target[@]}" --op bind --mode target --initiator-address 127.0.0.1
+  image=iscsi://127.0.0.1:$port/$name/1
+}
