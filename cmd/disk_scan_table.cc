@@ -89,7 +89,8 @@ Result<std::string> toml_of(std::vector<rescue::Seen> seen) {
   for (const rescue::Seen& one : seen)
     if (one.superblock)
       found[one.superblock->disk] =
-          one.path.starts_with("memory:")
+          one.path.starts_with("memory:") || one.path.starts_with("model:") ||
+                  one.path.starts_with("nvme:")
               ? one.path
               : std::filesystem::absolute(one.path).lexically_normal().string();
   // One that tells nothing does not matter while another one does.

@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "io/real_host.h"
+#include "nvme/offline_linux.h"
 #include "whole_file.h"
 
 namespace sp {
@@ -14,10 +15,16 @@ namespace sp {
 Result<std::vector<rescue::Seen>> look_at_places(const std::string& program,
                                                  const std::vector<std::string>& paths) {
   SP_TRY(const auto real, io::RealHost::create({.name = program, .log_least = LogLevel::error}));
+  std::vector<std::string> devices = paths;
+  SP_CHECK(nvme::use_offline_paths(devices));
   std::optional<std::vector<rescue::Seen>> seen;
-  rescue::look_at(real->host(), rescue::places_of(paths),
+  rescue::look_at(real->host(), rescue::places_of(devices),
                   [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); });
   real->run_until([&seen] { return seen.has_value(); }, std::chrono::hours(24 * 365));
+  // Under the names that were given: those go into sp.toml.
+  for (rescue::Seen& one : *seen)
+    if (const auto at = std::find(devices.begin(), devices.end(), one.path); at != devices.end())
+      one.path = paths[static_cast<size_t>(at - devices.begin())];
   return std::move(*seen);
 }
 

@@ -16,6 +16,7 @@
 #include "cli/output.h"
 #include "disk_check_tables.h"
 #include "io/real_host.h"
+#include "nvme/offline_linux.h"
 #include "store/check.h"
 
 using namespace sp;
@@ -59,7 +60,9 @@ int main(int argc, char** argv) {
   io::OpenOptions opening;
   opening.mode = io::OpenOptions::Mode::read_only;
   io::Host& host = (*real)->host();
-  auto disk = host.disks.open(device, opening);
+  const auto path = nvme::offline_path(device);
+  if (!path.ok()) return cli::fail(program, path.error());
+  auto disk = host.disks.open(*path, opening);
   if (!disk.ok()) return cli::fail(program, disk.error());
   constexpr auto long_enough = std::chrono::hours(24 * 365);
   if (!where.empty()) {

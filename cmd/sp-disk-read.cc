@@ -9,6 +9,7 @@
 // something is damaged; others as in sp(7).
 #include "cli/exit_code.h"
 #include "disk_read.h"
+#include "nvme/offline_linux.h"
 
 using namespace sp;
 
@@ -31,5 +32,7 @@ int main(int argc, char** argv) {
       .check([&v] { return v.check(); });
   v.output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
+  if (const Status found = nvme::use_offline_paths(v.request.disks); !found.ok())
+    return cli::fail("sp-disk-read", found.error());
   return v.list ? bare::list_bare_disks(v) : bare::read_bare_disks(v);
 }

@@ -29,6 +29,7 @@
 #include "base/units.h"
 #include "cli/config.h"
 #include "cli/hint.h"
+#include "io/drive_name.h"
 
 namespace sp::cli {
 
@@ -258,6 +259,12 @@ void check_shared_cpus(Faults& faults, const toml::table& table, const std::stri
   }
 }
 
+bool is_disk_path(std::string_view path) {
+  for (const std::string_view prefix : {"memory:/", "model:/"})
+    if (path.starts_with(prefix)) return path.size() > prefix.size();
+  return path.starts_with('/') || io::parse_drive_name(path).ok();
+}
+
 void read_server(Faults& faults, const toml::table& table, const std::string& name,
                  ServerConfig& server) {
   Section section(faults, table, name);
@@ -283,11 +290,12 @@ void read_server(Faults& faults, const toml::table& table, const std::string& na
   } else {
     for (const toml::node& element : *disks->as_array()) {
       const auto path = element.value_exact<std::string>();
-      const bool memory = path && path->starts_with("memory:");
-      if (path && (path->starts_with('/') || (memory && path->size() > 8 && (*path)[7] == '/')))
+      if (path && is_disk_path(*path))
         server.disks.push_back(*path);
       else
-        section.wrong(element, "disks", "a list of absolute paths, or \"memory:/PATH\"");
+        section.wrong(element, "disks",
+                      "a list of absolute paths, or \"memory:/PATH\", \"model:/PATH\" or "
+                      "\"nvme:SERIAL[:NAMESPACE][/PARTITION]\"");
     }
   }
   section.finish();
@@ -405,7 +413,8 @@ void check_whole(Faults& faults, const Config& config) {
     for (const auto& [instance, server] : node.servers) {
       claim(node, server.port, fmt::format("node.{}.server.{}", id, instance));
       for (const auto& disk : server.disks) {
-        if (!disks.insert(fmt::format("{} {}", id, disk)).second)
+        const auto on_drive = io::parse_drive_name(disk);
+        if (!disks.insert(fmt::format("{} {}", id, on_drive.ok() ? on_drive->text() : disk)).second)
           faults.add(fmt::format("node.{} holds the disk {} twice", id, disk));
       }
     }

@@ -19,7 +19,7 @@ void ModelDrives::prepare(const std::string& path, std::function<void()> ready) 
 
 Status ModelDrives::add(const std::string& path) {
   if (media_.contains(path)) return {};
-  const std::string file = "memory:" + path.substr(model_prefix.size());
+  const std::string file = "memory:" + path.substr(io::model_prefix.size());
   SP_TRY(auto disk, host_.disks.open(file, {}));
   ModelOptions model{.serial = "MODEL" + std::to_string(media_.size() + 1),
                      .size_bytes = disk->size_bytes(),

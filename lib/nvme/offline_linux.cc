@@ -6,9 +6,9 @@
 namespace sp::nvme {
 
 Result<std::string> offline_path(const std::string& path) {
-  if (path.starts_with(model_prefix)) return "memory:" + path.substr(model_prefix.size());
-  if (!path.starts_with(direct_prefix)) return path;
-  SP_TRY(const Name name, parse_name(path));
+  if (path.starts_with(io::model_prefix)) return "memory:" + path.substr(io::model_prefix.size());
+  if (!path.starts_with(io::direct_prefix)) return path;
+  SP_TRY(const Name name, io::parse_drive_name(path));
   Status released = call_service(service_folder(), Verb::release, name.serial);
   auto device = block_device_of({}, name);
   if (device.ok() || released.ok()) return device;

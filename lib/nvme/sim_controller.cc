@@ -96,7 +96,7 @@ void SimController::settle() {
   completions_.clear();
   ready_ = hung_ = fatal_ = shut_down_ = false;
   ++resets_;
-  if (options_.on_reset) options_.on_reset();
+  if (options_.closes_medium) medium_.reset();
 }
 
 void SimController::reset_function() {

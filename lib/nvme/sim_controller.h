@@ -28,8 +28,7 @@ struct ModelOptions {
   io::Duration fetch_delay_max{0};
   // Opens the medium when a command needs it. Commands fail while that does.
   std::function<Result<std::unique_ptr<io::Disk>>()> open_medium;
-  // A reset has ended, or the last I/O queue has.
-  std::function<void()> on_reset, on_idle;
+  bool closes_medium = false;  // whenever the last I/O queue ends
 };
 
 class SimController {
@@ -58,6 +57,7 @@ class SimController {
   void lose_interrupts(uint32_t count) { interrupts_to_lose_ = count; }
 
   bool is_enabled() const { return ready_; }
+  bool is_hung() const { return hung_; }
   bool has_io_queues() const { return submissions_.upper_bound(0) != submissions_.end(); }
   uint64_t fetched() const { return fetched_; }  // I/O commands
   uint64_t forced() const { return forced_; }    // of them writes with FUA

@@ -44,7 +44,7 @@ uint16_t SimController::carry_out(const Command& command, uint32_t& result) {
     case nvme_admin_create_sq: return create_queue(command);
     case nvme_admin_delete_sq:
       if (id == 0 || submissions_.erase(id) == 0) return specific_status(NVME_SC_QID_INVALID);
-      if (!has_io_queues() && options_.on_idle) options_.on_idle();
+      if (!has_io_queues() && options_.closes_medium) medium_.reset();
       return 0;
     case nvme_admin_delete_cq:
       for (const auto& [number, ring] : submissions_)

@@ -1,9 +1,9 @@
-#include "nvme/name.h"
+#include "io/drive_name.h"
 
 #include <algorithm>
 #include <charconv>
 
-namespace sp::nvme {
+namespace sp::io {
 
 namespace {
 
@@ -19,21 +19,14 @@ bool cut_number(std::string_view& text, char separator, uint32_t& number) {
 
 }  // namespace
 
-std::string Name::text() const {
+std::string DriveName::text() const {
   std::string text = std::string(direct_prefix) + serial;
   if (space != 1) text += ":" + std::to_string(space);
   if (partition != 0) text += "/" + std::to_string(partition);
   return text;
 }
 
-std::string_view unpadded(std::string_view text) {
-  text = text.substr(0, text.find('\0'));
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  return text;
-}
-
-Result<Name> parse_name(std::string_view path) {
+Result<DriveName> parse_drive_name(std::string_view path) {
   const auto wrong = [path](const char* why) {
     return Error(Code::invalid,
                  std::string(path) + ": " + why +
@@ -41,15 +34,15 @@ Result<Name> parse_name(std::string_view path) {
   };
   if (!path.starts_with(direct_prefix)) return wrong("it does not begin with nvme:");
   std::string_view rest = path.substr(direct_prefix.size());
-  Name name;
+  DriveName name;
   if (!cut_number(rest, '/', name.partition)) return wrong("a partition is a number from 1 on");
   if (!cut_number(rest, ':', name.space)) return wrong("a namespace is a number from 1 on");
   const auto fits = [](char c) { return c >= ' ' && c <= '~' && c != '/' && c != ':'; };
-  if (rest.empty() || rest.size() > serial_bytes_max ||
+  if (rest.empty() || rest.size() > drive_serial_bytes_max ||
       !std::all_of(rest.begin(), rest.end(), fits))
     return wrong("a serial number has 1 to 20 characters of ASCII, without ':' and '/'");
   name.serial = rest;
   return name;
 }
 
-}  // namespace sp::nvme
+}  // namespace sp::io
