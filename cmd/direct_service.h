@@ -4,7 +4,7 @@
 #include <functional>
 #include <map>
 
-#include "health/direct.h"
+#include "health/service_linux.h"
 #include "nvme/bus_linux.h"
 #include "nvme/service.h"
 #include "nvme/socket_linux.h"
@@ -13,11 +13,11 @@ namespace sp::cli {
 
 class DirectService {
  public:
-  // `interval`: of the readings. Code::refused: another service of this host owns the drives.
+  // Code::refused: another service of this host owns the drives.
   static Result<std::unique_ptr<DirectService>> start(io::RealHost& real, ClusterId cluster,
-                                                      io::Duration interval);
+                                                      const health::ServiceOptions& health);
   DirectService(io::RealHost& real, std::unique_ptr<nvme::SocketListener> listener,
-                ClusterId cluster, io::Duration interval);
+                ClusterId cluster, const health::ServiceOptions& health);
 
   std::vector<health::DirectDrive> drives() const;
   std::function<void()> on_change;  // of what drives() says

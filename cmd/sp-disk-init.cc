@@ -15,6 +15,7 @@
 #include "disk/init_parts.h"
 #include "disk/large_drives.h"
 #include "io/real_host.h"
+#include "nvme/offline_linux.h"
 
 using namespace sp;
 
@@ -130,6 +131,9 @@ int main(int argc, char** argv) {
 
   auto cluster_id = cluster_of(cluster_text, cluster);
   if (!cluster_id.ok()) return cli::fail("sp-disk-init", cluster_id.error());
+  auto path = nvme::offline_path(request.path);
+  if (!path.ok()) return cli::fail("sp-disk-init", path.error());
+  request.path = std::move(path).value();
   request.cluster = *cluster_id;
   request.disk = static_cast<DiskId>(*id);
   request.write_in_full = !sparse;

@@ -1,5 +1,5 @@
 // sp-drive: the drives of this node, and their health.
-//   sp-drive list | show SERIAL | advise | serve
+//   sp-drive list | show SERIAL | advise | serve | release SERIAL | reset SERIAL --yes
 // Exit codes: sp(7). A drive that is not well does not change them: sp-status(8) and sp-check(8) do
 // that.
 #include <cstdio>
@@ -8,6 +8,7 @@
 
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
+#include "direct_service.h"
 #include "drive_views.h"
 #include "health/service_linux.h"
 #include "health/sheet_file_linux.h"
@@ -22,6 +23,8 @@ struct Values {
   cli::DaemonOptions daemon;
   health::ServiceOptions health;
   std::string serial;
+  ClusterId cluster_id = 0;
+  bool yes = false;
 };
 
 Status check_duration(const std::string& option, std::chrono::milliseconds value) {
@@ -46,6 +49,7 @@ std::vector<health::NamedDisk> disks_of(const cli::NodeConfig& node) {
 Result<cli::NodeConfig> own_node(Values& v) {
   SP_TRY(const cli::Config config, v.cluster.load());
   SP_TRY(cli::NodeConfig node, v.cluster.own(config));
+  v.cluster_id = config.cluster_id;
   v.health.sheet_path = health::sheet_path(config.cluster_id, node.id);
   // Disks are added without a restart of the service. A file that is being edited changes nothing.
   v.health.disks = [path = config.path, id = node.id, disks = disks_of(node)]() mutable {
@@ -93,9 +97,37 @@ int print(const Result<std::string>& text) {
   return cli::exit_done;
 }
 
+// `release` and `reset`.
+Result<std::string> ask_service(const Values& v, nvme::Verb verb) {
+  const auto name = io::parse_drive_name(std::string(io::direct_prefix) + v.serial);
+  if (!name.ok() || name->serial != v.serial)
+    return Error(Code::invalid, "'" + v.serial + "' is no serial number: see sp-drive list");
+  SP_CHECK(nvme::call_service(nvme::service_folder(), verb, v.serial));
+  if (verb == nvme::Verb::reset) return "drive " + v.serial + ": reset\n";
+  SP_CHECK(nvme::find_kernel_drive({.sys = v.health.sysfs}, v.serial));
+  return "drive " + v.serial + ": with the kernel\n";
+}
+
+struct Services {
+  std::unique_ptr<cli::DirectService> direct;
+  std::unique_ptr<health::Service> health;
+};
+
 Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, Values& v) {
   SP_TRY(const cli::NodeConfig node, own_node(v));
-  SP_TRY(auto service, health::Service::start(daemon.host(), v.health));
+  auto service = std::make_shared<Services>();
+  auto started = cli::DirectService::start(daemon.real(), v.cluster_id, v.health);
+  if (started.ok())
+    service->direct = std::move(started).value();
+  else
+    daemon.host().log.warning("this service takes no drives", {{"why", started.error().message()}});
+  cli::DirectService* const direct = service->direct.get();
+  if (direct != nullptr) v.health.direct = [direct] { return direct->drives(); };
+  SP_TRY(service->health, health::Service::start(daemon.host(), v.health));
+  if (direct != nullptr) {
+    direct->on_change = [health = service->health.get()] { health->refresh(); };
+    daemon.on_stop = [&daemon, direct] { direct->stop([&daemon] { daemon.finish(); }); };
+  }
   daemon.ready("the drives of node " + std::to_string(node.id));
   return std::shared_ptr<void>(std::move(service));
 }
@@ -120,7 +152,7 @@ int main(int argc, char** argv) {
   options.verb("advise", "Say what would make the drives faster. Changes nothing.").run([&] {
     return print(advise(v));
   });
-  options.verb("serve", "Read the health of the drives, and tell the servers and sp-stat.")
+  options.verb("serve", "Own the direct drives, and read the health of all.")
       .flag("--verbose", v.daemon.verbose, "Log debug messages too.")
       .duration("--interval", v.health.pace.interval,
                 "How often drives are looked for, and NVMe drives asked (default 10s).")
@@ -132,5 +164,17 @@ int main(int argc, char** argv) {
         return cli::run_daemon("sp-drive", v.daemon,
                                [&](cli::Daemon& daemon) { return serve(daemon, v); });
       });
+  options.verb("release", "Give a direct drive back to the kernel. Its servers must be stopped.")
+      .argument("SERIAL", v.serial, "Its serial number.")
+      .run([&] { return print(ask_service(v, nvme::Verb::release)); });
+  options.verb("reset", "Reset the controller of a direct drive.")
+      .argument("SERIAL", v.serial, "Its serial number.")
+      .flag("--yes", v.yes, "It is meant: its disks stall, and may fail.")
+      .check([&]() -> Status {
+        if (v.yes) return {};
+        return Error(Code::invalid,
+                     "a reset stalls the drive's disks, and may fail them: give --yes");
+      })
+      .run([&] { return print(ask_service(v, nvme::Verb::reset)); });
   return options.execute(argc, argv);
 }

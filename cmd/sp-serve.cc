@@ -5,11 +5,11 @@
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
 #include "cli/sandbox.h"
-#include "disk/discover.h"
 #include "health/sheet_file_linux.h"
 #include "io/pinning.h"
 #include "io/real_host.h"
 #include "member/member.h"
+#include "nvme/server_disks_linux.h"
 #include "server/server.h"
 
 using namespace sp;
@@ -18,6 +18,7 @@ namespace {
 
 // The two halves that know each other: the server, and its tie to the cluster.
 struct Service {
+  std::unique_ptr<nvme::ServerDisks> disks;
   std::unique_ptr<health::Reporter> drives;
   std::unique_ptr<member::Member> member;
   std::unique_ptr<server::Server> server;
@@ -41,6 +42,23 @@ Status take_cpu(const cli::ClusterOptions& cluster, uint64_t instance,
                                         ".server." + std::to_string(instance) + ".cpu");
 }
 
+// After `options.store` is complete.
+void open_disks_by(nvme::ServerDisks& disks, server::ServerOptions& options) {
+  options.open_disk = [&disks, store = options.store](
+                          io::Host&, const std::string& path,
+                          const std::function<void(Result<server::OpenedDisk>)>& done) {
+    disks.prepare(path, [path, store, done](io::Host& host) {
+      server::open_formatted_disk(host, path, store, done);
+    });
+  };
+  options.describe_disk = [&disks](const std::string& path, map::Disk& row) {
+    disk::Hardware hardware = disks.hardware_of(path);
+    row.model = std::move(hardware.model);
+    row.serial = std::move(hardware.serial);
+    row.solid_state = !hardware.rotational;
+  };
+}
+
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
                                     uint64_t instance) {
   SP_TRY(const cli::Config config, cluster.load());
@@ -60,12 +78,6 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.self.start_id = daemon.host().random.number();
   options.listen = {node.address, found->second.port};
   options.disk_paths = found->second.disks;
-  options.describe_disk = [](const std::string& path, map::Disk& row) {
-    disk::Hardware hardware = disk::hardware_of(path);
-    row.model = std::move(hardware.model);
-    row.serial = std::move(hardware.serial);
-    row.solid_state = !hardware.rotational;
-  };
   options.store.table_bytes_max = found->second.table_memory;
   options.tuning.scrub_period = found->second.scrub_period;
 
@@ -93,6 +105,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     return report;
   };
   service->member = member::Member::start(daemon.host(), std::move(membership), std::move(events));
+  service->disks = std::make_unique<nvme::ServerDisks>(daemon.real());
+  open_disks_by(*service->disks, options);
   SP_TRY(service->server,
          server::Server::start(daemon.host(), std::move(options), *service->member));
   daemon.on_stop = [&daemon, raw = service.get()] {

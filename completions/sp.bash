@@ -36,6 +36,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-drive show") printf '%s\n' --help ;;
     "sp-drive advise") printf '%s\n' --help ;;
     "sp-drive serve") printf '%s\n' --help '--interval=DURATION' '--smartctl-interval=DURATION' --verbose ;;
+    "sp-drive release") printf '%s\n' --help ;;
+    "sp-drive reset") printf '%s\n' --help --yes ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
@@ -198,7 +200,7 @@ _sp_verbs() { # command: its verbs
     sp-check) echo cluster node disk care sites monitor ;;
     sp-disk) echo list show drain describe eject retest forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
-    sp-drive) echo list show advise serve ;;
+    sp-drive) echo list show advise serve release reset ;;
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove voting raise-level check-stop maintenance ;;
     sp-placement) echo list show add remove rename delete ;;

@@ -27,6 +27,8 @@ struct DriveFacts {
   // Of a direct one:
   std::vector<Name> seats;
   std::vector<std::byte> identity;  // the data of Identify Controller
+
+  bool operator==(const DriveFacts&) const = default;
 };
 
 class Service {

@@ -11,6 +11,7 @@ function(sp_bench name)
 endfunction()
 
 sp_bench(io USES io)
+sp_bench(drive USES nvme)
 sp_bench(erasure USES stripe)
 sp_bench(store USES store)
 sp_bench(write USES store)

@@ -1,8 +1,10 @@
 // drive_bench: the direct driver by itself. It never writes.
 //   drive_bench read DISK DEPTH SECONDS   random reads of 4 KiB from nvme:..., model:... or a path.
-//                                         Prints reads a second, the median in us, and CPU us a read.
+//                                         Prints reads a second, the median in us, and CPU us a
+//                                         read.
 //   drive_bench count DEPTH COMMANDS      polled reads from a controller that does nothing. Under
-//                                         callgrind, `drive_one_batch` less `answer_all` is the driver.
+//                                         callgrind, `drive_one_batch` less `answer_all` is the
+//                                         driver.
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -158,9 +160,10 @@ Status count_commands(uint32_t depth, uint64_t commands) {
                           .queues = 2,
                           .queue_entries = IdleController::entries,
                           .doorbell_stride_bytes = 4};
-  nvme::SeatDisk disk(real->host(), dialer, std::move(link),
-                      {.name = {"IDLE"}, .grant = grant, .device = controller},
-                      {.arena = [&pages] { return pages.mutable_bytes(); }, .pollers = &*controller});
+  nvme::SeatDisk disk(
+      real->host(), dialer, std::move(link),
+      {.name = {"IDLE"}, .grant = grant, .device = controller},
+      {.arena = [&pages] { return pages.mutable_bytes(); }, .pollers = &*controller});
   SP_CHECK(disk.start());
   service.heard({.verb = nvme::Verb::made});
   for (uint64_t done = 0; done < commands;)
@@ -176,8 +179,9 @@ int main(int argc, char** argv) {
   const long depth = reads || counts ? std::atol(argv[argc - 2]) : 0;
   const long amount = reads || counts ? std::atol(argv[argc - 1]) : 0;
   if (depth < 1 || depth >= nvme::queue_entries_max || amount < 1) {
-    std::fputs("usage: drive_bench read DISK DEPTH SECONDS | count DEPTH COMMANDS; DEPTH: 1 to 255\n",
-               stderr);
+    std::fputs(
+        "usage: drive_bench read DISK DEPTH SECONDS | count DEPTH COMMANDS; DEPTH: 1 to 255\n",
+        stderr);
     return 2;
   }
   const Status status =

@@ -6,6 +6,7 @@
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.
 #                   The loopback of this machine is at its gateway.
 #                   With $NETNS its eth0 is a tap device in that network namespace.
+#                   Words behind SCRIPT are options of QEMU for a q35 machine; $APPEND is added to the kernel's command line, and $MEM is its memory in MiB.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 [ -n "${GUEST:-}" ] || exec "$here/guest_boot.sh"
@@ -17,6 +18,7 @@ ninja -C "$build" --quiet attach_tool
 cp "$build/tests/system/attach_tool" "$share/"
 sed '1a export TOOL=/share/attach_tool' "$here/guest_attach.sh" >"$share/script.sh"
 SHARE=$share MODULES="ublk_drv nbd loop" TIME_LIMIT=${TIME_LIMIT:-600} "$runner" "$share/script.sh"
+BUILD=$build "$here/guest_direct.sh"
 BUILD=$build "$here/guest_iscsi.sh"
 BUILD=$build "$here/guest_share.sh"
 BUILD=$build "$here/guest_nfs.sh"

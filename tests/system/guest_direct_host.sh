@@ -2,7 +2,7 @@
 # Run by guest_direct.sh inside a virtual machine, as root. It overwrites the drives SHARED, WHOLE and MIXED.
 # Three pinned, polling servers are on nvme: disks. Two of them share a drive and have no privileges. ext4 on a volume is under a verifying load while a
 # server is killed, sp-drive is killed, a controller is reset and a drive is unplugged. Then sp-disk-read reads the volume from the drives.
-# shellcheck disable=SC2016 # wait_for expands its words
+# shellcheck disable=SC2016,SC2034 # wait_for expands its words
 set -euo pipefail
 dir=/run/direct
 mkdir -p "$dir"/{state1,state2,state3,mnt,other}
@@ -53,8 +53,8 @@ start_server() { # node
 address_of() { cat "$(dirname "$(grep -lE "^$1 *$" /sys/class/nvme/*/serial)")/address"; }
 driver_of() { basename "$(readlink "/sys/bus/pci/devices/$1/driver")"; }
 disks_up() { [ "$(sp-disk list --format=tsv --no-header --timeout 20s 2>/dev/null | awk -F'\t' '$3 == -1' | wc -l)" -eq "$1" ]; }
-healed() { wait_for 'disks_up 4 && sp-status --json --timeout 20s | jq -e "$all_copies" >/dev/null'; }
-all_copies='ALLCOPIES'
+has_all_copies() { { sp-status --json --timeout 20s || true; } | jq -en 'input.sets | .all > 0 and .waiting + .readOnly + .degraded + .recovering == 0' >/dev/null; }
+healed() { wait_for 'disks_up 4 && has_all_copies'; }
 
 # Each round writes a file in random order, and reads it back past the cache.
 load() {
