@@ -31,6 +31,8 @@ void Drive::hear(const std::shared_ptr<Link>& from, Message message) {
     return from->send({.verb = Verb::refused,
                        .code = Code::refused,
                        .text = "the drive service has too many requests"});
+  // An offer that waits here would keep the kernel from getting the drive back.
+  if (device_ || state_ == State::leaving) message.device.reset();
   requests_.push_back({.from = from, .message = std::move(message)});
   step();
 }
