@@ -12,6 +12,7 @@ Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[,DISK...]...
 
 Options:
   -h,--help                   Print this help and exit.
+  --direct                    Let the servers drive NVMe drives themselves: sp-direct(7).
   --dry-run                   Check all servers, print sp.toml, and change nothing.
   --json                      Print the cluster's status as JSON at the end.
   --version                   Print the version and exit.
@@ -20,11 +21,12 @@ END
 say() { echo "sp-setup: $*" >&2; }
 fail() { say "$2"; exit "$1"; }
 
-dry_run='' format=table words=()
+direct='' dry_run='' format=table words=()
 for word in "$@"; do
   case $word in
     -h | --help) usage; exit 0 ;;
     --version) exec sp-status --version ;;
+    --direct) direct=1 ;;
     --dry-run) dry_run=1 ;;
     --json) format=json ;;
     -*) fail 2 "there is no option $word. Try: sp-setup --help" ;;
@@ -38,7 +40,7 @@ plain='^[A-Za-z0-9][A-Za-z0-9_.-]*$'
 # The disks of node N are N01 to N99, and the last id is 4095.
 [ "$nodes" -le 40 ] || fail 2 "at most 40 servers: add the others to sp.toml(5) afterwards"
 
-address=() drives=() disks=() name=() ids=() holders=0 own=''
+address=() notes=() drives=() disks=() name=() ids=() holders=0 own=''
 for ((node = 1; node <= nodes; node++)); do
   [[ ${words[node]} =~ ^[0-9A-Fa-f:][0-9A-Fa-f:.]*(,/[A-Za-z0-9_./:@+=#-]+){0,99}$ && ${words[node]%%,*} == *[.:]* ]] ||
     fail 2 "'${words[node]}' is no server: write its IP address and the paths of up to 99 disks, with commas between"
@@ -75,6 +77,7 @@ write_config() {
     [ "$node" -le "$voters" ] || echo 'voting = false'
     [ "$node" -gt 3 ] || echo 'mgmt = true'
     [ -z "${disks[node]}" ] || printf '[node.%d.server.1]\ndisks = ["%s"]\n' "$node" "${disks[node]// /\", \"}"
+    printf '%s' "${notes[node]:-}"
   done
 }
 
@@ -96,11 +99,22 @@ describe_drive() { # path
   fi
   echo "$path,$parts"
 }
+# Runs on the server of a drive. Prints nvme:SERIAL[:NAMESPACE][/PARTITION], or nothing for what has no such name.
+direct_name() { # path
+  local LC_ALL=C sys serial suffix=''
+  [ -b "$1" ] || return 0
+  sys=$(readlink -f "/sys/class/block/$(basename "$(readlink -f "$1")")")
+  [ ! -e "$sys/partition" ] || suffix=/$(<"$sys/partition") sys=${sys%/*}
+  [ -e "$sys/nsid" ] && read -r serial <"$sys/device/serial" && [[ $serial =~ ^[A-Za-z0-9_.+=#-]{1,20}$ ]] || return 0
+  [ "$(<"$sys/nsid")" = 1 ] || suffix=:$(<"$sys/nsid")$suffix
+  echo "nvme:$serial$suffix"
+}
 disk_paths() { # path, parts
   local part
   for ((part = 1; part <= $2; part++)); do
     case $2,$1 in
       1,*) echo "$1" ;;
+      *,nvme:*) echo "$1/$part" ;;
       *,/dev/disk/*) echo "$1-part$part" ;;
       *[0-9]) echo "${1}p$part" ;;
       *) echo "$1$part" ;;
@@ -109,13 +123,22 @@ disk_paths() { # path, parts
 }
 # Makes drives[node] a list of "PATH,PARTS", and disks[node] the paths for sp.toml. A path that sp.toml has already stays as it is.
 plan_disks() { # node
-  local path drive planned=() paths=() disk
+  local path drive note named planned=() paths=() disk
   for path in ${drives[$1]}; do
-    if grep -sFx -A1 "[node.$1.server.1]" /etc/sp/sp.toml | grep -F "\"$path\"" >/dev/null; then
+    # A direct drive has no path any more when this runs a second time: a comment in sp.toml keeps it.
+    note="# sp-setup: $path of node $1 is "
+    if [ -n "$direct" ] && drive=$(grep -sF -m1 "$note" /etc/sp/sp.toml); then
+      drive=${drive#"$note"}
+    elif grep -sFx -A1 "[node.$1.server.1]" /etc/sp/sp.toml | grep -F "\"$path\"" >/dev/null; then
       drive=$path,1
     else
       drive=$(on "$1" bash -c "$(declare -f describe_drive); describe_drive \"\$1\"" bash "$path" </dev/null) || fail 7 "${address[$1]} does not answer"
+      if [ -n "$direct" ]; then
+        named=$(on "$1" bash -c "$(declare -f direct_name); direct_name \"\$1\"" bash "$path" </dev/null) || fail 7 "${address[$1]} does not answer"
+        if [ -n "$named" ]; then drive=$named,${drive#*,}; else say "${name[$1]}: $path is no NVMe drive with a plain serial number, and stays with the kernel"; fi
+      fi
     fi
+    [[ $drive != nvme:* ]] || notes[$1]+=$note$drive$'\n'
     planned+=("$drive")
     mapfile -t -O "${#paths[@]}" paths < <(disk_paths "${drive%,*}" "${drive#*,}")
   done

@@ -1,2 +1,2 @@
 # Completion of sp-setup for bash.
-complete -W '--dry-run --help --json --version' sp-setup
+complete -W '--direct --dry-run --help --json --version' sp-setup

@@ -53,7 +53,7 @@ only_in 'nlohmann' '^lib/(api|cli)/'
 only_in 'CLI/' '^lib/cli/.*\.cc'
 only_in 'toml' '^lib/cli/.*\.cc'
 only_in 'fuse' '^$' # nobody: FUSE is spoken by its kernel interface
-only_in 'blkid|libnvme' '^lib/(disk|health)/.*\.cc'
+only_in 'blkid|libnvme' '^lib/(disk|health|nvme)/.*\.cc'
 only_in 'libfdisk' '^lib/disk/.*\.cc'
 only_in 'isa-l' '^lib/base/.*\.cc'
 only_in 'tsl/' '^lib/base/flat_map\.h'

@@ -9,9 +9,10 @@ dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-guest-direct.XXXXXX")
 trap 'rm -rf "$dir"' EXIT
 
 mkdir -p "$dir/share/bin"
-for program in attach beacon block disk disk-init disk-read drive mgmt placement serve status template volume; do
+for program in attach beacon block disk disk-init disk-read disk-scan drive mgmt placement serve status template volume; do
   strip -o "$dir/share/bin/sp-$program" "$build/bin/sp-$program"
 done
+cp "$here/../../cmd/sp-setup.sh" "$dir/share/bin/sp-setup"
 
 machine=(-device 'intel-iommu,intremap=on,caching-mode=on') drives=0
 add_drive() { # serial, size, sector bytes, [table of sfdisk]
@@ -25,5 +26,5 @@ add_drive SHARED 260M 512 ',128M\n,128M\n'
 add_drive WHOLE 128M 4096
 add_drive MIXED 100M 512 ',64M\n,32M\n'
 
-SHARE=$dir/share MEM=${MEM:-2048} APPEND='intel_iommu=on iommu=pt' MODULES='nvme vfio-pci vfio_iommu_type1 ublk_drv ext4' TIME_LIMIT=${TIME_LIMIT:-1200} \
+SHARE=$dir/share MEM=${MEM:-2048} APPEND='intel_iommu=on iommu=pt no_timer_check' MODULES='nvme vfio-pci vfio_iommu_type1 ublk_drv ext4' TIME_LIMIT=${TIME_LIMIT:-1200} \
   "$GUEST" "$here/guest_direct_host.sh" "${machine[@]}"

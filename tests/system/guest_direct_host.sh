@@ -51,6 +51,7 @@ start_server() { # node
   launch "serve$1" "${as[@]}" sp-serve --node "$1"
 }
 address_of() { cat "$(dirname "$(grep -lE "^$1 *$" /sys/class/nvme/*/serial)")/address"; }
+device_of() { echo "/dev/$(basename "/sys/bus/pci/devices/$1"/nvme/nvme*/nvme*n1)"; } # address
 driver_of() { basename "$(readlink "/sys/bus/pci/devices/$1/driver")"; }
 disks_up() { [ "$(sp-disk list --format=tsv --no-header --timeout 20s 2>/dev/null | awk -F'\t' '$3 == -1' | wc -l)" -eq "$1" ]; }
 has_all_copies() { { sp-status --json --timeout 20s || true; } | jq -en 'input.sets | .all > 0 and .waiting + .readOnly + .degraded + .recovering == 0' >/dev/null; }
@@ -88,8 +89,10 @@ disks=('' '"nvme:SHARED/1"' '"nvme:SHARED/2"' '"nvme:WHOLE", "nvme:MIXED/1"')
   done
 } >sp.toml
 shared=$(address_of SHARED) whole=$(address_of WHOLE) mixed=$(address_of MIXED)
+bash bin/sp-setup --direct --dry-run plan "127.0.0.1,$(device_of "$shared")p2,$(device_of "$whole")" >plan.log
+grep -qFx 'disks = ["nvme:SHARED/2", "nvme:WHOLE"]' plan.log || fail "sp-setup does not name the drives by their serial numbers"
 for disk in 101=SHARED/1 201=SHARED/2 301=WHOLE 302=MIXED/1; do sp-disk-init --id "${disk%=*}" "nvme:${disk#*=}" >/dev/null; done
-other=/dev/$(basename "/sys/bus/pci/devices/$mixed"/nvme/nvme*/nvme*n1)p2
+other=$(device_of "$mixed")p2
 mkfs.ext4 -q "$other"
 mount "$other" other
 

@@ -212,6 +212,10 @@ TEST_CASE("what cannot work together is refused") {
   CHECK(contains(faults_of(replaced(good, "\"gamma\"", "\"alpha\"")), "name of another node"));
   CHECK(contains(faults_of(replaced(good, "port = 5000", "port = 4700")), "given twice"));
   CHECK(contains(faults_of(replaced(good, "memory:/dev/shm/a", "/dev/nvme0n1")), "twice"));
+  CHECK(contains(faults_of(replaced(good, "memory:/dev/shm/a", "nvme:S1/1\", \"nvme:S1:1/1")),
+                 "twice"));
+  CHECK(contains(faults_of(replaced(good, "memory:/dev/shm/a", "nvme:S1/0")), "nvme:SERIAL"));
+  CHECK(contains(faults_of(replaced(good, "memory:/dev/shm/a", "model:a")), "model:/PATH"));
   CHECK(contains(faults_of(replaced(good, "10.0.0.1", "alpha.example")), "not a host name"));
   CHECK(contains(faults_of(replaced(good, "/dev/nvme0n1", "nvme0n1")), "absolute paths"));
   CHECK(
