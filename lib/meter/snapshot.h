@@ -51,6 +51,7 @@ struct DiskFigures {
   uint64_t errors = 0, in_flight = 0, oldest_ns = 0, blocks_repaired = 0;
   uint64_t used_bytes = 0, capacity_bytes = 0, objects = 0, objects_max = 0, memory_bytes = 0;
   Latencies latencies;
+  uint64_t reads_without_sums = 0;
 };
 
 // Each kind of service fills in its own lines.
@@ -66,7 +67,7 @@ struct ServiceFigures {
   Latencies read_latencies, write_latencies;
 };
 
-static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 232 &&
+static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 240 &&
               sizeof(ServiceFigures) == 376);
 
 struct Snapshot {

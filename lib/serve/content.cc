@@ -122,7 +122,7 @@ void Content::read(ObjectId object, uint16_t first, uint16_t count, MutableBytes
 
 void Content::read_plain(ObjectId object, uint16_t first, uint16_t count, MutableBytes into,
                          bool careful, bool compare, ReadDone done) {
-  if (!careful) return disk_.store->read(object, first, count, into, std::move(done));
+  if (!careful) return disk_.store->read_by_sums(object, first, count, into, std::move(done));
   // This one reads block by block when it meets damage, and a block may be given back meanwhile.
   struct Call {
     BlockSet were_there;
@@ -146,17 +146,18 @@ void Content::read_coded(ObjectId object, const stripe::Part& part, uint16_t fir
   const map::Column column = map::column_of_set(set_, part.k);
   auto call = std::make_shared<CodedRead>(
       CodedRead{weak_from_this(), object, column, which, first, count, into, std::move(done)});
-  disk_.store->read(stripe::object_of(which, part.k, column.position), first, count, into,
-                    [call](BlocksRead read) {
-                      const auto is_of_stripe = [&](const store::BlockRead& block) {
-                        return block.version == call->stripe.number;
-                      };
-                      if (read.ok() && std::all_of(read->begin(), read->end(), is_of_stripe))
-                        return call->done(std::move(read));
-                      const auto self = call->content.lock();
-                      if (!self) return call->done(moved());
-                      self->read_elsewhere(call);
-                    });
+  disk_.store->read_by_sums(
+      stripe::object_of(which, part.k, column.position), first, count, into,
+      [call](BlocksRead read) {
+        const auto is_of_stripe = [&](const store::BlockRead& block) {
+          return block.version == call->stripe.number;
+        };
+        if (read.ok() && std::all_of(read->begin(), read->end(), is_of_stripe))
+          return call->done(std::move(read));
+        const auto self = call->content.lock();
+        if (!self) return call->done(moved());
+        self->read_elsewhere(call);
+      });
 }
 
 void Content::read_elsewhere(const std::shared_ptr<CodedRead>& read) {

@@ -181,7 +181,8 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
     const wire::ReadRequest& r = call->request.read;
     std::string versions;
     for (const auto& block : *read)
-      versions += (versions.empty() ? "" : ",") + version_text(block.version);
+      versions += (versions.empty() ? "" : ",") +
+                  (block.version == store::version_unknown ? "?" : version_text(block.version));
     trace_read(context_.host, set(), r.object, r.first_block, r.block_count, versions);
   }
   wire::Message message;

@@ -5,6 +5,7 @@
 #include "disk/superblock.h"
 #include "io/counted_disk.h"
 #include "serve/columns.h"
+#include "serve/kept_sums.h"
 #include "server/server_impl.h"
 #include "upkeep/scrubber.h"
 
@@ -233,6 +234,7 @@ void ServerImpl::sweep() {
     sweep_sets(*disk);
     context_.columns->sweep(*disk);
     sweep_volumes(*disk, deleted);
+    choose_sums(context_, *disk);
   }
 }
 

@@ -26,6 +26,7 @@ meter::DiskFigures figures_of_disk(LocalDisk& disk, io::Instant now) {
                              .objects = stats.objects_used,
                              .objects_max = stats.objects_total,
                              .memory_bytes = stats.memory_bytes};
+  figures.reads_without_sums = stats.reads_without_sums;
   if (disk.keeper) figures.blocks_repaired = disk.keeper->notes().blocks_repaired;
   if (!disk.counts) return figures;
   const io::DiskCounts& counts = *disk.counts;

@@ -67,6 +67,7 @@ void add_disk(Samples& out, const Labels& service, const meter::DiskFigures& dis
   out.add(Metric::disk_latency_seconds, labels, disk.latencies);
   out.add(Metric::disk_inflight, labels, disk.in_flight);
   out.add(Metric::disk_oldest_request_seconds, labels, of_ns(disk.oldest_ns));
+  out.add(Metric::disk_reads_without_sums, labels, disk.reads_without_sums);
   out.add(Metric::disk_used_bytes, labels, disk.used_bytes);
   out.add(Metric::disk_capacity_bytes, labels, disk.capacity_bytes);
   out.add(Metric::disk_objects, labels, disk.objects);

@@ -30,6 +30,14 @@ constexpr uint32_t index_turn_objects = 256;
 // Slot table entries in memory, where the table has more; about 2 GiB of data take 16 MiB.
 constexpr uint64_t table_bytes_max = 64ull << 20;
 constexpr size_t relief_pages_max = 4096;  // written home at a time to make room for others
+// Checksums in memory (sums.h), for each TiB of the disk: enough for a third of its blocks.
+constexpr uint64_t sums_bytes_per_tib = 700ull << 20;
+// The sweep that learns them reads so many table pages at a time, and passes over no more than so
+// many that were never written. Then it pauses, for a multiple of the time that this has taken.
+constexpr size_t sweep_batch_pages = 32;
+constexpr uint32_t sweep_looked_max = 8192;
+constexpr auto sweep_pause = std::chrono::milliseconds(1);  // at least
+constexpr int sweep_pause_factor = 3;
 // Of the blocks of a disk, what may be in use by growth: of what clients write, as far as primaries
 // order it; of recovery; and the rest is for what they had ordered by then.
 constexpr uint32_t share_for_users_percent = 95;

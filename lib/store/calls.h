@@ -65,6 +65,8 @@ struct ReadCall {
   MutableBytes into;
   Buffer buffer;  // of read_undecided, or the detour of an unaligned `into`
   bool detour = false;
+  bool by_sums = false;     // sums will do
+  bool from_sums = false;   // some of `blocks` are from there
   bool unreadable = false;  // the device said so of some of it
   std::vector<BlockRead> blocks;
   std::vector<uint32_t> slots;
@@ -72,6 +74,15 @@ struct ReadCall {
   Status status;
   Callback<void(Result<std::vector<BlockRead>>)> done;
   Callback<void(Result<Buffer>, std::vector<uint64_t>)> done_undecided;
+};
+
+// A lap over the slot table that learns sums.
+struct SumsSweep {
+  explicit SumsSweep(io::Reactor& reactor) : timer(reactor) {}
+  bool active = false;
+  uint32_t page = 0, pages_left = 0;
+  std::vector<uint32_t> batch;  // being loaded
+  io::Timer timer;
 };
 
 // Those that are going on, in the order in which they began, and memory for others.

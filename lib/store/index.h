@@ -65,6 +65,7 @@ class Object {
   uint32_t undecided = 0;        // undecided writes that name this object
   uint32_t tombstone_bytes = 0;  // what ranges and floor take in the log
   uint32_t saved_in = 0;         // the newest saved index that has it, or need not have it
+  uint32_t sums = 0;             // where Sums has those of its blocks; 0: it has none
 
   uint32_t slot(uint32_t block) const {
     const uint32_t chunk = chunks_[block / chunk_blocks];

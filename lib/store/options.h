@@ -16,6 +16,13 @@ struct Space {
   uint64_t log_bytes = 0, tombstone_bytes = 0;   // of the log, and what discards take of it
 };
 
+// Whether the checksums of a set's blocks are kept in memory, for Store::read_by_sums.
+enum class KeepSums : uint8_t {
+  no,
+  yes,
+  with_versions,  // for objects whose blocks all have one version, as those of columns do
+};
+
 struct Stats {
   uint64_t blocks_total = 0;  // data slots for users and reserve together
   uint64_t blocks_used = 0;
@@ -25,6 +32,8 @@ struct Stats {
   uint64_t log_pages_total = 0;
   uint64_t memory_bytes = 0;          // what index and caches take
   uint64_t table_bytes = 0;           // of it: slot table entries, see Options::table_bytes_max
+  uint64_t sums_bytes = 0;            // of it: checksums in use, see Options::sums_bytes_per_tib
+  uint64_t reads_without_sums = 0;    // calls of read_by_sums that had to read the slot table
   uint64_t device_bytes_written = 0;  // data and metadata, since open: for amplification
   uint64_t calls_open = 0;            // reads and changes that have not completed
 };
@@ -53,6 +62,7 @@ struct Options {
   uint16_t disk_minor_newest = Versions().disk_minor_newest;
   // Of slot table entries in memory; as large as the administrator says (sp.toml, table_memory).
   uint64_t table_bytes_max = store::table_bytes_max;
+  uint64_t sums_bytes_per_tib = store::sums_bytes_per_tib;  // likewise: sums_memory
 };
 
 }  // namespace sp::store

@@ -1,6 +1,7 @@
 // Reads of StoreImpl. Slots, versions and checksums are taken from memory when a read starts; what
 // it found stays in place until it ends, because slots freed meanwhile wait for it. Every block is
-// verified before anything is answered.
+// verified before anything is answered. Where a checksum was taken from the sums (sums.h) and does
+// not match, the slot table has the last word.
 #include <algorithm>
 #include <cstring>
 
@@ -50,7 +51,7 @@ ReadCall* ReadCalls::begin(ObjectId object, uint32_t first_block) {
   call->object = object;
   call->first_block = first_block;
   call->status = Status{};
-  call->unreadable = false;
+  call->unreadable = call->by_sums = call->from_sums = false;
   return call;
 }
 
@@ -63,14 +64,28 @@ void StoreImpl::read(ObjectId id, uint16_t first_block, uint16_t block_count, Mu
                      Callback<void(Result<std::vector<BlockRead>>)> done) {
   ReadCall* call = reads_.begin(id, first_block);
   call->done = std::move(done);
+  read_blocks(call, block_count, into);
+}
+
+void StoreImpl::read_by_sums(ObjectId id, uint16_t first_block, uint16_t block_count,
+                             MutableBytes into,
+                             Callback<void(Result<std::vector<BlockRead>>)> done) {
+  ReadCall* call = reads_.begin(id, first_block);
+  call->done = std::move(done);
+  call->by_sums = true;
+  read_blocks(call, block_count, into);
+}
+
+void StoreImpl::read_blocks(ReadCall* call, uint16_t block_count, MutableBytes into) {
+  const uint32_t first_block = call->first_block;
   call->into = into;
   if (failure_)
     call->status = *failure_;
-  else if (block_count == 0 || uint32_t{first_block} + block_count > limits::blocks_per_object ||
+  else if (block_count == 0 || first_block + block_count > limits::blocks_per_object ||
            into.size() < size_t{block_count} * page_bytes)
     call->status = Error(Code::invalid, "a read beyond its object, or into too little memory");
   if (call->status.ok()) {
-    const Object* object = state_.find(id);
+    const Object* object = state_.find(call->object);
     for (uint32_t i = 0; i < block_count; i++)
       call->slots.push_back(object == nullptr ? no_slot : object->slot(first_block + i));
   }
@@ -104,6 +119,7 @@ void StoreImpl::start_read(ReadCall* call, Bytes target) {
   std::byte* const memory = call->detour ? call->buffer.data() : call->into.data();
   call->outstanding = 1;  // this function's own share
   bool absent = false;
+  const Object* object = nullptr;
   const auto count = static_cast<uint32_t>(call->slots.size());
   for (uint32_t i = 0; i < count && call->status.ok(); i++) {
     const uint32_t slot = call->slots[i];
@@ -113,10 +129,15 @@ void StoreImpl::start_read(ReadCall* call, Bytes target) {
     }
     call->blocks.push_back({});
     const Descriptor* const owner = state_.table().find(slot);
-    if (owner != nullptr)
+    if (owner != nullptr) {
       take_owner(call, i, *owner);
-    else
-      absent = true;
+      continue;
+    }
+    if (call->by_sums && object == nullptr) object = state_.find(call->object);
+    const auto sum =
+        call->by_sums ? state_.sums().find(*object, call->first_block + i) : std::nullopt;
+    if (sum) call->blocks[i] = *sum;
+    (sum ? call->from_sums : absent) = true;
   }
   if (absent && call->status.ok()) load_owners(call);
   for (uint32_t i = 0; i < count && call->status.ok();) {
@@ -142,8 +163,12 @@ void StoreImpl::start_read(ReadCall* call, Bytes target) {
 }
 
 void StoreImpl::take_owner(ReadCall* call, uint32_t index, const Descriptor& owner) {
-  if (!owner.used() || owner.object_id() != call->object ||
-      owner.block() != call->first_block + index)
+  // After doubt_sums: its page was not kept from the start, and was written anew meanwhile.
+  if (call->by_sums && !owner.used() && !state_.table().owned(call->slots[index]) &&
+      !SP_PLANTED_BUG(store_calls_replaced_block_damaged))
+    call->status = Error(Code::transient, "a block was replaced while it was read");
+  else if (!owner.used() || owner.object_id() != call->object ||
+           owner.block() != call->first_block + index)
     call->status = Error(Code::damaged, "slot " + std::to_string(call->slots[index]) +
                                             " belongs to another block than the one asked for");
   call->blocks[index] = {Version::from_packed(owner.version), owner.crc};
@@ -154,12 +179,13 @@ void StoreImpl::take_owner(ReadCall* call, uint32_t index, const Descriptor& own
 void StoreImpl::load_owners(ReadCall* call) {
   SP_PROBE(store_read_needs_table_page);
   std::vector<uint32_t> pages;
-  for (const uint32_t slot : call->slots) {
-    if (slot == no_slot || state_.table().find(slot) != nullptr) continue;
-    const uint32_t page = SlotTable::page_of(slot);
+  for (size_t i = 0; i < call->slots.size(); i++) {
+    if (call->slots[i] == no_slot || !call->blocks[i].version.is_zero()) continue;
+    const uint32_t page = SlotTable::page_of(call->slots[i]);
     if (std::find(pages.begin(), pages.end(), page) == pages.end()) pages.push_back(page);
   }
   call->outstanding++;
+  if (call->by_sums) reads_without_sums_++;
   loader_.load(*disk_, pages, [this, call](Result<PagePins> loaded) {
     const auto alive = alive_;
     if (!loaded.ok()) {
@@ -172,6 +198,7 @@ void StoreImpl::load_owners(ReadCall* call) {
     for (uint32_t i = 0; i < call->slots.size() && call->status.ok(); i++)
       if (call->slots[i] != no_slot && call->blocks[i].version.is_zero())
         take_owner(call, i, *state_.table().find(call->slots[i]));
+    if (call->by_sums) learn_sums_of(*call, loaded->pages());
     read_step(call, Status{});
     if (*alive) state_.table().pages().trim();
   });
@@ -197,6 +224,7 @@ void StoreImpl::verify_read(ReadCall* call) {
                                    call->blocks[i])) ||
         SP_PLANTED_BUG(store_reads_unverified) || SP_PLANTED_BUG(client_reads_unverified))
       continue;
+    if (call->from_sums && !SP_PLANTED_BUG(store_believes_sums)) return doubt_sums(call);
     const uint32_t slot = call->slots[i];
     call->status = Error(Code::damaged, "block " + std::to_string(call->first_block + i) +
                                             " of object " + std::to_string(call->object.index) +
@@ -205,9 +233,19 @@ void StoreImpl::verify_read(ReadCall* call) {
                                             std::to_string(state_.table().slot_offset(slot)) +
                                             ": repair it from another copy");
   }
+  if (call->from_sums) SP_PROBE(store_read_by_sums);
   if (call->status.ok() && call->detour)
     std::memcpy(call->into.data(), memory, call->slots.size() * page_bytes);
   finish_read(call);
+}
+
+// The content stays as it was read; what it is compared with is taken anew, from the table.
+void StoreImpl::doubt_sums(ReadCall* call) {
+  SP_PROBE(store_sum_does_not_match);
+  call->from_sums = false;
+  for (size_t i = 0; i < call->slots.size(); i++)
+    if (call->slots[i] != no_slot) call->blocks[i] = {};
+  load_owners(call);
 }
 
 // A sector that cannot be read is as good as a damaged one: other copies have the block. A device

@@ -58,6 +58,7 @@ struct SetState {
   Version refused;              // for want of room, see StoreImpl::take_prepare
   Version forget;
   bool forget_pending = false;
+  KeepSums sums = KeepSums::no;
   uint32_t drops_queued = 0;  // while not 0, decide waits in deferred_decide
   Version deferred_decide;
   std::deque<Undecided> undecided;  // ascending by version

@@ -44,12 +44,18 @@ bool is_superseded(const Undecided& write, uint32_t block) {
              write.superseded.end();
 }
 
+uint64_t sums_bytes_of(const disk::Layout& layout, const Options& options) {
+  constexpr uint64_t of_all_blocks = uint64_t{16} << 30;  // and more: the product must not overflow
+  return (layout.device_bytes >> 20) * std::min(options.sums_bytes_per_tib, of_all_blocks) >> 20;
+}
+
 }  // namespace
 
 State::State(const disk::Superblock& superblock, const Options& options)
     : superblock_(superblock),
       operations_kept_max_(options.operations_kept_max),
-      table_(superblock, options.table_bytes_max) {}
+      table_(superblock, options.table_bytes_max),
+      sums_(sums_bytes_of(superblock.layout, options)) {}
 
 Object* State::find(ObjectId id) {
   const auto it = objects_.find(id);
@@ -79,6 +85,7 @@ void State::erase_if_empty(Object& object) {
   if (!object.is_empty()) return;
   touch(object);
   set_tombstone_lsn(object, 0);
+  sums_.erase(object);
   const ObjectId id = object.id;
   set(object.set).objects.erase(id);
   if (--volumes_[id.volume] == 0) volumes_.erase(id.volume);
@@ -150,7 +157,7 @@ bool State::has_undecided(ObjectId id, uint32_t first, uint32_t count) const {
 }
 
 uint64_t State::memory_bytes() const {
-  uint64_t bytes = table_.memory_bytes() + chunks_.memory_bytes() +
+  uint64_t bytes = table_.memory_bytes() + chunks_.memory_bytes() + sums_.memory_bytes() +
                    commits_.capacity() * sizeof(Commit) + tombstones_.size() * 128;
   for (const auto& [id, set] : sets_) {
     bytes += sizeof(SetState) + (set.undecided.size() + set.dropping.size()) * sizeof(Undecided) +
@@ -234,6 +241,14 @@ void State::free_undecided(Undecided& write, uint64_t lsn) {
   erase_if_empty(*write.owner);
 }
 
+void State::place(Object& owner, uint32_t block, uint32_t slot) {
+  owner.set_slot(block, slot);
+  if (slot == no_slot) return sums_.erase(owner, block);
+  const KeepSums kind = set(owner.set).sums;
+  if (kind != KeepSums::no && !SP_PLANTED_BUG(store_keeps_sum_of_replaced_block))
+    sums_.put(owner, table_.descriptor(slot), kind);
+}
+
 // `superseded`: the block that is here is as new.
 void State::store_block(Object& owner, uint32_t block, uint32_t slot, Version version,
                         bool superseded, uint64_t lsn) {
@@ -245,7 +260,7 @@ void State::store_block(Object& owner, uint32_t block, uint32_t slot, Version ve
   touch(owner);
   const uint32_t old = owner.slot(block);
   if (old == no_slot) blocks_decided_++;
-  owner.set_slot(block, slot);
+  place(owner, block, slot);
   owner.changed = std::max(owner.changed, version);
   commits_.push_back({slot, old, lsn});
   supersede(owner, block, version);
@@ -265,7 +280,7 @@ void State::remove_block(Object& owner, uint32_t block, uint64_t lsn) {
   if (old == no_slot) return;
   touch(owner);
   blocks_decided_--;
-  owner.set_slot(block, no_slot);
+  place(owner, block, no_slot);
   commits_.push_back({no_slot, old, lsn});
 }
 
@@ -507,7 +522,7 @@ void State::add_repair(const ObjectBody& head, const RecoveredEntry& entry, bool
     return;
   }
   touch(*owner);
-  owner->set_slot(entry.block, entry.slot);
+  place(*owner, entry.block, entry.slot);
   commits_.push_back({entry.slot, old, lsn});
 }
 

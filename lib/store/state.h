@@ -22,6 +22,7 @@
 #include "store/records.h"
 #include "store/set_state.h"
 #include "store/slot_table.h"
+#include "store/sums.h"
 
 namespace sp::store {
 
@@ -39,6 +40,8 @@ class State {
 
   SlotTable& table() { return table_; }
   const SlotTable& table() const { return table_; }
+  Sums& sums() { return sums_; }
+  const Sums& sums() const { return sums_; }
   Object* find(ObjectId id);
   const Object* find(ObjectId id) const { return const_cast<State*>(this)->find(id); }
   SetState& set(SetId id);
@@ -130,6 +133,7 @@ class State {
   void touch(Object& object) {
     if (watch_ != nullptr) watch_->before_change(object);
   }
+  void place(Object& object, uint32_t block, uint32_t slot);  // and its sum; no_slot: neither
   void erase_object(Object& object, uint64_t lsn);
   bool erase_objects(const SetState& set, VolumeId first, VolumeId last, uint64_t lsn,
                      uint64_t& blocks_left);
@@ -151,6 +155,7 @@ class State {
   size_t operations_kept_max_;
   SlotTable table_;
   ChunkPool chunks_;
+  Sums sums_;
   FlatMap<ObjectId, std::unique_ptr<Object>> objects_;  // never iterated
   std::map<SetId, SetState> sets_;
   SetTable<SetState> sets_by_id_;         // the same, found in one step

@@ -402,6 +402,8 @@ Stats StoreImpl::stats() const {
   stats.memory_bytes = state_.memory_bytes() + saver_.memory_bytes() + discarder_.memory_bytes() +
                        (home_images_.size() + size_t{builder_.pages_max()} * page_bytes);
   stats.table_bytes = state_.table().pages().bytes();
+  stats.sums_bytes = state_.sums().bytes();
+  stats.reads_without_sums = reads_without_sums_;
   stats.device_bytes_written = device_bytes_written_ + saver_.bytes_written();
   stats.calls_open = operations_.size() - operations_free_.size() + reads_.open();
   return stats;

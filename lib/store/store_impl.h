@@ -36,6 +36,9 @@ class StoreImpl final : public Store {
   std::vector<std::pair<OperationId, Version>> operations(SetId set) const override;
   void read(ObjectId object, uint16_t first_block, uint16_t block_count, MutableBytes into,
             Callback<void(Result<std::vector<BlockRead>>)> done) override;
+  void read_by_sums(ObjectId object, uint16_t first_block, uint16_t block_count, MutableBytes into,
+                    Callback<void(Result<std::vector<BlockRead>>)> done) override;
+  void keep_sums(SetId set, KeepSums kind) override;
   bool has_undecided(ObjectId object, uint16_t first_block, uint16_t block_count) const override;
   Version changed(ObjectId object) const override;
   void add_present(ObjectId object, uint16_t first_block, uint16_t block_count,
@@ -127,6 +130,13 @@ class StoreImpl final : public Store {
   void read_step(ReadCall* call, Status status);
   void device_probed(Status status);
   void finish_read(ReadCall* call);
+  void read_blocks(ReadCall* call, uint16_t block_count, MutableBytes into);
+  void doubt_sums(ReadCall* call);
+
+  // sums
+  void learn_sums(uint32_t page, const Object* only);
+  void learn_sums_of(const ReadCall& call, std::span<const uint32_t> pages);
+  void sweep_table();
 
   // reclaim
   uint64_t log_used() const { return next_lsn_ - stable_tail_; }
@@ -196,6 +206,8 @@ class StoreImpl final : public Store {
   ReadCalls reads_;
   std::vector<ReadCall*> unreadable_;  // until it is known whether the device still lives
   Buffer probe_page_;
+  SumsSweep sweep_{host_.reactor};
+  uint64_t reads_without_sums_ = 0;
   // reclaim
   enum class Reclaim : uint8_t { idle, logging, homes, publishing };
   Reclaim reclaim_ = Reclaim::idle;

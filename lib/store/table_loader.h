@@ -27,6 +27,7 @@ class PagePins {
   PagePins(PagePins&& other) noexcept;
   PagePins& operator=(PagePins&& other) noexcept;
   void release();
+  std::span<const uint32_t> pages() const { return pinned_; }
 
  private:
   TablePages* pages_ = nullptr;

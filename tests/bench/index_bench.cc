@@ -123,6 +123,30 @@ class Run {
                 double(stats.table_bytes) / double(1 << 20));
   }
 
+  // As the primary of the first set. The sweep has ended when no read comes for a second.
+  void keep_sums(const char* what) {
+    const double cpu = cpu_us();
+    const uint64_t reads = WithoutData::table_reads;
+    load_.store->keep_sums(the_set, store::KeepSums::yes);
+    for (uint64_t seen = ~uint64_t{0}; seen != WithoutData::table_reads;) {
+      seen = WithoutData::table_reads;
+      load_.real.run_until([] { return false; }, std::chrono::seconds(1));
+    }
+    std::printf("%-28s learned from %lu table pages in %.2f s of CPU\n", "the sums of a third",
+                static_cast<unsigned long>(WithoutData::table_reads - reads),
+                (cpu_us() - cpu) / 1e6);
+    memory(what);
+  }
+
+  // At random, with the reads of the table that it takes.
+  void random(const char* what, bool write, uint64_t depth, uint64_t operations) {
+    const uint64_t reads = WithoutData::table_reads;
+    load_.run(what, write, StoreLoad::Order::random, depth, operations);
+    std::printf("%-28s %.3f table reads per %s\n", what,
+                double(WithoutData::table_reads - reads) / double(operations),
+                write ? "write" : "read");
+  }
+
   // As coders put them: some rows at a time, of two stripes in turn.
   void fill_with_columns() {
     constexpr uint16_t rows = 64;  // serve::Tuning::stripe_rows
@@ -184,6 +208,7 @@ int main(int argc, char** argv) {
   Run run(**real, argv[1], uint64_t(std::atoll(argv[2])) << 30);
   using Order = StoreLoad::Order;
   StoreLoad& load = run.load();
+  load.sets = 3;  // as with three copies: the disk leads one of them
   print_notes();
   run.make();
   run.fill_with_columns();
@@ -191,16 +216,17 @@ int main(int argc, char** argv) {
   run.make();
   load.run("fill, sequential", true, Order::sequential, 32, load.blocks);
   run.memory("94 % full, sequential");
+  run.keep_sums("the same with sums");
   run.make();
   load.run("fill, scattered", true, Order::scattered, 32, load.blocks);
   run.memory("94 % full, scattered");
-  load.run("random write at 94 % full", true, Order::random, 32, 2'000'000);
-  load.run("random write at 94 % full", true, Order::random, 1, 100'000);
+  run.keep_sums("the same with sums");
+  run.random("random write at 94 % full", true, 32, 2'000'000);
+  run.random("random write at 94 % full", true, 1, 100'000);
   run.memory("after random writes");
-  const uint64_t reads = WithoutData::table_reads;
-  load.run("random read", false, Order::random, 32, 500'000);
-  std::printf("%-28s %.2f table reads per read\n", "random read",
-              double(WithoutData::table_reads - reads) / 500'000);
+  run.random("random read", false, 32, 500'000);
+  load.led_only = true;
+  run.random("random read by sums", false, 32, 500'000);
   run.reopen("after a kill");
   run.stop();
   run.reopen("after a stop");

@@ -39,7 +39,9 @@ struct StoreLoad {
   std::shared_ptr<io::DiskCounts> counts = std::make_shared<io::DiskCounts>();
   Buffer data = Buffer::zeroed(limits::io_blocks_max * 4096);
   std::vector<uint64_t> crcs;
-  uint16_t size = 1;  // blocks of an operation
+  uint16_t sets = 1;      // objects are theirs in turn
+  bool led_only = false;  // reads are those of a primary: of the first set, by its sums
+  uint16_t size = 1;      // blocks of an operation
   uint64_t sequence = 0, issued = 0, finished = 0, count = 0;
   uint64_t blocks = 0, salt = 0;
   Order order = Order::random;
@@ -61,18 +63,19 @@ struct StoreLoad {
   void issue(uint64_t lane) {
     if (issued == count) return;
     const uint64_t at = block_number(issued++) / size * size;
-    const ObjectId object{1, static_cast<uint32_t>(at / limits::blocks_per_object)};
+    ObjectId object{1, static_cast<uint32_t>(at / limits::blocks_per_object)};
     const auto block = static_cast<uint16_t>(at % limits::blocks_per_object);
     if (!writing) {
-      store->read(object, block, size, into[lane].mutable_bytes(),
-                  [this, lane](Result<std::vector<store::BlockRead>> read) {
-                    if (!read.ok()) std::abort();
-                    finish(lane);
-                  });
-      return;
+      const auto done = [this, lane](Result<std::vector<store::BlockRead>> read) {
+        if (!read.ok()) std::abort();
+        finish(lane);
+      };
+      if (!led_only) return store->read(object, block, size, into[lane].mutable_bytes(), done);
+      object.index -= object.index % sets;
+      return store->read_by_sums(object, block, size, into[lane].mutable_bytes(), done);
     }
     store::WriteRecord record;
-    record.set = the_set;
+    record.set = {the_set.group, static_cast<uint16_t>(object.index % sets)};
     record.version = Version(1, ++sequence);
     record.object = object;
     record.first_block = block;
@@ -80,9 +83,9 @@ struct StoreLoad {
     record.operation = {1, 1, sequence};
     const Version version = record.version;
     store->prepare(record, std::span(crcs).first(size), data, 0,
-                   [this, lane, version](Status status) {
+                   [this, lane, version, set = record.set](Status status) {
                      if (!status.ok()) std::abort();
-                     store->decide(the_set, version);
+                     store->decide(set, version);
                      finish(lane);
                    });
   }

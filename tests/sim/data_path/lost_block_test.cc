@@ -87,7 +87,8 @@ TEST_CASE(
     "primary answers") {
   ClusterOptions options = quiet();
   options.store.table_bytes_max = 1;
-  options.serve.scrub_period = {};  // it would have the page in memory
+  options.store.sums_bytes_per_tib = 0;  // a read would not need the page
+  options.serve.scrub_period = {};       // it would have the page in memory
   Rig rig(options);
   REQUIRE(rig.write(1, 11).ok());
   std::optional<Status> at_home;
