@@ -206,18 +206,19 @@ class StoreRig {
       return std::memcmp(data.data(), expected.data() + block * 4096, 4096) == 0;
     }
   };
-  Read read(ObjectId object, uint16_t block) {
+  Read read(ObjectId object, uint16_t block, bool by_sums = false) {
     struct Call {
       Read read;
       std::optional<Status> outcome;
     };
     auto call = std::make_shared<Call>();
     call->read.data = Buffer::zeroed(4096);
-    store->read(object, block, 1, call->read.data.mutable_bytes(),
-                [call](Result<std::vector<store::BlockRead>> blocks) {
-                  if (blocks.ok()) call->read.version = blocks->front().version;
-                  call->outcome = blocks.ok() ? Status{} : Status(blocks.error());
-                });
+    const auto way = by_sums ? &store::Store::read_by_sums : &store::Store::read;
+    (*store.*way)(object, block, 1, call->read.data.mutable_bytes(),
+                  [call](Result<std::vector<store::BlockRead>> blocks) {
+                    if (blocks.ok()) call->read.version = blocks->front().version;
+                    call->outcome = blocks.ok() ? Status{} : Status(blocks.error());
+                  });
     Status status = wait(call->outcome);
     Read out = call->read;
     out.status = std::move(status);

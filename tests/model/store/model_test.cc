@@ -5,6 +5,7 @@
 #include <array>
 #include <map>
 
+#include "base/probe.h"
 #include "crash/store/store_rig.h"
 #include "store/accounts.h"
 #include "store/check.h"
@@ -65,6 +66,7 @@ class Run {
     const uint64_t dice = random_.below(100);
     const SetId id{1, static_cast<uint16_t>(random_.below(3))};
     ModelSet& set = sets_[id];
+    rig_->store->keep_sums(id, static_cast<store::KeepSums>(id.index));
     if (dice < 50)
       write(id, set);
     else if (dice < 60)
@@ -121,6 +123,7 @@ class Run {
     rig_ = std::make_unique<StoreRig>(medium_, seed);
     rig_->options.table_bytes_max = table_bytes_;
     rig_->options.index_turn_objects = 1;
+    rig_->options.sums_bytes_per_tib = uint64_t{4} << 30;
     rig_->options.ignore_saved_index = often_by_table && seed % 2 == 0;
   }
   void raise() { rig_->raise_at_rest(); }
@@ -284,6 +287,14 @@ class Run {
   void compare_some(SetId id, ModelSet& set) {
     const ObjectId object = some_object(id);
     const auto block = static_cast<uint16_t>(random_.below(80));
+    const uint64_t wrong_sums = probe_hits[probe_index("store_sum_does_not_match")];
+    for (const auto& [key, held] : set.blocks) {
+      if (key.first != object || key.second % 8 != block % 8) continue;
+      const auto by_sums = rig_->read(object, key.second, true);
+      REQUIRE((by_sums.status.ok() && by_sums.holds(held.stamp, held.part)));
+      if (id.index != 1) REQUIRE(by_sums.version == held.version);  // of KeepSums::yes: unknown
+    }
+    REQUIRE(probe_hits[probe_index("store_sum_does_not_match")] == wrong_sums);
     auto read = rig_->read(object, block);
     REQUIRE(read.status.ok());
     const auto known = set.blocks.find({object, block});
