@@ -11,7 +11,7 @@ using store::KeepSums;
 namespace {
 
 struct SumsMedium {
-  FakeMedium medium = StoreRig::formatted(small_layout(256, 1500, 3));
+  FakeMedium medium = StoreRig::formatted(small_layout(256, 1500, chunks_with_bits));
 };
 
 // Next to nothing of its table is in memory.
