@@ -1,12 +1,35 @@
 #include "io/uring_buffers.h"
 
+#include <linux/capability.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <array>
 #include <cstring>
 
 #include "io/arena.h"
 
 namespace sp::io {
 
+namespace {
+
+// Without this capability the kernel charges registered buffers to the user, not to the process.
+// Linux 6.14 charges rings to the same account: other services of that user, whose RLIMIT_MEMLOCK
+// is lower, could not start any more.
+bool may_lock_memory_uncharged() {
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, _LINUX_CAPABILITY_U32S_3> sets{};
+  return syscall(SYS_capget, &header, sets.data()) == 0 &&
+         (sets[CAP_TO_INDEX(CAP_IPC_LOCK)].effective & CAP_TO_MASK(CAP_IPC_LOCK)) != 0;
+}
+
+}  // namespace
+
 void UringBuffers::use(const Arena& arena) {
+  if (!may_lock_memory_uncharged()) {
+    log_.debug("buffers are not registered", {{"why", "the process lacks CAP_IPC_LOCK"}});
+    return;
+  }
   constexpr unsigned count = Arena::capacity_bytes_max / Arena::piece_bytes;
   if (const int result = io_uring_register_buffers_sparse(&ring_, count); result < 0) {
     log_.debug("buffers are not registered", {{"why", std::strerror(-result)}});
@@ -45,8 +68,7 @@ UringBuffers::Piece UringBuffers::register_piece(size_t index) {
   const int result = io_uring_register_buffers_update_tag(&ring_, static_cast<unsigned>(index),
                                                           &piece, nullptr, 1);
   if (result >= 0) return Piece::registered;
-  log_.debug("buffers are not registered (see LimitMEMLOCK= of the unit)",
-             {{"piece", index}, {"why", std::strerror(-result)}});
+  log_.debug("buffers are not registered", {{"piece", index}, {"why", std::strerror(-result)}});
   return Piece::refused;
 }
 

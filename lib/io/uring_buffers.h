@@ -1,6 +1,7 @@
 // UringBuffers: the pieces of an Arena as registered buffers of a ring, which spares the kernel
 // pinning the pages for each operation. A piece is registered when a disk first uses it. Where the
-// kernel or RLIMIT_MEMLOCK refuses one, its operations are plain ones. For uring_disk.cc only.
+// kernel refuses one, or the process lacks CAP_IPC_LOCK, its operations are plain ones. For
+// uring_disk.cc only.
 //
 // Files are not registered, on purpose. The kernel takes a ring apart some 40 ms after its process
 // has ended. A registered disk would stay locked for so long after a kill, against the successor.

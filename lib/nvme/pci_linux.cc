@@ -7,9 +7,11 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 
 #include "nvme/ledger.h"
 
@@ -48,6 +50,9 @@ io::OwnedFd duplicate(const io::OwnedFd& fd) {
 }  // namespace
 
 Status VfioPci::check_host() {
+  // An older vfio does not let the service unmap the memory of a server that has died.
+  if (utsname system{}; uname(&system) == 0 && std::strtol(system.release, nullptr, 10) < 6)
+    return Error(Code::failed, "the direct way needs Linux 6.0 or newer");
   SP_CHECK(open_container());
   return {};
 }

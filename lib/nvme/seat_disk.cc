@@ -195,6 +195,8 @@ uint64_t SeatDisk::describe_discard(const Request& request, uint16_t id) {
   std::memcpy(own_->lists[id], &range, sizeof range);
   Command& command = slots_[id].command;
   command.first_page = window_ + offsetof(OwnMemory, lists) + id * sizeof own_->lists[0];
+  // Some drives fetch a whole page of ranges, however few there are: that has to be mapped.
+  command.more_pages = window_ + offsetof(OwnMemory, spare);
   command.words[1] = NVME_DSMGMT_AD;
   return size;
 }
@@ -258,6 +260,8 @@ void SeatDisk::complete(uint16_t id, uint16_t outcome) {
       std::memcpy(copy.origin, own_->spare[slot.copies] + offset_in_page(copy.origin), copy.size);
     free_copies_.push_back(std::exchange(slot.copies, copy.next));
   }
+  // A discard is a hint: what the drive refuses, it leaves undone.
+  if (request.opcode == nvme_cmd_dsm && outcome != disk_failed) outcome = good;
   if (outcome != good)
     request.outcome = outcome;
   else if (request.opcode == nvme_cmd_write)

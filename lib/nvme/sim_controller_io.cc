@@ -27,6 +27,9 @@ void SimController::begin(uint16_t queue, const Command& command) {
     case nvme_cmd_dsm: {
       SP_ASSERT(command.words[0] == 0 && command.words[1] == NVME_DSMGMT_AD);  // of one range
       constexpr size_t size = sizeof(nvme_dsm_range);
+      // As drives do that fetch a whole page of ranges.
+      if (const size_t beyond = command.first_page % page_bytes; beyond > 0)
+        reach(command.more_pages, beyond);
       const auto range = load<nvme_dsm_range>({reach(command.first_page, size), size});
       sector = range.slba;
       count = range.nlb;

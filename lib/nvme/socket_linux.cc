@@ -41,7 +41,7 @@ Result<io::OwnedFd> connect_to(const std::string& folder) {
     return fd;
   if (errno == EACCES || errno == EPERM)
     return Error(Code::not_authorised,
-                 std::string(address.sun_path) + " is for root and the group sp");
+                 std::string(address.sun_path) + " is for root and the group sp-direct");
   if (errno == ENOENT || errno == ECONNREFUSED)
     return Error(Code::unreachable, "sp-drive serve does not run (systemctl start sp-drive)");
   return Error(Code::refused, io::system_error(address.sun_path, "connect", errno).message());
@@ -144,7 +144,7 @@ class SocketLink final : public Link {
 void open_to_group(const char* path) {
   group entry{}, *found = nullptr;
   std::vector<char> room(1 << 16);
-  getgrnam_r("sp", &entry, room.data(), room.size(), &found);
+  getgrnam_r("sp-direct", &entry, room.data(), room.size(), &found);
   const bool given = found != nullptr && chown(path, static_cast<uid_t>(-1), found->gr_gid) == 0;
   chmod(path, given ? 0660 : 0600);
 }

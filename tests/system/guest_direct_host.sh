@@ -46,7 +46,7 @@ start_drive_service() {
   wait_for '[ "$(lines drive ": ready")" -gt "$starts" ]'
 }
 start_server() { # node
-  local as=(setpriv --reuid nobody --regid sp --clear-groups --bounding-set -all)
+  local as=(setpriv --reuid nobody --regid sp-direct --clear-groups --bounding-set -all)
   [ "$1" -ne 3 ] || as=() # one of its disks is the kernel's
   launch "serve$1" "${as[@]}" sp-serve --node "$1"
 }
@@ -73,7 +73,7 @@ load_goes_on() { # step
   say "$1: the load goes on"
 }
 
-getent group sp >/dev/null || groupadd --system sp
+getent group sp-direct >/dev/null || groupadd --system sp-direct
 ulimit -l unlimited
 od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >key
 od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >token
