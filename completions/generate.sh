@@ -44,7 +44,8 @@ _sp_names() { # command, verb
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
-    sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | grep -E '^[[:alnum:]_.~-]+\s' ;; esac ;;
+    # compgen expands its words, and a drive may call itself anything.
+    sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;

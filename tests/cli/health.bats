@@ -46,6 +46,13 @@ with_smartctl() { # its script, arguments of sp-drive
   [ ! -e "$BATS_TEST_TMPDIR/asked" ]
 }
 
+@test "completion offers serial numbers, and runs none" {
+  run bash -c "source '$SP_SOURCE/completions/sp.bash'
+    sp-drive() { printf '%s\\tmodel\\n' Z1 'Z2 \$(echo Z3)'; }
+    COMP_WORDS=(sp-drive show Z) COMP_CWORD=2; _sp_complete; echo \"\${COMPREPLY[*]}\""
+  assert_output Z1
+}
+
 @test "wrong use says what is wrong" {
   with_smartctl true show Z2
   assert_failure 3
