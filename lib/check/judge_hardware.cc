@@ -112,6 +112,17 @@ void add_disk(Verdict& verdict, const Hardware& hardware, const api::Value& disk
       add_finding(verdict, finding);
 }
 
+// Of a node the findings say this, once for each drive.
+void add_drive(Verdict& verdict, const api::Value& disk) {
+  const api::Value& drive = disk["drive"];
+  for (const auto& [health, code] :
+       {std::pair("failing", "DRIVE-FAILING"), {"worn", "DRIVE-WORN"}, {"hot", "DRIVE-HOT"}})
+    if (drive["health"].text_or_empty() == health)
+      verdict.add(Level::warning, code,
+                  fmt::format("drive {} below disk {} is {}", drive["serial"].text_or_empty(),
+                              disk["id"].text_or_empty(), health));
+}
+
 Figure count_figure(const std::string& name, const api::Value& counts) {
   return {name + "_up", counts["up"].integer_or_zero(), "", "", "", counts["all"].text_or_empty()};
 }
@@ -202,6 +213,7 @@ Verdict judge_disk(const Hardware& hardware, uint64_t id) {
                       fmt::format("there is no disk {}: see 'sp-disk list'", id));
   Verdict verdict;
   add_disk(verdict, hardware, disk);
+  add_drive(verdict, disk);
   verdict.figures = {{"up", serves(disk) ? 1 : 0, "", "", "", "1"}};
   if (!serves(disk)) {
     verdict.well = fmt::format("disk {} is down, as planned", id);

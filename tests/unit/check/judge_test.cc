@@ -42,6 +42,12 @@ TEST_CASE("a finding about disk 101 is none about disk 10") {
   CHECK(of_disk(R"("x":0)", finding + R"(disk 10 is slow"})").exit_code() == 1);
 }
 
+TEST_CASE("a disk on a drive that is not well is a warning") {
+  CHECK(of_disk(R"("drive":{"health":"unknown"})").exit_code() == 0);
+  for (const std::string health : {"failing", "worn", "hot"})
+    CHECK(of_disk(R"("drive":{"health":")" + health + R"("})").exit_code() == 1);
+}
+
 TEST_CASE("a site is late beyond its objective, and critical beyond four of them") {
   for (const auto& pair : {std::pair{900, 0}, {901, 1}, {3600, 1}, {3601, 2}}) {
     CareFacts facts = at_noon();
