@@ -28,7 +28,9 @@ constexpr std::string_view kinds[] = {
     "Disk;+UpDiskSummary;objects={int:null}",
     // Ours alone.
     "DiskState;state='up'|'down'|'failed'|'testing'|'retired';stateReason=str;timesOut=int;"
-    "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int",
+    "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int;drive=Drive",
+    "Drive;way='kernel'|'direct'|'memory'|'model'|'unknown';serial=str;"
+    "health='ok'|'unknown'|'hot'|'worn'|'failing';wearPercent=null|int;celsius=null|int",
     "DownDiskSummary;+DiskState;description=description;generationLeft=int;id=0..4095;model=str;"
     "serial=str;serverId=1..32767;softEject='on'|'off'|'paused';ssd=bool",
     "FaultSet;name=placement;servers=[1..32767]",

@@ -39,6 +39,8 @@ Report a_report() {
   report.tasks = {{9, 8, 7, 6, 5}};
   report.sets = {{{1, 2}, 3, "min_copies: disk 3 is missing"}};
   report.requests_waiting = {{4, 5000}};
+  report.news.drives.all = {
+      {"S6EX", {1, 2}, DriveWay::direct, true, uint16_t{91}, int16_t{-5}, "a", "b", "c", "d"}, {}};
   return report;
 }
 Double a_double() { return {{ServiceKind::client, 3, 1}, "10.0.0.1:5000", "10.0.0.2:5000"}; }
@@ -277,4 +279,19 @@ TEST_CASE("fields of a later version are neither written nor read on an older co
   CHECK(decode<LeaseRequest>(encode(lease, 4), 4)->report.merged.layers.empty());
   CHECK_EQ(decode<LeaseRequest>(encode(lease, 5), 5)->report.merged.layers,
            lease.report.merged.layers);
+}
+
+TEST_CASE("a node of protocol 9 gets the news of a report without the drives") {
+  LeaseRequest lease{1, 2, a_report()}, without = lease;
+  without.report.news.drives = {};
+  CHECK(encode(lease, 9) == encode(without, 9));
+  CHECK_EQ(encode(without, 9).size() + 4, encode(without, 10).size());
+  CHECK(decode<LeaseRequest>(encode(lease, 9), 9)->report.news.drives.all.empty());
+  const ReportsReply reply{.reports = {{{ServiceKind::server, 3, 1}, a_report()}}};
+  CHECK(decode<ReportsReply>(encode(reply, 9), 9)->reports[0].report.news.drives.all.empty());
+  const DriveNews drive =
+      decode<ReportsReply>(encode(reply, 10), 10)->reports[0].report.news.drives.all.at(0);
+  CHECK((drive.serial == "S6EX" && drive.way == DriveWay::direct && drive.is_known));
+  CHECK((drive.wear_percent == 91 && drive.celsius == -5));
+  CHECK_EQ(drive.worn + drive.failing + drive.hot + drive.why_kernel, "abcd");
 }
