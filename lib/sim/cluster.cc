@@ -43,6 +43,7 @@ Cluster::~Cluster() {
     if (node.server) {
       node.server->server.reset();
       node.server->member.reset();
+      node.server->direct.reset();
     }
     node.beacon.beacon.reset();
   }
@@ -100,6 +101,8 @@ void Cluster::add_server(Node& node) {
     server.paths.push_back("/disk" + std::to_string(server.disks.back()));
   }
   server.versions = node.beacon.versions;
+  if ((setup.direct >> (node.id - 1) & 1) != 0)
+    server.direct = std::make_unique<DirectNode>(world, std::to_string(node.id), node.ip);
   node.server = std::move(server);
 }
 
@@ -191,6 +194,7 @@ void Cluster::start_server(Node& node) {
   ServerProcess& process = *node.server;
   if (!process.host->alive()) process.host->restart();
   process.up = true;
+  if (process.direct) process.direct->server_starts(*process.host);
   if (timeline) tools_->host().log.debug("server starts", {{"node", node.id}});
   member::Options member;
   member.key = key_;
@@ -217,8 +221,13 @@ void Cluster::start_server(Node& node) {
                          io::Host& host, const std::string& path,
                          std::function<void(Result<server::OpenedDisk>)> done) {
     const bool anew = nodes[position].server->server != nullptr;
-    if (!anew || !may_open_anew || may_open_anew(path))
-      return server::open_formatted_disk(host, path, store, std::move(done));
+    if (!anew || !may_open_anew || may_open_anew(path)) {
+      const auto open = [path, store, done](io::Host& with) {
+        server::open_formatted_disk(with, path, store, done);
+      };
+      DirectNode* const direct = nodes[position].server->direct.get();
+      return direct == nullptr ? open(host) : direct->prepare(path, open);
+    }
     host.reactor.post([box = std::make_shared<decltype(done)>(std::move(done))] {
       (*box)(Error(Code::not_found, "somebody has taken it out"));
     });
@@ -238,12 +247,17 @@ void Cluster::start_server(Node& node) {
   process.server = std::move(started).value();
 }
 
-void Cluster::end_server(Node& node, Death death) {
-  if (!node.server || !std::exchange(node.server->up, false)) return;
-  note_end("server", *node.server->host, node.id, death);
-  node.server->host->kill(death);
-  node.server->server.reset();
-  node.server->member.reset();
+void Cluster::end_server(Node& node, Death death, bool lingering) {
+  if (!node.server) return;
+  DirectNode* const direct = node.server->direct.get();
+  if (direct != nullptr && death != Death::process) direct->lose_power();
+  if (std::exchange(node.server->up, false)) {
+    note_end("server", *node.server->host, node.id, death);
+    node.server->host->kill(death);
+    node.server->server.reset();
+    node.server->member.reset();
+  }
+  if (direct != nullptr) direct->server_has_ended(lingering);
 }
 
 // clients
@@ -440,6 +454,7 @@ void Cluster::set_clock(Node& node, int64_t ahead_ms) {
 void Cluster::start_node(Node& node) {
   if (!node.belongs) return;
   start_beacon(node);
+  if (node.server && node.server->direct) node.server->direct->start_service();
   start_server(node);
   if (auto* const process = management.of_node(node.id)) management.start(*process);
   if (lodgers != nullptr) lodgers->start(node.id);

@@ -45,7 +45,8 @@ class Cluster : public ClusterProcesses {
   void start_beacon(Node& node, bool bootstrap = false);
   void end_beacon(Node& node, Death death);
   void start_server(Node& node);
-  void end_server(Node& node, Death death);
+  // `lingering`: direct drives go on with what it gave them, so nobody may open its disks at once.
+  void end_server(Node& node, Death death, bool lingering = false);
   void start_client(ClientProcess& process, VolumeId volume, bool force);
   void end_client(ClientProcess& process, Death death);
   // What the clocks of a node's processes show, ahead of the true time.

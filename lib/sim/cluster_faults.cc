@@ -115,6 +115,11 @@ void ClusterFaults::end_service(const Draws& draws) {
     });
   }
   Cluster::Node& node = any_node(draws);
+  if (node.server && node.server->direct && draws->below(3) == 0) {
+    cluster_.note("drive service is killed node=" + std::to_string(node.id));
+    node.server->direct->kill_service();
+    if (draws->below(2) == 0) return back();
+  }
   const bool server = node.server && draws->below(2) == 0;
   end_late(draws, server ? *node.server->host : *node.beacon.host,
            [this, draws, &node, server, death, back] {

@@ -16,14 +16,24 @@ constexpr auto ask_again_after = milliseconds(500);
 void ClusterFaults::trouble_disk(const Draws& draws) {
   auto& disks = cluster_.world.disks();
   const std::string path = any_disk(draws);
+  const auto replace_later = [this, draws] {
+    after(draws, 4000, [this, draws] {
+      cluster_.replaces_disks = true;
+      after(draws, 500, [this] { cluster_.replaces_disks = false; });
+    });
+  };
+  for (Cluster::Node& node : cluster_.nodes) {
+    if (!node.server || !node.server->direct) continue;
+    const auto& paths = node.server->paths;
+    if (std::count(paths.begin(), paths.end(), path) == 0 || draws->below(3) == 0) continue;
+    node.server->direct->trouble(path, *draws);
+    return replace_later();
+  }
   switch (draws->below(4)) {
     case 0:
       disks.fail_next(path,
                       draws->below(2) == 0 ? io::SimDisks::Kind::write : io::SimDisks::Kind::flush);
-      return after(draws, 4000, [this, draws] {
-        cluster_.replaces_disks = true;
-        after(draws, 500, [this] { cluster_.replaces_disks = false; });
-      });
+      return replace_later();
     case 1: return disks.stall(path, milliseconds(1 + draws->below(3000)));
     case 2: {
       const std::string log = "/log" + std::to_string(any_node(draws).id);

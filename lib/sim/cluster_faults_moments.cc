@@ -183,7 +183,7 @@ void ClusterFaults::end_server(const Draws& draws, Cluster::Node& node, Death de
       after(draws, 2000, [this, id = client.node] { cluster_.start_node(cluster_.node(id)); });
     }
   }
-  cluster_.end_server(node, death);
+  cluster_.end_server(node, death, true);
 }
 
 // Its kernel gives connections up, and what it had sent over them still arrives: behind what it

@@ -10,6 +10,7 @@
 #include "client/standalone.h"
 #include "io/sim_world.h"
 #include "server/server.h"
+#include "sim/direct_node.h"
 #include "sim/work.h"
 
 namespace sp::sim {
@@ -26,6 +27,7 @@ struct ClusterProcesses {
     io::SimHost* host = nullptr;
     std::vector<std::string> paths;
     std::vector<DiskId> disks;
+    std::unique_ptr<DirectNode> direct;  // none: its disks are the kernel's
     std::unique_ptr<member::Member> member;
     std::unique_ptr<server::Server> server;
     uint32_t held = 0;     // not to be started: somebody works on its disks

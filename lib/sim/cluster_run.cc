@@ -71,6 +71,8 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.spare_nodes = std::min(knobs.number(Knob::spares), others);
   setup.older = older_nodes(options.seed, knobs.number(Knob::older));
   setup.older_disks_can_be_raised = mix64(options.seed ^ 0xd15cu) % 3 != 0;
+  constexpr uint64_t direct_nodes[] = {0, 0x5555555555555555, UINT64_MAX};
+  setup.direct = direct_nodes[knobs[Knob::direct]];
   setup.volumes = knobs.number(Knob::volumes);
   setup.clients_per_node = std::max(knobs.number(Knob::clients),
                                     (setup.volumes + setup.client_nodes - 1) / setup.client_nodes);

@@ -49,8 +49,11 @@ Health disk_health(const Cluster::ServerProcess& process, size_t place, io::SimW
   if (process.host->paused() || world.disks().hampered(process.paths[place])) return Health::ailing;
   const DiskId disk = process.disks[place];
   const auto held = process.server->disks();
-  if (std::find(held.begin(), held.end(), disk) != held.end())
-    return is_another(map, disk, process.paths[place], world) ? Health::gone : Health::well;
+  if (std::find(held.begin(), held.end(), disk) != held.end()) {
+    if (is_another(map, disk, process.paths[place], world)) return Health::gone;
+    const bool waits = process.direct && process.direct->is_hampered(process.paths[place]);
+    return waits ? Health::ailing : Health::well;
+  }
   return process.server->all_opened() ? Health::gone : Health::ailing;
 }
 
