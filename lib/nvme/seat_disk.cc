@@ -16,6 +16,12 @@ uint32_t offset_in_page(const std::byte* memory) {
   return static_cast<uint32_t>(reinterpret_cast<uintptr_t>(memory) % page_bytes);
 }
 
+void put_sectors(Command& command, uint64_t first, uint64_t count) {
+  command.words[0] = static_cast<uint32_t>(first);
+  command.words[1] = static_cast<uint32_t>(first >> 32);
+  command.words[2] = static_cast<uint32_t>(count - 1);
+}
+
 }  // namespace
 
 inline void SeatDisk::List::push(Request& request) {
@@ -47,10 +53,47 @@ inline SeatDisk::Request& SeatDisk::begin(uint8_t opcode, uint64_t offset, uint6
   return request;
 }
 
+inline SeatDisk::Slot& SeatDisk::take_slot(Request& request) {
+  const uint16_t id = free_slots_.back();
+  free_slots_.pop_back();
+  Slot& slot = slots_[id];
+  slot.request = &request;
+  slot.repeated = false;
+  slot.command = {.opcode = request.opcode, .id = id, .space = name_.space};
+  return slot;
+}
+
+inline void SeatDisk::push(Slot& slot) {
+  if (batch_ == nullptr) begin_batch();
+  slot.tick = ticks_;
+  batch_->push(slot.command);
+  ++counts_.commands;
+  counts_.polled += batch_ == &queues_[1];
+}
+
+// The short way of the usual read: one whole page of the arena, with nothing waiting before it.
+inline bool SeatDisk::submit_one_page(Request& request) {
+  const uint64_t place =
+      reinterpret_cast<uintptr_t>(request.pieces[0].data()) - reinterpret_cast<uintptr_t>(arena_);
+  if (request.size != page_bytes || place >= arena_mapped_bytes_ || place % page_bytes != 0 ||
+      !live_ || waiting_.first != nullptr || free_slots_.empty())
+    return false;
+  const uint64_t first = request.offset >> sector_shift_, count = page_bytes >> sector_shift_;
+  const uint64_t sector = grant_.first_sector + first, boundary = grant_.boundary_sectors;
+  if (first + count > grant_.sector_count ||
+      (boundary != 0 && sector % boundary + count > boundary))
+    return false;
+  Slot& slot = take_slot(request);
+  slot.command.first_page = window_ + window_own_bytes + place;
+  put_sectors(slot.command, sector, count);
+  push(slot);
+  return true;
+}
+
 void SeatDisk::read(uint64_t offset, MutableBytes into, io::DiskDone done) {
   Request& request = begin(nvme_cmd_read, offset, into.size(), done);
   request.pieces[0] = into;
-  issue(request);
+  if (!submit_one_page(request)) issue(request);
 }
 
 void SeatDisk::write(uint64_t offset, Bytes from, io::DiskDone done) {
@@ -82,7 +125,7 @@ void SeatDisk::discard(uint64_t offset, uint64_t size, io::DiskDone done) {
   issue(begin(nvme_cmd_dsm, offset, size, done));
 }
 
-// The partition's end is checked here and nowhere else: the controller knows only the namespace's.
+// The controller knows only the end of the namespace, not that of the partition.
 void SeatDisk::issue(Request& request) {
   const uint64_t end = size_bytes();
   const bool needless =
@@ -109,13 +152,9 @@ void SeatDisk::submit_waiting() {
 }
 
 inline void SeatDisk::submit_next(Request& request) {
-  const uint16_t id = free_slots_.back();
-  free_slots_.pop_back();
-  Slot& slot = slots_[id];
-  slot.request = &request;
-  slot.repeated = false;
+  Slot& slot = take_slot(request);
   Command& command = slot.command;
-  command = {.opcode = request.opcode, .id = id, .space = name_.space};
+  const uint16_t id = command.id;
   if (request.opcode == nvme_cmd_dsm) {
     request.sent += describe_discard(request, id);
   } else if (request.opcode != nvme_cmd_flush) {
@@ -126,10 +165,8 @@ inline void SeatDisk::submit_next(Request& request) {
       size = std::min(size, (boundary - sector % boundary) << sector_shift_);
     describe_data(request, id, size);
     request.sent += size;
-    command.words[0] = static_cast<uint32_t>(sector);
-    command.words[1] = static_cast<uint32_t>(sector >> 32);
-    command.words[2] = static_cast<uint32_t>((size >> sector_shift_) - 1) |
-                       (request.durable ? uint32_t{NVME_IO_FUA} << 16 : 0);
+    put_sectors(command, sector, size >> sector_shift_);
+    if (request.durable) command.words[2] |= uint32_t{NVME_IO_FUA} << 16;
   }
   // The last command inherits the count that has kept the request open.
   if (request.sent == request.size)
@@ -201,14 +238,6 @@ uint64_t SeatDisk::describe_discard(const Request& request, uint16_t id) {
   return size;
 }
 
-void SeatDisk::push(Slot& slot) {
-  if (batch_ == nullptr) begin_batch();
-  slot.tick = ticks_;
-  batch_->push(slot.command);
-  ++counts_.commands;
-  counts_.polled += batch_ == &queues_[1];
-}
-
 void SeatDisk::begin_batch() {
   batch_ = &queues_[0];
   if (spin_.count() > 0) {
@@ -235,7 +264,7 @@ bool SeatDisk::has_completions() const {
 
 void SeatDisk::reap() {
   collect();
-  submit_waiting();
+  if (waiting_.first != nullptr) submit_waiting();
   finish();
 }
 
@@ -299,6 +328,19 @@ Error SeatDisk::error_of(const Request& request) const {
     case disk_failed: return {Code::io, what + " failed: " + failure_};
     case NVME_SC_CAP_EXCEEDED: return {Code::no_space, what + " failed: no space left"};
     default: return {Code::io, fmt::format("{} failed: NVMe status {:#x}", what, request.outcome)};
+  }
+}
+
+void SeatDisk::repeat_commands() {
+  for (uint16_t id = 0; id < slots_.size(); ++id) {
+    Slot& slot = slots_[id];
+    if (slot.request == nullptr) continue;
+    if (std::exchange(slot.repeated, true)) {
+      complete(id, reset_twice);
+    } else {
+      ++counts_.repeated;
+      push(slot);
+    }
   }
 }
 

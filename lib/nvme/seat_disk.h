@@ -87,6 +87,8 @@ class SeatDisk final : public io::Disk, private io::Poller {
 
   // seat_disk.cc: requests and commands
   Request& begin(uint8_t opcode, uint64_t offset, uint64_t size, io::DiskDone& done);
+  Slot& take_slot(Request& request);
+  bool submit_one_page(Request& request);
   void issue(Request& request);
   bool has_room() const;
   void submit_next(Request& request);
@@ -104,6 +106,7 @@ class SeatDisk final : public io::Disk, private io::Poller {
   void complete(uint16_t id, uint16_t outcome);
   void submit_waiting();
   void finish();
+  void repeat_commands();
   void fail_requests();
   Error error_of(const Request& request) const;
 

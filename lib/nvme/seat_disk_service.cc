@@ -147,16 +147,7 @@ void SeatDisk::use_queues(uint32_t generation) {
                        grant_.queue_entries, own_->queues[number].commands.data(),
                        own_->queues[number].completions.data()};
   if (batch_ == nullptr) begin_batch();
-  for (uint16_t id = 0; id < slots_.size(); ++id) {
-    Slot& slot = slots_[id];
-    if (slot.request == nullptr) continue;
-    if (std::exchange(slot.repeated, true)) {
-      complete(id, reset_twice);
-    } else {
-      ++counts_.repeated;
-      push(slot);
-    }
-  }
+  repeat_commands();
   submit_waiting();
 }
 

@@ -73,6 +73,7 @@ load_goes_on() { # step
   say "$1: the load goes on"
 }
 
+echo guest >/proc/sys/kernel/hostname
 getent group sp-direct >/dev/null || groupadd --system sp-direct
 ulimit -l unlimited
 od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >key

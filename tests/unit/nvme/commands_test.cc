@@ -62,6 +62,20 @@ TEST_CASE("transfers of any size and place arrive, within the limits of the cont
   check_random_transfers({.queue_count = 2, .boundary_sectors = 20, .fetch_delay_max = 50us}, 4);
 }
 
+TEST_CASE("reads of one page keep to boundaries and to the end of the partition") {
+  const Buffer arena = Buffer::allocate(page_bytes), expected = Buffer::allocate(page_bytes);
+  Rig rig({.boundary_sectors = 20});
+  const Server& server = rig.open(1, with_arena(arena));
+  for (uint64_t offset = disk_bytes - 32 * 512; offset <= disk_bytes; offset += 512) {
+    const Outcome outcome = pending();
+    server.disk->read(offset, arena.mutable_bytes(), into(outcome));
+    const bool inside = offset + page_bytes <= disk_bytes;
+    REQUIRE(rig.await(outcome).ok() == inside);
+    rig.world.disks().peek(medium, first_offset + offset, expected.mutable_bytes());
+    CHECK((std::memcmp(arena.data(), expected.data(), page_bytes) == 0) == inside);
+  }
+}
+
 TEST_CASE("a durable gathered write from the arena is one command, and nothing is copied") {
   const Buffer arena = filled(16 * page_bytes, 1), outside = filled(page_bytes, 3);
   std::memset(arena.data(), 2, page_bytes);
