@@ -74,6 +74,7 @@ load_goes_on() { # step
 }
 
 echo guest >/proc/sys/kernel/hostname
+[ -e /dev/fd ] || ln -s /proc/self/fd /dev/fd
 getent group sp-direct >/dev/null || groupadd --system sp-direct
 ulimit -l unlimited
 od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >key
@@ -113,9 +114,9 @@ sp-drive release SHARED 2>release.log || status=$?
 [ "$status" -eq 5 ] || fail "the release of a drive with seats ends with $status"
 say "two drives are direct, and the mounted one is not"
 
-sp-placement add all 101 201 301 >/dev/null
-sp-template create default --place-all all --copies 3 >/dev/null
-sp-volume create files --size 16M --template default >/dev/null
+sp-placement add all 101 201 301 --timeout 200s >/dev/null
+sp-template create default --place-all all --copies 3 --timeout 200s >/dev/null
+sp-volume create files --size 16M --template default --timeout 200s >/dev/null
 sp-attach files --timeout 200s >/dev/null
 mkfs.ext4 -q -b 4096 /dev/storpool/files
 mount /dev/storpool/files mnt
