@@ -79,7 +79,7 @@ getent group sp-direct >/dev/null || groupadd --system sp-direct
 ulimit -l unlimited
 od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >key
 od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >token
-chgrp sp key
+chgrp sp-direct key
 chmod 640 key token
 disks=('' '"nvme:SHARED/1"' '"nvme:SHARED/2"' '"nvme:WHOLE", "nvme:MIXED/1"')
 {
