@@ -32,7 +32,7 @@ class LoadImpl final : public Load {
       jobs_.push_back({places * job / options_.jobs, places * (job + 1) / options_.jobs, 0});
       jobs_.back().next = jobs_.back().from;
       for (uint32_t i = 0; i < options_.depth; ++i) {
-        slots_.push_back({Buffer::allocate(options_.block_bytes), job, false, 0, {}});
+        slots_.push_back({Buffer::allocate(options_.block_bytes), {}, job, false, 0, {}});
         host_.random.fill(slots_.back().buffer.mutable_bytes());
       }
     }
@@ -83,7 +83,8 @@ class LoadImpl final : public Load {
     uint64_t from = 0, to = 0, next = 0;  // places of block_bytes
   };
   struct Slot {
-    Buffer buffer;
+    Buffer buffer;    // what is written
+    Buffer received;  // what was read, as the device has it: without a copy where that can be
     uint32_t job = 0;
     bool is_read = false;
     uint64_t offset = 0;
@@ -118,7 +119,8 @@ class LoadImpl final : public Load {
     ++in_flight_;
     ++issued_;
     auto done = [this, index](const Status& status) { completed(index, status); };
-    if (slot.is_read) return device_.read(slot.offset, slot.buffer.mutable_bytes(), done);
+    if (slot.is_read)
+      return device_.read_buffer(slot.offset, options_.block_bytes, slot.received, done);
     for (uint64_t at = 0; at < options_.block_bytes; at += limits::block_bytes) {
       const uint64_t stamp = stamp_of((slot.offset + at) / limits::block_bytes);
       std::memcpy(slot.buffer.data() + at, &stamp, sizeof stamp);
@@ -134,7 +136,7 @@ class LoadImpl final : public Load {
   void check(const Slot& slot) {
     for (uint64_t at = 0; at < options_.block_bytes; at += limits::block_bytes) {
       uint64_t found = 0;
-      std::memcpy(&found, slot.buffer.data() + at, sizeof found);
+      std::memcpy(&found, slot.received.data() + at, sizeof found);
       if (found == 0 || found == stamp_of((slot.offset + at) / limits::block_bytes)) continue;
       return fault("the block at " + std::to_string(slot.offset + at) +
                    " holds what no load has written there (--no-verify: do not look)");
