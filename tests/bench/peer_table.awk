@@ -4,8 +4,8 @@
 #   1 to 4     the load: name, percent of reads, depth, block in bytes
 #   5, 6       "ours" or "peer", the round
 #   7 to 11    operations, operations a second, median us, 99 % us (0: not known), CPU us of the client for each operation
-#   12 to 15   before the turn: CPU us of our services, of the peer's, flushes of the device (-1: not known), the time in us
-#   16 to 19   the same after it
+#   12 to 17   before the turn: CPU us of our services and the kernel's part, the same of the peer's, flushes of the device (-1: not known), the time in us
+#   18 to 23   the same after it
 
 BEGIN {
   # The ratios that the project wants to reach.
@@ -25,16 +25,20 @@ BEGIN {
   if (!($1 in depth)) loads[++load_count] = $1
   reads[$1] = $2; depth[$1] = $3; block[$1] = $4
   if ($6 > rounds) rounds = $6
-  own = $5 == "ours" ? 0 : 1
+  own = $5 == "ours" ? 12 : 14
+  other = $5 == "ours" ? 14 : 12
   note("rate", $8 * ($4 > 4096 ? $4 / 1048576 : 1))
   note("mean", $3 * 1e6 / $8)
   if ($9 > 0) { note("median", $9); note("p99", $10) }
   note("client", $11)
-  note("services", ($(16 + own) - $(12 + own)) / $7)
-  if ($14 >= 0) note("flushes", ($18 - $14) / $7)
-  waiting_us[$5] += $(17 - own) - $(13 - own)
-  turns_us[$5] += $19 - $15
+  note("services", growth(own) / $7)
+  note("kernel", growth(own) > 0 ? 100 * growth(own + 1) / growth(own) : 0)
+  if ($16 >= 0) note("flushes", growth(16) / $7)
+  waiting_us[$5] += growth(other)
+  turns_us[$5] += growth(17)
 }
+
+function growth(field) { return $(field + 6) - $field }
 
 function note(figure, value) { measured[$1, $5, figure, $6] = value }
 
@@ -51,7 +55,10 @@ function median(load, who, figure,    sorted, count, at, value) {
 
 function cell(load, who, figure, format) { return known(load, who, figure) ? sprintf(format, median(load, who, figure)) : "-" }
 
-function cpu(load, who) { return known(load, who, "client") ? cell(load, who, "services", "%.1f") " + " cell(load, who, "client", "%.1f") : "-" }
+function cpu(load, who) {
+  if (!known(load, who, "client")) return "-"
+  return sprintf("%.1f (%.0f %%) + %.1f", median(load, who, "services"), median(load, who, "kernel"), median(load, who, "client"))
+}
 
 # Three cells: the ratio of the medians, the lowest and highest ratio of one round, the goal.
 function ratios(load, figure,    ratio, round, one, low, high, wanted, verdict) {
@@ -76,7 +83,7 @@ function row(load, figure, unit, with_cpu) {
 }
 
 END {
-  printf "\n| %s | ours | %s | ratio | in single turns | goal | our CPU us: services + load | %s's |\n", medium, peer, peer
+  printf "\n| %s | ours | %s | ratio | in single turns | goal | our CPU us: services (kernel) + load | %s's |\n", medium, peer, peer
   print "|---|---|---|---|---|---|---|---|"
   for (i = 1; i <= load_count; i++) {
     load = loads[i]

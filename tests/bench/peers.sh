@@ -89,8 +89,10 @@ await() { # command...
 }
 
 # --- counters ---------------------------------------------------------------------------------------
-cpu_us() { # files like /proc/PID/stat
-  sed 's/.*) //' /dev/null "$@" | awk -v hz="$(getconf CLK_TCK)" '{ ticks += $12 + $13 } END { printf "%.0f", ticks * 1e6 / hz }'
+cpu_us() { # files like /proc/PID/stat: prints all their CPU time, and the kernel's part
+  sed 's/.*) //' /dev/null "$@" | awk -v hz="$(getconf CLK_TCK)" '
+    { user += $12; kernel += $13 }
+    END { printf "%.0f %.0f", (user + kernel) * 1e6 / hz, kernel * 1e6 / hz }'
 }
 processes_us() { # pid...
   local files=("${@/%//stat}")
@@ -122,7 +124,7 @@ by_fio() { # its own usr_cpu and sys_cpu leave out the threads of librbd
   (cd "$work" && quietly fio --name=bench "${engine[@]}" --rw="$([ "$3" -eq 4096 ] && echo randrw || echo rw)" --rwmixread="$1" --iodepth="$2" --bs="$3" \
     --size="${size}M" --time_based --ramp_time="${ramp_ms}ms" --runtime="$seconds" --randrepeat=0 --norandommap --lat_percentiles=1 --clat_percentiles=0 \
     --exec_prerun="$stat" --exec_postrun="$stat" --output-format=json --output=fio)
-  client=$(($(cpu_us "$work/bench.postrun.txt") - $(cpu_us "$work/bench.prerun.txt")))
+  client=$(($(cpu_us "$work/bench.postrun.txt" | cut -d' ' -f1) - $(cpu_us "$work/bench.prerun.txt" | cut -d' ' -f1)))
   sed -n '/^{/,$p' "$work/fio" | jq -r --argjson client "$client" --argjson ms $((1000 * seconds + ramp_ms)) '.jobs[0] |
     (.read.iops + .write.iops) as $rate | ($rate * $ms / 1000) as $count |
     (if .write.total_ios > 0 then .write else .read end).lat_ns.percentile as $latency |
@@ -200,7 +202,7 @@ section() {
 Each table is one run on one medium, with all processes on this machine and TCP on loopback. \
 Ours and the peer take turns of $seconds s on an image of $size MiB. Each figure is the median of a system's turns, of which there are $repeats. \
 A ratio is ours divided by the peer's: below 1 is better for times, above 1 for rates. \
-CPU is user and system time for each operation, of all services and of the program that makes the load. \
+CPU is user and system time for each operation, of all services and of the program that makes the load; the kernel's share of the services' time is in brackets. \
 On tmpfs a flush has nothing to do.
 END
   echo
