@@ -1,55 +1,122 @@
 #!/usr/bin/env bash
 # upgrade_test.sh: a cluster that an earlier release made and left in the middle of its work opens whole: each file tests/data/cluster-*.tar.xz, by the programs
-# of today. What is kept with it says what it holds. Then it gets a fourth node, and erasure coding.
+# of today. What is kept with it says what it holds. Its disks keep their format until the feature level is raised. Then the servers raise them under a load.
+# The newest cluster goes through this a second time, and everything is killed while some disks are raised and others are not.
 #   upgrade_test.sh make FILE   makes one, with the programs of that release in front in PATH
-# Three nodes with a disk each. Volumes and snapshots with content, shared and discarded parts, tags; everything was killed at once, with writes in the logs.
-# shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh sets and uses
+# Each node has one disk. Volumes and snapshots have content, shared and discarded parts, and tags. Everything was killed at once, with writes in the logs.
+# The cluster of level 7 has three nodes; it gets a fourth one here, and erasure coding. That of level 8 has four nodes, stripes, copies of the state, saved
+# indexes, a saved state, and a volume and a snapshot in the trash.
+# shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 make=''
 if [ "${1:-}" = make ]; then make=$(realpath "${2:?name the file}") BUILD=$(dirname "$(dirname "$(command -v sp-beacon)")"); export BUILD; fi
 . "$(dirname "$0")/one_cluster.sh"
+. "$(dirname "$0")/upgrades.sh"
 port=28800 # is part of what a cluster knows; nothing else uses it
+kept=$dir/cluster
 
-# Every volume and snapshot with its size and the sum of its content.
-contents() {
-  { sp-volume list --format=tsv --no-header | cut -f1; sp-snap list --format=tsv --no-header | cut -f1; } | sort |
-    while read -r name; do printf '%s %s\n' "$(sp-volume export "$name" - --timeout 60s | sha256sum | cut -c1-64)" "$name"; done
+tags() { sp-volume list --json | jq -cS '[.[] | select(.name != "load") | {name, size, tags}] | sort'; }
+has_coded() { sp-template status --json | jq -e --argjson mib "$1" 'any(.[]; .erasure.coded > $mib * 1048576)' >/dev/null; }
+
+change() { # volume, command of qemu-io...
+  local volume=$1 command commands=()
+  for command in "${@:2}"; do commands+=(-c "$command"); done
+  sp-attach "$volume" --socket "$dir/$volume.sock" >"$dir/$volume.log" 2>&1 &
+  attach_pid=$!
+  wait_for '[ -S "$dir/$volume.sock" ]'
+  qemu-io -f raw "${commands[@]}" "nbd+unix:///$volume?socket=$dir/$volume.sock" >/dev/null
+  detach_load
 }
-tags() { sp-volume list --json | jq -cS '[.[] | {name, size, tags}] | sort'; }
 
-if [ -n "$make" ]; then
-  cluster up --nodes 3 --disks 1 --size 96M >/dev/null
-  seq -f 'line %.0f' 1000000 >"$dir/plain"
+make_cluster() {
+  local trash_days=3650 block small=()
+  cluster up --nodes 4 --disks 1 --size 96M >/dev/null
+  sp-template create coded --place-all demo --erasure 2+2 --erasure-after 100ms >/dev/null
+  # Each block is unlike all others, and packs well.
+  awk 'BEGIN { for (block = 0; block < 4096; ++block) printf "%-4095s\n", "block " block }' >"$dir/image"
+  head -c 7M "$dir/image" >"$dir/plain"
   truncate -s 12M "$dir/plain"
   sp-volume import plain "$dir/plain" --template demo >/dev/null
-  sp-volume create grown --size 1G --template demo --tag vm=web1 --iops 5000 >/dev/null
+  sp-volume import striped "$dir/image" --template coded >/dev/null
+  sp-volume create grown --size 64M --template demo --tag vm=web1 --iops 5000 >/dev/null
+  sp-volume create dropped --size 8M --template demo >/dev/null
   sp-snap create plain@first --tag kept=yes >/dev/null
   sp-snap clone plain@first copy >/dev/null
-  sp-attach copy --socket "$dir/copy.sock" >"$dir/copy.log" 2>&1 &
-  sp-attach grown --socket "$dir/grown.sock" >"$dir/grown.log" 2>&1 &
-  wait_for '[ -S "$dir/copy.sock" ] && [ -S "$dir/grown.sock" ]'
-  qemu-io -f raw -c "write -P 7 1M 3M" -c "discard 6M 2M" "nbd+unix:///copy?socket=$dir/copy.sock" >/dev/null
+  change copy "write -P 7 1M 3M" "discard 6M 2M"
+  change dropped "write -P 8 3M 2M"
   sp-snap create copy@second plain@second >/dev/null
-  qemu-io -f raw -c "write -P 9 0 64k" -c "write -P 10 512M 1M" "nbd+unix:///grown?socket=$dir/grown.sock" >/dev/null
-  pkill -TERM -f -- "--socket $dir/"
-  wait
+  looks=2400 wait_for 'has_coded 7'
+  # What is written from here on stays above the stripes.
+  sp-template update coded --erasure-rate 0 >/dev/null
+
+  # A server saves its index when it stops.
+  cluster stop all
+  sed -i "/^\[api\]$/a keep_deleted = \"${trash_days}d\"" "$SP_CONFIG"
+  cluster start all
+  healthy
+  printf '%s %s\n' "$(sum_of dropped)" dropped "$(sum_of plain@first)" plain@first >"$kept/trash"
+  date -d "+$((trash_days - 1)) days" +%s >"$kept/trash_until"
+  sp-volume delete dropped --yes >/dev/null
   sp-snap delete plain@first --yes >/dev/null
-  contents >"$dir/cluster/contents"
-  tags >"$dir/cluster/tags"
+  sp-state save "$kept/saved-state" >/dev/null
+  change striped "write -P 11 64k 8k" "discard 5M 64k" "write -P 12 9M 4k"
+  for block in $(seq 40); do small+=("write -P $block ${block}M 4k"); done
+  change grown "write -P 9 0 64k" "write -P 10 48M 1M" "${small[@]}"
+  contents >"$kept/contents"
+  tags >"$kept/tags"
   cluster kill all
-  echo "$dir/cluster" >"$dir/cluster/was_at"
-  rm -rf "$dir"/cluster/{run,log} "$dir"/cluster/state*/block*
+  echo "$kept" >"$kept/was_at"
+  rm -rf "$kept"/{run,log} "$kept"/state*/block*
   tar -C "$dir" --sparse --hole-detection=raw --owner=0 --group=0 -cf - cluster | xz >"$make"
+}
+if [ -n "$make" ]; then
+  make_cluster
   exit
 fi
+
+unpack() { # archive
+  rm -rf "$kept"
+  tar -C "$dir" --sparse -xf "$1"
+  sed -i "s,$(cat "$kept/was_at"),$kept," "$SP_CONFIG"
+  sed -i "s,^block_dir = .*/,block_dir = \"$dir/," "$SP_CONFIG"
+  mkdir -p "$kept"/{run,log}
+  disks=("$kept"/disks/*)
+  old_minor=$(minors "${disks[@]}")
+}
+
+is_whole() { # when
+  diff "$kept/contents" <(contents) >&2 || fail "$1: not what was stored"
+  diff "$kept/tags" <(tags) >&2 || fail "$1: volumes are described otherwise"
+}
+
+# What is read without a cluster: the disks, their copies of the state, the saved state.
+check_stopped() {
+  local place
+  for place in "${disks[@]}"; do sp-disk-check "$place" >"$dir/check.log" || fail "$place is taken for damaged"; done
+  [ -e "$kept/saved-state" ] || return 0
+  for place in "${disks[@]}" "$kept/saved-state"; do
+    sp-state show "$place" >"$dir/state.log" || fail "the state in $place cannot be read"
+    grep -q striped "$dir/state.log" || fail "the state in $place lacks a volume"
+  done
+}
+
+# The trash keeps nothing for more than ten years.
+check_trash() {
+  local sum deleted
+  if [ ! -e "$kept/trash" ] || [ "$(date +%s)" -gt "$(cat "$kept/trash_until")" ]; then return 0; fi
+  while read -r sum deleted; do
+    "sp-$([[ $deleted == *@* ]] && echo snap || echo volume)" undelete "$deleted" >/dev/null
+    [ "$(sum_of "$deleted")" = "$sum" ] || fail "$deleted has come out of the trash with other content"
+  done <"$kept/trash"
+}
 
 # A fourth node comes, and the template is coded while one of its volumes is written to.
 code_in_use() {
   local writer
-  mkdir "$dir/cluster/state4"
+  mkdir "$kept/state4"
   sed -n '/^\[node\.3\]$/,$p' "$SP_CONFIG" | sed -E 's/(node\.?|state|127\.0\.0\.)3/\14/; s,/301",/401",' >"$dir/fourth"
   cat "$dir/fourth" >>"$SP_CONFIG"
-  sp-disk-init --node 4 --id 401 --size 96M --sparse "$dir/cluster/disks/401" >/dev/null
+  sp-disk-init --node 4 --id 401 --size 96M --sparse "$kept/disks/401" >/dev/null
   sp-node add 4 node4 "127.0.0.4:$port" >/dev/null
   cluster start 4
   wait_for 'sp-placement add demo 401 >/dev/null 2>&1'
@@ -59,31 +126,73 @@ code_in_use() {
   sp-template update demo --erasure 2+2 --erasure-after 100ms >/dev/null
   wait "$writer" || fail "a volume in use has noticed the coding"
   sp-volume delete busy --now --yes >/dev/null
-  looks=2400 wait_for 'sp-template status --json | jq -e ".[0].erasure.coded > 4 * 1048576" >/dev/null'
-  sp-status --wait healthy --timeout 120s >/dev/null
-  diff "$dir/cluster/contents" <(contents) >&2 || fail "coded: not what was stored"
+  looks=2400 wait_for 'has_coded 4'
+  healthy
+  is_whole coded
 }
 
-for kept in "$root"/tests/data/cluster-*.tar.xz; do
-  tar -C "$dir" --sparse -xf "$kept"
-  sed -i "s,$(cat "$dir/cluster/was_at"),$dir/cluster," "$dir/cluster/sp.toml"
-  sed -i "s,^block_dir = .*/,block_dir = \"$dir/," "$dir/cluster/sp.toml"
-  mkdir -p "$dir"/cluster/{run,log}
+open_under_load() { # archive
+  unpack "$1"
+  check_stopped
   cluster start all
-  sp-status --wait healthy --timeout 120s >/dev/null
-  for round in "as it was" "after the level was raised and all was started again"; do
-    diff "$dir/cluster/contents" <(contents) >&2 || fail "$(basename "$kept"), $round: not what was stored"
-    diff "$dir/cluster/tags" <(tags) >&2 || fail "$(basename "$kept"), $round: volumes are described otherwise"
-    [ "$round" = "as it was" ] || break
-    sp-node raise-level "$(sed -nE 's/.*feature_level_newest = ([0-9]+).*/\1/p' "$root/lib/base/versions.h")" >/dev/null
-    cluster stop all
-    cluster start all
-    sp-status --wait healthy --timeout 120s >/dev/null
-  done
-  code_in_use
-  looks=20 wait_for 'sp-compare >/dev/null' # copies differ for a moment while they are given back
+  healthy
+  is_whole "as it was"
+  create_load
+  start_load
+  [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "disks have changed their format at level $(level)"
+}
+
+raise_in_place() {
+  local server
+  # A server that opens a disk a second time finds a copy of the state that it has written itself.
+  cluster stop 2 --only serve
+  cluster start 2
+  healthy
+  [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "a server that was started again has changed the format of its disk at level $(level)"
+  sp-node raise-level "$newest_level" >/dev/null
+  looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
+  load_goes_on
+  for server in "$kept"/run/serve*.pid; do kill -0 "$(cat "$server")" || fail "a server has ended while it raised its disk"; done
+  stop_load
+  is_whole "with raised disks"
   cluster stop all
-  for disk in "$dir"/cluster/disks/*; do sp-disk-check "$disk" >/dev/null || fail "$disk is damaged"; done
-  rm -rf "$dir/cluster"
-  echo "$(basename "$kept"): whole"
+}
+
+# The last server is down, so its disk is not raised whenever the kill comes. The kill comes as soon as one superblock has changed.
+raise_and_kill() {
+  local deadline=$((SECONDS + 120))
+  cluster kill "${#disks[@]}" --only serve
+  load_goes_on
+  sp-node raise-level "$newest_level" >/dev/null
+  while [ "$(minors "${disks[@]}")" = "$old_minor" ]; do [ "$SECONDS" -lt "$deadline" ] || fail "no disk is raised"; done
+  kill_everything
+  [ "$(minors "${disks[@]}")" = "$old_minor $newest_minor" ] || fail "the kill has not met disks of both formats"
+  check_stopped
+}
+
+start_again() { # when
+  cluster start all
+  healthy
+  looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
+  check_load
+  is_whole "$1"
+}
+
+mapfile -t archives < <(printf '%s\n' "$root"/tests/data/cluster-*.tar.xz | sort -V)
+for archive in "${archives[@]}"; do
+  open_under_load "$archive"
+  raise_in_place
+  start_again "raised and started again"
+  [ "${#disks[@]}" -gt 3 ] || code_in_use
+  check_trash
+  check_and_stop
+  jq -e '.[0] | .stripes > 0 and .degraded == 0' "$dir/compare.log" >/dev/null || fail "no stripes were compared"
+  echo "$(basename "$archive"): whole, and raised under load"
 done
+
+open_under_load "${archives[-1]}"
+raise_and_kill
+start_again "killed while it was raised"
+check_trash
+check_and_stop
+echo "$(basename "${archives[-1]}"): whole after everything was killed while it was raised"
