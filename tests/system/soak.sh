@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # make soak: SEEDS fresh simulator seeds, and 10000 sequences of all that is done with volumes; then, on real processes, servers killed under a verified
 # load for SECONDS_LOAD seconds, and FAULTS faults of processes and links (as root), and SNAPSHOTS snapshots of a database at work.
+# OLD=FOLDER: also an upgrade under load from the programs of an earlier release in that folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -14,6 +15,7 @@ SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hol
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
+[ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
