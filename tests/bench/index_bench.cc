@@ -38,10 +38,10 @@ class WithoutData final : public io::Disk {
     if (!is_data(offset)) return disk_->write(offset, from, std::move(done));
     finish(std::move(done));
   }
-  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable durable,
+  void write_gathered(uint64_t offset, std::span<const Bytes> pieces, io::Durable,
                       io::DiskDone done) override {
     if (is_data(offset)) return finish(std::move(done));
-    disk_->write_gathered(offset, pieces, durable, std::move(done));
+    disk_->write_gathered(offset, pieces, io::Durable::no, std::move(done));  // as flush
   }
   void flush(io::DiskDone done) override { finish(std::move(done)); }  // the process stays
   void discard(uint64_t, uint64_t, io::DiskDone done) override { finish(std::move(done)); }

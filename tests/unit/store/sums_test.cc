@@ -130,6 +130,7 @@ TEST_CASE("sums: the sweep learns those of what is there, and none of old entrie
   rig.put({8, 1}, 0, 252, rig.other_set);
   rig.put({9, 5}, 0, 252);
   rig.rest();
+  rig.rest();  // else the next opening writes the table again, without old entries
   REQUIRE(rig.discard(rig.object, 100, 152, Version(1, ++rig.sequence)).ok());
   rig.store->decide(rig.set, Version(1, rig.sequence));
   rig.settle();
