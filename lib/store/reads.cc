@@ -199,6 +199,7 @@ void StoreImpl::load_owners(ReadCall* call) {
       if (call->slots[i] != no_slot && call->blocks[i].version.is_zero())
         take_owner(call, i, *state_.table().find(call->slots[i]));
     if (call->by_sums) learn_sums_of(*call, loaded->pages());
+    loaded->release();  // the caller may destroy the store
     read_step(call, Status{});
     if (*alive) state_.table().pages().trim();
   });

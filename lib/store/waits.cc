@@ -51,6 +51,9 @@ void StoreImpl::tell_state(std::unique_ptr<StateCall> call) {
   need_object(state_, call->id, slots);
   loader_.load(*disk_, pages_of(slots),
                [this, call = std::move(call)](Result<PagePins> loaded) mutable {
+                 // Pins go before anybody is told, who may destroy the store.
+                 if (!loaded.ok() || failure_) call->pins.clear();
+                 if (loaded.ok() && failure_) loaded->release();
                  if (!loaded.ok() && !failure_) {
                    const auto alive = alive_;
                    fail(loaded.error());
@@ -61,8 +64,10 @@ void StoreImpl::tell_state(std::unique_ptr<StateCall> call) {
                  Slots missing;
                  need_object(state_, call->id, missing);
                  if (!missing.empty()) return tell_state(std::move(call));
-                 call->done.call_once(state_.object_state(
-                     call->id, [this](uint32_t slot) { return state_.table().descriptor(slot); }));
+                 ObjectState state = state_.object_state(
+                     call->id, [this](uint32_t slot) { return state_.table().descriptor(slot); });
+                 call->pins.clear();
+                 call->done.call_once(std::move(state));
                });
 }
 
