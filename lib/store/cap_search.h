@@ -24,8 +24,9 @@ class CapSearch {
 
   // A later round was begun, so the sealed one was durable.
   bool proves_sealed_round() const { return any_; }
-  // A later round tells of records that no whole cap has.
-  bool lacks_records() const { return settled_told_ > records_.size(); }
+  // A later round tells of records that no whole cap has, or belongs to a later page: then the open
+  // page was sealed, and the ring has lost it.
+  bool lacks_records() const { return settled_told_ > records_.size() || has_later_page_; }
 
   Bytes records() const { return records_; }  // of the longest whole cap
   // So many bytes of them count for sure. The others do if their data are whole.
@@ -36,7 +37,7 @@ class CapSearch {
   uint64_t lsn_;
   uint32_t session_;
   uint64_t nonce_;
-  bool any_ = false;
+  bool any_ = false, has_later_page_ = false;
   std::vector<std::byte> records_;
   uint32_t settled_told_ = 0;  // the most that any page says
 };

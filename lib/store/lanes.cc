@@ -17,16 +17,21 @@ constexpr uint32_t runs_tried_max = 4;
 
 }  // namespace
 
-LanesBody Lanes::name(uint64_t nonce) {
+LanesBody Lanes::name() {
   const uint32_t length = std::clamp(table_.slot_count() / 8, 1u, lane_slots_max);
   LanesBody body{};
-  body.nonce = nonce_ = nonce;
+  body.nonce = nonce_;
+  has_new_lane_ = false;
   for (size_t i = 0; i < lanes_.size(); i++) {
     Lane& lane = lanes_[i];
-    if (lane.end - lane.next <= length / 16) std::tie(lane.next, lane.end) = table_.pass(length);
+    if (may_renew_ && lane.end - lane.next <= length / 16) {
+      std::tie(lane.next, lane.end) = table_.pass(length);
+      has_new_lane_ = true;
+    }
     body.first_slot[i] = lane.next;
     body.slots[i] = static_cast<uint16_t>(lane.end - lane.next);
   }
+  may_renew_ = false;  // until a round has looked for room
   return body;
 }
 
@@ -39,6 +44,7 @@ uint32_t Lanes::run_length(uint32_t first, uint32_t end, uint32_t length_max) co
 bool Lanes::plan(uint32_t blocks) {
   Lane& lane = lanes_[turn_];
   lane.next = table_.next_free(lane.next, lane.end);
+  may_renew_ = true;
   has_run_ = false;
   uint32_t first = lane.next;
   for (uint32_t tried = 0; tried < runs_tried_max && first < lane.end && !has_run_; tried++) {

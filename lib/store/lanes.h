@@ -30,9 +30,12 @@ class Lanes {
  public:
   explicit Lanes(SlotTable& table) : table_(table) {}
 
-  // For the last page of a sealed round. Caps behind it carry `nonce`.
-  LanesBody name(uint64_t nonce);
+  void set_nonce(uint64_t nonce) { nonce_ = nonce; }  // of the session: all its caps carry it
   uint64_t nonce() const { return nonce_; }
+  LanesBody name();  // for the last page of a sealed round
+  // Whether the last naming has a lane that the one before it lacks. Then the next naming has to
+  // follow soon: so caps are found, and their loss is known, also if this page decays.
+  bool has_new_lane() const { return has_new_lane_; }
 
   // Chooses the place for a round of so many blocks. False: the lane whose turn it is has no free
   // slot, or none was named yet, so the round has to be sealed.
@@ -54,6 +57,7 @@ class Lanes {
   std::array<Lane, 2> lanes_;
   uint32_t turn_ = 0;
   uint64_t nonce_ = 0;
+  bool may_renew_ = true, has_new_lane_ = false;
   bool has_run_ = false;            // the planned round and its cap fit side by side
   std::optional<CapPlace> newest_;  // the cap of the newest durable round
   std::optional<CapPlace> coming_;  // of the round under way

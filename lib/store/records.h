@@ -142,7 +142,7 @@ struct IndexBody {
 static_assert(sizeof(IndexBody) == 24);
 
 struct LanesBody {
-  uint64_t nonce;  // drawn for each round: so no client can write a block that passes for a cap
+  uint64_t nonce;  // drawn for each session: so no client can write a block that passes for a cap
   uint32_t first_slot[2];
   uint16_t slots[2];
   uint32_t reserved;

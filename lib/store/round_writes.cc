@@ -70,8 +70,7 @@ void StoreImpl::add_cap(const LogPageHeader& header) {
 
 void StoreImpl::add_ring_pages(const LogPageHeader& header) {
   if (has_caps(superblock_)) {
-    const uint64_t nonce = SP_PLANTED_BUG(store_caps_without_nonce) ? 0 : host_.random.number();
-    const LanesBody lanes = lanes_.name(nonce);
+    const LanesBody lanes = lanes_.name();
     builder_.append(RecordKind::lanes, 0, {struct_bytes(lanes)});
   }
   builder_.seal(superblock_, header);

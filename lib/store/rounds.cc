@@ -551,11 +551,12 @@ void StoreImpl::round_durable() {
   const bool written = builder_.is_to_be_written();  // else its calls change nothing
   const bool sealed = written && !round_capped_;
   // An open page has to be sealed, and one that held promises needs its proof then.
-  bool acknowledged = written && (round_capped_ || builder_.has_open_records());
+  bool owes_round = written && (round_capped_ || builder_.has_open_records());
+  if (sealed && lanes_.has_new_lane()) owes_round = true;
   if (written) advance_log();
   settle_commits();
   for (Operation* operation : round_operations_) {
-    acknowledged |= operation->effective;
+    owes_round |= operation->effective;
     apply(*operation);
   }
   round_pins_.clear();
@@ -563,7 +564,7 @@ void StoreImpl::round_durable() {
   staging_.clear();
   round_active_ = false;
   // A round that promised something is followed by another one, which proves that it was whole.
-  if (acknowledged || !state_.commits().empty() || !decides_pending_.empty() ||
+  if (owes_round || !state_.commits().empty() || !decides_pending_.empty() ||
       !forgets_pending_.empty())
     arm_lazy();
   if (sealed) save_index_after_round();

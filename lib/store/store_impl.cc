@@ -59,6 +59,7 @@ void StoreImpl::start(const LogPosition& position, Done started,
     });
     return;
   }
+  if (!SP_PLANTED_BUG(store_caps_without_nonce)) lanes_.set_nonce(host_.random.number());
   // This round seals the open page. It places no data: they might fall on the cap.
   if (!SP_PLANTED_BUG(store_opening_drops_open_page)) builder_.reopen(position.open_records);
   builder_.begin(next_lsn_);

@@ -236,3 +236,23 @@ TEST_CASE("a disk whose newest two caps have rotted is not opened") {
   StoreRig rig(medium);
   CHECK(rig.open().error().code() == Code::damaged);
 }
+
+// An idle disk may keep that page for days, so this is not damage within the blink of a write.
+TEST_CASE("a capped write is not dropped silently when the sealed page before it has rotted") {
+  for (const bool written_before : {false, true}) {
+    CAPTURE(written_before);
+    FakeMedium medium = StoreRig::formatted(with_caps(small_layout()));
+    {
+      StoreRig rig(medium);
+      REQUIRE(rig.open().ok());
+      if (written_before) write_singly(rig, 1, 5);
+      rig.settle();
+      std::fill_n(medium.bytes.data() + newest_page(medium).offset, 4096, std::byte{0});
+      write_singly(rig, 10, 1);
+    }
+    StoreRig rig(medium);
+    const Status opened = rig.open();
+    REQUIRE_FALSE(opened.ok());
+    CHECK(opened.error().code() == Code::damaged);
+  }
+}
