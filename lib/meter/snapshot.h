@@ -52,6 +52,7 @@ struct DiskFigures {
   uint64_t used_bytes = 0, capacity_bytes = 0, objects = 0, objects_max = 0, memory_bytes = 0;
   Latencies latencies;
   uint64_t reads_without_sums = 0;
+  uint64_t rounds = 0, rounds_of_one_command = 0, bytes_discarded = 0, format_minor = 0;
 };
 
 // Each kind of service fills in its own lines.
@@ -67,7 +68,7 @@ struct ServiceFigures {
   Latencies read_latencies, write_latencies;
 };
 
-static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 240 &&
+static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
               sizeof(ServiceFigures) == 376);
 
 struct Snapshot {

@@ -27,6 +27,11 @@ meter::DiskFigures figures_of_disk(LocalDisk& disk, io::Instant now) {
                              .objects_max = stats.objects_total,
                              .memory_bytes = stats.memory_bytes};
   figures.reads_without_sums = stats.reads_without_sums;
+  const store::WriteCounts written = disk.store->write_counts();
+  figures.rounds = written.rounds;
+  figures.rounds_of_one_command = written.rounds_of_one_command;
+  figures.bytes_discarded = written.bytes_discarded;
+  figures.format_minor = disk.store->format_minor();
   if (disk.keeper) figures.blocks_repaired = disk.keeper->notes().blocks_repaired;
   if (!disk.counts) return figures;
   const io::DiskCounts& counts = *disk.counts;

@@ -68,6 +68,10 @@ void add_disk(Samples& out, const Labels& service, const meter::DiskFigures& dis
   out.add(Metric::disk_inflight, labels, disk.in_flight);
   out.add(Metric::disk_oldest_request_seconds, labels, of_ns(disk.oldest_ns));
   out.add(Metric::disk_reads_without_sums, labels, disk.reads_without_sums);
+  out.add(Metric::disk_rounds, labels, disk.rounds);
+  out.add(Metric::disk_rounds_of_one_command, labels, disk.rounds_of_one_command);
+  out.add(Metric::disk_discarded_bytes, labels, disk.bytes_discarded);
+  out.add(Metric::disk_format_minor, labels, disk.format_minor);
   out.add(Metric::disk_used_bytes, labels, disk.used_bytes);
   out.add(Metric::disk_capacity_bytes, labels, disk.capacity_bytes);
   out.add(Metric::disk_objects, labels, disk.objects);
