@@ -16,7 +16,7 @@ dir=$work
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$dir/cluster"; }
 trap 'cluster down >/dev/null 2>&1; rm -rf "$dir" "$work"' EXIT
 
-ninja -C "$build" --quiet io_bench erasure_bench store_bench index_bench sim_bench skeleton_bench volumes_bench >&2
+ninja -C "$build" --quiet io_bench erasure_bench store_bench write_bench index_bench sim_bench skeleton_bench volumes_bench >&2
 # Before the long rest, so that a package that is missing shows at once.
 peers=
 [ -z "${PEER:-}${VITASTOR:-}" ] || peers=$(KEEP='' "$root/tests/bench/peers.sh")
@@ -161,6 +161,9 @@ volumes_bench clients "${CLIENTS:-1000}" "$seconds"
 echo "\`\`\`"
 echo
 cluster down >/dev/null
+section "What a write costs a drive" "\`write_bench\`: random writes of 4 KiB to one store of 16 GiB, with the proportions of 1 TiB."
+write_bench "memory:$work/write.disk"
+echo
 section "Parts by themselves" "\`io_bench\` has the floors of this machine, \`sim_bench\` the simulator, \`store_bench\` a store on a disk in memory, \`index_bench\` one disk of ${INDEX_GIB:-64} GiB."
 echo '```'
 [ -n "${SKIP_FLOORS:-}" ] || { io_bench "${DISK_DIR:-${TMPDIR:-/tmp}}"; sim_bench; }
