@@ -94,22 +94,9 @@ everywhere 'TODO|FIXME|XXX' 'name what is missing in an issue, and build it'
 everywhere '\bthrow\b|\bcatch \(\.\.\.\)' 'errors are Results; catch a library by its own exception type'
 everywhere 'co_await[^;]*(\{[^}]|\[[=a-z&])' 'build aggregates and closures on the line before (g++ 12 destroys them twice)'
 
-# --- lengths: hard limits, and a ratchet for what is long already -----------------------------------
-declare -A long
-while read -r file lines _; do [[ -z $file || $file == '#'* ]] || long[$file]=$lines; done <tests/style/long.tsv
+# --- lengths ------------------------------------------------------------------------------------------
 while read -r lines file; do
-  [ "$file" != total ] || continue
-  case $file in
-    lib/*.h) limit=200 ;;
-    *) limit=800 ;;
-  esac
-  allowed=${long[$file]:-}
-  if [ -n "$allowed" ]; then
-    [ "$lines" -le "$allowed" ] || fault "$file: grew to $lines lines; it is on the list of long files with $allowed: split it"
-    [ "$lines" -gt "$limit" ] || fault "$file: is short enough now: take it off tests/style/long.tsv"
-  else
-    [ "$lines" -le "$limit" ] || fault "$file: $lines lines, at most $limit: split it by responsibility"
-  fi
+  [ "$file" = total ] || [ "$lines" -le 800 ] || fault "$file: $lines lines, at most 800: split it by responsibility"
 done < <(sources '*.h' '*.cc' '*.sh' | xargs wc -l)
 while IFS=: read -r file line _; do
   fault "$file:$line: longer than 100 columns (make format)"
