@@ -20,8 +20,21 @@ constexpr io::Duration drive_linger = std::chrono::milliseconds(20);
 // Lets checkers look at the medium.
 class PeekedDisk final : public io::Disk {
  public:
-  PeekedDisk(io::SimDisks& media, std::string path, std::unique_ptr<io::Disk> disk)
-      : media_(media), path_(std::move(path)), disk_(std::move(disk)) {}
+  PeekedDisk(io::SimDisks& media, std::string path, std::unique_ptr<io::Disk> disk,
+             std::vector<PeekedDisk*>& open)
+      : media_(media), path_(std::move(path)), open_(open), disk_(std::move(disk)) {
+    open_.push_back(this);
+  }
+  ~PeekedDisk() override {
+    if (disk_) std::erase(open_, this);
+  }
+
+  // Its process has ended. A disk that is being opened is owned by its own completions, and goes
+  // with them.
+  void end() {
+    std::erase(open_, this);
+    const std::unique_ptr<io::Disk> ending = std::move(disk_);
+  }
 
   uint64_t size_bytes() const override { return disk_->size_bytes(); }
   uint32_t alignment() const override { return disk_->alignment(); }
@@ -49,6 +62,7 @@ class PeekedDisk final : public io::Disk {
  private:
   io::SimDisks& media_;
   const std::string path_;
+  std::vector<PeekedDisk*>& open_;
   std::unique_ptr<io::Disk> disk_;
 };
 
@@ -77,14 +91,19 @@ struct DirectNode::Seats final : io::DiskOpener {
         opener(server, *dialer, {.patience = drive_patience}),
         host{server.clock, server.reactor, server.random, *this,
              server.net,   server.log,     server.buggify} {}
+  ~Seats() override {
+    while (!disks_open.empty()) disks_open.back()->end();
+  }
 
   Result<std::unique_ptr<io::Disk>> open(const std::string& path,
                                          const io::OpenOptions& options) override {
     SP_TRY(auto disk, opener.open(path, options));
-    return std::unique_ptr<io::Disk>(std::make_unique<PeekedDisk>(media, path, std::move(disk)));
+    return std::unique_ptr<io::Disk>(
+        std::make_unique<PeekedDisk>(media, path, std::move(disk), disks_open));
   }
 
   io::SimDisks& media;
+  std::vector<PeekedDisk*> disks_open;
   std::unique_ptr<nvme::Dialer> dialer;
   nvme::Opener opener;
   io::Host host;
