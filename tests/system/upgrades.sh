@@ -65,7 +65,8 @@ attach_load() {
   rm -f "$dir/load.sock"
   sp-attach load --socket "$dir/load.sock" --force >>"$dir/attach.log" 2>&1 &
   attach_pid=$!
-  wait_for '[ -S "$dir/load.sock" ]'
+  # The socket is there before the export is.
+  looks=1200 wait_for 'qemu-img info "${load_options[@]}" >/dev/null 2>&1'
 }
 detach_load() {
   kill "$attach_pid"
