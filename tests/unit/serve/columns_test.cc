@@ -282,7 +282,7 @@ TEST_CASE("keeper: a column is not filled while a disk is away that it needs") {
 TEST_CASE("keeper: a disk that is full or fails while it is filled is not the column") {
   ColumnRig rig(2, 1);
   const Coded coded = rig.seal(1, {9, 9});
-  rig.media[4].fail_at = rig.media[4].operations + 8;
+  rig.media[4].fail_at = rig.media[4].operations + 5;  // in the third round of data
   rig.lose(0, 5);
   rig.run(20);
   REQUIRE(rig.context.disks[5]->store->failure());
