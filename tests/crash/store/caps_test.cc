@@ -256,3 +256,22 @@ TEST_CASE("a capped write is not dropped silently when the sealed page before it
     CHECK(opened.error().code() == Code::damaged);
   }
 }
+
+TEST_CASE("a cap proves the sealed round before it, whatever has become of that round's data") {
+  FakeMedium medium = StoreRig::formatted(with_caps(small_layout()));
+  constexpr uint16_t first = 100, count = store::capped_blocks_max + 1;
+  {
+    StoreRig rig(medium);
+    REQUIRE(rig.open().ok());
+    REQUIRE(rig.write(capped_object, first, count, Version(1, 1), 1).ok());
+    write_singly(rig, 2, 1);
+    medium.bytes[store::locate(*rig.store, capped_object, first).value().device_offset] ^=
+        std::byte{1};
+  }
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  rig.store->decide(capped_set, Version(1, 2));
+  CHECK(rig.read(capped_object, 0).holds(2));
+  CHECK(rig.read(capped_object, first + 1).holds(1, 1));
+  CHECK_FALSE(rig.read(capped_object, first).status.ok());
+}
