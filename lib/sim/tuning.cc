@@ -101,7 +101,10 @@ void tune_coding(uint64_t seed, serve::Tuning& serve) {
   draw.one_of("coding.rests", serve.stripe_rests, {1u, 1u, 19u});
   draw.one_of("coding.listed", serve.listed_objects, {1u, 3u});
   draw.one_of("coding.checked", serve.parity_checked_one_in, {1u, 2u});
-  draw.one_of<io::Duration>("coding.loan", serve.loan_max, {milliseconds(300), seconds(2)});
+  // A loan has to outlast the making of its stripe. With few rows at a time that takes hundreds of
+  // round trips, and on slow links a short loan would run out every time.
+  if (serve.stripe_rows == serve::Tuning().stripe_rows)
+    draw.one_of<io::Duration>("coding.loan", serve.loan_max, {milliseconds(300), seconds(2)});
   draw.one_of<io::Duration>("coding.rest", serve.coder_rest_max, {milliseconds(200), seconds(3)});
   draw.one_of<io::Duration>("coding.walk", serve.walk_rest_least, {milliseconds(200)});
   draw.one_of<io::Duration>("coding.keeper", serve.keeper_period, {milliseconds(500), seconds(1)});
