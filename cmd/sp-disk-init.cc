@@ -1,11 +1,11 @@
 // sp-disk-init: makes a device or a file a disk of a cluster; lists devices and what they hold.
 //
-//   sp-disk-init [--cluster ID] --id N [--size SIZE | --parts N] [--leave-unused] [--sparse]
+//   sp-disk-init [--cluster ID] --id N [--size SIZE | --parts N] [--sparse]
 //                [--dry-run] [--force-overwrite NAME]... DEVICE
 //   sp-disk-init --list
 //
-// Exit codes: 0 done; 2 usage; 3 no such device; 5 the device holds something, is in use or is too
-// large; others as in sp(7).
+// Exit codes: 0 done; 2 usage; 3 no such device; 5 the device holds something, is in use or needs
+// more parts; others as in sp(7).
 #include <cstdio>
 
 #include "base/limits.h"
@@ -107,8 +107,6 @@ int main(int argc, char** argv) {
       .room("--size", request.create_bytes, "Make DEVICE as a file of this size.")
       .number("--parts", 1, disk::parts_max, parts,
               "Split DEVICE into so many equal partitions, each a disk, with ids in a row.")
-      .flag("--leave-unused", request.leave_unused,
-            "Accept that a disk uses no more than 16 TiB of a larger DEVICE.")
       .flag("--sparse", sparse,
             "Do not write all of a file: blocks are allocated on their first use.")
       .flag("--dry-run", request.dry_run,

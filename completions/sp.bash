@@ -28,7 +28,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk retest") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --help '--keep=N' --yes ;;
     "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header --summary --version ;;
-    "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --leave-unused --list --no-header '--node=N' '--parts=N' --show-config '--size=SIZE' --sparse --version ;;
+    "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' --show-config '--size=SIZE' --sparse --version ;;
     "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--size=SIZE' --skip-damaged --version ;;
     "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header --toml --version ;;
     "sp-drive ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--smartctl=PATH' '--sysfs=PATH' '--timeout=DURATION' --version ;;

@@ -49,7 +49,7 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
             Code::exists,
             request_.path + " exists: remove it, or leave out --size to format it as it is");
       if (disk.error().code() != Code::not_found) return std::move(disk).error();
-      SP_CHECK(plan(*request_.create_bytes));
+      SP_CHECK(plan_layout_with_rest(*request_.create_bytes));
       if (request_.dry_run)
         return Error(Code::not_found, request_.path + " would be made with " +
                                           std::to_string(*request_.create_bytes) + " bytes");
@@ -62,21 +62,21 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
     if (!disk.ok()) return std::move(disk).error();
     disk_ = std::move(disk).value();
     if (request_.clear_only) return {};
-    SP_TRY(layout_, plan(disk_->size_bytes()));
+    SP_TRY(layout_, plan_layout_with_rest(disk_->size_bytes()));
     return {};
-  }
-
-  Result<Layout> plan(uint64_t device_bytes) const {
-    if (request_.leave_unused) return plan_layout_with_rest(device_bytes);
-    auto layout = plan_layout(device_bytes);
-    if (layout.ok() || layout.error().code() != Code::refused) return layout;
-    return Error(Code::refused,
-                 fmt::format("{}: {}: split it with --parts {}, or accept that with --leave-unused",
-                             request_.path, layout.error().message(), parts_advised(device_bytes)));
   }
 
   void warn_if_large() const {
     if (layout_.device_bytes <= disk_bytes_advised) return;
+    if (!plan_layout(layout_.device_bytes).ok()) {
+      host_.log.warning(
+          fmt::format("{} has {}, but one disk holds only {} of data, and the rest stays unused. "
+                      "Split it with --parts {} to use all of it",
+                      request_.path, format_size(layout_.device_bytes),
+                      format_size(layout_.data_bytes), parts_advised(layout_.device_bytes)),
+          {});
+      return;
+    }
     host_.log.warning(
         fmt::format("{} is one disk of {} for {} of data. Above {} a server needs up to 1 GiB more "
                     "memory for each TiB; {} parts avoid that (--parts)",

@@ -16,16 +16,15 @@ struct InitRequest {
   DiskId disk = 0;
   std::optional<uint64_t> create_bytes;  // make this file; it must not exist
   bool write_in_full = true;
-  bool dry_run = false;       // everything but writing
-  bool leave_unused = false;  // accept a device with more room than a disk can use
+  bool dry_run = false;     // everything but writing
   bool clear_only = false;  // check it and remove the marks of others, but make no disk: for parts
   std::vector<std::string> overwrite;  // names of Holdings that may be lost
   std::function<void(uint64_t done, uint64_t total)> progress;
 };
 
-// Code::refused names what the device holds and the words that allow losing it, or says that a part
-// of it would stay unused; Code::exists, Code::not_found: the file. With dry_run, the superblock
-// that would have been written (its uuid 0).
+// Code::refused names what the device holds and the words that allow losing it; Code::exists,
+// Code::not_found: the file. With dry_run, the superblock that would have been written (its uuid
+// 0). A device with more room than a disk can use gets a warning in the log.
 void initialise(io::Host& host, const InitRequest& request,
                 Callback<void(Result<Superblock>)> done);
 

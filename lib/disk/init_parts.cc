@@ -12,12 +12,11 @@ namespace {
 Result<std::vector<MadeDisk>> plan_disks(const InitRequest& request, const WholeDrive& drive,
                                          const std::vector<Part>& parts) {
   const uint64_t each = parts.front().size_bytes;
-  auto layout = request.leave_unused ? plan_layout_with_rest(each) : plan_layout(each);
+  auto layout = plan_layout(each);
   if (!layout.ok()) {
-    return Error(
-        layout.error().code(),
-        fmt::format("{} in {} parts: {}: give --parts {}, or --leave-unused", request.path,
-                    parts.size(), layout.error().message(), parts_advised(drive.size_bytes())));
+    return Error(layout.error().code(),
+                 fmt::format("{} in {} parts: {}: give --parts {}", request.path, parts.size(),
+                             layout.error().message(), parts_advised(drive.size_bytes())));
   }
   std::vector<MadeDisk> disks;
   for (size_t index = 0; index < parts.size(); ++index) {

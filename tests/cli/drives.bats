@@ -23,7 +23,7 @@ make_drive() { # size, options of losetup: sets $drive
 }
 init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-header --exact "$@"; }
 
-@test "a drive of 8 to 16 TiB is one disk with a warning, and a larger one is not cut off unasked" {
+@test "a drive of 8 to 16 TiB is one disk with a warning, and a larger one is not cut off silently" {
   make_file 8T
   init --id 7 --dry-run "$file"
   assert_success
@@ -33,16 +33,9 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_success
   assert_output --regexp "warning.*2 parts"
   truncate -s 30T "$file"
-  init --id 7 "$file"
-  assert_failure 5
-  assert_output --partial "--parts 4"
-  assert_equal "$(stat -c %b "$file")" 0
-  init --id 7 --dry-run --leave-unused "$file"
+  init --id 7 --dry-run "$file"
   assert_success
-  assert_output --partial "30 TiB for 16.0 TiB of data"
-  init --id 7 --size 30T "$file.new"
-  assert_failure 5
-  [ ! -e "$file.new" ]
+  assert_output --regexp "warning.*has 30 TiB.*only 16.0 TiB of data.*stays unused.*--parts 4"
 }
 
 @test "--parts makes equal disks with ids in a row, and can be repeated" {
