@@ -15,6 +15,7 @@
 #pragma once
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/callback.h"
@@ -24,6 +25,7 @@
 
 namespace sp::api {
 
+class Gate;
 class UsageCount;
 
 struct Request {
@@ -35,17 +37,25 @@ struct Request {
   // Of a command that a person types: what a driver of a cloud may do, and would be unsafe for a
   // person, is refused (sp-api(7), "Two sets of rules").
   bool careful = false;
+  bool by_default = false;  // it names no rules: those of the cluster decide (settings.h)
 };
 
 struct Response {
   int status = 200;      // of HTTP
   std::string body;      // JSON
   std::string active{};  // with `notActive`: where the active service listens
+  bool careful = false;  // the request was taken by the careful rules
 };
 
 // Where SpSeries asks. Port 0: nowhere.
 struct SeriesPlaces {
   io::Address second, minute;
+};
+
+// Who may ask, and by which rules.
+struct Access {
+  std::shared_ptr<Gate> gate;  // the tokens that are valid; null: ApiOptions::token alone
+  std::optional<bool> careful_by_default;  // of sp.toml; nothing: as the cluster's past says
 };
 
 struct ApiOptions {
@@ -56,6 +66,7 @@ struct ApiOptions {
   // What is deleted can be had back for so long, while there is room; 0: it is gone.
   std::chrono::milliseconds keep_deleted{0};
   SeriesPlaces series{};
+  Access access{};
 };
 
 class Api {

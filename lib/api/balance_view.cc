@@ -4,6 +4,7 @@
 
 #include "api/erasure.h"
 #include "api/fields.h"
+#include "api/holdings.h"
 #include "api/planned_warnings.h"
 
 namespace sp::api {
@@ -45,10 +46,11 @@ std::map<SetId, const std::vector<DiskId>*> targets_of(const map::Map& map,
 
 // Objects and bytes of one copy of each set: of the volume, or of all that there is.
 std::map<SetId, Share> shares_of(const map::Map& map, const Usage& usage, VolumeId volume) {
+  const Holdings holdings(map, usage);
   std::map<SetId, Share> shares;
   const auto add = [&](const map::Volume& row) {
     const uint64_t objects = std::max<uint64_t>(objects_of(row), 1);
-    const uint64_t stored = stored_by(usage, map, row.id);
+    const uint64_t stored = holdings.of(row.id).stored;
     for_each_set(map, row, [&](uint16_t index, uint64_t count) {
       Share& share = shares[{row.group, index}];
       share.objects += count;

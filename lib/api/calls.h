@@ -44,6 +44,8 @@ class Context : public std::enable_shared_from_this<Context> {
   // As long as what it returns lives, it is not deleted because of its date.
   std::shared_ptr<void> keep(VolumeId snapshot) const;
 
+  // A side effect that the caller should know of: the member "note" of an answer that is an object.
+  void note(const std::string& text) { note_ += (note_.empty() ? "" : "; ") + text; }
   void reply(std::string data);  // success; `data` is JSON
   void reply_ok();               // {"ok":true,"generation":N}
   void fail(const Error& error) { fail(error_kind(error.code()), error.message()); }
@@ -60,6 +62,7 @@ class Context : public std::enable_shared_from_this<Context> {
   // Runs `work` when earlier changes given to in_turn are agreed or refused (their command() has
   // completed).
   void in_turn(std::function<void()> work);
+  bool has_turn() const { return in_turn_; }
   void end_turn();  // for work that goes on without a command
   // Proposes; on success runs `then` with the index, else fails the request. Ends the turn.
   void command(const map::Command& command, std::function<void(uint64_t)> then);
@@ -95,6 +98,8 @@ class Context : public std::enable_shared_from_this<Context> {
   bool in_turn_ = false;
   bool of_all_clusters_ = false;  // the answer is one of a list
   std::string_view stale_name_;
+  std::string note_;
+  bool is_audited_ = false;   // a change that has reached its call (audit.h)
   bool from_anyone_ = false;  // see Call::without_quorum
 };
 

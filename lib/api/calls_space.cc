@@ -1,6 +1,7 @@
 // Calls about the space that volumes and snapshots take.
 #include "api/calls.h"
 #include "api/erasure.h"
+#include "api/holdings.h"
 #include "api/views.h"
 
 namespace sp::api {
@@ -19,6 +20,7 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
     if (!is_whole(context, usage)) return;
     const map::Map& map = context->map();
     const Parents parents(map);
+    const Holdings holdings(map, usage);
     Json json;
     json.begin_array();
     for (const auto& [id, volume] : map.volumes) {
@@ -26,12 +28,9 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
       json.begin_object();
       put_volume(json, map, parents, volume);
       json.put_number("spaceUsed", freed_without(usage, id))
-          .put_number("storedSize", stored_by(usage, map, id));
+          .put_number("storedSize", holdings.of(id).stored);
       if (map.codings.contains(volume.group))
-        json.key("erasure")
-            .begin_object()
-            .put_number("coded", coded_of(usage, map, id))
-            .end_object();
+        json.key("erasure").begin_object().put_number("coded", holdings.of(id).coded).end_object();
       json.end_object();
     }
     json.end_array();
@@ -41,11 +40,12 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
 
 void reply_total(Context& context, const Usage& usage, const Codings& codings) {
   const map::Map& map = context.map();
+  const Holdings holdings(map, usage);
   uint64_t volumes = 0, snapshots = 0, trash = 0, all = 0, on_disks = 0;
   for (const auto& [id, volume] : map.volumes)
     (map::is_in_trash(map, id)   ? trash
      : map::is_snapshot(map, id) ? snapshots
-                                 : volumes) += stored_by(usage, map, id);
+                                 : volumes) += holdings.of(id).stored;
   for (const auto& [id, bytes] : usage.groups) {
     all += bytes;
     const auto group = map.groups.find(id);
@@ -73,6 +73,7 @@ void volumes_and_snapshots_list(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
     const Parents parents(map);
+    const Holdings holdings(map, usage);
     Json json;
     json.begin_object().key("volumes").begin_array();
     for (const auto& [id, volume] : map.volumes) {
@@ -80,7 +81,7 @@ void volumes_and_snapshots_list(const ContextPtr& context) {
       json.begin_object();
       put_volume(json, map, parents, volume);
       if (!map::is_snapshot(map, id)) json.put_boolean("snapshot", false);
-      json.put_number("storedSize", stored_by(usage, map, id)).end_object();
+      json.put_number("storedSize", holdings.of(id).stored).end_object();
     }
     context->reply(json.end_array().end_object().take());
   });

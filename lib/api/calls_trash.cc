@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "api/holdings.h"
 #include "api/in_use.h"
 #include "api/moving.h"
 #include "api/reassign.h"
@@ -22,7 +23,8 @@ void say(Context& context, const char* what, const std::string& name, const std:
   context.host().log.info(what, {{"name", name}, {"from", from.empty() ? "here" : from}});
 }
 
-void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const Usage& usage) {
+void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const Usage& usage,
+                 const Holdings& holdings) {
   const map::Volume& volume = map.volumes.at(row.volume);
   const auto seconds = [](int64_t ms) {
     return static_cast<uint64_t>(std::max<int64_t>(ms, 0)) / 1000;
@@ -33,7 +35,9 @@ void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const
   json.put_number("size", volume.size_bytes).put("templateName", volume.template_name);
   json.put_number("deletedTimestamp", seconds(row.deleted_ms));
   if (row.due_ms != 0) json.put_number("keptUntil", seconds(row.due_ms));
-  if (usage.missing.empty()) json.put_number("spaceUsed", freed_without(usage, row.volume));
+  if (usage.missing.empty())
+    json.put_number("spaceUsed", freed_without(usage, row.volume))
+        .put_number("storedSize", holdings.of(row.volume).stored);
   json.key("tags").begin_object();
   for (const auto& [name, value] : volume.tags) json.put(name, value);
   json.end_object().end_object();
@@ -156,9 +160,10 @@ Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view n
 void volumes_deleted(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
+    const Holdings holdings(map, usage);
     Json json;
     json.begin_array();
-    for (const auto& [id, row] : map.trash) put_deleted(json, map, row, usage);
+    for (const auto& [id, row] : map.trash) put_deleted(json, map, row, usage, holdings);
     json.end_array();
     context->reply(json.take());
   });

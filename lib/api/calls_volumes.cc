@@ -6,6 +6,7 @@
 
 #include "api/calls.h"
 #include "api/fields.h"
+#include "api/holdings.h"
 #include "api/views.h"
 #include "care/point.h"
 
@@ -107,6 +108,8 @@ void reply_status(const ContextPtr& context, const Usage* usage) {
   const SetStates states(map);
   const Draining draining = draining_sets(map);
   const Parents parents(map);
+  std::optional<Holdings> holdings;
+  if (usage != nullptr) holdings.emplace(map, *usage);
   Json json;
   json.begin_object();
   for (const auto& [id, volume] : map.volumes) {
@@ -129,9 +132,9 @@ void reply_status(const ContextPtr& context, const Usage* usage) {
                     std::min(summary.recovering * limits::object_bytes, volume.size_bytes));
     json.put_number("syncingMetaObjects", summary.recovering)
         .put_number("upSoonChainsCount", summary.soon);
-    if (usage != nullptr) {
-      json.put_number("onDiskSize", on_disks_of(*usage, map, volume))
-          .put_number("storedSize", stored_by(*usage, map, id));
+    if (holdings) {
+      json.put_number("onDiskSize", holdings->on_disks(volume))
+          .put_number("storedSize", holdings->of(id).stored);
     }
     json.end_object();
   }

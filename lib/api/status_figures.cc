@@ -1,6 +1,7 @@
 // What sp-stat asks: SpFigures, which is SpStatus with more numbers, and SpSpaceFigures.
 #include "api/calls.h"
 #include "api/fields.h"
+#include "api/holdings.h"
 #include "api/status_parts.h"
 #include "api/views.h"
 #include "map/target_rules.h"
@@ -93,6 +94,7 @@ void put_figures(Json& json, Context& context, const Reports& reports, const Fin
 void space_figures(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
+    const Holdings holdings(map, usage);
     Json json;
     json.begin_object().put_boolean("whole", usage.missing.empty()).key("volumes").begin_array();
     for (const auto& [id, volume] : map.volumes) {
@@ -102,7 +104,7 @@ void space_figures(const ContextPtr& context) {
       if (map::is_snapshot(map, id))
         json.put("of", global_id(map.cluster.id, map.lineages.at(id).source));
       json.put_number("size", volume.size_bytes);
-      if (usage.missing.empty()) json.put_number("stored", stored_by(usage, map, id));
+      if (usage.missing.empty()) json.put_number("stored", holdings.of(id).stored);
       json.key("tags").begin_object();
       for (const auto& [name, value] : volume.tags) json.put(name, value);
       json.end_object().end_object();

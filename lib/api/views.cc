@@ -167,26 +167,6 @@ std::string Parents::of(VolumeId volume) const {
   return "";
 }
 
-uint64_t stored_by(const Usage& usage, const map::Map& map, VolumeId volume) {
-  const auto found = usage.held.find(map::layer_of(map, volume));
-  return found == usage.held.end() ? 0 : found->second;
-}
-
-uint64_t coded_of(const Usage& usage, const map::Map& map, VolumeId volume) {
-  const auto found = usage.coded.find(map::layer_of(map, volume));
-  return found == usage.coded.end() ? 0 : found->second;
-}
-
-uint64_t on_disks_of(const Usage& usage, const map::Map& map, const map::Volume& volume) {
-  const auto group = map.groups.find(volume.group);
-  const uint64_t copies = group == map.groups.end() ? 1 : group->second.copies;
-  const uint64_t stored = stored_by(usage, map, volume.id);
-  const auto coding = map.codings.find(volume.group);
-  if (coding == map.codings.end()) return stored * copies;
-  const uint64_t coded = coded_of(usage, map, volume.id);
-  return (stored - coded) * copies + coded + coded * map::parity_columns / coding->second.data;
-}
-
 uint64_t freed_without(const Usage& usage, VolumeId volume) {
   const auto found = usage.alone.find(volume);
   return found == usage.alone.end() ? 0 : found->second;

@@ -74,12 +74,7 @@ class Parents {
   std::map<VolumeId, const map::Volume*> snapshots_;  // by layer
 };
 
-// Bytes of one copy: what was written to it since the snapshot before, and what would be free
-// without it.
-uint64_t stored_by(const Usage& usage, const map::Map& map, VolumeId volume);
-uint64_t coded_of(const Usage& usage, const map::Map& map, VolumeId volume);  // of that
-// What that takes in copies and in full stripes.
-uint64_t on_disks_of(const Usage& usage, const map::Map& map, const map::Volume& volume);
+// Bytes of one copy that would be free without it. What it holds: api/holdings.h.
 uint64_t freed_without(const Usage& usage, VolumeId volume);
 
 // Members that all descriptions of a volume share (those of VolumeSummary), into an open object; of

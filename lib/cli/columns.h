@@ -41,7 +41,8 @@ inline constexpr char space_total[] =
     "onDiskSize ON_DISKS size, trash TRASH size";
 inline constexpr char deleted[] =
     "name NAME, size SIZE size, spaceUsed FREED size, deletedTimestamp DELETED time, "
-    "keptUntil KEPT_UNTIL time, globalId ID, templateName TEMPLATE, tags TAGS tags";
+    "keptUntil KEPT_UNTIL time, globalId ID, templateName TEMPLATE, tags TAGS tags, "
+    "storedSize STORED size";
 inline constexpr char moves[] =
     "volume NAME, templateName TO, phase PHASE, copied COPIED size, size SIZE size, "
     "startedAt SINCE time, parentName PARENT, waitsFor WAITS_FOR";

@@ -77,6 +77,9 @@ std::string show_config(const Config& config) {
       config.keep_deleted.count());
   if (!config.token_file.empty())
     out += fmt::format("token_file = {}\n", quoted(config.token_file));
+  if (config.careful_by_default)
+    out +=
+        fmt::format("default_rules = \"{}\"\n", *config.careful_by_default ? "careful" : "driver");
   if (!config.floating_address.empty())
     out += fmt::format("floating_address = {}\n", quoted(config.floating_address));
   out += fmt::format(
@@ -163,11 +166,10 @@ Result<std::array<std::byte, 32>> load_key(const Config& config) {
                            why));
 }
 
-Result<std::string> load_token(const Config& config) {
-  if (config.token_file.empty())
-    return Error(Code::invalid,
-                 fmt::format("{} names no API token: set token_file in [api]", config.path));
-  auto text = read_text(config.token_file, Secrecy::secret);
+namespace {
+
+Result<std::string> token_in(const std::string& path) {
+  auto text = read_text(path, Secrecy::secret);
   if (!text.ok()) return std::move(text).error().with("API token");
   Line line = first_line(*text);
   const std::string wrong = first_wrong(line.text, is_visible);
@@ -178,8 +180,23 @@ Result<std::string> load_token(const Config& config) {
     return Error(Code::invalid,
                  fmt::format("API token: {} {}: it must hold 8 to 256 printable characters without "
                              "spaces",
-                             config.token_file, why));
+                             path, why));
   return std::move(line.text);
+}
+
+}  // namespace
+
+Result<std::string> load_token(const Config& config) {
+  if (config.token_file.empty())
+    return Error(Code::invalid,
+                 fmt::format("{} names no API token: set token_file in [api]", config.path));
+  return token_in(config.token_file);
+}
+
+Result<std::string> load_second_token(const Config& config) {
+  auto token = token_in(config.token_file + ".second");
+  if (!token.ok() && token.error().code() == Code::not_found) return std::string();
+  return token;
 }
 
 std::vector<io::Address> beacon_addresses(const Config& config, NodeId first) {

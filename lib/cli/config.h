@@ -55,6 +55,8 @@ struct Config {
   std::string floating_address;  // where all management services listen as well; empty: nowhere
   // What is deleted can be had back for so long, while there is room; 0: it is gone.
   std::chrono::milliseconds keep_deleted = std::chrono::hours(24);
+  // [api] default_rules, for requests that name none; nothing: as the cluster's past says.
+  std::optional<bool> careful_by_default;
   bool web = true;  // management services serve the page
   uint16_t stat_port = 9781;
   // Where the series are asked: a sample each second for 7 days, and each minute for 2 years.
@@ -91,6 +93,8 @@ Result<NodeConfig> own_node(const Config& config, uint16_t option);
 // Code::refused when others may read the file.
 Result<std::array<std::byte, 32>> load_key(const Config& config);
 Result<std::string> load_token(const Config& config);
+// The token that is valid beside it: that of the file TOKEN_FILE.second. Empty: there is no file.
+Result<std::string> load_second_token(const Config& config);
 
 // All beacons, that of `first` in front; all management services in order of node.
 std::vector<io::Address> beacon_addresses(const Config& config, NodeId first);

@@ -191,6 +191,12 @@ void read_api(Faults& faults, const toml::table& table, Config& config) {
       !is_ip_address(config.floating_address))
     section.wrong(*table.get("floating_address"), "floating_address",
                   "an IPv4 or IPv6 address, without the length of its network");
+  if (std::string rules; section.text("default_rules", rules)) {
+    if (rules == "careful" || rules == "driver")
+      config.careful_by_default = rules == "careful";
+    else
+      section.wrong(*table.get("default_rules"), "default_rules", "\"careful\" or \"driver\"");
+  }
   if (std::string kept; section.text("keep_deleted", kept)) {
     constexpr std::chrono::hours longest(24 * 365 * 10);
     const auto parsed = parse_duration(kept);
