@@ -10,6 +10,7 @@
 #include "api/snapshot_names.h"
 #include "api/target_views.h"
 #include "base/limits.h"
+#include "base/units.h"
 #include "map/band_rules.h"
 
 namespace sp::api {
@@ -158,9 +159,33 @@ Parents::Parents(const map::Map& map) : map_(map) {
   }
 }
 
+namespace {
+
+constexpr char rebase_tag_prefix[] = "sp-base.";
+
+uint64_t highest_parent_layer(const map::Map& map, VolumeId volume) {
+  const auto row = map.volumes.find(volume);
+  if (row == map.volumes.end()) return UINT64_MAX;
+  const auto& tags = row->second.tags;
+  const auto first = tags.lower_bound(rebase_tag_prefix);
+  if (first == tags.end() || !first->first.starts_with(rebase_tag_prefix)) return UINT64_MAX;
+  const auto tag = tags.find(rebase_tag(map, volume));
+  if (tag == tags.end()) return UINT64_MAX;
+  const auto layer = parse_number(tag->second, UINT32_MAX);
+  return layer.ok() ? *layer : UINT64_MAX;
+}
+
+}  // namespace
+
+std::string rebase_tag(const map::Map& map, VolumeId snapshot) {
+  return rebase_tag_prefix + global_id(map.cluster.id, snapshot);
+}
+
 std::string Parents::of(VolumeId volume) const {
+  const uint64_t highest = highest_parent_layer(map_, volume);
   VolumeId layer = map::layer_of(map_, volume);
   while ((layer = map::parent_of(map_, layer)) != 0) {
+    if (layer > highest) continue;
     const auto snapshot = snapshots_.find(layer);
     if (snapshot != snapshots_.end()) return shown_name(map_, *snapshot->second);
   }

@@ -62,6 +62,10 @@ class SetStates {
   std::map<GroupId, std::vector<Trouble>> troubles_;
 };
 
+// SnapshotRebase leaves this tag: the highest layer whose snapshot counts as the parent, 0 for
+// none. The snapshot's id is in its name, so it means nothing on a copy.
+std::string rebase_tag(const map::Map& map, VolumeId snapshot);
+
 // The snapshots that volumes and snapshots stand on, looked up once for all that an answer shows.
 class Parents {
  public:

@@ -65,7 +65,7 @@ constexpr KnownCall calls_of_this_site[] = {
     {"GET", "SnapshotGetInfo/shot", "SnapshotInfo"},
     {"POST", "VolumeSnapshot/beta", "ApiOkSnapshotCreate"},
     {"POST", "SnapshotUpdate/shot", "ApiOk", R"({"bw":1000})"},
-    {"POST", "SnapshotRebase/shot", "notSupported", R"({"parentName":"shot"})"},
+    {"POST", "SnapshotRebase/shot", "operationRefused", R"({"parentName":"shot"})"},
     {"POST", "VolumeAbandonDisk/shot", "ApiOk", R"({"diskId":100})"},
     {"POST", "SnapshotDelete/shot", "ApiOk"},
     {"POST", "SnapshotDeleteById/ID", "ApiOk"},
