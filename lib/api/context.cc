@@ -4,6 +4,7 @@
 
 #include "api/calls.h"
 #include "api/fields.h"
+#include "api/findings.h"
 #include "api/prefixes.h"
 #include "api/sites.h"
 #include "base/planted.h"
@@ -54,8 +55,12 @@ Result<const map::Volume*> Context::snapshot(std::string_view name) {
   auto found = find_snapshot(map(), core_->names, name);
   if (found.ok() || !name.starts_with('~') || found.error().code() != Code::not_found) return found;
   // A snapshot has one id at all sites.
-  const map::Volume* const copy = copy_of(map(), name.substr(1));
-  return copy == nullptr ? found : copy;
+  const std::vector<const map::Volume*> copies = copies_of(map(), name.substr(1));
+  if (copies.size() <= 1) return copies.empty() ? found : copies.front();
+  std::vector<std::string> names;
+  for (const map::Volume* const copy : copies) names.push_back(shown_name(map(), *copy));
+  return Error(Code::refused, fmt::format("{} snapshots are copies of {}: name one of {}",
+                                          copies.size(), name, some_of(names)));
 }
 
 void Context::respond(int status, std::string body, std::string_view active) {

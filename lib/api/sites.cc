@@ -227,15 +227,16 @@ bool is_shared_with(const map::Volume& snapshot, const std::string& site) {
          snapshot.tags.contains(site_tag::exported + site);
 }
 
-const map::Volume* copy_of(const map::Map& map, std::string_view global_id) {
+std::vector<const map::Volume*> copies_of(const map::Map& map, std::string_view global_id) {
+  std::vector<const map::Volume*> copies;
   const std::string key = site_tag::origin;
   for (const auto& [id, row] : map.volumes) {
     const std::string_view origin = tag_of(row, key);
     if (!origin.empty() && origin.substr(0, origin.rfind('.')) == global_id &&
         map::is_snapshot(map, id) && is_shown(map, id))
-      return &row;
+      copies.push_back(&row);
   }
-  return nullptr;
+  return copies;
 }
 
 }  // namespace sp::api

@@ -72,7 +72,7 @@ bool is_identity(std::string_view text);
 std::string global_id_of(std::string_view identity);
 // Whether the site may know of it, read it, and build on it.
 bool is_shared_with(const map::Volume& snapshot, const std::string& site);
-// The snapshot that was received or fetched of the one with this global id; null: none.
-const map::Volume* copy_of(const map::Map& map, std::string_view global_id);
+// The snapshots that were received or fetched of the one with this global id.
+std::vector<const map::Volume*> copies_of(const map::Map& map, std::string_view global_id);
 
 }  // namespace sp::api
