@@ -93,6 +93,8 @@ Status LandingVolume::take_snapshot(const Head& head) {
   json.begin_object().key("volumes").begin_array().begin_object();
   json.put("volume", name_).put("name", values_.snapshot).end_object().end_array();
   auto tags = head.tags;
+  // A copy is no recovery point: retention would judge it, and delete it.
+  std::erase_if(tags, [](const auto& tag) { return tag.first.starts_with("vc-"); });
   for (const auto& tag : values_.tags)  // checked before
     tags.insert_or_assign(tag.substr(0, tag.find('=')), tag.substr(tag.find('=') + 1));
   tags.insert_or_assign(origin_tag, head.snapshot);

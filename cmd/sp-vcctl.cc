@@ -1,7 +1,7 @@
 // sp-vcctl: recovery points of virtual machines, by policies.
 //   sp-vcctl config show | edit | check [FILE] | set FILE
 //   sp-vcctl run | plan [ENTITY] | status [ENTITY] | take ENTITY
-//   sp-vcctl hold | release | revert | clone ENTITY POINT
+//   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
 #include "cli/exit_code.h"
 #include "vcctl/verbs.h"
@@ -60,5 +60,12 @@ int main(int argc, char** argv) {
       });
   of_point("clone", "Make volumes of a point, to look into.", vcctl::clone)
       .text("--suffix", "TEXT", v.suffix, "What their names end with (default -clone).");
+  of_point("forget", "Delete a point, or with 'all' every point of a deleted machine.",
+           vcctl::forget)
+      .flag("--yes", v.yes, "The points may be deleted.")
+      .check([&]() -> Status {
+        if (v.yes || v.dry_run) return {};
+        return Error(Code::invalid, "this deletes recovery points: give --yes");
+      });
   return options.execute(argc, argv);
 }

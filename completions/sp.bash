@@ -142,6 +142,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl release") printf '%s\n' --dry-run --help ;;
     "sp-vcctl revert") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl clone") printf '%s\n' --dry-run --help '--suffix=TEXT' ;;
+    "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
     "sp-replicate ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-replicate key") printf '%s\n' --help '--host-key=PATH' ;;
     "sp-replicate site") printf '%s\n' --dry-run --help --yes ;;
@@ -214,7 +215,7 @@ _sp_verbs() { # command: its verbs
     sp-template) echo list status show create update delete ;;
     sp-top) echo volumes disks servers nodes ;;
     sp-usage) echo volumes tag templates ;;
-    sp-vcctl) echo config status plan run take hold release revert clone ;;
+    sp-vcctl) echo config status plan run take hold release revert clone forget ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
   esac
 }

@@ -7,6 +7,8 @@
 #include "api/calls_page.h"
 #include "api/sites.h"
 #include "api/views.h"
+#include "care/coverage.h"
+#include "care/lookup.h"
 #include "care/standing.h"
 
 namespace sp::api {
@@ -16,7 +18,6 @@ namespace {
 // Of the modules above this one: keeper/lock.h, keeper/run.h, station/verbs.h, sites/dr_ledger.h.
 constexpr char care_lock_bucket[] = "vc-lock", care_lock_key[] = "run", care_last_key[] = "last";
 constexpr char site_state_bucket[] = "site-state", plans_bucket[] = "dr";
-constexpr char retired_tag[] = "sp-retired";
 constexpr auto run_patience = std::chrono::seconds(20);  // more than a living run is silent
 
 // What needs somebody first.
@@ -45,15 +46,14 @@ Result<care::Config> stored_policies(const map::Map& map) {
   return text.empty() ? care::Config() : care::parse_config(text, "config");
 }
 
-// `entity`: the points of that one alone; empty: all.
-care::Estate estate_in(const map::Map& map, care::Config config, const std::string& entity) {
-  const std::string entity_key = care::tag::entity, wanted = care::entity_tag(entity);
+// With the points of all entities: what stays of one depends on where its volumes have gone.
+care::Estate estate_in(const map::Map& map, care::Config config) {
+  const std::string entity_key = care::tag::entity;
   std::vector<care::Row> volumes, snapshots;
   for (const auto& [id, volume] : map.volumes) {
     if (!is_shown(map, id)) continue;
     const bool snapshot = map::is_snapshot(map, id);
-    const std::string_view of = tag_of(volume, entity_key);
-    if (snapshot && (of.empty() || (!entity.empty() && of != wanted))) continue;
+    if (snapshot && !volume.tags.contains(entity_key)) continue;
     (snapshot ? snapshots : volumes)
         .push_back({id, shown_name(map, volume), global_id(map.cluster.id, id),
                     volume.template_name, volume.size_bytes, volume.created_ms / 1000,
@@ -73,12 +73,6 @@ care::Estate estate_in(const map::Map& map, care::Config config, const std::stri
 care::Now care_time(Context& context) {
   const wire::ClusterTime time = context.member().time();
   return {context.time_ms() / 1000, time.now_ms / 1000, time.due_ms / 1000};
-}
-
-bool is_at_site(const care::Point& point, const std::string& site) {
-  return std::ranges::any_of(point.snapshots, [key = care::tag::base + site](const care::Row& row) {
-    return row.tag(key) == site_tag::there;
-  });
 }
 
 void put_standing(Json& json, const care::Estate& estate, const care::Standing& standing) {
@@ -124,24 +118,14 @@ void put_entities(Json& json, const care::Estate& estate, const care::Now& now,
   json.end_array();
 }
 
-// The lag of an entity is the age of its newest point that the site has confirmed, or else of its
-// oldest one.
 void put_lag(Json& json, const care::Estate& estate, const std::string& site, int64_t now_s) {
   uint64_t sent = 0, late = 0, received = 0;
   int64_t lag_s = 0;
-  for (const auto& [id, series] : estate.points) {
-    received += id.site == site;
-    const care::Policy* const policy = estate.config.find(series.front().policy);
-    if (!id.site.empty() || policy == nullptr || std::ranges::count(policy->remotes, site) == 0 ||
-        series.front().has_tag(retired_tag))
-      continue;
-    const auto there =
-        std::ranges::find_if(series, [&](const auto& point) { return is_at_site(point, site); });
-    if (there == series.begin() && there->has_tag(care::tag::gone)) continue;
-    const int64_t own_s = now_s - (there == series.end() ? series.back() : *there).time_s;
+  for (const auto& [id, series] : estate.points) received += id.site == site;
+  for (const care::SiteLag& lag : care::lags_at(estate, site, now_s)) {
     ++sent;
-    late += own_s > policy->objective_s;
-    lag_s = std::max(lag_s, own_s);
+    late += lag.lag_s > lag.objective_s;
+    lag_s = std::max(lag_s, lag.lag_s);
   }
   json.put_number("sent", sent).put_number("late", late).put_number("received", received);
   json.key("lag").number(lag_s);
@@ -195,7 +179,7 @@ void put_kept(Json& json, const care::Estate& estate, const care::KeptPoint& kep
   json.put("kept", kept.why == care::Why::none ? "" : care::why_text(kept.why));
   json.put("hold", care::reason_of(point)).key("alsoAt").begin_array();
   for (const auto& [site, delay_s] : estate.delays_s)
-    if (is_at_site(point, site)) json.text(site);
+    if (point.is_at(site)) json.text(site);
   json.end_array().end_object();
 }
 
@@ -249,7 +233,7 @@ Result<Holding> read_holding(Context& context) {
     fields.fault("the reason is too long: a tag holds about 200 letters");
   SP_CHECK(fields.finish());
   SP_TRY(care::Config config, stored_policies(context.map()));
-  const care::Estate estate = estate_in(context.map(), std::move(config), entity);
+  const care::Estate estate = estate_in(context.map(), std::move(config));
   SP_TRY(const care::Point* const point, care::find_point(estate, entity, slot));
   for (const care::Row& row : point->snapshots) {
     const auto id = static_cast<VolumeId>(row.serial);
@@ -277,7 +261,7 @@ void care_overview(const ContextPtr& context) {
   json.put("fault", config.ok() ? "" : config.error().message());
   json.key("lastRun").raw(to_json(stored_record(map, care_lock_bucket, care_last_key)));
   if (config.ok()) {
-    estate = estate_in(map, std::move(config).value(), "");
+    estate = estate_in(map, std::move(config).value());
     put_entities(json, *estate, now, paging);
   }
   put_site_states(json, map, estate ? &*estate : nullptr, now.host_s);
@@ -293,7 +277,7 @@ void care_points(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   auto config = stored_policies(context->map());
   if (!config.ok()) return context->fail(config.error());
-  const care::Estate estate = estate_in(context->map(), std::move(config).value(), entity);
+  const care::Estate estate = estate_in(context->map(), std::move(config).value());
   const care::Now now = care_time(*context);
   const auto all = care::standings_of(estate, now, entity);
   const auto found = all.find(entity);

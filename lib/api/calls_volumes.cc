@@ -35,7 +35,7 @@ void put_short_row(Json& json, const map::Map& map, const map::Volume& volume) {
   json.put_number("size", volume.size_bytes).key("tags").begin_object();
   for (const auto& [name, value] : volume.tags) json.put(name, value);
   json.end_object().put("templateName", volume.template_name);
-  json.put_number("visibleVolumeId", volume.id);
+  put_limits(json.put_number("visibleVolumeId", volume.id), volume.limits);
   const auto lineage = map.lineages.find(volume.id);
   if (lineage != map.lineages.end() && lineage->second.frozen && lineage->second.delete_at_s > 0)
     json.key("targetDeleteDate").number(lineage->second.delete_at_s);

@@ -5,8 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "care/sections.h"
-#include "care/times.h"
+#include "base/planted.h"
 
 namespace sp::care {
 
@@ -72,7 +71,8 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
                    int64_t now_s) {
   Tags tags = volume.tags;
   std::erase_if(tags, [](const auto& pair) {
-    return pair.first.starts_with("sp-") || pair.first == tag::id || pair.first == tag::name;
+    return pair.first.starts_with("sp-") || pair.first == tag::id || pair.first == tag::name ||
+           pair.first == tag::born || pair.first == tag::limits;
   });
   if (!entity.policy.empty()) tags[tag::policy] = entity.policy;
   tags[tag::entity] = entity_tag(entity.name);
@@ -80,12 +80,61 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   tags[tag::time] = std::to_string(std::max<int64_t>(now_s, 0));
   tags[tag::of] = std::to_string(entity.volumes.size());
   tags[tag::volume] = key_of(volume);
+  if (const int64_t born_s = mark_of_volume(volume).born_s; born_s > 0)
+    tags[tag::born] = std::to_string(born_s);
+  if (!volume.limits.empty()) tags[tag::limits] = volume.limits;
   if (!volume.name.empty() && volume.name[0] != '~')
     tags[tag::name] = volume.name[0] == '#' ? "." + volume.name.substr(1) : volume.name;
   return tags;
 }
 
+// The site that a plan has moved the volumes to says when they are deleted there.
+bool lives_at_other_site(const Estate& estate, const Point& last) {
+  bool is_deleted = false;
+  for (const Row& snapshot : last.snapshots) {
+    for (const Series* const series : estate.series_with(mark_of_snapshot(snapshot))) {
+      const Point& newest = series->front();
+      if (newest.serial <= last.serial || newest.has_tag(tag::fetched) ||
+          newest.site == site_of_copies)
+        continue;
+      // A newer point of this cluster: they have come back.
+      if (newest.site.empty()) return false;
+      is_deleted = is_deleted || newest.has_tag(tag::gone);
+      if (!newest.has_tag(tag::ended)) return true;
+    }
+  }
+  return !is_deleted;
+}
+
+void index_points(Estate& estate) {
+  for (const auto& [id, series] : estate.points)
+    for (const Point& point : series)
+      for (const Row& snapshot : point.snapshots)
+        estate.series_by_volume[std::string(snapshot.tag(tag::volume))].insert(id);
+  for (const auto& [id, series] : estate.points)
+    if (id.site.empty() && series[0].has_tag(tag::retired) && !SP_PLANTED_BUG(care_forgets_plans) &&
+        lives_at_other_site(estate, series[0]))
+      estate.living.add(volumes_of(series[0]));
+}
+
 }  // namespace
+
+VolumeSet volumes_of(const Entity& entity) {
+  VolumeSet volumes;
+  for (const Row& volume : entity.volumes) volumes.add(mark_of_volume(volume));
+  return volumes;
+}
+
+std::vector<const Series*> Estate::series_with(const VolumeMark& volume) const {
+  std::vector<const Series*> found;
+  const auto ids = series_by_volume.find(volume.key);
+  if (ids == series_by_volume.end()) return found;
+  const auto has_it = [&](const Point& point) { return point.of_volume(volume) != nullptr; };
+  for (const SeriesId& id : ids->second)
+    if (const Series& one = points.at(id); std::any_of(one.begin(), one.end(), has_it))
+      found.push_back(&one);
+  return found;
+}
 
 const Series* Estate::series(const std::string& entity, const std::string& site) const {
   const auto at = points.find({entity, site});
@@ -102,38 +151,22 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   for (Row& volume : volumes)
     if (!is_unfinished(volume))
       estate.entities[entity_of(volume, estate.config.groups)].volumes.push_back(std::move(volume));
+  VolumesByEntity today;
   for (auto& [name, entity] : estate.entities) {
     entity.name = name;
+    estate.living.add(today[name] = volumes_of(entity));
     entity.problem = problem_of(estate.config, entity);
     if (entity.problem.empty()) entity.policy = policy_name_of(estate.config, entity.volumes[0]);
     if (entity.problem.empty()) entity.problem = half_way(entity);
   }
-  for (const Row& snapshot : snapshots)
+  for (const Row& snapshot : snapshots) {
     if (snapshot.name.find(name_middle) != std::string::npos)
       estate.point_names.insert(snapshot.name);
-  estate.points = points_of(std::move(snapshots));
+    if (!sites_in_tags(snapshot, tag::to).empty()) estate.backups.push_back(snapshot);
+  }
+  estate.points = points_of(std::move(snapshots), today);
+  index_points(estate);
   return estate;
-}
-
-Result<std::string> find_entity(const Estate& estate, std::string_view text) {
-  const std::string given(text);
-  if (estate.entities.contains(given) || !all_points(estate, given).empty()) return given;
-  for (const auto& [name, entity] : estate.entities)
-    for (const Row& volume : entity.volumes)
-      if (volume.name == text || "~" + volume.global_id == text) return name;
-  std::set<std::string> past;
-  for (const auto& [id, series] : estate.points)
-    for (const Row& snapshot : series.front().snapshots)
-      if ((!text.empty() && volume_name_of(snapshot) == text) ||
-          (text.starts_with('~') && snapshot.tag(tag::volume) == text.substr(1)))
-        past.insert(id.entity);
-  if (past.size() == 1) return *past.begin();
-  if (past.empty())
-    return Error(Code::not_found,
-                 fmt::format("{} is no machine and no volume: 'sp-vcctl status' lists them",
-                             in_quotes(text)));
-  return Error(Code::invalid, fmt::format("several had a volume {}: name one of {}",
-                                          in_quotes(text), fmt::join(past, ", ")));
 }
 
 std::string shown_volume(const Row& volume) {
@@ -154,39 +187,31 @@ std::vector<const Point*> all_points(const Estate& estate, const std::string& en
   return all;
 }
 
-Result<const Point*> find_point(const Estate& estate, const std::string& entity,
-                                std::string_view text) {
-  std::vector<const Point*> found;
-  for (const Point* const point : all_points(estate, entity)) {
-    if (text == "latest" && point->whole() && point->snapshots[0].delete_at_s == 0) return point;
-    if (text != point->slot && text != time_text(point->time_s)) continue;
-    if (found.empty() || !is_same(*found.front(), *point))
-      found.push_back(point);
-    else if (!found.front()->whole())
-      found.front() = point;
+std::vector<const Point*> history_of(const Estate& estate, const Entity& entity) {
+  std::vector<const Point*> all = all_points(estate, entity.name);
+  const VolumeSet today = volumes_of(entity);
+  std::set<const Series*> seen;
+  for (const Row& volume : entity.volumes) {
+    for (const Series* const series : estate.series_with(mark_of_volume(volume))) {
+      if (series->front().entity == entity.name || !seen.insert(series).second) continue;
+      for (const Point& point : *series)
+        if (today.overlaps(volumes_of(point))) all.push_back(&point);
+    }
   }
-  if (found.size() == 1) return found.front();
-  const std::string shown = shown_entity(estate, entity);
-  if (found.empty())
-    return Error(Code::not_found,
-                 fmt::format("{0} has no point {1}: 'sp-vcctl status {0}' lists them", shown,
-                             in_quotes(text)));
-  std::string others;
-  for (const Point* const point : found)
-    others += " " + (text == point->slot ? time_text(point->time_s) : point->slot);
-  return Error(Code::invalid, fmt::format("{} has several points {}: name one of{}", shown,
-                                          in_quotes(text), others));
+  return all;
 }
 
 Take take_of(const Estate& estate, const Entity& entity, const std::string& label, int64_t now_s) {
-  const Series* const series = estate.series(entity.name);
+  const std::vector<const Point*> points = all_points(estate, entity.name);
   const auto is_taken = [&](const std::string& slot) {
     const auto named = [&](const Row& volume) {
       return estate.point_names.contains(snapshot_name(volume, slot));
     };
-    const auto has_it = [&](const Point& point) { return point.slot == slot; };
+    const auto has_it = [&](const Point* point) {
+      return point->site.empty() && point->slot == slot;
+    };
     return std::any_of(entity.volumes.begin(), entity.volumes.end(), named) ||
-           (series != nullptr && std::any_of(series->begin(), series->end(), has_it));
+           std::any_of(points.begin(), points.end(), has_it);
   };
   Take take{.slot = label};
   for (size_t n = 2; is_taken(take.slot); ++n) take.slot = fmt::format("{}.{}", label, n);

@@ -26,36 +26,38 @@ struct Entity {
   std::string problem;  // why no point can be taken, and what to do; empty: none
 };
 
+VolumeSet volumes_of(const Entity& entity);
+
 struct Estate {
   Config config;
   std::map<std::string, Entity> entities;  // that have volumes
   Points points;
+  std::map<std::string, std::set<SeriesId>> series_by_volume;  // by key_of()
+  VolumeSet living;                   // here, or at the site that a plan has moved them to
+  std::vector<Row> backups;           // snapshots that have yet to go to a site
   std::set<std::string> attached;     // global ids
   std::set<std::string> point_names;  // of all snapshots, those that a point could want
   size_t rows = 0;                    // volumes and snapshots, whosever
   // The minimum delete delay of each site. Points of other sites stay.
   std::map<std::string, int64_t> delays_s;
 
+  // Of the last machine of that name; null: it has none.
   const Series* series(const std::string& entity, const std::string& site = "") const;
+  std::vector<const Series*> series_with(const VolumeMark& volume) const;
   const Policy* policy_of(const Entity& entity) const;  // null: it takes no points
 };
 
 // Volumes in which something is being received, imported or moved belong to no entity.
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots);
 
-// What people type: an entity as it is printed, or a volume by name or "~ID", which stands for the
-// entity that it belongs or belonged to. Code::not_found; Code::invalid when several fit.
-Result<std::string> find_entity(const Estate& estate, std::string_view text);
 // For people: a machine by its tags, a volume of its own by its name.
 std::string shown_entity(const Estate& estate, const std::string& entity);
 std::string shown_volume(const Row& volume);  // its name, or "~ID"
 
 // All points of an entity: those taken here, then those of each site.
 std::vector<const Point*> all_points(const Estate& estate, const std::string& entity);
-// `text`: a time as time_text() has it, a slot, or "latest": the newest whole one that was taken
-// here, else received. Code::not_found; Code::invalid when several fit.
-Result<const Point*> find_point(const Estate& estate, const std::string& entity,
-                                std::string_view text);
+// These, and then the points that have one of its volumes under the name of another entity.
+std::vector<const Point*> history_of(const Estate& estate, const Entity& entity);
 
 // A point that is to be taken.
 struct Take {

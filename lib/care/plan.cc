@@ -40,55 +40,92 @@ Why pin_of(const Estate& estate, const Point& point, const Now& now) {
   return has_passed(now, point.arrived_s, delay->second) ? Why::none : Why::delay;
 }
 
+// Where all volumes of a series have joined another entity: the series of that one; else null. Its
+// newer points count as if they were of this series, so the old ones age by the policy.
+const Series* successor_of(const Estate& estate, const Series& series) {
+  const Point& last = series[0];
+  if (!counts(last) ||
+      (last.site.empty() && !last.earlier && estate.entities.contains(last.entity)))
+    return nullptr;
+  const VolumeSet volumes = volumes_of(last);
+  const Series* found = nullptr;
+  for (const Series* const other : estate.series_with(mark_of_snapshot(last.snapshots[0]))) {
+    const Point& newest = other->front();
+    if (newest.site == last.site && newest.entity != last.entity &&
+        newest.serial > (found == nullptr ? last : found->front()).serial &&
+        volumes_of(newest).covers(volumes))
+      found = other;
+  }
+  return found;
+}
+
 // Of a point taken here: today's policy of its entity. A received one stays under the policy that
 // it came with, so that a sender cannot thin out the past by naming a smaller one. Null: none.
 const Policy* policy_for(const Estate& estate, const Series& series, const Point& point) {
-  const auto entity = estate.entities.find(point.entity);
-  if (point.site.empty() && entity != estate.entities.end())
+  const auto entity = estate.entities.find(series[0].entity);
+  if (point.site.empty() && !series[0].earlier && entity != estate.entities.end())
     return estate.policy_of(entity->second);
   const Policy* const policy = estate.config.find((point.site.empty() ? series[0] : point).policy);
   return policy != nullptr && policy->every_s != 0 ? policy : nullptr;
 }
 
-bool is_gone(const Estate& estate, const Series& series) {
-  return series[0].site.empty() && !estate.entities.contains(series[0].entity);
-}
-
 const Row& marked_snapshot(const Series& series) { return series[0].snapshots[0]; }
 
 bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
-  if (!is_gone(estate, series)) return false;
-  const Policy* const policy = policy_for(estate, series, series[0]);
   const auto since = parse_number(marked_snapshot(series).tag(tag::gone), INT64_MAX / 2);
-  return policy != nullptr && policy->after_delete_s && since.ok() &&
-         has_passed(now, static_cast<int64_t>(*since), *policy->after_delete_s);
+  const Policy* const policy = policy_for(estate, series, series[0]);
+  if (!since.ok() || policy == nullptr || !is_gone(estate, series)) return false;
+  const auto span_s =
+      series[0].site.empty() ? policy->after_delete_s : policy->remote_after_delete_s;
+  return span_s && has_passed(now, static_cast<int64_t>(*since), *span_s);
 }
 
-// What the rules say of the points from `first` on, as if there were no newer ones.
-std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t first) {
+// What the rules say, as if the newest `skipped` points had not been taken.
+std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t skipped) {
   const bool received = !series[0].site.empty();
   const bool by_arrival = received && !SP_PLANTED_BUG(care_trusts_senders_time);
+  const Series* const successor = successor_of(estate, series);
+  std::vector<const Point*> line;
+  if (successor != nullptr) {
+    const VolumeSet volumes = volumes_of(series[0]);
+    for (const Point& point : *successor)
+      if (point.serial > series[0].serial && volumes_of(point).covers(volumes))
+        line.push_back(&point);
+  }
+  const size_t newer = line.size();
+  for (const Point& point : series) line.push_back(&point);
   std::vector<Candidate> candidates;
   std::vector<size_t> places;
-  for (size_t i = first; i < series.size(); ++i) {
-    if (!counts(series[i])) continue;
-    candidates.push_back({by_arrival ? series[i].arrived_s : series[i].time_s, series[i].whole()});
+  for (size_t i = skipped; i < line.size(); ++i) {
+    if (!counts(*line[i])) continue;
+    candidates.push_back({by_arrival ? line[i]->arrived_s : line[i]->time_s, line[i]->whole()});
     places.push_back(i);
   }
   std::vector<Why> whys(series.size(), Why::none), kept;
   const Policy* applied = nullptr;
   for (size_t n = 0; n < places.size(); ++n) {
-    const Policy* const policy = policy_for(estate, series, series[places[n]]);
+    if (places[n] < newer) continue;
+    const Policy* const policy =
+        policy_for(estate, successor != nullptr ? *successor : series, *line[places[n]]);
     if (policy != nullptr && policy != applied) {
       kept = retain(candidates, received ? policy->remote_keep : policy->keep);
       applied = policy;
     }
-    whys[places[n]] = policy == nullptr ? Why::no_policy : kept[n];
+    whys[places[n] - newer] = policy == nullptr ? Why::no_policy : kept[n];
   }
   return whys;
 }
 
+// With each point that travels, a base is let go at one end and a delay ends at the other.
+bool was_just_let_go(const Estate& estate, const Series& series, size_t index, const Now& now) {
+  if (index == 0) return false;
+  if (!series[0].site.empty()) return pin_of(estate, series[index - 1], now) == Why::delay;
+  const Policy* const policy = policy_for(estate, series, series[0]);
+  return policy != nullptr && index <= policy->remotes.size();
+}
+
 void plan_marks(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
+  if (!series[0].site.empty()) return;  // their sender says when they are gone
   if (is_gone(estate, series)) {
     const int64_t time_s = now.cluster_s > 0 ? now.cluster_s : std::max(now.host_s, now.due_s);
     if (!marked_snapshot(series).tags.contains(tag::gone))
@@ -110,11 +147,18 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   // With each point that travels, a base is let go at one end and a delay ends at the other.
   const Policy* const policy = policy_for(estate, series, series[0]);
   size_t let_go = !series[0].site.empty() ? 1 : policy == nullptr ? 0 : policy->remotes.size();
+  VolumeSet staying;
+  for (size_t i = 0; i < series.size(); ++i)
+    if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));
+  const bool is_renewed = !outlived && successor_of(estate, series) == nullptr;
   for (size_t i = series.size(); i-- > 0;) {
     if (whys[i] != Why::none) continue;
     bool usual = !outlived && before[i] != Why::none;
+    // The last backup of a deleted volume is in doubt, too.
+    const bool for_good = is_renewed && (usual || was_just_let_go(estate, series, i, now)) &&
+                          series[i].whole() && staying.covers(volumes_of(series[i]));
     if (!outlived && !usual && let_go > 0) usual = true, --let_go;
-    pruning.deletions.push_back({&series[i], usual});
+    pruning.deletions.push_back({&series[i], usual, usual && for_good});
     pruning.unusual += usual ? 0 : 1;
   }
 }
@@ -164,6 +208,15 @@ void assume_taken(Estate& estate, int64_t host_s) {
   }
 }
 
+bool is_gone(const Estate& estate, const Series& series) {
+  const bool is_own = series[0].site.empty();
+  if (SP_PLANTED_BUG(care_gone_by_label))
+    return is_own && !estate.entities.contains(series[0].entity);
+  const auto lives = [&](const Point& point) { return estate.living.overlaps(volumes_of(point)); };
+  return (is_own || series[0].has_tag(tag::gone)) &&
+         std::none_of(series.begin(), series.end(), lives);
+}
+
 std::vector<Why> judge(const Estate& estate, const Series& series, const Now& now) {
   std::vector<Why> whys = has_outlived(estate, series, now)
                               ? std::vector<Why>(series.size(), Why::none)
@@ -189,8 +242,9 @@ std::vector<Problem> problems_of(const Estate& estate) {
     if (!entity.problem.empty()) problems.push_back({name, entity.problem});
   for (const auto& [id, series] : estate.points) {
     const std::string& policy = series[0].policy;
-    if (id.site.empty() || !estate.delays_s.contains(id.site) || !counts(series[0]) ||
-        policy == no_policy || policy_for(estate, series, series[0]) != nullptr)
+    if (id.site.empty() || id.earlier != 0 || !estate.delays_s.contains(id.site) ||
+        !counts(series[0]) || policy == no_policy ||
+        policy_for(estate, series, series[0]) != nullptr)
       continue;
     problems.push_back({id.entity, fmt::format("its points from {} pile up: add a [policy:{}] that "
                                                "says what is kept here",

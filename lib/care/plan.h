@@ -33,13 +33,17 @@ Take scheduled_take(const Estate& estate, const Entity& entity, int64_t host_s);
 // Adds the points that are due, as a run would. Their snapshots have no ids.
 void assume_taken(Estate& estate, int64_t host_s);
 
+// Whether none of the volumes of a series exists any more, here or by a plan.
+bool is_gone(const Estate& estate, const Series& series);
+
 // One answer for each point of the series.
 std::vector<Why> judge(const Estate& estate, const Series& series, const Now& now);
 
 struct Pruning {
   struct Deletion {
     const Point* point = nullptr;
-    bool usual = true;  // a newer point has taken its place; else a policy changed, or the like
+    bool usual = true;      // a newer point has taken its place; else a policy changed, or the like
+    bool for_good = false;  // nothing is in doubt; else it goes through the trash
   };
   struct Mark {  // tag::gone of a snapshot
     const Row* snapshot = nullptr;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "care/sections.h"
+#include "care/times.h"
 
 namespace sp::care {
 
@@ -94,6 +95,7 @@ Policy read_policy(Keys& keys, const Config& config, const std::vector<std::stri
   policy.remotes = read_remotes(keys, config, remotes);
   policy.objective_s = keys.seconds("objective", policy.every_s).value_or(2 * policy.every_s);
   policy.after_delete_s = keys.seconds("after-delete");
+  policy.remote_after_delete_s = keys.seconds("remote.after-delete");
   return policy;
 }
 
@@ -154,6 +156,34 @@ Result<Config> parse_config(std::string_view text, std::string_view file) {
        [&](Keys& keys, const Section& section) { read_template(keys, section.name, config); });
   SP_CHECK(faults.status(file));
   return config;
+}
+
+std::vector<std::string> doubts_of(const Config& config) {
+  constexpr int64_t short_s = 3600;
+  std::vector<std::string> doubts;
+  for (const auto& pair : config.policies) {
+    const Policy& policy = pair.second;
+    if (policy.every_s == 0) continue;
+    const auto doubt = [&](const std::string& text) {
+      doubts.push_back(fmt::format("[policy:{}]: {}", pair.first, text));
+    };
+    if (policy.keep == Rules())
+      doubt("its rules keep only the newest point: 0 means none, not all");
+    else if (policy.remote_keep == Rules())
+      doubt("its remote rules keep only the newest point: 0 means none, not all");
+    for (const auto& [key, span_s] : {std::pair{"after-delete", policy.after_delete_s},
+                                      {"remote.after-delete", policy.remote_after_delete_s}}) {
+      if (span_s == 0)
+        doubt(
+            fmt::format("{} = 0 deletes the points of a deleted machine at once: take the line "
+                        "out to keep them",
+                        key));
+      else if (span_s && *span_s < short_s)
+        doubt(fmt::format("{} is only {}: 'm' means minutes, so write months in days, like 180d",
+                          key, age_text(*span_s)));
+    }
+  }
+  return doubts;
 }
 
 }  // namespace sp::care

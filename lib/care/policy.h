@@ -26,10 +26,11 @@ struct Rules {
 struct Policy {
   int64_t every_s = 0;  // 0: it takes no points and deletes none
   Rules keep;
-  Rules remote_keep;                      // where its points are received
-  std::vector<std::string> remotes;       // the sites that its points go to
-  int64_t objective_s = 0;                // the newest point there is not to be older
-  std::optional<int64_t> after_delete_s;  // nothing: points outlive their volumes for good
+  Rules remote_keep;                             // where its points are received
+  std::vector<std::string> remotes;              // the sites that its points go to
+  int64_t objective_s = 0;                       // the newest point there is not to be older
+  std::optional<int64_t> after_delete_s;         // nothing: points outlive their volumes for good
+  std::optional<int64_t> remote_after_delete_s;  // the same where its points are received
   bool operator==(const Policy&) const = default;
 };
 
@@ -46,5 +47,7 @@ struct Config {
 
 // Code::invalid: all faults, each with `file` and its line.
 Result<Config> parse_config(std::string_view text, std::string_view file);
+// Settings that are valid, throw points away, and are hardly meant.
+std::vector<std::string> doubts_of(const Config& config);
 
 }  // namespace sp::care

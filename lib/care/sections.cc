@@ -37,7 +37,12 @@ std::string_view take_line(std::string_view& text) {
 std::string_view without_comment(std::string_view line) {
   line = trimmed(line);
   if (line.starts_with(';') || line.starts_with('#')) return {};
-  return trimmed(line.substr(0, std::min(line.find(" ;"), line.find("\t;"))));
+  // A value may begin with '#', as names of volumes may.
+  const size_t equals = line.starts_with('[') ? std::string_view::npos : line.find('=');
+  size_t from = equals == std::string_view::npos ? 0 : line.find_first_not_of(blanks, equals + 1);
+  if (from < line.size() && line.substr(from).starts_with("# ")) from = equals;
+  return trimmed(line.substr(0, std::min({line.find(" ;"), line.find("\t;"), line.find(" #", from),
+                                          line.find("\t#", from)})));
 }
 
 class SectionParser {

@@ -34,22 +34,30 @@ std::map<std::string, Standing> standings_of(const Estate& estate, const Now& no
   const auto wanted = [&](const std::string& entity) { return chosen.empty() || entity == chosen; };
   for (const auto& [name, entity] : estate.entities)
     if (wanted(name)) all[name].alive = &entity;
+  // The volumes of the chosen one may have had points under another name.
+  std::set<const Point*> former;
+  if (const auto entity = estate.entities.find(chosen); entity != estate.entities.end())
+    for (const Point* const point : history_of(estate, entity->second)) former.insert(point);
+  const auto is_former = [&](const Point& point) { return former.contains(&point); };
   for (const auto& [id, series] : estate.points) {
-    if (!wanted(id.entity)) continue;
+    if (!wanted(id.entity) && std::ranges::none_of(series, is_former)) continue;
     const auto whys =
         judged ? judge(estate, series, now) : std::vector<Why>(series.size(), Why::none);
     for (size_t i = 0; i < series.size(); ++i)
-      all[id.entity].points.push_back({&series[i], whys[i]});
+      if (wanted(id.entity) || is_former(series[i]))
+        all[wanted(id.entity) ? id.entity : chosen].points.push_back({&series[i], whys[i]});
   }
   for (Problem& problem : problems_of(estate))
     if (wanted(problem.entity)) all[problem.entity].problem = std::move(problem.text);
   for (auto& [name, standing] : all) {
-    const auto rank = [](const KeptPoint& kept) {
-      return std::pair(!kept.point->has_tag(tag::fetched), kept.point->serial);
+    const auto rank = [&entity = name](const KeptPoint& kept) {
+      return std::tuple(!kept.point->earlier, kept.point->entity == entity,
+                        !kept.point->has_tag(tag::fetched), kept.point->serial);
     };
     std::ranges::sort(standing.points, std::greater(), rank);
     for (const KeptPoint& kept : standing.points)
-      if (standing.newest == nullptr && kept.point->whole()) standing.newest = kept.point;
+      if (standing.newest == nullptr && kept.point->whole() && !kept.point->earlier)
+        standing.newest = kept.point;
     standing.entity = name;
     standing.policy = standing.alive ? standing.alive->policy : standing.points[0].point->policy;
     standing.state = standing_state(estate, now, standing);

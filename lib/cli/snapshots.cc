@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "care/point.h"
 #include "cli/exit_code.h"
 
 namespace sp::cli {
@@ -108,8 +109,16 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
   const char* const until = stay.bind            ? " while a volume stands on it"
                             : stay.is_for_good() ? ""
                                                  : " for a while";
+  // Retention deletes a recovery point that has no date, unless it is held.
+  const auto there = remote.get(call_of("Snapshot", name));
+  if (!there.ok()) return remote.failed(there.error());
+  const api::Value& tags = there->elements().at(0)["tags"];
+  const bool holds = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null() &&
+                     tags[care::tag::hold].is_null();
+  if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
   return remote.change(call_of("SnapshotUpdate", name), json.end_object().take(),
-                       fmt::format("snapshot {} is kept{}", name, until));
+                       fmt::format("snapshot {} is kept{}{}", name, until,
+                                   holds ? "; its point is held until 'sp-vcctl release'" : ""));
 }
 
 int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot,

@@ -1,6 +1,9 @@
 #include "keeper/line.h"
 
+#include <algorithm>
+
 #include "api/premises.h"
+#include "care/sections.h"
 
 namespace sp::keeper {
 
@@ -15,6 +18,21 @@ api::Json& put_texts(api::Json& json, std::string_view name, const care::Tags& t
 std::string with_tags(const care::Tags& tags) {
   api::Json json;
   return put_texts(json.begin_object(), "tags", tags).end_object().take();
+}
+
+// The tag may be another site's word: what is no number is left out, so that the volume is made.
+void put_limits_of(api::Json& json, const care::Row& snapshot) {
+  std::string text(snapshot.tag(care::tag::limits));
+  std::replace(text.begin(), text.end(), ':', ' ');
+  const std::vector<std::string> words = care::words_of(text);
+  if (words.size() < 4 || (words[2] != "total" && words[2] != "perGiB")) return;
+  json.put("limitType", words[2]);
+  for (const auto& [member, word] :
+       {std::pair{"iops", words[0]}, {"bw", words[1]}, {"guaranteedIops", words[3]}}) {
+    const auto number = api::parse_json(word);
+    if (word != "0" && number.ok() && (number->integer() != nullptr || number->real() != nullptr))
+      json.key(member).raw(word);
+  }
 }
 
 const char* deletion(bool for_good) { return for_good ? R"({"now":true})" : ""; }
@@ -73,6 +91,7 @@ Call clone_snapshot(const care::Row& snapshot, const std::string& name, const ca
   api::Json json;
   json.begin_object().put("parent", "~" + snapshot.global_id);
   if (!name.empty()) json.put("name", name);
+  put_limits_of(json, snapshot);
   return post("VolumeCreate", put_texts(json, "tags", tags).end_object().take());
 }
 

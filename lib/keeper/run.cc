@@ -123,7 +123,7 @@ void Run::delete_next(size_t index) {
   const care::Point& point = *pruning_.deletions[index].point;
   change(
       purge_snapshots(marked_rows(point, pruning_), view_.versions,
-                      pruning_.deletions[index].usual),
+                      pruning_.deletions[index].for_good),
       [this, &point, index](const Status& status) {
         if (status.ok())
           report_.deleted.push_back(

@@ -77,9 +77,9 @@ void add_bands(Samples& out, const Labels& labels, const api::Value& bands) {
 
 // Each point has other values of these: as series they would be of no use, and many.
 bool is_tag_of_points(std::string_view key) {
-  constexpr std::string_view tags[] = {care::tag::entity, care::tag::slot,   care::tag::time,
-                                       care::tag::of,     care::tag::volume, care::tag::name,
-                                       care::tag::gone,   "sp-origin"};
+  constexpr std::string_view tags[] = {
+      care::tag::entity, care::tag::slot, care::tag::time,   care::tag::of,   care::tag::volume,
+      care::tag::name,   care::tag::gone, care::tag::origin, care::tag::born, care::tag::limits};
   return std::ranges::count(tags, key) > 0 || key.starts_with(care::tag::base);
 }
 

@@ -49,7 +49,7 @@ Result<keeper::View> Cluster::look(std::optional<care::Config> config) {
 }
 
 Result<Bucket> Cluster::read(const std::string& bucket) {
-  const auto answer = remote_.get("KV/List/" + bucket);
+  const auto answer = call(keeper::get("KV/List/" + bucket));
   if (!answer.ok() && answer.error().code() == Code::not_found) return Bucket();
   if (!answer.ok()) return answer.error();
   Bucket seen{static_cast<uint64_t>((*answer)["version"].integer_or_zero()), true};

@@ -20,11 +20,12 @@ struct Bucket {
   std::string value(std::string_view key) const;  // empty: none
 };
 
-class Cluster final : public keeper::Line {
+// A test puts another way to the API, and other clocks, in the place of the virtual functions.
+class Cluster : public keeper::Line {
  public:
   explicit Cluster(cli::Remote& remote);
 
-  Result<api::Value> call(const keeper::Call& call);
+  virtual Result<api::Value> call(const keeper::Call& call);
   Status change(const keeper::Call& call);  // under locked(), it keeps the lock alive
   Result<keeper::View> look(std::optional<care::Config> config = std::nullopt);
   Result<Bucket> read(const std::string& bucket);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "care/coverage.h"
 #include "care/forecast.h"
 #include "care/sections.h"
 #include "vcctl/files.h"
@@ -54,7 +55,7 @@ Result<uint64_t> store_bytes_with(Cluster& cluster, const std::string& text) {
 Result<std::vector<std::string>> warnings_of(Cluster& cluster, const keeper::View& view) {
   const care::Estate& estate = view.estate;
   SP_TRY(const api::Value templates, cluster.call(keeper::get("VolumeTemplatesList")));
-  std::vector<std::string> warnings;
+  std::vector<std::string> warnings = care::doubts_of(estate.config);
   for (const auto& pair : estate.config.templates) {
     const auto is_it = [&](const api::Value& row) {
       return row["name"].text_or_empty() == pair.first;
@@ -70,6 +71,8 @@ Result<std::vector<std::string>> warnings_of(Cluster& cluster, const keeper::Vie
             site));
   for (const care::Problem& problem : care::problems_of(estate))
     warnings.push_back(care::shown_entity(estate, problem.entity) + ": " + problem.text);
+  for (const care::Problem& lapse : care::lapses_of(estate))
+    warnings.push_back(care::shown_entity(estate, lapse.entity) + ": " + lapse.text);
   const care::Pruning pruning = care::plan_pruning(estate, view.now);
   if (pruning.unusual != 0)
     warnings.push_back(fmt::format(

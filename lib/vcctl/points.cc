@@ -1,9 +1,10 @@
-// sp-vcctl take, hold, release, revert, clone: what people do with one point.
+// sp-vcctl take, hold, release, revert, clone, forget: what people do with one point.
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "base/limits.h"
+#include "care/lookup.h"
 #include "care/sections.h"
 #include "care/standing.h"
 #include "care/times.h"
@@ -32,7 +33,7 @@ Result<Chosen> choose(Cluster& cluster, const Values& v, bool with_point = true)
   if (const auto at = estate.entities.find(chosen.entity); at != estate.entities.end())
     chosen.alive = &at->second;
   if (with_point) {
-    SP_TRY(chosen.point, care::find_point(estate, chosen.entity, v.point));
+    SP_TRY(chosen.point, care::find_point(estate, chosen.entity, v.point, v.entity));
   }
   return chosen;
 }
@@ -93,10 +94,20 @@ class Reverting {
  public:
   Reverting(Cluster& cluster, const Chosen& chosen) : cluster_(cluster), chosen_(chosen) {
     if (chosen.alive != nullptr) volumes_ = chosen.alive->volumes;
+    // Of a point of another entity only the volumes count that have come from there.
+    for (const care::Row& snapshot : chosen.point->snapshots)
+      if (chosen.point->entity == chosen.entity || volume_of(snapshot) != nullptr)
+        snapshots_.push_back(&snapshot);
   }
 
   Status check() const {
     SP_CHECK(check_whole(chosen_));
+    if (chosen_.alive != nullptr &&
+        !care::is_point_of(chosen_.view.estate, *chosen_.alive, *chosen_.point))
+      return Error(Code::refused,
+                   fmt::format("point {} has none of the volumes of {}, so it is of another "
+                               "machine with that name: 'sp-vcctl clone' makes volumes of it",
+                               care::time_text(chosen_.point->time_s), chosen_.shown));
     for (const care::Row& volume : volumes_) {
       if (volume.tags.contains(care::tag::moving))
         return Error(Code::refused, chosen_.shown + ": " + chosen_.alive->problem);
@@ -106,12 +117,12 @@ class Reverting {
             fmt::format("{0} is attached: stop its machine, then 'sp-attach {0} --detach', "
                         "or 'sp-target unexport {0}' where it is exported",
                         care::shown_volume(volume)));
-      if (chosen_.point->of_volume(care::key_of(volume)) == nullptr)
+      if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
         warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
     }
-    for (const care::Row& snapshot : chosen_.point->snapshots)
-      if (volume_of(snapshot) == nullptr)
-        SP_CHECK(check_name_free(chosen_.view.estate, care::volume_name_of(snapshot),
+    for (const care::Row* const snapshot : snapshots_)
+      if (volume_of(*snapshot) == nullptr)
+        SP_CHECK(check_name_free(chosen_.view.estate, care::volume_name_of(*snapshot),
                                  "it is not the one that the point has; rename it"));
     return {};
   }
@@ -137,7 +148,7 @@ class Reverting {
  private:
   const care::Row* volume_of(const care::Row& snapshot) const {
     const auto at = std::ranges::find_if(volumes_, [&](const care::Row& volume) {
-      return care::key_of(volume) == snapshot.tag(care::tag::volume);
+      return care::is_same(care::mark_of_volume(volume), care::mark_of_snapshot(snapshot));
     });
     return at == volumes_.end() ? nullptr : &*at;
   }
@@ -153,7 +164,8 @@ class Reverting {
 
   Status forward() {
     SP_CHECK(mark(chosen_.point->slot));
-    for (const care::Row& snapshot : chosen_.point->snapshots) {
+    for (const care::Row* const one : snapshots_) {
+      const care::Row& snapshot = *one;
       if (const care::Row* const volume = volume_of(snapshot)) {
         SP_CHECK(cluster_.change(keeper::revert_volume(volume->global_id, snapshot.global_id)));
         reverted_.push_back(volume->global_id);
@@ -186,6 +198,7 @@ class Reverting {
   Cluster& cluster_;
   const Chosen& chosen_;
   std::vector<care::Row> volumes_;
+  std::vector<const care::Row*> snapshots_;
   std::vector<std::string> reverted_, made_;  // global ids
 };
 
@@ -205,6 +218,42 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
     return {};
   };
   return v.dry_run ? work() : cluster.locked(work);
+}
+
+Status check_forgettable(const Chosen& chosen, const care::Point& point) {
+  const auto refuse = [&](const std::string& why) {
+    return Error(Code::refused, fmt::format("point {} {}; nothing was deleted",
+                                            care::time_text(point.time_s), why));
+  };
+  const care::Estate& estate = chosen.view.estate;
+  if (point.has_tag(care::tag::hold)) return refuse("is held: 'sp-vcctl release' ends that");
+  for (const care::Row& snapshot : point.snapshots)
+    if (estate.attached.contains(snapshot.global_id))
+      return refuse(fmt::format("is attached: detach {}", snapshot.name));
+  return {};
+}
+
+Status forget_points(Cluster& cluster, const Values& v) {
+  SP_TRY(const Chosen chosen, choose(cluster, v, false));
+  SP_TRY(const auto points,
+         care::find_points(chosen.view.estate, chosen.entity, v.point, v.entity));
+  const bool all = v.point == "all" || v.point.ends_with(":all");
+  if (all && chosen.alive != nullptr &&
+      care::is_point_of(chosen.view.estate, *chosen.alive, *points[0]))
+    return Error(Code::refused, chosen.shown +
+                                    " has volumes here: name points one by one, or change its "
+                                    "policy; the ~ID of a volume names an earlier machine");
+  for (const care::Point* const point : points) SP_CHECK(check_forgettable(chosen, *point));
+  Told told{all ? "and all its others went to the trash" : "went to the trash", points[0]->time_s,
+            points[0]->slot};
+  // The oldest first: after an interruption the same words name the same machine.
+  for (size_t i = points.size(); i-- > 0;) {
+    if (!v.dry_run)
+      SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots, {}, false)));
+    for (const care::Row& snapshot : points[i]->snapshots) told.names.push_back(snapshot.name);
+  }
+  tell(cluster, v, chosen, told);
+  return {};
 }
 
 }  // namespace
@@ -250,6 +299,11 @@ Status revert(Cluster& cluster, const Values& v) {
     tell(cluster, v, chosen, told);
     return {};
   };
+  return v.dry_run ? work() : cluster.locked(work);
+}
+
+Status forget(Cluster& cluster, const Values& v) {
+  const auto work = [&] { return forget_points(cluster, v); };
   return v.dry_run ? work() : cluster.locked(work);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "care/forecast.h"
+#include "care/lookup.h"
 #include "care/times.h"
 #include "vcctl/verbs.h"
 
@@ -161,7 +162,7 @@ Status plan(Cluster& cluster, const Values& v) {
   for (const auto& [id, series] : estate.points) {
     if (!chosen.empty() && id.entity != chosen) continue;
     Totals totals = tell_series(view, series, by_point ? &points : nullptr);
-    if (v.days && id.site.empty())
+    if (v.days && id.site.empty() && id.earlier == 0)
       totals.snapshots =
           care::snapshots_after(estate, id.entity, view.now, static_cast<int64_t>(*v.days));
     entities.add({care::shown_entity(estate, id.entity), id.site, totals.take, totals.keep,

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "care/coverage.h"
+#include "care/lookup.h"
 #include "care/standing.h"
 #include "care/times.h"
 #include "keeper/run.h"
@@ -15,12 +17,8 @@ namespace {
 // The sites that are known to have a point of this cluster.
 std::vector<const api::Site*> sites_with(const keeper::View& view, const care::Point& point) {
   std::vector<const api::Site*> sites;
-  for (const auto& pair : view.sites) {
-    const auto is_there = [&](const care::Row& row) {
-      return row.tag(care::tag::base + pair.first) == "there";
-    };
-    if (std::ranges::any_of(point.snapshots, is_there)) sites.push_back(&pair.second);
-  }
+  for (const auto& [name, site] : view.sites)
+    if (point.is_at(name)) sites.push_back(&site);
   return sites;
 }
 
@@ -50,7 +48,8 @@ void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint&
   json.put("hold", at != nullptr ? "" : care::reason_of(point)).end_object();
 }
 
-// Scripts take the first entry of a location for one to start from: so only whole points are there.
+// Scripts take the first entry of a location for one to start from: so only whole points of
+// this machine are there.
 void print_json(const keeper::View& view, const std::map<std::string, care::Standing>& all) {
   const char* before = "[";
   for (const auto& [name, standing] : all) {
@@ -63,11 +62,14 @@ void print_json(const keeper::View& view, const std::map<std::string, care::Stan
       json.text(care::shown_volume(standing.alive->volumes[i]));
     json.end_array().key("history").begin_array();
     for (const care::KeptPoint& kept : standing.points) {
-      if (!kept.point->whole()) continue;
+      if (!kept.point->whole() || kept.point->earlier) continue;
       put_entry(json, view, kept, nullptr);
       for (const api::Site* const site : sites_with(view, *kept.point))
         put_entry(json, view, kept, site);
     }
+    json.end_array().key("earlier").begin_array();
+    for (const care::KeptPoint& kept : standing.points)
+      if (kept.point->whole() && kept.point->earlier) put_entry(json, view, kept, nullptr);
     fmt::print("{}\n{}", before, json.end_array().end_object().take());
     before = ",";
   }
@@ -103,7 +105,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                     {"from", "FROM"},
                     {"alsoAt", "ALSO-AT"},
                     {"kept", "KEPT"},
-                    {"hold", "HOLD"}});
+                    {"hold", "HOLD"},
+                    {"machine", "MACHINE"}});
   for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
     std::string sites;
@@ -114,7 +117,10 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                fmt::format("{}/{}", point.snapshots.size(), point.of),
                point.site.empty() ? "-" : point.site, sites.empty() ? "-" : sites,
                std::string(kept.why == care::Why::none ? "-" : care::why_text(kept.why)),
-               care::reason_of(point)});
+               care::reason_of(point),
+               point.earlier                     ? "earlier"
+               : point.entity != standing.entity ? point.entity
+                                                 : "-"});
   }
   return table;
 }
@@ -152,6 +158,9 @@ Status status(Cluster& cluster, const Values& v) {
   for (const auto& [name, standing] : all)
     if (!standing.problem.empty())
       warn(care::shown_entity(view.estate, name) + ": " + standing.problem);
+  for (const care::Problem& lapse : care::lapses_of(view.estate))
+    if (all.contains(lapse.entity))
+      warn(care::shown_entity(view.estate, lapse.entity) + ": " + lapse.text);
   return tell_last_run(cluster, view);
 }
 

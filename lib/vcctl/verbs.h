@@ -24,6 +24,7 @@ Status take(Cluster& cluster, const Values& values);
 Status hold(Cluster& cluster, const Values& values);
 Status release(Cluster& cluster, const Values& values);
 Status revert(Cluster& cluster, const Values& values);
+Status forget(Cluster& cluster, const Values& values);
 Status clone(Cluster& cluster, const Values& values);
 
 bool wants_json(Cluster& cluster);

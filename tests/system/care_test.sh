@@ -77,7 +77,7 @@ for n in "${!hours[@]}"; do
     '[[true,true]]' "the newest point is of hour ${hours[n]}, and at most two stay"
 done
 same "$(sp-snap list --json | jq 'map(select(.tags.cvm)) | length')" 34 "snapshots of two points each, and a held one"
-IFS=$'\t' read -r held _ _ _ _ _ kept reason < <(rows sp-vcctl status cvm=1 | tail -n 1)
+IFS=$'\t' read -r held _ _ _ _ _ kept reason _ < <(rows sp-vcctl status cvm=1 | tail -n 1)
 same "$kept $reason" 'held ticket #7: "größer"' "the oldest point"
 sp-vcctl release cvm=1 "$held" >/dev/null
 same "$(rows at 7 run | cut -f1,2 | xargs)" "deleted cvm=1" "after the release"
@@ -137,7 +137,7 @@ sp-vcctl revert vmid=9 "$undo" --yes >/dev/null 2>&1
 sp-volume export x | cmp - second
 
 # The API has a short way for just the members that sp-vcctl asks for.
-members='["visibleVolumeId","name","globalId","templateName","size","tags","creationTimestamp","targetDeleteDate"]'
+members='["visibleVolumeId","name","globalId","templateName","size","tags","creationTimestamp","targetDeleteDate","iops","bw","limitType","guaranteedIops"]'
 listed() { curl -fsS -G -H "Authorization: Storpool v1:$(cat cluster/token)" --data-urlencode "json={\"members\":$2}" "http://127.0.0.$active:$((port + 1))/ctrl/1.0/$1" | jq -S .data; }
 active=$(sp-status --json | jq .cluster.activeMgmt)
 for list in VolumesList SnapshotsList; do
@@ -145,6 +145,25 @@ for list in VolumesList SnapshotsList; do
   listed $list "$(jq -c reverse <<<"$members")" | cmp - short
 done
 grep -q targetDeleteDate short || fail "no point has a date"
+
+# --- a kept snapshot, a copy of one, limits, and forget ---
+sp-volume create z --template demo --size 4M --tag vmid=5 --tag vc-policy=p --iops 500 --bandwidth 20M >/dev/null
+kept=$(sp-vcctl take z --json | jq -r '.names[0]')
+sp-snap keep "$kept" | grep -q 'sp-vcctl release' || fail "keep does not say that it holds the point"
+sp-snap send "$kept" 2>/dev/null | sp-snap receive year-end >/dev/null 2>&1
+same "$(sp-snap show year-end --json | jq -c '[.. | .tags? // empty | keys[] | select(startswith("vc-"))]')" '[]' "tags of a copy"
+sp-vcctl take z >/dev/null
+expect 5 sp-vcctl forget z all --yes
+sp-volume delete z --yes >/dev/null
+sp-vcctl revert z latest --yes >/dev/null
+same "$(sp-volume show z --json | jq -r '.. | select(.iops?) | "\(.iops) \(.bw)"')" "500 20971520" "limits of a restored volume"
+sp-volume delete z --yes >/dev/null
+expect 5 sp-vcctl forget z all --yes
+says "is held"
+sp-vcctl release z "${kept#*@vc-}" >/dev/null
+expect 0 sp-vcctl forget z all --yes
+expect 3 sp-vcctl status z
+expect 0 sp-snap undelete "$kept"
 
 # --- after-delete ---
 sp-volume update b8 --tag vc-policy=p >/dev/null

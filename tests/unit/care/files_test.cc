@@ -28,6 +28,25 @@ TEST_CASE("a policy file is read with any ends of lines, a byte order mark and c
   }
 }
 
+TEST_CASE("a comment with # may follow a value or a title, and a value may begin with #") {
+  Faults faults;
+  const auto sections = parse_sections(
+      "[plan:p]  # ours\na = 4  # a month\nb = x\t#y\nc = #name v:#w # z\nd = # none\n", faults);
+  REQUIRE(faults.empty());
+  CHECK(text_of(sections.at(0)) == "[plan:p]\na = 4\nb = x\nc = #name v:#w\nd = \n");
+}
+
+TEST_CASE("rules that throw points away, and are hardly meant, are questioned") {
+  const auto doubts = [](const std::string& rules) {
+    return doubts_of(*parse_config("[policy:p]\nevery = 1d\n" + rules, "f")).size();
+  };
+  for (const char* rules :
+       {"daily = 0", "daily = 7\nremote.daily = 0", "last = 1\nafter-delete = 0",
+        "last = 1\nafter-delete = 6m", "last = 1\nremote.after-delete = 12m"})
+    CHECK_MESSAGE(doubts(rules) == 1, rules);
+  CHECK(doubts("hourly = 0\ndaily = 7\nafter-delete = 1d") == 0);
+}
+
 TEST_CASE("all faults of a policy file are told at once, each with its line") {
   const std::string told = faults_of(
       "early = 1\n[format]\nversion = 2\n[volumecare]\nremote = rome\n[policy:a]\nevery = 1m\n"

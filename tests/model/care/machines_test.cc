@@ -1,0 +1,197 @@
+// Names that come again, and volumes that change their names: whose points are whose.
+#include "care/coverage.h"
+#include "care/lookup.h"
+#include "model/care/shelf.h"
+
+namespace sp::care {
+namespace {
+
+constexpr char gold_for_all[] =
+    "[policy:p]\nevery = 1h\nlast = 3\nafter-delete = 30d\n[template:*]\npolicy = p\n";
+
+size_t snapshots_of(const Shelf& shelf, const std::string& volume) {
+  return static_cast<size_t>(std::ranges::count_if(
+      shelf.snapshots, [&](const Row& row) { return row.tag(tag::name) == volume; }));
+}
+
+void run_hours(Shelf& shelf, int64_t from_s, int64_t hours) {
+  for (int64_t n = 0; n < hours; ++n) shelf.run(from_s + n * hour);
+}
+
+// The name of the first snapshot of the point, or the error.
+std::string found_by(const Shelf& shelf, const std::string& called, const std::string& text) {
+  const Estate estate = shelf.estate();
+  const auto entity = find_entity(estate, called);
+  const auto point = entity.ok() ? find_point(estate, *entity, text, called) : entity.error();
+  return point.ok() ? (*point)->snapshots[0].name : point.error().message();
+}
+
+// A point of machine cvm=far from a site, whose volume was made at `born_s`; 0: it does not say.
+Tags& receive_of(Shelf& shelf, const std::string& site, const std::string& volume, int64_t born_s,
+                 int64_t time_s) {
+  shelf.receive("p", time_s, time_s);
+  Row& row = shelf.snapshots.back();
+  row.name = site + ":" + volume;
+  row.tags[tag::from] = site;
+  row.tags[tag::name] = volume;
+  row.tags[tag::volume] = site + ".b.1";
+  row.tags[tag::origin] = site + ".b.9." + std::to_string(time_s);
+  if (born_s != 0) row.tags[tag::born] = std::to_string(born_s);
+  shelf.delays_s[site] = 0;
+  return row.tags;
+}
+
+TEST_CASE("a machine with the number of a deleted one displaces none of its points") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("old", {{"vmid", "100"}});
+  run_hours(shelf, epoch, 3);
+  shelf.volumes.clear();
+  shelf.add_volume("new", {{"vmid", "100"}});
+  CHECK(found_by(shelf, "vmid=100", "latest").find("has no point yet") != std::string::npos);
+  run_hours(shelf, epoch + 3 * hour, 5);
+  CHECK(snapshots_of(shelf, "old") == 3);
+  CHECK(found_by(shelf, "vmid=100", "latest").starts_with("new@"));
+  CHECK(found_by(shelf, "old", "latest").starts_with("old@"));
+  shelf.run(epoch + 31 * day);
+  CHECK(snapshots_of(shelf, "old") == 0);
+  CHECK(snapshots_of(shelf, "new") == 3);
+}
+
+TEST_CASE("a sender that was set up again continues no series, also none of version 0.1.0") {
+  for (const int64_t born_s : {epoch - day, int64_t{0}}) {
+    Shelf shelf(gold_for_all);
+    for (int64_t n = 0; n < 3; ++n) receive_of(shelf, "far", "accounts", born_s, epoch + n);
+    for (int64_t n = 0; n < 4; ++n) receive_of(shelf, "far", "scratch", epoch + 5, epoch + 9 + n);
+    shelf.run(epoch + day);
+    CHECK(snapshots_of(shelf, "accounts") == 3);
+    CHECK(snapshots_of(shelf, "scratch") == 3);
+  }
+}
+
+TEST_CASE("points of version 0.1.0 and later ones of the same volume are one series") {
+  Shelf shelf(gold_for_all);
+  for (int64_t n = 0; n < 6; ++n) receive_of(shelf, "far", "v", n < 3 ? 0 : epoch - day, epoch + n);
+  shelf.add_volume("own", {});
+  run_hours(shelf, epoch, 3);
+  shelf.volumes[0].created_s = epoch + day;  // by a clock that was wrong
+  run_hours(shelf, epoch + 3 * hour, 3);
+  CHECK(snapshots_of(shelf, "v") == 3);
+  CHECK(snapshots_of(shelf, "own") == 3);
+}
+
+TEST_CASE("a copy with the tags of a point spoils nothing, and outlives the point") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {});
+  shelf.run(epoch);
+  Tags tags = shelf.snapshots[0].tags;
+  tags[tag::origin] = "c.b.2.1";
+  shelf.snapshots.push_back(shelf.row("year-end", tags));
+  CHECK(shelf.run(epoch + hour) == 0);
+  run_hours(shelf, epoch + 2 * hour, 5);
+  CHECK(shelf.snapshots.size() == 4);
+  CHECK(shelf.snapshots[0].name == "year-end");
+}
+
+TEST_CASE("the points of a retagged volume age by its policy, not by after-delete") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {});
+  run_hours(shelf, epoch, 3);
+  const std::string slot(shelf.snapshots[2].tag(tag::slot)), name = shelf.snapshots[2].name;
+  shelf.volumes[0].tags["vmid"] = "17";
+  CHECK(found_by(shelf, "vmid=17", "latest") == name);
+  shelf.run(epoch + day);
+  shelf.prune({epoch + 99 * day, epoch + 99 * day, epoch + 99 * day});
+  CHECK(snapshots_of(shelf, "v") == 3);
+  CHECK(found_by(shelf, "vmid=17", slot) == name);
+  shelf.take_due(epoch + 100 * day);
+  const Estate estate = shelf.estate();
+  CHECK_FALSE(plan_pruning(estate, {}).deletions.at(0).for_good);
+  run_hours(shelf, epoch + 101 * day, 2);
+  CHECK(estate_of({}, {}, shelf.snapshots).points.size() == 1);
+}
+
+TEST_CASE("volumes that a plan has moved are gone only when the other site says so") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {{"cvm", "far"}});
+  run_hours(shelf, epoch, 3);
+  shelf.snapshots.back().tags[tag::retired] = "shop";
+  const std::string key = std::exchange(shelf.volumes, {})[0].global_id;
+  receive_of(shelf, "far", "there", 0, epoch + day)[tag::volume] = key;
+  CHECK(shelf.run(epoch + day) + shelf.run(epoch + 99 * day) == 0);
+  CHECK(found_by(shelf, "cvm=far", "latest") == "far:there");
+  shelf.snapshots.back().tags.merge(Tags{{tag::ended, "1"}, {tag::gone, std::to_string(epoch)}});
+  CHECK(shelf.run(epoch + 100 * day) + shelf.run(epoch + 129 * day) == 0);
+  CHECK(shelf.run(epoch + 130 * day) == 3);
+  shelf.configure("[policy:p]\nevery = 1h\nlast = 3\nremote.after-delete = 30d\n");
+  CHECK(shelf.run(epoch + 130 * day) == 1);
+}
+
+TEST_CASE("only what a newer point has replaced in full is deleted past the trash") {
+  Shelf shelf("[policy:p]\nevery = 1h\nlast = 1\n[template:*]\npolicy = p\n");
+  const auto goes_for_good = [&](int64_t time_s) {
+    shelf.take_due(time_s);
+    const Estate estate = shelf.estate();
+    const bool for_good = plan_pruning(estate, {}).deletions.at(0).for_good;
+    shelf.prune({});
+    return for_good;
+  };
+  for (const char* name : {"a", "b", "c"}) shelf.add_volume(name, {{"cvm", "1"}});
+  shelf.run(epoch);
+  CHECK(goes_for_good(epoch + hour));
+  shelf.volumes.pop_back();
+  CHECK_FALSE(goes_for_good(epoch + 2 * hour));
+  shelf.snapshots.pop_back();
+  CHECK_FALSE(goes_for_good(epoch + 3 * hour));
+}
+
+TEST_CASE("a name that two senders use is asked about, and a site or an id chooses") {
+  Shelf shelf(gold_for_all);
+  for (const char* site : {"oslo", "rome"})
+    receive_of(shelf, site, "disk", epoch - day, epoch)[tag::slot] = "20261222T0015Z";
+  for (const char* called : {"cvm=far", "disk"}) {
+    for (const char* text : {"latest", "20261222T0015Z"}) {
+      const std::string said = found_by(shelf, called, text);
+      CHECK_MESSAGE(said.find("several") != std::string::npos, said);
+      CHECK(said.find("rome:2023-11-14T22:13:20Z") != std::string::npos);
+    }
+  }
+  CHECK(found_by(shelf, "disk", "rome:latest") == "rome:disk");
+  CHECK(found_by(shelf, "cvm=far", "oslo:2023-11-14T22:13:20Z") == "oslo:disk");
+  CHECK(found_by(shelf, "~rome.b.1", "latest") == "rome:disk");
+}
+
+TEST_CASE("a volume that loses its policy has a finding, until somebody says that it is meant") {
+  const std::string policy = "[policy:p]\nevery = 1h\nlast = 3\n";
+  Shelf shelf(policy + "[template:t]\npolicy = p\n[template:cold]\npolicy = no\n");
+  shelf.add_volume("v", {});
+  shelf.add_volume("never", {});
+  shelf.volumes[1].template_name = "cold";
+  shelf.run(epoch);
+  CHECK(lapses_of(shelf.estate()).empty());
+  for (const char* moved_to : {"renamed", "cold"}) {
+    shelf.volumes[0].template_name = moved_to;
+    CHECK(lapses_of(shelf.estate()).size() == 1);
+  }
+  shelf.volumes[0].tags[tag::policy] = "no";
+  CHECK(lapses_of(shelf.estate()).empty());
+  shelf.volumes[0].tags.clear();
+  shelf.volumes[0].template_name = "t";
+  shelf.configure("[format]\nversion = 1.0\n");
+  CHECK(lapses_of(shelf.estate()).size() == 1);
+  shelf.configure("[template:t]\npolicy = no\n");
+  CHECK(lapses_of(shelf.estate()).empty());
+}
+
+TEST_CASE("a machine that wants no more points is not late at its site") {
+  Shelf shelf(std::string("[volumecare]\nmode = primary\nremote = far\n") + gold_for_all);
+  shelf.add_volume("v", {});
+  shelf.run(epoch);
+  CHECK(lags_at(shelf.estate(), "far", epoch + day).at(0).lag_s == day);
+  CHECK(wanted_sites(shelf.estate()) == std::set<std::string>{"far"});
+  shelf.volumes[0].tags[tag::policy] = "no";
+  CHECK(lags_at(shelf.estate(), "far", epoch + day).empty());
+  CHECK(wanted_sites(shelf.estate()).empty());
+}
+
+}  // namespace
+}  // namespace sp::care
