@@ -5,51 +5,12 @@
 
 #include "base/units.h"
 #include "care/times.h"
+#include "dr/readiness.h"
 #include "dr/verbs.h"
 
 namespace sp::dr {
 
 namespace {
-
-// The newest point of an entity that the site which stands by has.
-struct Cover {
-  std::string entity;
-  std::optional<int64_t> time_s;
-};
-
-bool runs_here(const Ledger& ledger) {
-  return ledger.owns() && ledger.work.term == ledger.term.number;
-}
-
-// Where the plan runs: what the other site has confirmed to sp-replicate.
-std::vector<Cover> covers_of(const care::Estate& estate, const Ledger& ledger) {
-  std::vector<Cover> covers;
-  if (!runs_here(ledger)) {
-    const Choice choice = choose(estate, ledger);
-    for (const Member& member : choice.members)
-      covers.push_back({member.entity, member.point->time_s});
-    for (const std::string& what : choice.missing) covers.push_back({what});
-  } else {
-    const std::string base = care::tag::base + ledger.peer();
-    const auto is_there = [&](const care::Row& row) {
-      return row.tag(base) == api::site_tag::there;
-    };
-    std::set<std::string> unmet;
-    for (const auto& [selector, group] : ledger.plan.selectors)
-      if (!selector.starts_with("tag:")) unmet.insert(selector);
-    for (const Member& member : live_members(estate, ledger)) {
-      for (const std::string& met : selectors_of(ledger.plan, member.entity, member.alive->volumes))
-        unmet.erase(met);
-      Cover& cover = covers.emplace_back(Cover{care::shown_entity(estate, member.entity)});
-      for (const care::Point* const point : care::all_points(estate, member.entity))
-        if (!cover.time_s && std::ranges::any_of(point->snapshots, is_there))
-          cover.time_s = point->time_s;
-    }
-    for (const std::string& selector : unmet) covers.push_back({selector});
-  }
-  if (covers.empty()) covers.push_back({ledger.plan.selectors.begin()->first});
-  return covers;
-}
 
 class Checks {
  public:
@@ -86,38 +47,6 @@ void check_peer(Site& site, Checks& checks) {
       fmt::format("{} here; term {} is {}'s", state, ledger.term.number, ledger.term.site);
   checks.add("term",
              state == "running" || state == "standby" ? Status() : Error(Code::failed, text), text);
-}
-
-void check_points(const keeper::View& view, const Ledger& ledger, Checks& checks) {
-  std::vector<std::string> problems;
-  const std::vector<Cover> covers = covers_of(view.estate, ledger);
-  const std::string& standby = runs_here(ledger) ? ledger.peer() : ledger.work.here;
-  for (const Cover& cover : covers) {
-    if (!cover.time_s)
-      problems.push_back(fmt::format("{} has no whole point at {}", cover.entity, standby));
-    else if (view.now.host_s - *cover.time_s > ledger.plan.objective_s)
-      problems.push_back(fmt::format("the newest point of {} at {} is {} old", cover.entity,
-                                     standby, care::age_text(view.now.host_s - *cover.time_s)));
-  }
-  checks.add("points", problems,
-             fmt::format("{} within {}", covers.size(), care::age_text(ledger.plan.objective_s)));
-}
-
-// At both sites: after a fail-over the machines need points here, and a way back.
-void check_policies(const keeper::View& view, const Ledger& ledger, const Members& members,
-                    Checks& checks) {
-  std::set<std::string> problems;
-  for (const Member& member : members) {
-    const std::string& name = member.alive != nullptr ? member.alive->policy : member.point->policy;
-    const care::Policy* const policy = view.estate.config.find(name);
-    if (member.alive != nullptr && !member.alive->problem.empty())
-      problems.insert(member.entity + ": " + member.alive->problem);
-    else if (policy == nullptr || std::ranges::count(policy->remotes, ledger.peer()) == 0)
-      problems.insert(
-          fmt::format("no policy '{}' sends points from here to {}: 'sp-vcctl config edit'", name,
-                      ledger.peer()));
-  }
-  checks.add("policies", {problems.begin(), problems.end()}, "they send to " + ledger.peer());
 }
 
 Status check_room(Site& site, const Members& members, Checks& checks) {
@@ -165,7 +94,7 @@ void check_test(Site& site, Checks& checks) {
 }  // namespace
 
 Status check(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(Site site, Site::open(cluster, v.plan));
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
   const Ledger& ledger = site.ledger();
   Checks checks;
   check_peer(site, checks);
@@ -176,10 +105,13 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
       checks.add(key, site.check_hook(hook), hook + " can be run");
   }
   SP_TRY(const keeper::View view, cluster.look());
-  check_points(view, ledger, checks);
+  checks.add("points", point_problems(view.estate, ledger, view.now.host_s),
+             fmt::format("{} within {}", covers_of(view.estate, ledger).size(),
+                         care::age_text(ledger.plan.objective_s)));
   const Members members =
       runs_here(ledger) ? live_members(view.estate, ledger) : choose(view.estate, ledger).members;
-  check_policies(view, ledger, members, checks);
+  checks.add("policies", policy_problems(view.estate, ledger, members),
+             "they send to " + ledger.peer());
   if (runs_here(ledger)) {
     check_others(site, members, checks);
   } else {

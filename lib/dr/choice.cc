@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "base/planted.h"
 #include "base/units.h"
+#include "care/lookup.h"
 #include "care/times.h"
 
 namespace sp::dr {
@@ -40,13 +41,19 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
     const bool blind = SP_PLANTED_BUG(dr_takes_last_arrival);
     return std::pair(blind ? 0 : term_of(point, ledger.plan.name), point.serial);
   };
+  std::map<std::string, std::vector<const care::Point*>> usable;
+  for (const auto& [id, series] : estate.points)
+    for (const care::Point& point : series)
+      if (may_come_up(point, ledger) && (until.empty() || care::time_text(point.time_s) <= until))
+        usable[id.entity].push_back(&point);
+  // A machine that was made under the name of a deleted one has none of that one's terms.
   std::map<std::string, const care::Point*> newest;
-  for (const auto& [id, series] : estate.points) {
-    for (const care::Point& point : series) {
-      if (!may_come_up(point, ledger) || (!until.empty() && care::time_text(point.time_s) > until))
-        continue;
-      const care::Point*& best = newest[id.entity];
-      if (best == nullptr || rank(point) > rank(*best)) best = &point;
+  for (const auto& [entity, points] : usable) {
+    const care::Point*& best = newest[entity];
+    for (const care::MachinePoints& machine : care::machines_among(points)) {
+      const care::Point* const own = *std::ranges::max_element(
+          machine.points, {}, [&](const care::Point* point) { return rank(*point); });
+      if (best == nullptr || own->time_s > best->time_s) best = own;
     }
   }
   return newest;

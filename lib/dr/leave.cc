@@ -11,7 +11,6 @@
 #include "care/times.h"
 #include "dr/verbs.h"
 #include "replicate/catalogue.h"
-#include "station/station.h"
 
 namespace sp::dr {
 
@@ -42,19 +41,20 @@ Status pin_bases(Site& site, const care::Estate& estate, const Members& members)
   std::vector<const care::Point*> points;
   for (const Member& member : members)
     for (const care::Point* const point : care::all_points(estate, member.entity))
-      if (point->has_tag(base)) points.push_back(point);
+      if (point->has_tag(base) && !point->earlier) points.push_back(point);
   return site.pin(estate, points, fmt::format("left-{}", site.ledger().work.term), true);
 }
 
-// Their newest points here have not gone to the other site, and need not.
-Status retire_points(Site& site) {
+// Their newest points here need not go to the other site. The tag also tells retention that the
+// volumes live on there, so it comes before they are deleted.
+Status retire_points(Site& site, const Members& members) {
   SP_TRY(const keeper::View view, site.cluster().look());
-  for (const auto& [id, series] : view.estate.points)
-    if (id.site.empty() && !view.estate.entities.contains(id.entity) &&
-        !series[0].has_tag(sites::dr_tag::retired) &&
-        group_of(site.ledger().plan, id.entity, series[0].snapshots))
+  for (const Member& member : members) {
+    const care::Series* const series = view.estate.series(member.entity);
+    if (series != nullptr && !series->front().has_tag(care::tag::retired))
       SP_CHECK(site.cluster().change(
-          keeper::tag_snapshot(series[0].snapshots[0], {{sites::dr_tag::retired, site.name()}})));
+          keeper::tag_snapshot(series->front().snapshots[0], {{care::tag::retired, site.name()}})));
+  }
   return {};
 }
 
@@ -62,12 +62,12 @@ Status retire_points(Site& site) {
 Status let_go(Site& site, const care::Estate& estate, const Members& members) {
   SP_CHECK(pin_bases(site, estate, members));
   SP_CHECK(site.mark(members, true));
+  SP_CHECK(retire_points(site, members));
   for (const Member& member : members) {
     if (site.ledger().work.how == "rejoin") SP_CHECK(keep_what_is_lost(site, member));
     for (const care::Row& volume : member.alive->volumes)
       SP_CHECK(site.cluster().change(keeper::delete_volume(volume.global_id, false)));
   }
-  SP_CHECK(retire_points(site));
   sites::Work work = site.ledger().work;
   work.term = site.ledger().term.number;
   work.phase = Phase::standby;
@@ -177,11 +177,11 @@ Result<bool> send_fresh(Site& site, const std::string& mark, uint64_t& bytes) {
     awaited.emplace(member.entity, take.slot);
   }
   if (options.entities.empty()) return Error(Code::not_found, "the plan has no machine here");
-  SP_CHECK(site.call_peer([&](station::Station& station, sites::Caller& caller) -> Status {
-    const sites::Report report = station.send(caller, options);
+  SP_CHECK(site.call_peer([&](Peer& peer) -> Status {
+    const sites::Report report = peer.send(options);
     for (const sites::Outcome& outcome : report.outcomes) bytes += outcome.bytes;
     SP_CHECK(report.status());
-    SP_TRY(std::vector<care::Row> rows, station.list(caller, {.which = "newest"}));
+    SP_TRY(std::vector<care::Row> rows, peer.list({.which = "newest"}));
     for (const auto& [id, series] : care::points_of(std::move(rows)))
       if (series[0].whole() && series[0].snapshots[0].tag(final_tag) == mark)
         awaited.erase({id.entity, series[0].slot});
@@ -291,7 +291,7 @@ Status await_offer(Site& site, const Values& v) {
 }  // namespace
 
 Status rejoin(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(Site site, Site::open(cluster, v.plan));
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
   return site.locked(v.dry_run, [&]() -> Status {
     const Ledger& ledger = site.ledger();
     const bool by_switch = ledger.work.phase == Phase::leaving && ledger.work.how == "switch";
@@ -311,7 +311,7 @@ Status rejoin(vcctl::Cluster& cluster, const Values& v) {
 }
 
 Status switch_site(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(Site site, Site::open(cluster, v.plan));
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
   const auto& both = site.ledger().plan.sites;
   const std::string to = v.to.empty() ? both[0] : v.to;
   if (std::ranges::count(both, to) == 0)

@@ -197,6 +197,10 @@ Status show(vcctl::Cluster& cluster, const Values& v) {
 
 Status set(vcctl::Cluster& cluster, const Values& v) {
   SP_TRY(const std::string text, vcctl::read_file(v.file));
+  return set_plan(cluster, v, text);
+}
+
+Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& text) {
   SP_TRY(const sites::DrPlan plan, sites::parse_plan(v.plan, text, v.file));
   const auto work = [&]() -> Status {
     SP_TRY(const vcctl::Bucket bucket, cluster.read(sites::dr_bucket));
@@ -248,7 +252,7 @@ Status remove(vcctl::Cluster& cluster, const Values& v) {
 }
 
 Status gate(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(Site site, Site::open(cluster, v.plan));
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
   SP_CHECK(check_may_run(site));
   SP_CHECK(check_not_replaced(site, v));
   print_state(site, v, fmt::format("plan {} may run at {}", site.name(), site.ledger().work.here));

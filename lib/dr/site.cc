@@ -5,8 +5,6 @@
 #include <algorithm>
 
 #include "dr/hooks.h"
-#include "sites/dr_talk.h"
-#include "station/station.h"
 
 namespace sp::dr {
 
@@ -14,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto hello_patience = 20s, detach_patience = 5s;
+constexpr auto detach_patience = 5s;
 constexpr int write_tries_max = 10;
 
 }  // namespace
@@ -27,8 +25,9 @@ std::string state_text(const Ledger& ledger) {
   return std::string(phase_text(ledger.work.phase));
 }
 
-Result<Site> Site::open(vcctl::Cluster& cluster, const std::string& plan) {
+Result<Site> Site::open(vcctl::Cluster& cluster, const std::string& plan, DialPeer dial) {
   Site site(cluster, plan);
+  site.dial_ = std::move(dial);
   SP_CHECK(site.read());
   return site;
 }
@@ -79,15 +78,9 @@ void Site::pause(io::Duration length) {
 
 Status Site::call_peer(const PeerWork& work) {
   const auto session = [&]() -> Status {
-    SP_TRY(const auto station, station::Station::open(cluster_->remote(), "sp-dr"));
-    const io::Duration patience =
-        std::min<io::Duration>(cluster_->remote().timeout, hello_patience);
-    SP_TRY(const auto caller, station->connect(ledger_.peer(), patience));
-    caller->link().set_patience(cluster_->remote().timeout);
-    SP_CHECK(station->wait<Result<sites::Superseded>>(
-        [&](auto give) { sites::talk_of_terms(*caller, give); }));
-    caller->link().set_patience(sites::link_patience);
-    return work ? work(*station, *caller) : Status();
+    SP_TRY(const std::unique_ptr<Peer> peer, dial_(*cluster_, ledger_.peer()));
+    SP_CHECK(peer->talk_of_terms());
+    return work ? work(*peer) : Status();
   };
   Status status = session();
   SP_CHECK(read());
@@ -96,8 +89,9 @@ Status Site::call_peer(const PeerWork& work) {
 }
 
 Status Site::check_hook(const std::string& hook) {
+  if (hook.empty()) return {};
   SP_TRY(const cli::Config config, cluster_->remote().config());
-  return hook.empty() ? Status() : dr::check_hook(hook_path(config.path, hook));
+  return dr::check_hook(hook_path(config.path, hook));
 }
 
 Status Site::run_hook(const std::string& hook, std::vector<std::string> arguments,

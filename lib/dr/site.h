@@ -8,14 +8,8 @@
 #include <vector>
 
 #include "dr/choice.h"
+#include "dr/peer.h"
 #include "vcctl/cluster.h"
-
-namespace sp::station {
-class Station;
-}
-namespace sp::sites {
-class Caller;
-}
 
 namespace sp::dr {
 
@@ -27,7 +21,8 @@ struct Machine {
 
 class Site {
  public:
-  static Result<Site> open(vcctl::Cluster& cluster, const std::string& plan);
+  static Result<Site> open(vcctl::Cluster& cluster, const std::string& plan,
+                           DialPeer dial = dial_by_station);
 
   vcctl::Cluster& cluster() { return *cluster_; }
   const Ledger& ledger() const { return ledger_; }
@@ -44,7 +39,7 @@ class Site {
 
   // Calls the other site, talks of terms, does `work`, and reads the ledger anew.
   // Code::unreachable.
-  using PeerWork = std::function<Status(station::Station&, sites::Caller&)>;
+  using PeerWork = std::function<Status(Peer&)>;
   Status call_peer(const PeerWork& work = nullptr);
 
   Status check_hook(const std::string& hook);  // empty: there is none, which is well
@@ -71,6 +66,7 @@ class Site {
 
   vcctl::Cluster* cluster_;
   std::string plan_;
+  DialPeer dial_;
   vcctl::Bucket bucket_;
   Ledger ledger_;
 };

@@ -12,12 +12,14 @@ struct Values {
   std::chrono::milliseconds wait{0};
   bool dry_run = false, yes = false, partial = false, gone = false;
   bool keep = false, end = false, abort = false, alone = false;
+  DialPeer dial = dial_by_station;
 };
 
 // plans.cc
 Status list(vcctl::Cluster& cluster, const Values& values);
 Status show(vcctl::Cluster& cluster, const Values& values);
 Status set(vcctl::Cluster& cluster, const Values& values);
+Status set_plan(vcctl::Cluster& cluster, const Values& values, const std::string& text);
 Status remove(vcctl::Cluster& cluster, const Values& values);
 Status gate(vcctl::Cluster& cluster, const Values& values);
 // check.cc

@@ -5,7 +5,7 @@
 #include "api/fields.h"
 #include "api/views.h"
 #include "base/planted.h"
-#include "sites/dr_plan.h"
+#include "care/coverage.h"
 
 namespace sp::sites {
 
@@ -18,9 +18,16 @@ class Planner {
   explicit Planner(const BacklogInput& input) : in_(input), map_(input.map) { find_common(); }
 
   Backlog plan() {
-    for (const auto& [id, series] : own_points(map_, in_.horizon))
-      if (const care::Policy* const policy = policy_for(in_.config, series, in_.site))
-        plan_series(series, *policy);
+    const care::Estate estate = own_estate(map_, in_.config, in_.horizon);
+    for (const auto& [id, series] : estate.points) {
+      // What the site has deleted since it was told that the machine is gone does not go again.
+      const care::Policy* const policy = policy_for(in_.config, series, in_.site);
+      const size_t before = backlog_.shipments.size();
+      if (policy != nullptr && !was_told_gone(series)) plan_series(series, *policy);
+      if (backlog_.shipments.size() == before &&
+          care::expected_by(estate, series, in_.site) == nullptr)
+        plan_ending(series);
+    }
     plan_backups();
     settle_bases();
     for (const auto& [identity, token] : in_.holdings.partial)
@@ -126,6 +133,23 @@ class Planner {
     backlog_.shipments.push_back(std::move(shipment));
   }
 
+  bool was_told_gone(const care::Series& series) const {
+    return series[0].has_tag(care::tag::gone) &&
+           series[0].snapshots[0].tag(Ending::told_tag(in_.site)) == "gone";
+  }
+
+  void plan_ending(const care::Series& series) {
+    const auto last = std::ranges::find_if(series, [this](const care::Point& point) {
+      return common_.contains(volume_of(point.snapshots[0]).id);
+    });
+    if (last == series.end() || series[0].has_tag(care::tag::retired)) return;
+    const map::Volume& snapshot = volume_of(last->snapshots[0]);
+    const Ending ending{snapshot.id, api::identity_of(map_, snapshot),
+                        series[0].has_tag(care::tag::gone)};
+    if (api::tag_of(snapshot, Ending::told_tag(in_.site)) != ending.told_value())
+      backlog_.endings.push_back(ending);
+  }
+
   // Of a volume that is gone no difference will come.
   bool has_future(const map::Volume& snapshot) const {
     const VolumeId source = source_of(snapshot.id);
@@ -189,7 +213,7 @@ const care::Policy* policy_for(const care::Config& config, const care::Series& s
   const care::Policy* const policy = config.find(series.front().policy);
   const bool goes =
       policy != nullptr && std::count(policy->remotes.begin(), policy->remotes.end(), site) != 0;
-  return goes && !series.front().has_tag(dr_tag::retired) ? policy : nullptr;
+  return goes && !series.front().has_tag(care::tag::retired) ? policy : nullptr;
 }
 
 care::Points own_points(const map::Map& map, VolumeId horizon) {

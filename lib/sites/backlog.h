@@ -29,10 +29,21 @@ struct Shipment {
   std::string_view policy() const { return point ? point->policy : std::string_view(); }
 };
 
+// No newer point will follow this one, which the site has.
+struct Ending {
+  VolumeId snapshot = 0;
+  std::string identity;
+  bool gone = false;  // its volumes are deleted
+  // The tag of the snapshot that says that the site was told so.
+  static std::string told_tag(const std::string& site) { return "sp-told." + site; }
+  const char* told_value() const { return gone ? "gone" : "ended"; }
+};
+
 struct Backlog {
   std::vector<Shipment> shipments;     // the greatest lag, in units of its objective, first
   std::map<VolumeId, Pairs> tags;      // changes: bases that are needed, and those that are not
   std::vector<std::string> abandoned;  // half there, and not to be sent
+  std::vector<Ending> endings;         // that the site has yet to hear of
 };
 
 struct BacklogInput {

@@ -15,8 +15,6 @@ namespace sp::sites {
 // Of volumes that a plan has brought up, and so of their points.
 namespace dr_tag {
 constexpr char plan[] = "vc-plan", term[] = "vc-term";
-// Of the newest point of an entity whose volumes have left: no site needs it.
-constexpr char retired[] = "sp-retired";
 }  // namespace dr_tag
 
 struct DrPlan {

@@ -215,6 +215,19 @@ care::Points points_in(const map::Map& map, const std::function<bool(const map::
   return care::points_of(std::move(rows));
 }
 
+care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horizon) {
+  std::vector<care::Row> volumes, snapshots;
+  const std::string slot = care::tag::slot, origin = care::tag::origin;
+  for (const auto& [id, row] : map.volumes) {
+    if (!api::is_shown(map, id)) continue;
+    if (!map::is_snapshot(map, id))
+      volumes.push_back(row_of(map, row));
+    else if (id <= horizon && row.tags.contains(slot) && !row.tags.contains(origin))
+      snapshots.push_back(row_of(map, row));
+  }
+  return care::estate_of(std::move(config), std::move(volumes), std::move(snapshots));
+}
+
 bool is_called(const care::Point& point, const std::string& word) {
   return point.entity == word ||
          std::any_of(point.snapshots.begin(), point.snapshots.end(),

@@ -11,7 +11,7 @@
 
 #include "api/sites.h"
 #include "api/value.h"
-#include "care/point.h"
+#include "care/estate.h"
 #include "care/policy.h"
 #include "client/block_device.h"
 #include "client/inventory.h"
@@ -99,6 +99,8 @@ class Home {
 
 care::Row row_of(const map::Map& map, const map::Volume& volume);
 care::Points points_in(const map::Map& map, const std::function<bool(const map::Volume&)>& chosen);
+// With the points that were taken in this cluster, up to `horizon`.
+care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horizon = UINT32_MAX);
 // Whether people mean its entity by this word: the entity itself, or the name of one of its
 // volumes.
 bool is_called(const care::Point& point, const std::string& word);

@@ -14,6 +14,7 @@ constexpr uint64_t landings_max = 2048;
 constexpr uint32_t rows_between_counts = 128;  // other sessions of the site bring some as well
 constexpr auto count_interval = std::chrono::seconds(20);
 constexpr uint64_t tag_bytes_of_row = 512;
+constexpr char no_room_tag[] = "sp-no-room";  // of a volume in which a stream arrives
 
 // Many tags take the room of several rows.
 uint64_t weight_of(const Pairs& tags) {
@@ -50,13 +51,57 @@ Status Quota::take_row(const replicate::Head& head) {
   return {};
 }
 
-void Quota::take_bytes(const std::string& template_name, uint64_t bytes, Done done) {
-  if (counted_at_ && home_.host().clock.now() - *counted_at_ < count_interval)
-    return done(book(template_name, bytes));
-  waiting_.emplace_back([this, template_name, bytes, done = std::move(done)](const Status& status) {
-    done(status.ok() ? book(template_name, bytes) : status);
-  });
+void Quota::after_count(std::function<void(const Status&)> then) {
+  if (counted_at_ && home_.host().clock.now() - *counted_at_ < count_interval) return then({});
+  waiting_.push_back(std::move(then));
   if (waiting_.size() == 1) count_bytes();
+}
+
+void Quota::take_bytes(const std::shared_ptr<const replicate::Head>& head,
+                       const std::string& template_name, uint64_t bytes, Done done) {
+  after_count([this, head, template_name, bytes, done = std::move(done)](const Status& counted) {
+    const Status booked = counted.ok() ? book(template_name, bytes) : counted;
+    const map::Volume* const refused =
+        counted.ok() && !booked.ok() ? refused_to_drop(*head) : nullptr;
+    if (refused == nullptr) return done(booked);
+    home_.remove_volume(refused->id, life_.guard([this, head, template_name, bytes, done,
+                                                  booked = Status(booked.error()),
+                                                  id = refused->id](const Status&) {
+      if (home_.row(id) != nullptr) return done(booked);
+      counted_at_.reset();
+      take_bytes(head, template_name, bytes, done);
+    }));
+  });
+}
+
+// The one that has come furthest. A whole copy takes the place only of one that has brought more
+// than its own size, or two that cannot fit would take turns for ever.
+const map::Volume* Quota::refused_to_drop(const replicate::Head& head) {
+  if (SP_PLANTED_BUG(sites_keeps_refused_stream)) return nullptr;
+  const map::Volume* found = nullptr;
+  uint64_t furthest = head.base.empty() ? head.size_bytes : 1;
+  const std::string mark = no_room_tag;
+  for (const auto& [id, row] : home_.map().volumes) {
+    if (!row.tags.contains(mark) || api::tag_of(row, api::site_tag::from) != site_.name ||
+        home_.row(id) == nullptr || home_.holds(id))
+      continue;
+    const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
+    if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest) continue;
+    found = &row;
+    furthest = token->offset;
+  }
+  return found;
+}
+
+void Quota::note_refusal(const replicate::Head& head, Done done) {
+  const map::Volume* const landing = home_.landing(head.snapshot, site_.name);
+  if (landing == nullptr || landing->tags.contains(no_room_tag))
+    return home_.until(
+        "", [] { return true; }, std::move(done));
+  api::Json json;
+  put_pairs(json.begin_object(), "tags", {{no_room_tag, "1"}});
+  home_.post("VolumeUpdate/" + home_.path_of(landing->id), json.end_object().take(),
+             std::move(done));
 }
 
 void Quota::count_bytes() {

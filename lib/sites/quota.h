@@ -1,6 +1,9 @@
 // Quota: what one site may bring into this cluster in one session: content up to its `room`, never
 // the last tenth of a template's space, and a bounded number of rows of the agreed state.
 //
+// A stream that was refused for lack of room keeps what it has brought, so that it can go on. It
+// loses that when a smaller one needs the room: one volume that cannot fit stops nobody else.
+//
 // It counts what is there now and then, and adds what arrives in between. Thread rule: one reactor.
 #pragma once
 #include <vector>
@@ -17,12 +20,16 @@ class Quota {
   // For one more volume that becomes a snapshot. Code::no_space.
   Status take_row(const replicate::Head& head);
   // Code::no_space. `done` may run inside the call.
-  void take_bytes(const std::string& template_name, uint64_t bytes, Done done);
+  void take_bytes(const std::shared_ptr<const replicate::Head>& head,
+                  const std::string& template_name, uint64_t bytes, Done done);
+  void note_refusal(const replicate::Head& head, Done done);
 
  private:
   void count_rows();
   void count_bytes();
   void counted(const Status& status);
+  void after_count(std::function<void(const Status&)> then);
+  const map::Volume* refused_to_drop(const replicate::Head& head);
   Status book(const std::string& template_name, uint64_t bytes);
 
   Home& home_;

@@ -112,8 +112,12 @@ void Run::plan() {
       backlog_of({home_.map(), caller_.site().name, config_, holdings_, home_.now_s(), horizon_});
   shipments_.clear();
   chores_.clear();
+  // Two machines of one name go one after the other.
+  std::set<std::string> queued;
   for (Shipment& shipment : backlog.shipments) {
-    if (!is_meant(shipment) || shipping_.contains(shipment.entity)) continue;
+    if (!is_meant(shipment) || shipping_.contains(shipment.entity) ||
+        queued.contains(shipment.entity))
+      continue;
     if (const auto failed = failures_.find(key_of(shipment));
         failed != failures_.end() && failed->second >= tries_max)
       continue;
@@ -123,11 +127,14 @@ void Run::plan() {
       failures_[key_of(shipment)] = tries_max;
       report_.outcomes.push_back({shipment.entity, shipment.label, how_of(shipment), 0, may});
     } else {
+      queued.insert(shipment.entity);
       shipments_.push_back(std::move(shipment));
     }
   }
   if (options_.dry_run) return;
   take_tags(std::move(backlog.tags));
+  if (options_.entities.empty())
+    for (const Ending& ending : backlog.endings) tell_ending(ending);
   if (!shipping_.empty()) return;  // the site's list is behind what is on its way
   for (const std::string& identity : backlog.abandoned) {
     holdings_.partial.erase(identity);
@@ -147,6 +154,25 @@ void Run::take_tags(std::map<VolumeId, Pairs> changes) {
       home_.tag_snapshot(id, tags, done);
       return nullptr;
     });
+}
+
+void Run::tell_ending(const Ending& ending) {
+  chores_.emplace_back([this, ending](const Done& done) {
+    if (!site_hears_endings_ || !endings_told_.insert(ending.snapshot).second) {
+      done({});
+      return nullptr;
+    }
+    caller_.ask("ended", ending.identity, fmt::format(R"("gone":{})", ending.gone),
+                life_.guard([this, ending, done](const Result<api::Value>& answer) {
+                  if (answer.ok())
+                    return home_.tag_snapshot(
+                        ending.snapshot,
+                        {{Ending::told_tag(caller_.site().name), ending.told_value()}}, done);
+                  if (answer.error().code() == Code::invalid) site_hears_endings_ = false;
+                  done({});
+                }));
+    return nullptr;
+  });
 }
 
 bool Run::is_meant(const Shipment& shipment) const {
@@ -240,6 +266,7 @@ void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
                                         code == Code::invalid || code == Code::not_found);
     uint32_t& failures = failures_[key_of(shipment)];
     failures = again ? failures + 1 : tries_max;
+    plan_again_ = true;  // another machine of its name may wait behind it
     if (failures < tries_max) {
       survey_again_ = true;
       return;

@@ -42,6 +42,7 @@ class Run {
   void take_wishes(const Pairs& bucket);
   void plan();
   void take_tags(std::map<VolumeId, Pairs> changes);
+  void tell_ending(const Ending& ending);
   bool is_meant(const Shipment& shipment) const;
   Status may_go(const Shipment& shipment) const;
   void go_on();
@@ -66,6 +67,8 @@ class Run {
   std::map<std::string, Shipment> shipping_;  // by entity
   std::map<std::string, uint32_t> failures_;  // by entity and label
   std::set<std::string> wished_;
+  std::set<VolumeId> endings_told_;
+  bool site_hears_endings_ = true;  // one of version 0.1.0 does not
   bool surveying_ = false, plan_again_ = false, survey_again_ = false, copies_noted_ = false;
   Report report_;
   io::Timer tick_;

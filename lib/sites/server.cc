@@ -44,7 +44,7 @@ Status Server::dispatch(const Question& question) {
       {"have", &Server::have},       {"receive", &Server::receive}, {"name", &Server::name},
       {"abandon", &Server::abandon}, {"expire", &Server::expire},   {"list", &Server::list},
       {"kin", &Server::kin},         {"give", &Server::give},       {"digest", &Server::digest},
-      {"terms", &Server::terms}};
+      {"terms", &Server::terms},     {"ended", &Server::ended}};
   const std::string verb = question.text("verb");
   if (verb == "hello") return hello(question);
   if (!welcomed_) return Error(Code::not_authorised, "a session begins with hello");

@@ -50,6 +50,8 @@ class Server {
   Status check_point(const std::vector<Naming>& all);
   Status abandon(const Question& question);
   Status expire(const Question& question);
+  Status ended(const Question& question);
+  void mark_refused(const replicate::Head& refused, const Done& done);
   // server_lookup.cc
   Status list(const Question& question);
   Status kin(const Question& question);

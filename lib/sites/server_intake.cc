@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "api/premises.h"
 #include "base/planted.h"
@@ -71,18 +72,43 @@ Status Server::receive(const Question& question) {
   auto source = link_.source(question.number);
   SP_CHECK(check_slot());
   Intake intake{.site = site_.name, .template_name = site_.template_name};
-  intake.admit = [this](const replicate::Head& head, bool is_new) { return admit(head, is_new); };
-  intake.pay = [this](const std::string& template_name, uint64_t bytes, Done done) {
-    quota_.take_bytes(template_name, bytes, std::move(done));
+  const auto taken = std::make_shared<replicate::Head>();
+  intake.admit = [this, taken](const replicate::Head& head, bool is_new) {
+    *taken = head;
+    return admit(head, is_new);
+  };
+  intake.pay = [this, taken](const std::string& template_name, uint64_t bytes, Done done) {
+    quota_.take_bytes(taken, template_name, bytes, std::move(done));
   };
   jobs_[question.number] = std::make_shared<Arrival>(
       home_, std::move(source), std::move(intake),
-      [this, number = question.number](const Result<Landed>& landed) {
+      [this, taken, number = question.number](const Result<Landed>& landed) {
+        if (!landed.ok() && landed.error().code() == Code::no_space)
+          return mark_refused(*taken, life_.guard([this, number, why = landed.error()](
+                                                      const Status&) { reply(number, why); }));
         if (!landed.ok()) return reply(number, landed.error());
         whole_[landed->head.snapshot] = *landed;
         reply(number, fmt::format(R"({{"bytes":{}}})", landed->content_bytes));
       });
   return {};
+}
+
+// What has arrived of its point stays, to go on when there is room. But it gives way to others.
+void Server::mark_refused(const replicate::Head& refused, const Done& done) {
+  std::vector<const replicate::Head*> streams = {&refused};
+  const auto is_of_its_point = [&](const Landed& other) {
+    return std::ranges::all_of(
+        std::array{care::tag::entity, care::tag::slot}, [&](const char* key) {
+          return value_in(other.head.tags, key) == value_in(refused.tags, key);
+        });
+  };
+  for (const auto& [identity, other] : whole_)
+    if (is_of_point(other.head.tags) && is_of_its_point(other)) streams.push_back(&other.head);
+  const auto left = std::make_shared<size_t>(streams.size());
+  for (const replicate::Head* const stream : streams)
+    quota_.note_refusal(*stream, [left, done](const Status&) {
+      if (--*left == 0) done({});
+    });
 }
 
 // A point that is not whole is thrown away by retention. So one snapshot more, with the tags of a
@@ -108,7 +134,8 @@ Status Server::check_point(const std::vector<Naming>& all) {
         return row.tag(care::tag::of) == std::to_string(point.of) &&
                row.tag(care::tag::policy) == point.policy;
       });
-      if (static_cast<size_t>(fresh) == all.size() && agree && point.whole()) return {};
+      if (static_cast<size_t>(fresh) == all.size() && agree && snapshots.size() == point.of)
+        return {};
     }
   }
   if (SP_PLANTED_BUG(sites_names_part_of_point)) return {};
@@ -150,6 +177,20 @@ Status Server::abandon(const Question& question) {
     reply(question.number, std::string("{}"));
   else
     home_.remove_volume(landing->id, replies(question.number));
+  return {};
+}
+
+// By itself it deletes nothing: only a policy of this cluster with remote.after-delete does.
+Status Server::ended(const Question& question) {
+  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+  if (api::tag_of(*row, api::site_tag::from) != site_.name || !is_of_point(row->tags) ||
+      row->tags.contains(api::site_tag::fetched))
+    return Error(Code::refused, fmt::format("'{}' is no point that the site has sent", row->name));
+  std::string since(api::tag_of(*row, care::tag::gone));
+  if (since.empty()) since = std::to_string(home_.now_s());
+  const bool gone = question.json["gone"].boolean_or_false();
+  home_.tag_snapshot(row->id, {{care::tag::ended, "1"}, {care::tag::gone, gone ? since : ""}},
+                     replies(question.number));
   return {};
 }
 

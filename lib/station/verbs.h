@@ -33,6 +33,8 @@ Status verify(cli::Remote& remote, const Values& values);
 
 // By site: {"heard":SECONDS,"error":TEXT} of its last run.
 constexpr char state_bucket[] = "site-state";
+// In that bucket: an object with a text for each entity or backup whose copy `verify` found bad.
+inline std::string bad_copies_key(const std::string& site) { return site + ".bad"; }
 
 // The site that is named, or all that can be called.
 Result<std::vector<std::string>> sites_meant(cli::Remote& remote, const Values& values);

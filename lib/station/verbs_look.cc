@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "care/coverage.h"
 #include "care/times.h"
 #include "station/station.h"
 #include "station/verbs.h"
@@ -46,9 +47,10 @@ Result<size_t> add_standings(cli::Remote& remote, Station& station, const std::s
   for (const sites::Shipment& shipment : backlog.shipments)
     if (shipment.point) due[shipment.entity] = &shipment;
   size_t late = 0;
-  for (const auto& [id, series] : sites::own_points(home.map())) {
+  const care::Estate estate = sites::own_estate(home.map(), config);
+  for (const auto& [id, series] : estate.points) {
     const care::Policy* const policy = sites::policy_for(config, series, site);
-    if (policy == nullptr) continue;
+    if (policy == nullptr || id.earlier != 0) continue;
     const auto found = there.find({id.entity, welcome.you});
     const care::Point* const point =
         found == there.end() ? nullptr : care::newest_whole(found->second);
@@ -57,14 +59,16 @@ Result<size_t> add_standings(cli::Remote& remote, Station& station, const std::s
     std::optional<int64_t> lag_s;
     if (point != nullptr) lag_s = welcome.now_s - std::min(point->time_s, point->arrived_s);
     const bool is_gone = next == nullptr && series.front().has_tag(care::tag::gone);
+    const bool has_ended = next == nullptr && care::expected_by(estate, series, site) == nullptr;
     const bool is_late =
-        !is_gone && lag_s.value_or(home.now_s() - series.back().time_s) > policy->objective_s;
+        !has_ended && lag_s.value_or(home.now_s() - series.back().time_s) > policy->objective_s;
     late += is_late ? 1 : 0;
     table.add({site, id.entity, point == nullptr ? "" : point->slot, span_cell(remote, lag_s),
                span_cell(remote, policy->objective_s),
                uint64_t{next == nullptr ? 0 : next->parcels.size()},
                is_late            ? "late"
                : is_gone          ? "gone"
+               : has_ended        ? "ended"
                : point == nullptr ? "new"
                                   : "ok",
                remark_on(welcome, series.front().policy, *policy, next)});
@@ -121,16 +125,79 @@ Result<std::vector<care::Row>> rows_there(Station& station, sites::Caller& calle
   return rows;
 }
 
+// For the alarm. A bad copy stays noted until a later one of its entity is found equal.
+class BadCopies {
+ public:
+  BadCopies(Station& station, const std::string& site)
+      : station_(station), key_(bad_copies_key(site)) {}
+
+  Status read() {
+    SP_TRY(sites::Pairs states, station_.wait<Result<sites::Pairs>>([this](auto give) {
+      station_.home().read_bucket(state_bucket, give);
+    }));
+    if (const auto record = api::parse_json(states[key_]); record.ok())
+      before_ = now_ = sites::pairs_of(*record);
+    return {};
+  }
+  static std::string subject_of(const care::Row& row) {
+    return std::string(row.tags.contains(care::tag::entity) ? row.tag(care::tag::entity)
+                                                            : row.tag(care::tag::origin));
+  }
+  void keep_only(const std::vector<care::Row>& rows) {
+    std::set<std::string> there;
+    for (const care::Row& row : rows) there.insert(subject_of(row));
+    std::erase_if(now_, [&](const auto& pair) { return !there.contains(pair.first); });
+  }
+  void note(const care::Row& row, const Status& compared) {
+    const std::string subject = subject_of(row);
+    if (compared.ok() && !doubted_.contains(subject)) now_.erase(subject);
+    if (compared.ok()) return;
+    // A broken link says nothing of the copy.
+    if (compared.error().code() == Code::damaged && now_.size() < noted_max)
+      now_[subject] = sites::printable(compared.error().message());
+    doubt(subject);
+  }
+  Status write() {
+    if (now_ == before_) return {};
+    api::Json json;
+    json.begin_object();
+    for (const auto& [subject, text] : now_) json.put(subject, text);
+    const sites::Pairs pair = {{key_, now_.empty() ? "" : json.end_object().take()}};
+    return station_.wait<Status>(
+        [&](auto done) { station_.home().write_bucket(state_bucket, pair, done); });
+  }
+
+ private:
+  static constexpr size_t noted_max = 100;
+  // Another volume of its point may have been equal.
+  void doubt(const std::string& subject) {
+    doubted_.insert(subject);
+    if (const auto old = before_.find(subject); old != before_.end()) now_.insert(*old);
+  }
+
+  Station& station_;
+  std::string key_;
+  sites::Pairs before_, now_;
+  std::set<std::string> doubted_;
+};
+
 Status verify_site(cli::Remote& remote, Station& station, const std::string& site, const Values& v,
                    cli::Table& table) {
   SP_TRY(const auto caller, station.connect(site));
   SP_TRY(const std::vector<care::Row> rows, rows_there(station, *caller, v, "newest"));
+  BadCopies bad(station, site);
+  SP_CHECK(bad.read());
+  if (v.entity.empty()) bad.keep_only(rows);
   Status outcome;
   for (const care::Row& row : rows) {
     if (row.tag(care::tag::from).empty()) continue;  // that is for its own site to verify
-    keep_first(remote, outcome, compare(station, *caller, row, table));
+    const Status compared = compare(station, *caller, row, table);
+    if (station.home().snapshot(std::string(row.tag(care::tag::origin)), "") != nullptr)
+      bad.note(row, compared);
+    keep_first(remote, outcome, compared);
     if (caller->link().is_closed()) break;
   }
+  keep_first(remote, outcome, bad.write());
   return outcome;
 }
 

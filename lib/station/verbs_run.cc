@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/units.h"
+#include "care/lookup.h"
 #include "care/times.h"
 #include "sites/dr_talk.h"
 #include "station/station.h"
@@ -85,17 +86,15 @@ Status run_site(Station& station, const std::string& site, const Values& v, cli:
   return outcome.ok() ? noted : outcome;
 }
 
-// The newest one that is so called, or was taken at that time.
 Result<std::vector<care::Row>> point_meant(std::vector<care::Row> rows, const Values& v) {
-  const care::Points points = care::points_of(std::move(rows));
-  const care::Point* found = nullptr;
-  for (const auto& [id, series] : points)
-    for (const care::Point& point : series)
-      if (point.whole() && (found == nullptr || point.time_s > found->time_s) &&
-          (v.point.empty() || v.point == "latest" || v.point == point.slot ||
-           v.point == care::time_text(point.time_s)))
-        found = &point;
-  if (found != nullptr) return found->snapshots;
+  for (care::Row& row : rows) row.delete_at_s = 0;  // a date there does not hide it from "latest"
+  const care::Estate there = care::estate_of({}, {}, std::move(rows));
+  const auto entity = care::find_entity(there, v.entity);
+  const auto point =
+      entity.ok() ? care::find_point(there, *entity, v.point.empty() ? "latest" : v.point, v.entity)
+                  : entity.error();
+  if (point.ok() && (*point)->whole()) return (*point)->snapshots;
+  if (!point.ok() && point.error().code() == Code::invalid) return point.error();
   return Error(Code::not_found,
                fmt::format("site {0} has no such point of {1}: see 'sp-replicate list {0}'", v.site,
                            care::in_quotes(v.entity)));
@@ -109,6 +108,11 @@ Result<std::vector<care::Row>> snapshots_meant(Station& station, sites::Caller& 
                                     : sites::Listing{.entity = v.entity}));
   if (!by_id) return point_meant(std::move(rows), v);
   if (rows.size() == 1) return rows;
+  if (rows.size() > 1)
+    return Error(Code::invalid,
+                 fmt::format("site {0} has {1} snapshots with the id {2}, as this cluster was made "
+                             "again: fetch by entity and point; see 'sp-replicate list {0}'",
+                             v.site, rows.size(), care::in_quotes(v.entity)));
   return Error(Code::not_found,
                fmt::format("site {0} has no snapshot {1}: see 'sp-replicate list {0}'", v.site,
                            care::in_quotes(v.entity)));

@@ -1,6 +1,7 @@
 // Keys and the sections of sites: what needs no other site.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iostream>
 
 #include "care/times.h"
@@ -81,7 +82,26 @@ Status set_site(cli::Remote& remote, const Values& v) {
                             api::location_id(config.cluster_id)));
   if (!parsed.template_name.empty())
     SP_CHECK(remote.get("VolumeTemplateDescribe/" + parsed.template_name));
+  if (parsed.min_delete_delay_s > 0 && parsed.min_delete_delay_s < 3600)
+    fmt::print(stderr,
+               "sp-replicate: min-delete-delay is only {}: 'm' means minutes, so write months in "
+               "days, like 180d\n",
+               care::age_text(parsed.min_delete_delay_s));
   return store_site(remote, v, bucket, care::text_of(parsed.section));
+}
+
+Status remove_site(cli::Remote& remote, const Values& v, const Bucket& sites) {
+  SP_TRY(Bucket policies, read_bucket(remote, care::config_bucket));
+  const auto config = care::parse_config(policies.pairs[care::config_key], "config");
+  SP_CHECK(store_site(remote, v, sites, ""));
+  if (!config.ok()) return {};
+  for (const auto& [name, policy] : config->policies)
+    if (std::ranges::count(policy.remotes, v.site) != 0)
+      fmt::print(stderr,
+                 "sp-replicate: policy {} still sends to {}, and its points get no copy: change it "
+                 "by 'sp-vcctl config edit'\n",
+                 name, v.site);
+  return {};
 }
 
 Status list_sites(cli::Remote& remote, const sites::Pairs& pairs) {
@@ -145,7 +165,7 @@ Status site(cli::Remote& remote, const Values& v) {
   SP_TRY(const Bucket bucket, read_bucket(remote, api::sites_bucket));
   if (v.action == "list") return list_sites(remote, bucket.pairs);
   if (!bucket.pairs.contains(v.site)) return no_site(v.site);
-  if (v.action == "remove") return store_site(remote, v, bucket, "");
+  if (v.action == "remove") return remove_site(remote, v, bucket);
   SP_TRY(const api::Site one, api::parse_site(v.site, bucket.pairs.at(v.site), v.site));
   print_section(remote, one.section);
   return {};

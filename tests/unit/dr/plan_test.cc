@@ -46,6 +46,14 @@ void talk(const Ledger& from, Ledger& to, const std::set<std::string>& members =
   take_word(to, *api::parse_json(json.take()), {"m1@5"});
 }
 
+TEST_CASE("a machine that has the name of a deleted one comes up, whatever term that one had") {
+  Rows rows;
+  rows.point("2", "a", {{sites::dr_tag::plan, "p"}, {sites::dr_tag::term, "3"}});
+  rows.point("2", "a", {{care::tag::volume, "another"}});
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 ");
+  CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
+}
+
 TEST_CASE("all faults of a plan are told at once, and a hook is never a command") {
   const auto plan =
       sites::parse_plan("p",
