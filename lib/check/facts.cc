@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "dr/choice.h"
+#include "care/coverage.h"
+#include "dr/readiness.h"
 #include "keeper/run.h"
-#include "sites/backlog.h"
 #include "station/verbs.h"
 #include "vcctl/cluster.h"
 
@@ -34,26 +34,19 @@ void add_entities(const care::Estate& estate, CareFacts& facts) {
   }
   for (care::Problem& problem : care::problems_of(estate))
     facts.problems.push_back({care::shown_entity(estate, problem.entity), std::move(problem.text)});
+  for (care::Problem& lapse : care::lapses_of(estate))
+    facts.lapses.push_back({care::shown_entity(estate, lapse.entity), std::move(lapse.text)});
 }
 
 // Whether anything is sent there.
 bool add_sent(const care::Estate& estate, const std::string& site, CareFacts& facts) {
-  const std::string base = care::tag::base + site;
-  const auto is_there = [&](const care::Point& point) {
-    return std::ranges::any_of(point.snapshots, [&](const care::Row& row) {
-      return row.tag(base) == api::site_tag::there;
-    });
-  };
   const size_t before = facts.lags.size();
-  for (const auto& [id, series] : estate.points) {
-    if (!id.site.empty() || !estate.entities.contains(id.entity)) continue;
-    const care::Policy* const policy = sites::policy_for(estate.config, series, site);
-    if (policy == nullptr) continue;
-    const auto there = std::ranges::find_if(series, is_there);
-    const int64_t time_s = there != series.end() ? there->time_s : series.back().time_s;
-    facts.lags.push_back({site, care::shown_entity(estate, id.entity), false, facts.now_s - time_s,
-                          policy->objective_s});
-  }
+  for (const care::SiteLag& lag : care::lags_at(estate, site, facts.now_s))
+    facts.lags.push_back({site, care::shown_entity(estate, lag.series->front().entity), false,
+                          lag.lag_s, lag.objective_s});
+  if (const care::Row* const backup = care::oldest_backup_for(estate, site))
+    facts.lags.push_back({site, care::shown_volume(*backup), false, facts.now_s - backup->created_s,
+                          care::backup_late_after_s, true});
   return facts.lags.size() > before;
 }
 
@@ -61,9 +54,10 @@ void add_received(const care::Estate& estate, const std::string& site, CareFacts
   std::optional<CareFacts::Lag> least;
   for (const auto& [id, series] : estate.points) {
     // What runs here, as after a fail-over, gets nothing from there.
-    if (id.site != site || estate.entities.contains(id.entity)) continue;
+    if (id.site != site || id.earlier != 0 || estate.entities.contains(id.entity)) continue;
     const care::Point* const point = care::newest_whole(series);
-    if (point == nullptr || point->has_tag(care::tag::fetched)) continue;
+    if (point == nullptr || point->has_tag(care::tag::fetched) || point->has_tag(care::tag::ended))
+      continue;
     const care::Policy* const policy = estate.config.find(point->policy);
     if (policy == nullptr) continue;
     const CareFacts::Lag lag{site, care::shown_entity(estate, id.entity), true,
@@ -74,7 +68,10 @@ void add_received(const care::Estate& estate, const std::string& site, CareFacts
   if (least) facts.lags.push_back(*least);
 }
 
-void add_plans(const care::Estate& estate, const vcctl::Bucket& bucket, CareFacts& facts) {
+// Returns the sites that they name.
+std::set<std::string> add_plans(const care::Estate& estate, const vcctl::Bucket& bucket,
+                                CareFacts& facts) {
+  std::set<std::string> peers;
   for (const std::string& name : sites::plans_in(bucket.pairs)) {
     const auto ledger = sites::ledger_of(bucket.pairs, name);
     if (!ledger.ok()) {
@@ -93,14 +90,21 @@ void add_plans(const care::Estate& estate, const vcctl::Bucket& bucket, CareFact
       for (const dr::Member& member : dr::live_members(estate, *ledger))
         for (const care::Row& volume : member.alive->volumes)
           plan.attached_unowned += estate.attached.contains(volume.global_id) ? 1 : 0;
+    plan.risks = dr::risks_of(estate, *ledger, facts.now_s);
+    peers.insert(ledger->peer());
     facts.plans.push_back(std::move(plan));
   }
+  return peers;
 }
 
 }  // namespace
 
 Result<CareFacts> look_at_care(cli::Remote& remote) {
   vcctl::Cluster cluster(remote);
+  return look_at_care(cluster);
+}
+
+Result<CareFacts> look_at_care(vcctl::Cluster& cluster) {
   CareFacts facts;
   auto view = cluster.look();
   if (!view.ok() && view.error().code() == Code::invalid) {  // plans do not depend on policies
@@ -123,9 +127,15 @@ Result<CareFacts> look_at_care(cli::Remote& remote) {
     const api::Value state = record_in(states, name);
     facts.sites.push_back({name, add_sent(view->estate, name, facts),
                            state["heard"].integer_or_zero(), state["error"].text_or_empty()});
+    const api::Value bad = record_in(states, station::bad_copies_key(name));
+    for (const auto& [what, text] : bad.members())
+      facts.sites.back().bad_copies.push_back(text.text_or_empty());
     add_received(view->estate, name, facts);
   }
-  add_plans(view->estate, plans, facts);
+  std::set<std::string> named = add_plans(view->estate, plans, facts);
+  named.merge(care::wanted_sites(view->estate));
+  for (const std::string& name : named)
+    if (!view->sites.contains(name)) facts.unknown_sites.push_back(name);
   return facts;
 }
 

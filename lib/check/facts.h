@@ -11,6 +11,9 @@
 namespace sp::cli {
 class Remote;
 }
+namespace sp::vcctl {
+class Cluster;
+}
 
 namespace sp::check {
 
@@ -29,9 +32,10 @@ struct CareFacts {
   };
   struct Site {
     std::string name;
-    bool is_sent_to = false;  // a policy sends points there
-    int64_t heard_s = 0;      // when it answered last; 0: never
-    std::string error;        // of the last run of sp-replicate
+    bool is_sent_to = false;                // a policy sends points there, or a backup waits
+    int64_t heard_s = 0;                    // when it answered last; 0: never
+    std::string error;                      // of the last run of sp-replicate
+    std::vector<std::string> bad_copies{};  // what 'sp-replicate verify' has found, and still holds
   };
   // Of an entity that is sent: the age of the newest point that the site has confirmed. Of a site
   // that sends: of the entity that is least late, as one that it has deleted only grows older here.
@@ -39,6 +43,7 @@ struct CareFacts {
     std::string site, entity;
     bool is_received = false;
     int64_t lag_s = 0, objective_s = 0;
+    bool is_backup = false;  // `entity` is the name of the backup that has waited longest
   };
   struct Plan {
     std::string name;
@@ -47,7 +52,8 @@ struct CareFacts {
     bool test_passed = false;
     std::string owner;
     bool superseded = false;  // the term is the other site's, and the plan is not given up here
-    uint64_t attached_unowned = 0;  // its volumes that are in use here meanwhile
+    uint64_t attached_unowned = 0;     // its volumes that are in use here meanwhile
+    std::vector<std::string> risks{};  // why a fail-over would be refused, or lose too much
   };
 
   int64_t now_s = 0;
@@ -56,6 +62,8 @@ struct CareFacts {
   uint64_t rows = 0;  // volumes and snapshots
   std::vector<Late> late;
   std::vector<Problem> problems;
+  std::vector<Problem> lapses;  // entities whose protection has ended, though nobody has said so
+  std::vector<std::string> unknown_sites;  // that a policy, a backup or a plan names
   std::optional<Run> last_run;
   std::vector<Site> sites;
   std::vector<Lag> lags;
@@ -64,5 +72,6 @@ struct CareFacts {
 
 // Blocks; it lists all volumes and snapshots.
 Result<CareFacts> look_at_care(cli::Remote& remote);
+Result<CareFacts> look_at_care(vcctl::Cluster& cluster);
 
 }  // namespace sp::check

@@ -29,6 +29,7 @@ void add_last_run(Verdict& verdict, const CareFacts& facts) {
 }
 
 void add_site(Verdict& verdict, const CareFacts& facts, const CareFacts::Site& site) {
+  for (const std::string& text : site.bad_copies) verdict.add(Level::critical, "SiteCopyBad", text);
   const std::string why = site.error.empty() ? "" : ": " + site.error;
   const int64_t age_s = facts.now_s - site.heard_s;
   if (site.is_sent_to && site.heard_s == 0)
@@ -54,6 +55,9 @@ void add_plan(Verdict& verdict, const CareFacts& facts, const CareFacts::Plan& p
         Level::warning, "NotRejoined",
         fmt::format("plan {0} runs at {1}, and nothing protects it here: 'sp-dr rejoin {0}'",
                     plan.name, plan.owner));
+  for (const std::string& risk : plan.risks)
+    verdict.add(Level::warning, "PlanAtRisk",
+                fmt::format("plan {0}: {1}; see 'sp-dr check {0}'", plan.name, risk));
   if (!plan.stands_by || plan.test_every_s == 0) return;
   const int64_t age_s = facts.now_s - plan.tested_s;
   if (plan.test_passed && age_s <= plan.test_every_s) return;
@@ -74,6 +78,8 @@ Verdict judge_care(const CareFacts& facts) {
   for (const CareFacts::Problem& problem : facts.problems)
     verdict.add(Level::warning, "CareMisconfigured",
                 (problem.entity.empty() ? "" : problem.entity + ": ") + problem.text);
+  for (const CareFacts::Problem& lapse : facts.lapses)
+    verdict.add(Level::warning, "CareEnded", lapse.entity + ": " + lapse.text);
   for (const CareFacts::Late& late : facts.late)
     verdict.add(Level::warning, "CareLate",
                 fmt::format("{} has got no point for {}", late.entity, care::age_text(late.age_s)));
@@ -102,16 +108,25 @@ Verdict judge_sites(const CareFacts& facts) {
       verdict.add(Level::unknown, "CareMisconfigured", "no lag is known: " + problem.text);
   for (const CareFacts::Plan& plan : facts.plans) add_plan(verdict, facts, plan);
   for (const CareFacts::Site& site : facts.sites) add_site(verdict, facts, site);
+  for (const std::string& site : facts.unknown_sites)
+    verdict.add(Level::warning, "SiteUnknown",
+                fmt::format("a policy, a backup or a plan names site {0}, and there is none: "
+                            "'sp-replicate site set {0} FILE'",
+                            site));
   int64_t late = 0, longest_s = 0;
   for (const CareFacts::Lag& lag : facts.lags) {
     longest_s = std::max(longest_s, lag.lag_s);
     if (lag.lag_s <= lag.objective_s) continue;
     ++late;
     const bool far = lag.lag_s > objectives_critical * lag.objective_s;
-    verdict.add(far ? Level::critical : Level::warning, far ? "SiteFarBehind" : "SiteLate",
-                fmt::format("the newest point of {} {} site {} is {} old; the objective is {}",
-                            lag.entity, lag.is_received ? "from" : "at", lag.site,
-                            care::age_text(lag.lag_s), care::age_text(lag.objective_s)));
+    const std::string text =
+        lag.is_backup
+            ? fmt::format("backup {} has waited {} to go to site {}: see 'sp-replicate run {}'",
+                          lag.entity, care::age_text(lag.lag_s), lag.site, lag.site)
+            : fmt::format("the newest point of {} {} site {} is {} old; the objective is {}",
+                          lag.entity, lag.is_received ? "from" : "at", lag.site,
+                          care::age_text(lag.lag_s), care::age_text(lag.objective_s));
+    verdict.add(far ? Level::critical : Level::warning, far ? "SiteFarBehind" : "SiteLate", text);
   }
   verdict.well = facts.sites.empty() ? "there are no other sites"
                                      : fmt::format("sites: {}, plans: {}, and nothing is late",

@@ -18,6 +18,8 @@ void add_entities(Samples& out, const Labels& labels, const check::CareFacts& fa
     out.add(Metric::care_late, labels.with("entity", entity), 1);
   for (const std::string& entity : misconfigured)
     out.add(Metric::care_misconfigured, labels.with("entity", entity), 1);
+  for (const check::CareFacts::Problem& lapse : facts.lapses)
+    out.add(Metric::care_ended, labels.with("entity", lapse.entity), 1);
   const auto beyond = [](uint64_t all, uint64_t some) { return all - std::min(all, some); };
   const std::pair<const char*, uint64_t> counts[] = {
       {"ok", beyond(facts.with_policy, late.size())},
@@ -29,7 +31,11 @@ void add_entities(Samples& out, const Labels& labels, const check::CareFacts& fa
 }
 
 void add_sites(Samples& out, const Labels& labels, const check::CareFacts& facts) {
+  for (const std::string& site : facts.unknown_sites)
+    out.add(Metric::site_unknown, labels.with("site", site), 1);
   for (const check::CareFacts::Site& site : facts.sites) {
+    if (!site.bad_copies.empty())
+      out.add(Metric::site_bad_copies, labels.with("site", site.name), site.bad_copies.size());
     if (!site.is_sent_to || (site.heard_s == 0 && site.error.empty())) continue;
     const Labels own = labels.with("site", site.name);
     out.add(Metric::site_reachable, own, site.error.empty());
@@ -47,6 +53,7 @@ void add_plan(Samples& out, const Labels& labels, const check::CareFacts::Plan& 
   const Labels own = labels.with("plan", plan.name);
   out.add(Metric::dr_running, own, !plan.stands_by);
   out.add(Metric::dr_two_owners, own, plan.attached_unowned > 0);
+  out.add(Metric::dr_risks, own, plan.risks.size());
   if (plan.stands_by)
     out.add(Metric::dr_tested_timestamp_seconds, own, plan.test_passed ? plan.tested_s : 0);
   if (plan.test_every_s > 0) out.add(Metric::dr_test_every_seconds, own, plan.test_every_s);

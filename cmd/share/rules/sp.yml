@@ -814,6 +814,14 @@ groups:
           summary: 'far more recovery points would be deleted than usual, so none is'
           when: 'The brake of sp-vcctl holds.'
           fix: 'sp-vcctl plan'
+      - alert: SiteCopyBad
+        expr: |
+          max by (cluster, site) (last_over_time(sp_site_bad_copies[3m])) > 0
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'copies at site {{ $labels.site }} are not what was sent'
+          when: 'The last sp-replicate verify of a machine or backup found a copy that differs, or is damaged.'
+          fix: 'sp-check sites'
       - alert: SiteFarBehind
         expr: |
           count by (cluster, site) (
@@ -823,7 +831,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'site {{ $labels.site }} is over four times the objective behind, for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest point at another site is older than 4 times the objective.'
+          when: 'The newest point at another site is older than 4 times the objective, or a backup has waited for a day.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteLate
         expr: |
@@ -834,7 +842,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'site {{ $labels.site }} misses the objective for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest point at another site is older than the objective.'
+          when: 'The newest point at another site is older than the objective, or a backup has waited for 6 hours.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteUnreachable
         expr: |
@@ -845,6 +853,24 @@ groups:
           summary: 'site {{ $labels.site }} does not answer'
           when: 'No run of sp-replicate reaches a site.'
           fix: 'sp-replicate site list'
+      - alert: SiteUnknown
+        expr: |
+          max by (cluster, site) (last_over_time(sp_site_unknown[3m])) == 1
+        for: 15m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'nothing can go to site {{ $labels.site }}, which is not set'
+          when: 'A policy, a waiting backup or a plan names a site that this cluster does not have.'
+          fix: 'sp-replicate site list'
+      - alert: PlanAtRisk
+        expr: |
+          max by (cluster, plan) (last_over_time(sp_dr_risks[3m])) > 0
+        for: 15m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a fail-over of plan {{ $labels.plan }} would be refused, or lose too much'
+          when: 'A machine of a plan has no point within the objective at the site that stands by, or its names are taken there.'
+          fix: 'sp-dr check {{ $labels.plan }}'
       - alert: PlanUntested
         expr: |
           time() - max by (cluster, plan) (last_over_time(sp_dr_tested_timestamp_seconds[3m]))
@@ -873,6 +899,15 @@ groups:
         annotations:
           summary: 'machines or volumes get no recovery points by mistake'
           when: 'Volumes of one machine disagree or name an unknown policy, or the policies have faults.'
+          fix: 'sp-check care'
+      - alert: CareEnded
+        expr: |
+          count by (cluster) (max by (cluster, entity) (last_over_time(sp_care_ended[3m])) == 1)
+        for: 15m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} machines or volumes have lost their policy'
+          when: 'A volume had recovery points and has no policy any more, as after a template was renamed or the volume moved.'
           fix: 'sp-check care'
       - alert: CareStopped
         expr: |

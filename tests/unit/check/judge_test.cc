@@ -79,6 +79,16 @@ TEST_CASE("a plan needs a test that has passed, where it stands by") {
   CHECK(judge_sites(facts).kind() == "CRITICAL [SC] TwoOwners");
 }
 
+TEST_CASE("lost protection, bad copies, unknown sites and plans at risk each have their alarm") {
+  CareFacts facts = at_noon();
+  facts.lapses = {{"web", "it had policy 'gold'"}};
+  CHECK(judge_care(facts).kind() == "WARNING CareEnded");
+  facts.unknown_sites = {"oslo"};
+  facts.sites = {{"rome", false, 0, "", {"web differs"}}};
+  facts.plans = {{.name = "shop", .risks = {"web has no whole point at rome"}}};
+  CHECK(judge_sites(facts).kind() == "CRITICAL PlanAtRisk SiteCopyBad SiteUnknown");
+}
+
 TEST_CASE("the brake is critical, and the limit of snapshots is warned of") {
   CareFacts facts = at_noon();
   facts.rows = limits::layers_max * 79 / 100;
