@@ -16,6 +16,10 @@ function(sp_command name)
   foreach(used ${C_USES})
     target_link_libraries(${name} PRIVATE sp_${used})
   endforeach()
+  # The others only ask the library and print. Optimising them would double their time to compile.
+  if(NOT name MATCHES "^sp-(serve|beacon|mgmt|block|attach|nvmf|iscsi|bench|sim|disk-read|disk-check|compare|volume)$")
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
   install(TARGETS ${name} RUNTIME DESTINATION sbin)
 endfunction()
 

@@ -3,6 +3,9 @@
 add_library(sp_test_main STATIC main.cc)
 target_include_directories(sp_test_main PUBLIC ${CMAKE_SOURCE_DIR}/lib ${CMAKE_CURRENT_SOURCE_DIR})
 
+# What `make sanitize` runs, and so all that it has to build.
+add_custom_target(sanitized_tests DEPENDS sp-sim)
+
 # sp_test(KIND NAME USES module... [ARGUMENTS ...] [APART file...]): a program of all KIND/NAME/*.cc.
 function(sp_test kind name)
   cmake_parse_arguments(T "" "" "USES;ARGUMENTS;APART" ${ARGN})
@@ -22,6 +25,9 @@ function(sp_test kind name)
   foreach(used ${T_USES})
     target_link_libraries(${kind}_${name} PRIVATE sp_${used})
   endforeach()
+  if(NOT kind STREQUAL "crash")
+    add_dependencies(sanitized_tests ${kind}_${name})
+  endif()
   # Paths that ccache has made relative are so to the build folder.
   add_test(NAME ${kind}_${name} COMMAND ${kind}_${name} ${T_ARGUMENTS} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${kind}_${name} PROPERTIES LABELS ${kind} TIMEOUT 600)
@@ -61,6 +67,7 @@ sp_test(unit health USES health)
 sp_test(unit stats USES stats)
 sp_test(unit check USES check)
 sp_test(model care USES care io)
+sp_test(model year USES check state)
 sp_test(model raft USES raft io)
 sp_test(model store USES store)
 sp_test(model map USES map)
