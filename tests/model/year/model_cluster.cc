@@ -1,0 +1,235 @@
+#include "model/year/model_cluster.h"
+
+#include <algorithm>
+#include <set>
+
+#include "api/errors.h"
+#include "map/merges.h"
+
+namespace sp::year {
+
+namespace {
+
+constexpr char model_token[] = "token-of-the-model";
+constexpr ServiceId the_server{ServiceKind::server, 1, 1}, the_mgmt{ServiceKind::mgmt, 1, 1};
+constexpr uint64_t model_start_id = 7;
+
+Result<api::Value> value_of(const api::Response& response) {
+  SP_TRY(const api::Value body, api::parse_json(response.body, response.body.size()));
+  if (response.status == 200) return body["data"];
+  const api::ErrorKind* const kind = api::error_kind(body["error"]["name"].text_or_empty());
+  return Error(kind == nullptr ? Code::failed : kind->code, body["error"]["descr"].text_or_empty());
+}
+
+uint64_t bytes_in(const Content& content) {
+  uint64_t bytes = 0;
+  for (const auto& [block, value] : content) bytes += value.stamp == 0 ? 0 : value.bytes;
+  return bytes;
+}
+
+}  // namespace
+
+class ModelCluster::Counter final : public api::UsageCount {
+ public:
+  explicit Counter(ModelCluster& cluster) : cluster_(cluster) {}
+  void ask(Done done) override {
+    cluster_.later([this, done = std::move(done)] { done(cluster_.usage()); });
+  }
+  void map_changed() override {}
+
+ private:
+  ModelCluster& cluster_;
+};
+
+ModelCluster::ModelCluster(Calendar& calendar, ClusterId id)
+    : calendar_(calendar), state_(state::State::open("").value()) {
+  map::ServiceUp server{{the_server, true, model_start_id, "10.0.0.1:4711", SP_VERSION}, {}};
+  for (DiskId disk = 1; disk <= disk_count; ++disk)
+    server.disks.push_back(
+        {.id = disk, .server = the_server, .up = true, .uuid = disk, .capacity_bytes = disk_bytes});
+  for (const map::Command& step : std::initializer_list<map::Command>{
+           map::InitCluster{id, "model"}, map::PutNode{{.id = 1, .name = "one", .voting = true}},
+           map::NodeUp{1}, map::RaiseFeatureLevel{Versions().feature_level_newest}, server,
+           map::ServiceUp{{the_mgmt, true, model_start_id, "10.0.0.1:81", SP_VERSION}, {}}}) {
+    const Status applied = apply(step);
+    SP_ASSERT(applied.ok());
+  }
+  api_ = api::Api::make(calendar.host.host(), *this,
+                        {.self = the_mgmt,
+                         .token = model_token,
+                         .start_id = model_start_id,
+                         .usage = std::make_shared<Counter>(*this),
+                         .keep_deleted = std::chrono::hours(24)});
+  api_->map_changed();
+}
+
+ModelCluster::~ModelCluster() { api_.reset(); }
+
+void ModelCluster::later(std::function<void()> work) {
+  calendar_.host.post(
+      life_.guard([box = std::make_shared<std::function<void()>>(std::move(work))] { (*box)(); }));
+}
+
+void ModelCluster::ask(const std::string& path, const std::optional<std::string>& json,
+                       bool changes, sites::Gives<api::Value> answered) {
+  api_->handle({.method = changes ? "POST" : "GET",
+                .path = std::string(api::path_prefix) + path,
+                .json = json.value_or(""),
+                .token = model_token,
+                .careful = true},
+               [box = std::make_shared<sites::Gives<api::Value>>(std::move(answered))](
+                   const api::Response& response) { (*box)(value_of(response)); });
+}
+
+Result<api::Value> ModelCluster::get(const std::string& path) {
+  return calendar_.wait<Result<api::Value>>([&](auto give) { ask(path, "", false, give); });
+}
+
+Result<api::Value> ModelCluster::post(const std::string& path, const std::string& json) {
+  return calendar_.wait<Result<api::Value>>([&](auto give) { ask(path, json, true, give); });
+}
+
+Status ModelCluster::apply(const map::Command& command) {
+  Status status = state_->apply(state_->applied_index() + 1, command).status;
+  if (api_) api_->map_changed();
+  return status;
+}
+
+void ModelCluster::command(const map::Command& command, Callback<void(Result<uint64_t>)> done) {
+  later([this, command, box = std::make_shared<decltype(done)>(std::move(done))] {
+    const Status status = apply(command);
+    box->call_once(status.ok() ? Result<uint64_t>(map().index) : status.error());
+    later([this] { serve(); });
+  });
+}
+
+void ModelCluster::confirm(uint64_t /*index*/, io::Duration /*timeout*/,
+                           Callback<void(Status)> done) {
+  later([box = std::make_shared<decltype(done)>(std::move(done))] { box->call_once(Status()); });
+}
+
+void ModelCluster::reports(Callback<void(Result<std::vector<member::ServiceReport>>)> done) {
+  later([this, box = std::make_shared<decltype(done)>(std::move(done))] {
+    std::map<DiskId, uint64_t> used;
+    for (const auto& [id, bytes] : usage().sets)
+      for (const DiskId disk : map().sets.at(id).acting) used[disk] += bytes;
+    member::ServiceReport server{the_server};
+    server.report.fenced_index = map().index;
+    for (const auto& [id, disk] : map().disks)
+      server.report.disks.push_back({.disk = id,
+                                     .blocks_total = disk_bytes / limits::block_bytes,
+                                     .blocks_used = used[id] / limits::block_bytes,
+                                     .objects_total = disk_bytes >> 18,
+                                     .objects_used = used[id] / limits::object_bytes});
+    box->call_once(std::vector{server});
+  });
+}
+
+void ModelCluster::serve() {
+  std::vector<map::Command> due;
+  for (const auto& [id, set] : map().sets)
+    if (!set.activated) due.emplace_back(map::SetActivated{id, set.epoch});
+  for (const auto& [id, cut] : map().cuts) due.emplace_back(map::CloseCut{id, true});
+  for (const map::Command& one : due) (void)apply(one);
+}
+
+Content ModelCluster::content_of(VolumeId volume) const {
+  Content content;
+  for (const VolumeId layer : map::chain_of(map(), map::layer_of(map(), volume)))
+    if (const auto at = layers_.find(layer); at != layers_.end())
+      content.insert(at->second.begin(), at->second.end());
+  std::erase_if(content, [](const auto& pair) { return pair.second.stamp == 0; });
+  return content;
+}
+
+void ModelCluster::write(VolumeId volume, uint32_t block, Block value) {
+  layers_[map::layer_of(map(), volume)][block] = value;
+}
+
+std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> ModelCluster::readers() const {
+  std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> readers;
+  for (const auto& [id, volume] : map().volumes) {
+    std::set<uint32_t> hidden;
+    for (const VolumeId layer : map::chain_of(map(), map::layer_of(map(), id)))
+      if (const auto at = layers_.find(layer); at != layers_.end())
+        for (const auto& [block, value] : at->second)
+          if (hidden.insert(block).second) readers[{layer, block}].push_back(id);
+  }
+  return readers;
+}
+
+api::Usage ModelCluster::usage() const {
+  api::Usage usage;
+  for (const auto& [place, volumes] : readers()) {
+    const Block& value = layers_.at(place.first).at(place.second);
+    if (value.stamp == 0) continue;
+    usage.held[place.first] += value.bytes;
+    usage.groups[map().volumes.at(volumes[0]).group] += value.bytes;
+    if (volumes.size() == 1) usage.alone[volumes[0]] += value.bytes;
+  }
+  for (const auto& [id, set] : map().sets)
+    usage.sets[id] = usage.groups[id.group] / map().groups.at(id.group).set_count;
+  return usage;
+}
+
+uint64_t ModelCluster::bytes_held() const {
+  uint64_t bytes = 0;
+  for (const auto& [layer, content] : layers_) bytes += bytes_in(content);
+  return bytes;
+}
+
+// A volume that moves takes room at both places until it has arrived.
+uint64_t ModelCluster::final_fill_percent() const {
+  std::map<GroupId, uint64_t> groups = usage().groups;
+  for (const auto& [id, move] : map().moves)
+    groups[map().volumes.at(move.copy).group] += bytes_in(content_of(id));
+  std::map<DiskId, uint64_t> used;
+  uint64_t most = 0;
+  for (const auto& [id, set] : map().sets)
+    for (const DiskId disk : set.target)
+      most = std::max(most, used[disk] += groups[id.group] / map().groups.at(id.group).set_count);
+  return most * 100 / disk_bytes;
+}
+
+void ModelCluster::sweep() {
+  const auto read = readers();
+  for (auto& pair : layers_)
+    std::erase_if(pair.second, [&](const auto& block) {
+      return !read.contains({pair.first, block.first});
+    });
+  std::erase_if(layers_, [](const auto& pair) { return pair.second.empty(); });
+  map::SpliceLayers splice;
+  for (const map::Merge& merge : map::merges_of(map())) {
+    for (const auto& [block, value] : layers_[merge.from]) layers_[merge.into][block] = value;
+    layers_.erase(merge.from);
+    splice.layers.push_back(merge.from);
+  }
+  if (!splice.layers.empty()) (void)apply(splice);
+}
+
+void ModelCluster::finish_move(VolumeId volume) {
+  const auto move = [&]() -> const map::Move& { return map().moves.at(volume); };
+  const VolumeId copy = move().copy;
+  if (!apply(map::BeginPass{volume, copy, true, calendar_.now_ms()}).ok()) return;
+  if (move().phase == map::MovePhase::settling) (void)apply(map::CloseCut{move().cut, true});
+  for (const auto& [block, value] : content_of(copy)) write(copy, block, {});
+  for (const auto& [block, value] : content_of(move().next)) write(copy, block, value);
+  const Status over = apply(map::NotePass{volume, copy, move().next, 0, true});
+  SP_ASSERT(over.ok());
+  serve();
+}
+
+void ModelCluster::settle(bool moves) {
+  serve();
+  if (moves) {
+    for (const auto& [id, set] : decltype(map().sets)(map().sets)) {
+      for (const DiskId disk : set.recovering)
+        (void)apply(map::SetPromote{id, map().sets.at(id).revision, disk});
+    }
+    serve();
+    for (const auto& [id, move] : decltype(map().moves)(map().moves)) finish_move(id);
+  }
+  sweep();
+}
+
+}  // namespace sp::year

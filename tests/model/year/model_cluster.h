@@ -1,0 +1,96 @@
+// ModelCluster: the real agreed state and the real control API, without beacons and servers. What
+// those would do happens at once, or in settle(): cuts are closed, sets are served, ghosts are
+// swept and merged, moves are copied. Layers are in memory, a stamp for each block. So a year takes
+// a second. Thread rule: one simulated world.
+#pragma once
+#include <map>
+#include <memory>
+#include <string>
+
+#include "api/api.h"
+#include "api/usage.h"
+#include "api/value.h"
+#include "io/sim_world.h"
+#include "sites/life.h"
+#include "state/state.h"
+
+namespace sp::year {
+
+constexpr uint64_t gib = uint64_t{1} << 30;
+constexpr uint64_t disk_bytes = 100 * gib;
+constexpr DiskId disk_count = 4;
+
+// The time of day of all sites. It leaps, so that nothing has to be simulated in between.
+struct Calendar {
+  explicit Calendar(uint64_t seed) : world(seed), host(world.add_host("all", "10.0.0.1")) {}
+  int64_t now_ms() const { return 1'800'000'000'000 + world.now().ns / 1'000'000 + leapt_ms; }
+  int64_t now_s() const { return now_ms() / 1000; }
+  // Runs the world until `begin` has called what it is given.
+  template <class T, class Begin>
+  T wait(Begin begin) {
+    const auto result = std::make_shared<std::optional<T>>();
+    begin([result](T value) { result->emplace(std::move(value)); });
+    const bool done = world.run_until([&] { return result->has_value(); }, std::chrono::hours(1));
+    SP_ASSERT(done);
+    return std::move(**result);
+  }
+
+  io::SimWorld world;
+  io::SimHost& host;
+  int64_t leapt_ms = 0;
+};
+
+struct Block {
+  uint64_t stamp = 0;                    // 0: it reads as zeros
+  uint64_t bytes = limits::block_bytes;  // more: it stands for a lot of data that nobody reads
+  bool operator==(const Block&) const = default;
+};
+using Content = std::map<uint32_t, Block>;  // by block
+
+class ModelCluster final : public member::Member {
+ public:
+  // With the disks 1 to 4, and nothing else.
+  ModelCluster(Calendar& calendar, ClusterId id);
+  ~ModelCluster() override;
+
+  void ask(const std::string& path, const std::optional<std::string>& json, bool changes,
+           sites::Gives<api::Value> answered);
+  Result<api::Value> get(const std::string& path);
+  Result<api::Value> post(const std::string& path, const std::string& json = "");
+
+  Content content_of(VolumeId volume) const;
+  void write(VolumeId volume, uint32_t block, Block value);
+  // Sweeps and merges. With `moves`, copies and volumes also get to where they are going.
+  void settle(bool moves);
+  uint64_t bytes_held() const;
+  // Of the fullest disk, once all that is under way has arrived.
+  uint64_t final_fill_percent() const;
+
+  const map::Map& map() const override { return state_->map(); }
+  bool connected() const override { return true; }
+  io::Instant lease_until() const override { return io::Instant::never(); }
+  wire::ClusterTime time() const override { return {calendar_.now_ms(), calendar_.now_ms()}; }
+  void command(const map::Command& command, Callback<void(Result<uint64_t>)> done) override;
+  void confirm(uint64_t index, io::Duration timeout, Callback<void(Status)> done) override;
+  void reports(Callback<void(Result<std::vector<member::ServiceReport>>)> done) override;
+  void update_disks(std::vector<map::Disk> /*disks*/) override {}
+
+ private:
+  class Counter;
+  Status apply(const map::Command& command);
+  void later(std::function<void()> work);
+  void serve();
+  void finish_move(VolumeId volume);
+  void sweep();
+  api::Usage usage() const;
+  // By layer and block: the volumes and snapshots that read it there.
+  std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> readers() const;
+
+  Calendar& calendar_;
+  std::unique_ptr<state::State> state_;
+  std::map<VolumeId, Content> layers_;
+  std::unique_ptr<api::Api> api_;
+  sites::Life life_;
+};
+
+}  // namespace sp::year

@@ -1,0 +1,32 @@
+// ModelSite: a ModelCluster with the library code of the commands on top: sp-vcctl, sp-replicate,
+// sp-dr and sp-check. Two sites talk through pipes in memory. Thread rule: one simulated world.
+#pragma once
+#include "cli/options.h"
+#include "dr/peer.h"
+#include "model/year/model_cluster.h"
+#include "vcctl/cluster.h"
+
+namespace sp::year {
+
+class ModelSite final : public vcctl::Cluster {
+ public:
+  ModelSite(Calendar& calendar, cli::Remote& remote, std::string site_name, ClusterId id);
+
+  // A session with `other`, which accepts it as this site.
+  Result<std::unique_ptr<dr::Peer>> dial(ModelSite& other);
+  // For the verbs of sp-dr. `other`: null: it does not answer.
+  dr::DialPeer dialer(ModelSite* other);
+
+  Result<api::Value> call(const keeper::Call& call) override;
+  void pause(io::Duration length, std::function<void()> then) override;
+  io::Instant now() const override { return calendar_.world.now(); }
+  int64_t wall_ms() const override { return calendar_.now_ms(); }
+
+  const std::string name;
+  ModelCluster cluster;
+
+ private:
+  Calendar& calendar_;
+};
+
+}  // namespace sp::year

@@ -1,0 +1,233 @@
+#include "model/year/oracle.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+
+#include "api/fields.h"
+#include "api/views.h"
+#include "check/judge.h"
+
+namespace sp::year {
+
+namespace {
+
+int month_of(int64_t time_s) {
+  const auto time = static_cast<std::time_t>(time_s);
+  std::tm parts{};
+  gmtime_r(&time, &parts);
+  return parts.tm_year * 12 + parts.tm_mon;
+}
+
+bool is_there(const ModelSite& site, VolumeId id) {
+  return site.cluster.map().volumes.contains(id) && api::is_shown(site.cluster.map(), id);
+}
+
+bool mentions(const check::Verdict& verdict, const std::string& word) {
+  return std::ranges::any_of(verdict.items, [&](const check::Item& item) {
+    return item.level != check::Level::ok &&
+           (item.text.find(word + " ") != std::string::npos || item.text.starts_with(word + ":"));
+  });
+}
+
+std::vector<Content> contents_of(const ModelSite& site, const std::vector<VolumeId>& rows) {
+  std::vector<Content> contents;
+  contents.reserve(rows.size());
+  for (const VolumeId id : rows) contents.push_back(site.cluster.content_of(id));
+  std::ranges::sort(contents, {}, [](const Content& one) { return one.begin()->second.stamp; });
+  return contents;
+}
+
+}  // namespace
+
+MachineId machine_in(const ModelCluster& cluster, VolumeId volume) {
+  const Content content = cluster.content_of(volume);
+  return content.empty() ? 0 : machine_of(content.begin()->second);
+}
+
+std::string label_of(const ModelSite& site, const map::Volume& volume) {
+  if (volume.tags.contains("vmid")) return "vmid=" + volume.tags.at("vmid");
+  return "volume=" + (volume.tags.contains("vc-id")
+                          ? volume.tags.at("vc-id")
+                          : api::global_id(site.cluster.map().cluster.id, volume.id));
+}
+
+std::vector<SeenPoint> points_at(const ModelSite& site) {
+  const map::Map& map = site.cluster.map();
+  std::map<std::tuple<MachineId, std::string, std::string, bool>, SeenPoint> found;
+  for (const auto& [id, row] : map.volumes) {
+    const bool received = row.tags.contains("sp-from");
+    if (!row.tags.contains("vc-slot") || !is_there(site, id) ||
+        (!received && row.tags.contains("sp-origin")))
+      continue;
+    const MachineId machine = machine_in(site.cluster, id);
+    SeenPoint& point = found[{machine, row.tags.at("vc-slot"), row.tags.at("vc-time"), received}];
+    point.machine = machine;
+    point.label = care::entity_from_tag(row.tags.at("vc-entity"));
+    point.slot = row.tags.at("vc-slot");
+    point.received = received;
+    point.dated = map.lineages.at(id).delete_at_s != 0;
+    point.time_s = std::stoll(row.tags.at("vc-time"));
+    point.snapshots.push_back(id);
+  }
+  std::vector<SeenPoint> points;
+  for (auto& [key, point] : found)
+    if (map.volumes.at(point.snapshots[0]).tags.at("vc-of") ==
+        std::to_string(point.snapshots.size()))
+      points.push_back(std::move(point));
+  std::ranges::sort(points, std::greater(), [](const SeenPoint& one) { return one.snapshots[0]; });
+  return points;
+}
+
+std::map<MachineId, std::vector<const map::Volume*>> machines_at(const ModelSite& site) {
+  const map::Map& map = site.cluster.map();
+  std::map<MachineId, std::vector<const map::Volume*>> machines;
+  for (const auto& [id, row] : map.volumes)
+    if (row.name.starts_with("vm-") && !map::is_snapshot(map, id) && is_there(site, id))
+      machines[machine_in(site.cluster, id)].push_back(&row);
+  return machines;
+}
+
+void Oracle::note_loss(const ModelSite& site) {
+  kept_.erase(site.name);
+  before_.erase(site.name);
+}
+
+bool Oracle::may_expire(const SeenPoint& point, int64_t span_s) const {
+  const auto [first, end] = deletions_.equal_range(point.machine);
+  return span_s != 0 && std::any_of(first, end, [&](const auto& deletion) {
+           return deletion.second >= point.time_s && deletion.second + span_s <= calendar_.now_s();
+         });
+}
+
+std::string Oracle::check_content(const ModelSite& site, const SeenPoint& point) {
+  const map::Map& map = site.cluster.map();
+  for (const VolumeId id : point.snapshots) {
+    const Content content = site.cluster.content_of(id);
+    if (taken_.emplace(api::identity_of(map, map.volumes.at(id)), content).first->second != content)
+      return fmt::format("{} at {} is not what was taken", map.volumes.at(id).name, site.name);
+  }
+  if (point.received) {
+    int64_t& time_s = arrived_[{point.machine, site.name}];
+    time_s = std::max(time_s, point.time_s);
+  }
+  return "";
+}
+
+std::string Oracle::check_points(const ModelSite& site, const Gold& gold) {
+  for (const VolumeId id : kept_[site.name])
+    if (!is_there(site, id)) return fmt::format("held or copied snapshot {} is gone", id);
+  // All that were there before the step or have come since, the last to come first.
+  std::vector<SeenPoint> all = points_at(site);
+  for (const SeenPoint& point : all)
+    if (std::string wrong = check_content(site, point); !wrong.empty()) return wrong;
+  for (const SeenPoint& point : before_[site.name])
+    if (!is_there(site, point.snapshots[0])) all.push_back(point);
+  std::ranges::sort(all, std::greater(), [](const SeenPoint& one) { return one.snapshots[0]; });
+  std::map<std::pair<MachineId, bool>, std::pair<uint32_t, std::set<int>>> counts;
+  for (const SeenPoint& point : all) {
+    if (point.dated) continue;
+    auto& [newer, months] = counts[{point.machine, point.received}];
+    const bool is_last = newer++ < gold.last;
+    // Received points count by their arrival, which the oracle leaves to the model of retention.
+    const bool is_monthly = !point.received && months.size() < gold.monthly &&
+                            months.insert(month_of(point.time_s)).second;
+    const int64_t span_s = point.received ? gold.remote_after_delete_s : gold.after_delete_s;
+    if ((is_last || is_monthly) && !is_there(site, point.snapshots[0]) &&
+        !may_expire(point, span_s))
+      return fmt::format("{} has deleted the {} point {} of {} (machine {}), which was promised",
+                         site.name, point.received ? "received" : "own", point.slot, point.label,
+                         point.machine);
+  }
+  return "";
+}
+
+std::string Oracle::check_findings(ModelSite& site) {
+  const auto facts = check::look_at_care(site);
+  if (!facts.ok()) return "sp-check: " + facts.error().message();
+  const check::Verdict care = judge_care(*facts), sites = judge_sites(*facts);
+  const std::vector<SeenPoint> points = points_at(site);
+  const int64_t now_s = calendar_.now_s();
+  for (const auto& pair : machines_at(site)) {
+    const map::Volume& first = *pair.second[0];
+    const std::string shown = first.tags.contains("vmid") ? label_of(site, first) : first.name;
+    if (api::tag_of(first, "vc-policy") == "no") {
+      const auto is_its = [&](const check::CareFacts::Lag& lag) {
+        return !lag.is_received && lag.entity == shown;
+      };
+      if (mentions(care, shown) || std::ranges::any_of(facts->lags, is_its))
+        return shown + " wants no points, and has a finding";
+      continue;
+    }
+    const auto newest = std::ranges::find_if(
+        points, [&](const SeenPoint& one) { return one.machine == pair.first && !one.received; });
+    if (newest == points.end() || mentions(care, shown)) continue;
+    if (now_s - std::max(newest->time_s, first.created_ms / 1000) > 3 * every_s + 1)
+      return fmt::format("{} at {} gets no points, and nothing says so", shown, site.name);
+    // Its lag counts from its first point under this name.
+    int64_t safe_s = newest->time_s;
+    for (const SeenPoint& point : points)
+      if (point.machine == pair.first && !point.received && point.label == newest->label)
+        safe_s = std::min(safe_s, point.time_s);
+    for (const auto& [key, time_s] : arrived_)
+      if (key.first == pair.first) safe_s = std::max(safe_s, time_s);
+    if (newest->label == label_of(site, first) && now_s - safe_s > objective_s &&
+        !mentions(sites, shown) && facts->unknown_sites.empty())
+      return fmt::format("the copy of {} of {} is late, and nothing says so", shown, site.name);
+  }
+  for (const auto& [id, row] : site.cluster.map().volumes) {
+    const auto waits = [](const auto& tag) { return tag.first.starts_with("sp-to."); };
+    if (is_there(site, id) && std::ranges::any_of(row.tags, waits) &&
+        now_s - row.created_ms / 1000 > day_s && !mentions(sites, "backup"))
+      return fmt::format("backup {} has waited for a day, and nothing says so", row.name);
+  }
+  return "";
+}
+
+std::string Oracle::check_usage(ModelSite& site) {
+  uint64_t billed = 0;
+  for (const std::string call : {"VolumesSpace", "SnapshotsSpace", "SpVolumesDeleted"}) {
+    const auto answer = site.cluster.get(call);
+    if (!answer.ok()) return call + ": " + answer.error().message();
+    for (const api::Value& row : answer->elements())
+      billed += static_cast<uint64_t>(row["storedSize"].integer_or_zero());
+  }
+  if (billed == site.cluster.bytes_held()) return "";
+  return fmt::format("{} holds {} bytes, and its rows add up to {}", site.name,
+                     site.cluster.bytes_held(), billed);
+}
+
+std::string Oracle::check_latest(const ModelSite& site, const std::string& label,
+                                 const std::optional<std::vector<VolumeId>>& restored) const {
+  std::vector<SeenPoint> points = points_at(site);
+  std::erase_if(points, [&](const SeenPoint& one) { return one.label != label || one.dated; });
+  std::ranges::stable_sort(points, std::greater(), &SeenPoint::time_s);
+  // The machine that has the name here; else the last one of each site that had it.
+  std::set<MachineId> meant;
+  for (const auto& [machine, volumes] : machines_at(site))
+    if (label_of(site, *volumes[0]) == label) meant.insert(machine);
+  if (meant.empty()) {
+    for (const bool received : {false, true})
+      if (const auto last = std::ranges::find(points, received, &SeenPoint::received);
+          last != points.end())
+        meant.insert(last->machine);
+  }
+  const auto newest = std::ranges::find_if(
+      points, [&](const SeenPoint& one) { return meant.contains(one.machine); });
+  if (!restored)
+    return meant.size() == 1 && newest != points.end()
+               ? fmt::format("{} has a point of {}, and does not restore it", site.name, label)
+               : "";
+  const MachineId machine = machine_in(site.cluster, restored->at(0));
+  if (meant != std::set{machine})
+    return fmt::format("the latest point of {} at {} is of machine {}, and the name means {}",
+                       label, site.name, machine, fmt::join(meant, " or "));
+  // Without a point under this name, one under an earlier name is right.
+  if (newest != points.end() &&
+      contents_of(site, *restored) != contents_of(site, newest->snapshots))
+    return fmt::format("the latest point of {} at {} is not {}", label, site.name, newest->slot);
+  return "";
+}
+
+}  // namespace sp::year

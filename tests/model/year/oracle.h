@@ -1,0 +1,73 @@
+// Oracle: what users were promised, known without the product's idea of series and machines. Each
+// block carries the number of the machine that wrote it, which is never given out twice. So the
+// oracle reads from the data whose snapshot something is. Each check returns what is wrong.
+#pragma once
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/year/model_site.h"
+
+namespace sp::year {
+
+constexpr int64_t hour_s = 3600, day_s = 24 * hour_s;
+constexpr int64_t every_s = day_s, objective_s = 2 * every_s;
+
+using MachineId = uint32_t;
+constexpr MachineId machine_of(const Block& block) { return block.stamp >> 32; }
+MachineId machine_in(const ModelCluster& cluster, VolumeId volume);  // 0: none
+
+// The policy "gold" of one site.
+struct Gold {
+  uint32_t last = 3, monthly = 0;
+  int64_t after_delete_s = 0, remote_after_delete_s = 0;  // 0: not set
+};
+
+struct SeenPoint {
+  MachineId machine = 0;
+  std::string label, slot;  // as sp-vcctl takes them
+  bool received = false, dated = false;
+  int64_t time_s = 0;
+  std::vector<VolumeId> snapshots;
+};
+// Whole ones that are not in the trash, the last to come first.
+std::vector<SeenPoint> points_at(const ModelSite& site);
+// The volumes of each machine; not clones to look into.
+std::map<MachineId, std::vector<const map::Volume*>> machines_at(const ModelSite& site);
+std::string label_of(const ModelSite& site, const map::Volume& volume);
+
+class Oracle {
+ public:
+  explicit Oracle(const Calendar& calendar) : calendar_(calendar) {}
+
+  void note_deletion(MachineId machine) { deletions_.emplace(machine, calendar_.now_s()); }
+  void note_loss(const ModelSite& site);
+  // Snapshots that stay until somebody lets them go: held ones, and copies.
+  std::set<VolumeId>& kept(const ModelSite& site) { return kept_[site.name]; }
+
+  // To be called before and after each step that may delete points.
+  void remember(const ModelSite& site) { before_[site.name] = points_at(site); }
+  std::string check_points(const ModelSite& site, const Gold& gold);
+  std::string check_findings(ModelSite& site);
+  static std::string check_usage(ModelSite& site);
+  // `restored`: the volumes that 'clone LABEL latest' has made; nothing: it has failed.
+  std::string check_latest(const ModelSite& site, const std::string& label,
+                           const std::optional<std::vector<VolumeId>>& restored) const;
+
+ private:
+  bool may_expire(const SeenPoint& point, int64_t span_s) const;
+  std::string check_content(const ModelSite& site, const SeenPoint& point);
+
+  const Calendar& calendar_;
+  std::multimap<MachineId, int64_t> deletions_;
+  std::map<std::string, std::set<VolumeId>> kept_;        // by site
+  std::map<std::string, std::vector<SeenPoint>> before_;  // by site
+  std::map<std::string, Content> taken_;                  // by identity of the snapshot
+  // By machine, and by the site that has received it: the time of its newest point there.
+  std::map<std::pair<MachineId, std::string>, int64_t> arrived_;
+};
+
+}  // namespace sp::year

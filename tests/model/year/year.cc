@@ -1,0 +1,182 @@
+#include "model/year/year.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "keeper/run.h"
+
+namespace sp::year {
+
+namespace {
+
+constexpr std::array<const char*, 2> site_names = {"berlin", "rome"};
+constexpr std::array<ClusterId, 2> site_ids = {0xbe41, 0x403e};
+
+Status store_pair(ModelSite& site, const std::string& bucket, const care::Tags& pairs) {
+  SP_TRY(const vcctl::Bucket seen, site.read(bucket));
+  return site.write(bucket, seen, pairs);
+}
+
+}  // namespace
+
+Year::Year(uint64_t seed, Tally& tally) : random_(seed), tally_(tally), calendar_(seed) {
+  build(0);
+  build(1);
+}
+
+void Year::build(size_t index) {
+  Place& place = places_[index];
+  place.site.reset();
+  place = {std::make_unique<ModelSite>(calendar_, remote_, site_names[index], site_ids[index]),
+           place.gold, "fast", "fast"};
+  ModelCluster& cluster = place.site->cluster;
+  for (const std::string name : {"fast", "slow"}) {
+    must(cli::checked(cluster.post("PlacementGroupUpdate/" + name, name == "fast"
+                                                                       ? R"({"addDisks":[1,2,3]})"
+                                                                       : R"({"addDisks":[3,4]})")),
+         "placement");
+    must(cli::checked(cluster.post(
+             "VolumeTemplateCreate",
+             fmt::format(R"({{"name":"{0}","placeAll":"{0}","replication":1,"minCopies":1,)"
+                         R"("diskSets":16}})",
+                         name))),
+         "template");
+  }
+  cluster.settle(true);
+  store_policies(place);
+  store_site(place);
+  store_plan(place);
+}
+
+void Year::store_policies(Place& place) {
+  const Gold& gold = place.gold;
+  std::string text = fmt::format(
+      "[volumecare]\nmode = primary_backup\nremote = {}\npace = 1000\n[template:{}]\npolicy = "
+      "gold\n[policy:gold]\nevery = 1d\nlast = {}\nmonthly = {}  # a comment\n",
+      site_names[&place == places_.data() ? 1 : 0], place.template_name, gold.last, gold.monthly);
+  if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
+  if (gold.remote_after_delete_s != 0)
+    text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
+  must(store_pair(*place.site, care::config_bucket, {{care::config_key, text}}), "policies");
+}
+
+void Year::store_site(Place& place) {
+  const size_t other = &place == places_.data() ? 1 : 0;
+  const std::string text = fmt::format(
+      "[site:{}]\nid = {}\nvia = pipe\naccept = *\ntemplate = {}\nroom = {}\n", site_names[other],
+      api::location_id(site_ids[other]), place.template_now, room_blocks * limits::block_bytes);
+  must(store_pair(*place.site, api::sites_bucket, {{site_names[other], text}}), "site");
+}
+
+void Year::must(const Status& status, const std::string& what) {
+  if (!status.ok()) fail(what + ": " + status.error().message());
+}
+
+void Year::fail(const std::string& wrong) {
+  if (wrong_.empty()) wrong_ = wrong;
+}
+
+bool Year::note(const Place& place, const std::string& what, const Status& outcome,
+                const std::string& details) {
+  diary_.push_back(fmt::format("day {} {}: {} {}{}", calendar_.leapt_ms / 1000 / day_s,
+                               place.site->name, what, details,
+                               outcome.ok() ? "" : " -- " + outcome.error().message()));
+  ++tally_[outcome.ok() ? what : what + " refused"];
+  return outcome.ok();
+}
+
+void Year::run_care(Place& place) {
+  keeper::Report report;
+  keeper::Run run(*place.site, {.patience = std::chrono::minutes(1), .past_brake = true});
+  run.start([&report](keeper::Report ended) { report = std::move(ended); });
+  place.site->drain();
+  if (report.ended_by) fail("sp-vcctl run: " + report.ended_by->message());
+  tally_["points taken"] += report.taken.size();
+  tally_["points deleted"] += report.deleted.size();
+  for (const keeper::Report::Action& one : report.deleted)
+    diary_.push_back(
+        fmt::format("  {} deletes {} {}:{}", place.site->name, one.entity, one.site, one.slot));
+}
+
+// A stream may lose its room to another one, so a small one has three runs to arrive.
+void Year::run_replication(Place& place) {
+  ModelSite& other = *other_than(place).site;
+  std::string stuck;
+  for (int run = 0; run < 3; ++run) {
+    const auto peer = place.site->dial(other);
+    if (!peer.ok()) return fail("hello: " + peer.error().message());
+    must((*peer)->talk_of_terms(), "terms");
+    stuck.clear();
+    for (const sites::Outcome& outcome : (*peer)->send({}).outcomes) {
+      ++tally_[outcome.status.ok() ? "sent " + outcome.how : "not sent"];
+      if (!outcome.status.ok() && outcome.status.error().code() == Code::no_space &&
+          outcome.entity != "vmid=huge")
+        stuck = outcome.entity;
+    }
+    if (stuck.empty()) return;
+  }
+  // Unless the snapshots that have arrived take the room.
+  uint64_t blocks = 0;
+  for (const auto& [id, row] : other.cluster.map().volumes)
+    if (row.tags.contains("sp-from") && map::is_snapshot(other.cluster.map(), id))
+      blocks += other.cluster.content_of(id).size();
+  if (blocks < room_blocks * 3 / 4) fail(stuck + " finds no room beside a volume that cannot fit");
+}
+
+void Year::run_timers() {
+  for (Place& place : places_)
+    if (place.timers_run) run_care(place);
+  for (Place& place : places_) judge(place);
+  for (Place& place : places_)
+    if (place.timers_run && link_is_up_) run_replication(place);
+}
+
+void Year::judge(Place& place) {
+  fail(oracle_.check_points(*place.site, place.gold));
+  oracle_.remember(*place.site);
+}
+
+void Year::step() {
+  static constexpr std::pair<Action, uint32_t> actions[] = {
+      {&Year::create, 10},       {&Year::remove, 7},
+      {&Year::change_disks, 3},  {&Year::retag, 4},
+      {&Year::rename, 2},        {&Year::move, 3},
+      {&Year::toggle_policy, 2}, {&Year::hold, 3},
+      {&Year::copy_snapshot, 2}, {&Year::back_up, 2},
+      {&Year::restore, 12},      {&Year::revert, 4},
+      {&Year::edit_policy, 4},   {&Year::rename_template, 2},
+      {&Year::toggle_timers, 2}, {&Year::toggle_link, 2},
+      {&Year::reshape, 10},      {&Year::switch_over, 4},
+      {&Year::destroy, 1},       {&Year::create_huge, 1}};
+  uint32_t total = 0;
+  for (const auto& [action, weight] : actions) total += weight;
+  for (uint64_t count = 1 + random_.below(5); count > 0 && wrong_.empty(); --count) {
+    auto drawn = static_cast<uint32_t>(random_.below(total));
+    const auto* chosen = actions;
+    for (; drawn >= chosen->second; ++chosen) drawn -= chosen->second;
+    calendar_.leapt_ms += 2000;
+    (this->*chosen->first)(places_[random_.below(2)]);
+    for (Place& place : places_) judge(place);
+  }
+  calendar_.leapt_ms += 1000 * static_cast<int64_t>(hour_s + random_.below(16 * day_s));
+  for (Place& place : places_) write_to_all(place);
+  calendar_.world.run_for(std::chrono::milliseconds(1500));  // dates come, the trash empties
+  for (Place& place : places_) judge(place);
+  run_timers();
+  for (Place& place : places_) {
+    judge(place);
+    place.site->cluster.settle(!one_in(3));
+    fail(oracle_.check_findings(*place.site));
+    fail(Oracle::check_usage(*place.site));
+  }
+}
+
+std::string Year::live() {
+  while (wrong_.empty() && calendar_.leapt_ms / 1000 < 365 * day_s) step();
+  if (wrong_.empty()) return "";
+  return fmt::format("{}\n{}", fmt::join(diary_, "\n"), wrong_);
+}
+
+}  // namespace sp::year

@@ -1,0 +1,102 @@
+// Year: a year in the life of two sites, drawn from a seed. Machines are made, retagged, renamed,
+// moved, reverted, deleted and made again under the same number. Policies are edited, links and
+// timers fail, sites are destroyed and set up again, and a plan switches over and back. The Oracle
+// judges after each step.
+#pragma once
+#include <array>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "io/random.h"
+#include "model/year/oracle.h"
+
+namespace sp::year {
+
+// How often each thing has worked: a year in which nothing happens proves nothing.
+using Tally = std::map<std::string, uint64_t>;
+
+class Year {
+ public:
+  Year(uint64_t seed, Tally& tally);
+  // What went wrong, with the steps that led there; empty: nothing.
+  std::string live();
+
+ private:
+  struct Place {
+    std::unique_ptr<ModelSite> site;
+    Gold gold;
+    std::string template_name;  // that the policies name
+    std::string template_now;   // the name that this template has today
+    bool timers_run = true;
+  };
+  using Volumes = std::vector<const map::Volume*>;
+  using Action = void (Year::*)(Place&);
+
+  // year.cc: setting up, the steps, and what timers do.
+  void build(size_t index);
+  void store_policies(Place& place);
+  void store_site(Place& place);
+  void must(const Status& status, const std::string& what);
+  bool note(const Place& place, const std::string& what, const Status& outcome,
+            const std::string& details = "");
+  void fail(const std::string& wrong);
+  void step();
+  void run_timers();
+  void run_care(Place& place);
+  void run_replication(Place& place);
+  void judge(Place& place);
+  Place& other_than(const Place& place) { return places_[&place == places_.data() ? 1 : 0]; }
+  bool one_in(uint64_t n) { return random_.below(n) == 0; }
+
+  // year_machines.cc: what clouds and users do.
+  Volumes some_machine(const Place& place);
+  std::string free_number(const Place& place);
+  void add_volume(Place& place, MachineId machine, const care::Tags& tags, uint32_t blocks);
+  void write_to_all(Place& place);
+  void create(Place& place);
+  void create_huge(Place& place);
+  void change_disks(Place& place);
+  void retag(Place& place);
+  void rename(Place& place);
+  void move(Place& place);
+  void remove(Place& place);
+  void remove_machine(Place& place, const Volumes& volumes);
+  void toggle_policy(Place& place);
+  void hold(Place& place);
+  void copy_snapshot(Place& place);
+  void back_up(Place& place);
+  void restore(Place& place);
+  void revert(Place& place);
+
+  // year_admins.cc: what administrators do, and what happens to them.
+  void edit_policy(Place& place);
+  void rename_template(Place& place);
+  void toggle_timers(Place& place);
+  void toggle_link(Place& place);
+  void reshape(Place& place);
+  void switch_over(Place& place);
+  void destroy(Place& place);
+  void store_plan(Place& place);
+  Place* owner_of_plan();
+
+  io::SeededRandom random_;
+  Tally& tally_;
+  Calendar calendar_;
+  cli::Options options_{"year", ""};
+  cli::Remote remote_{options_};
+  Oracle oracle_{calendar_};
+  std::array<Place, 2> places_;
+  bool link_is_up_ = true;
+  MachineId machine_last_ = 0;
+  uint32_t stamp_last_ = 0, name_last_ = 0;
+  std::vector<std::string> diary_;
+  std::string wrong_;
+};
+
+constexpr char plan_number[] = "17";   // of the one machine in the plan
+constexpr uint32_t room_blocks = 640;  // that a site may take at the other
+constexpr uint32_t huge_blocks = 896;
+
+}  // namespace sp::year
