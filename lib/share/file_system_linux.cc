@@ -1,6 +1,7 @@
 #include "share/file_system_linux.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -54,13 +55,40 @@ Status write_back_all(const std::string& folder) {
   return ::syncfs(opened.number()) == 0 ? Status() : system_error("write back " + folder, errno);
 }
 
+// ganesha walks these as root, and follows links. It makes only folders and plain files there.
+Status check_client_records(const std::string& clients) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  for (fs::recursive_directory_iterator at(clients, error), end; !error && at != end;
+       at.increment(error)) {
+    const fs::file_type type = at->symlink_status(error).type();
+    if (error) break;
+    if (type == fs::file_type::directory || (type == fs::file_type::regular && at.depth() > 0))
+      continue;
+    return Error(Code::refused,
+                 fmt::format("its folder /{}/{} holds a link, or something else that no file "
+                             "server has made; attach the volume and empty that folder",
+                             top_folder, clients_folder));
+  }
+  return error ? system_error("read " + clients, error.value()) : Status();
+}
+
+// -1 unless each of `names` is a folder, and no link, in the one before it.
+attach::Fd open_beneath(const std::string& root, std::initializer_list<const char*> names) {
+  constexpr int flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
+  attach::Fd folder(::open(root.c_str(), flags));
+  for (const char* name : names)
+    folder = attach::Fd(::openat(folder.number(), name, flags | O_NOFOLLOW));
+  return folder;
+}
+
 }  // namespace
 
 Status arrange_folders(const std::string& root) {
   const std::string top = root + '/' + top_folder, files = top + '/' + files_folder;
   const std::string clients = top + '/' + clients_folder;
   SP_CHECK(have_folder(top));
-  if (is_folder(clients) && is_folder(files)) return {};
+  if (is_folder(clients) && is_folder(files)) return check_client_records(clients);
   SP_TRY(const auto inside, names_in(top));
   for (const std::string& name : inside)
     if (name != files_folder)
@@ -90,10 +118,12 @@ Status arrange_folders(const std::string& root) {
 Status keep_client_records(const std::string& root) {
   const std::string clients = root + '/' + top_folder + '/' + clients_folder;
   if (!is_folder(clients)) return Error(Code::failed, clients + " is gone, or cannot be read");
+  SP_CHECK(check_client_records(clients));
   // It empties the one when a grace period is over. A record that cannot be moved is in both.
-  const std::string aside = clients + "/v4old/", current = clients + "/v4recov/";
-  for (const std::string& name : attach::list_folder(aside))
-    (void)::rename((aside + name).c_str(), (current + name).c_str());
+  const attach::Fd aside = open_beneath(root, {top_folder, clients_folder, "v4old"});
+  const attach::Fd current = open_beneath(root, {top_folder, clients_folder, "v4recov"});
+  for (const std::string& name : attach::list_folder(clients + "/v4old"))
+    (void)::renameat(aside.number(), name.c_str(), current.number(), name.c_str());
   return {};
 }
 
@@ -102,7 +132,8 @@ Status mount_share(const std::string& node, Content::Kind kind, const std::strin
   // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better
   // than a second.
   const bool xfs = kind == Content::Kind::xfs;
-  const unsigned long flags = MS_DIRSYNC | MS_NODEV | MS_NOSUID | MS_NOATIME;
+  // Clients follow links themselves; nothing on this node may. Linux before 5.10 ignores that flag.
+  const unsigned long flags = MS_DIRSYNC | MS_NODEV | MS_NOSUID | MS_NOATIME | MS_NOSYMFOLLOW;
   if (::mount(node.c_str(), mount_point.c_str(), xfs ? "xfs" : "ext4", flags,
               xfs ? "wsync,nouuid" : "commit=1,errors=remount-ro") != 0) {
     Error error = system_error("mount " + node + " (the kernel's log says more)", errno);

@@ -11,8 +11,10 @@ namespace sp::share {
 // On the volume: what clients see, and who of them may reclaim locks.
 constexpr char top_folder[] = "sp-share", files_folder[] = "files", clients_folder[] = "clients";
 
-constexpr uint32_t client_lease_seconds = 10;
-constexpr uint32_t grace_seconds = 30;  // ends sooner when all clients are back
+// An idle Linux client renews after two thirds of its lease: its locks survive an outage of the
+// last third.
+constexpr uint32_t client_lease_seconds = 60;
+constexpr uint32_t grace_seconds = 90;  // ends sooner when all clients are back
 
 // Code::invalid for a text that the file's grammar could take for more than a value.
 Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,

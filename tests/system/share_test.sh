@@ -6,6 +6,8 @@ set -euo pipefail
 . "$(dirname "$0")/share_cluster.sh"
 : "${dir:?}" "${net:?}"
 ip=10.99.0.50
+# shellcheck disable=SC2034 # of wait_for: a client that was ended by its timeout costs a whole grace period
+patience=150
 nfs() { at 4 timeout 20 nfs_tool "$ip" "$@"; }
 # A change reaches a file server a moment later, and on a busy machine a node may be taken for dead at any time.
 says() { wait_for "[ \"\$(nfs $2)\" = '$1' ]"; }

@@ -35,6 +35,7 @@ TEST_CASE("the configuration says who may do what, in the forms that ganesha rea
   CHECK(says("Clients = 0.0.0.0/1, 128.0.0.0/1, 10.0.0.0/24, fd00::9;"));
   CHECK(says("Path = \"/a b/7/sp-share/files\";"));
   CHECK((says("= RW;") && says("= Root_Squash;") && says("PrivilegedPort = true;")));
+  CHECK((says("Lease_Lifetime = 60;") && says("Grace_Period = 90;")));
   namespace option = map::share_option;
   share.options = {
       {option::read_only, "yes"}, {option::no_root_squash, "yes"}, {option::any_port, "yes"}};
@@ -80,6 +81,28 @@ TEST_CASE_FIXTURE(Folder, "clients of a grace period that did not end are waited
   REQUIRE(keep_client_records(root).ok());
   CHECK(fs::is_empty(clients / "v4old"));
   CHECK((fs::exists(clients / "v4recov/away") && fs::exists(clients / "v4recov/back")));
+}
+
+TEST_CASE_FIXTURE(Folder, "links among the records of clients move nothing outside the volume") {
+  const fs::path volume = root / "volume", clients = volume / "sp-share/clients";
+  for (const fs::path& folder : {volume / "sp-share/files", clients, root / "a/file", root / "b"})
+    fs::create_directories(folder);
+  SUBCASE("both folders") {
+    fs::create_directory_symlink(root / "a", clients / "v4old");
+    fs::create_directory_symlink(root / "b", clients / "v4recov");
+  }
+  SUBCASE("the target") {
+    fs::create_directories(clients / "v4old/client");
+    fs::create_directory_symlink(root / "b", clients / "v4recov");
+  }
+  SUBCASE("a record") {
+    fs::create_directories(clients / "v4old/client");
+    fs::create_directory_symlink(root / "a", clients / "v4old/client/rest");
+  }
+  for (const Status& status : {arrange_folders(volume), keep_client_records(volume)})
+    CHECK((!status.ok() && status.error().code() == Code::refused));
+  CHECK(fs::exists(root / "a/file"));
+  CHECK(fs::is_empty(root / "b"));
 }
 
 TEST_CASE_FIXTURE(Folder, "folders of somebody else's making are refused, and nothing is moved") {
