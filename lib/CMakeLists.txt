@@ -1,6 +1,10 @@
 # One object library per module, and an archive of the same name that carries the link graph, which is the include order of ARCHITECTURE.md:
 # a module sees only the modules that it names here, and a third-party library is named by the one module that uses it.
 
+# The classes of cpp-httplib have other sizes without the definitions that its library was built with.
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(HTTPLIB REQUIRED cpp-httplib)
+
 # sp_module(NAME USES module... LIBRARIES library... APART file...): all of NAME/*.cc; together.cmake says what APART is.
 function(sp_module name)
   cmake_parse_arguments(M "" "" "USES;LIBRARIES;APART" ${ARGN})
@@ -11,6 +15,16 @@ function(sp_module name)
   else()
     add_library(sp_${name}_objects OBJECT ${sources})
     target_include_directories(sp_${name}_objects PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+    if(cpp-httplib IN_LIST M_LIBRARIES)
+      foreach(source ${sources})
+        file(STRINGS ${source} speaks_http REGEX "^#include (<httplib|\"api/http_front).h")
+        if(speaks_http)
+          set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS "${HTTPLIB_CFLAGS}")
+          get_filename_component(file ${source} NAME)
+          list(APPEND M_APART ${file})
+        endif()
+      endforeach()
+    endif()
     sp_together(sp_${name}_objects APART ${M_APART})
     add_library(sp_${name} STATIC $<TARGET_OBJECTS:sp_${name}_objects>)
     set(scope PUBLIC)
@@ -59,9 +73,9 @@ sp_module(cli USES care api base)
 sp_module(vcctl USES keeper cli care api base)
 sp_module(targetctl USES cli api map base)
 sp_module(station USES sites cli io base LIBRARIES Threads::Threads)
-sp_module(stats USES health check cli api meter io base LIBRARIES cpp-httplib Threads::Threads APART http_linux.cc)
+sp_module(stats USES health check cli api meter io base LIBRARIES cpp-httplib Threads::Threads)
 sp_module(compat USES cli api base)
-sp_module(usage USES cli api io base LIBRARIES cpp-httplib APART form_post.cc)
+sp_module(usage USES cli api io base LIBRARIES cpp-httplib)
 sp_module(dr USES vcctl station sites keeper care base)
 sp_module(check USES dr vcctl station sites keeper cli care api base)
 

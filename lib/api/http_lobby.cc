@@ -83,6 +83,11 @@ void HttpLobby::close() {
   if (thread_.joinable()) thread_.join();
 }
 
+bool HttpLobby::needs_threads() {
+  const std::lock_guard lock(mutex_);
+  return closing_ || !ready_.empty();
+}
+
 void HttpLobby::wake() const {
   const uint64_t one = 1;
   (void)!::write(wake_, &one, sizeof one);  // full: it is awake

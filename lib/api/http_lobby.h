@@ -60,6 +60,8 @@ class HttpLobby {
   std::unique_ptr<HttpVisitor> next();
   // After an answer. `stays`: further requests may come.
   void back(std::unique_ptr<HttpVisitor> visitor, bool stays);
+  // Whole requests wait for a thread, or the lobby closes.
+  bool needs_threads();
   // No more requests: next() returns null, and reading from connections that are served ends.
   void close();
 

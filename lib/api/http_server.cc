@@ -1,29 +1,17 @@
 #include "api/http_server.h"
 
-// As Debian's library was built: its classes have other sizes without these.
-#define CPPHTTPLIB_OPENSSL_SUPPORT
-#define CPPHTTPLIB_ZLIB_SUPPORT
-#define CPPHTTPLIB_BROTLI_SUPPORT
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <httplib.h>
-#include <netdb.h>
-#include <poll.h>
 #include <strings.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <condition_variable>
-#include <cstring>
 #include <mutex>
 #include <optional>
-#include <thread>
-#include <vector>
 
 #include "api/errors.h"
-#include "api/http_lobby.h"
+#include "api/http_front.h"
 #include "api/http_relay.h"
 #include "api/token.h"
 #include "base/limits.h"
@@ -34,74 +22,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int connections_in_backlog = 1024;
-constexpr std::chrono::milliseconds read_silence_max = 10s, write_silence_max = 30s;
-constexpr auto body_max = 120s;  // for all of it
-constexpr size_t receive_bytes = 16u << 10;
+// Each costs about 100 bytes and some time on the reactor's thread, however short its text is.
+constexpr size_t request_values_max = 500'000;
 // Longer than any request takes by itself: a wait, and the confirmation in front of it.
 constexpr auto answer_timeout = limits::api_wait_max + 2 * limits::api_confirm_timeout;
-
-// What the library reads of a connection: first what the lobby has received, then the socket.
-class VisitorStream : public httplib::Stream {
- public:
-  explicit VisitorStream(HttpVisitor& visitor) : visitor_(visitor) {}
-  ~VisitorStream() override { visitor_.received.erase(0, offset_); }
-
-  bool is_readable() const override { return offset_ < visitor_.received.size() || can(POLLIN); }
-  bool is_writable() const override { return can(POLLOUT); }
-  ssize_t read(char* to, size_t size) override {
-    std::string& received = visitor_.received;
-    if (offset_ == received.size()) {
-      offset_ = 0;
-      received.clear();
-      if (!can(POLLIN) || std::chrono::steady_clock::now() > body_until_) return -1;
-      received.resize(receive_bytes);
-      const ssize_t got = ::recv(visitor_.socket, received.data(), received.size(), 0);
-      received.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
-      if (got <= 0) return got;
-    }
-    const size_t count = std::min(size, received.size() - offset_);
-    std::memcpy(to, received.data() + offset_, count);
-    offset_ += count;
-    consumed_ += count;
-    return static_cast<ssize_t>(count);
-  }
-  ssize_t write(const char* from, size_t size) override {
-    while (can(POLLOUT)) {
-      const ssize_t sent = ::send(visitor_.socket, from, size, MSG_NOSIGNAL);
-      if (sent >= 0 || errno != EAGAIN) return sent;
-    }
-    return -1;
-  }
-  void get_remote_ip_and_port(std::string& ip, int& port) const override {
-    sockaddr_storage peer{};
-    socklen_t size = sizeof(peer);
-    char host[NI_MAXHOST], service[NI_MAXSERV];
-    auto* const address = reinterpret_cast<sockaddr*>(&peer);
-    if (::getpeername(visitor_.socket, address, &size) != 0 ||
-        ::getnameinfo(address, size, host, sizeof(host), service, sizeof(service),
-                      NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-      return;
-    ip = host;
-    port = std::atoi(service);
-  }
-  void get_local_ip_and_port(std::string&, int&) const override {}
-  socket_t socket() const override { return visitor_.socket; }
-
-  uint64_t consumed() const { return consumed_; }
-
- private:
-  bool can(short event) const {
-    pollfd polled{visitor_.socket, event, 0};
-    const auto patience = event == POLLIN ? read_silence_max : write_silence_max;
-    return ::poll(&polled, 1, static_cast<int>(patience.count())) > 0;
-  }
-  HttpVisitor& visitor_;
-  size_t offset_ = 0;      // in what was received
-  uint64_t consumed_ = 0;  // by the library
-  const std::chrono::steady_clock::time_point body_until_ =
-      std::chrono::steady_clock::now() + body_max;
-};
 
 // One request, between a thread of HTTP and the reactor.
 struct Exchange {
@@ -132,54 +56,18 @@ Response refusal(std::string_view name, const std::string& description) {
   return {kind.http_status, error_body(kind, description)};
 }
 
-// Of the library's server the listening socket and the understanding of requests are used. Its loop
-// is not: it ends for good with the first error of accept(2) that it does not know, and a
-// connection holds a thread from the moment it is accepted.
-class RequestServer : public httplib::Server {
- public:
-  // It listens with room for 5 connections that wait to be accepted: clients beyond that lose
-  // seconds to TCP's repetitions. Calling listen(2) again only changes the room.
-  int take_listener() {
-    const int listener = svr_sock_.exchange(INVALID_SOCKET);
-    ::listen(listener, connections_in_backlog);
-    ::fcntl(listener, F_SETFL, ::fcntl(listener, F_GETFL) | O_NONBLOCK);
-    return listener;
+// No less than the values of a JSON text, without building them.
+size_t count_values(std::string_view json) {
+  size_t count = 1;
+  bool in_text = false;
+  for (size_t i = 0; i < json.size(); ++i) {
+    const char c = json[i];
+    if (c == '"') in_text = !in_text;
+    if (in_text && c == '\\') ++i;
+    if (!in_text && (c == ',' || c == '[' || c == '{')) ++count;
   }
-
-  // Answers one request. False: the connection cannot be used for another one.
-  bool answer(HttpVisitor& visitor) {
-    VisitorStream stream(visitor);
-    uint64_t head = 0, body = 0;
-    bool understood = false, closes = false;
-    const bool answered = process_request(stream, false, closes, [&](httplib::Request& request) {
-      head = stream.consumed();
-      understood = prepare(request);
-      body = request.get_header_value<uint64_t>("Content-Length");
-    });
-    return answered && understood && !closes && stream.consumed() == head + body;
-  }
-
- private:
-  // False: the connection is closed after the answer, as where the request ends will not be known.
-  static bool prepare(httplib::Request& request) {
-    request.ranges.clear();  // the library would make a copy for each, also without a token
-    // Brotli at the library's quality takes a hundred times as long as no compression.
-    const bool gzip = request.get_header_value("Accept-Encoding").find("gzip") != std::string::npos;
-    request.headers.erase("Accept-Encoding");
-    if (gzip) request.set_header("Accept-Encoding", "gzip");
-    // RFC 9112, 6.3: then there is no body. The library would read until the connection ends.
-    const bool chunked = request.has_header("Transfer-Encoding");
-    if (!chunked && !request.has_header("Content-Length"))
-      request.set_header("Content-Length", "0");
-    // Nor does the library read the body of a GET.
-    const bool unread =
-        request.method == "GET" && request.get_header_value<uint64_t>("Content-Length") > 0;
-    if (!chunked && !unread) return true;
-    request.headers.erase("Connection");
-    request.set_header("Connection", "close");
-    return false;
-  }
-};
+  return count;
+}
 
 class LibraryServer : public HttpServer {
  public:
@@ -190,20 +78,11 @@ class LibraryServer : public HttpServer {
   ~LibraryServer() override {
     stopping_ = true;
     handle_.reset();
-    if (lobby_) lobby_->close();
-    for (auto& thread : threads_) thread.join();
+    server_.close();
   }
 
   Status listen(const io::Address& address) {
     server_.set_payload_max_length(limits::api_json_bytes_max);
-    server_.set_keep_alive_timeout(1);
-    server_.set_tcp_nodelay(true);  // connections take it from the listening socket
-    // Without the library's SO_REUSEPORT, by which two services could share a port unknowingly.
-    server_.set_socket_options([floating = options_.floating](int socket) {
-      const int yes = 1;
-      setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-      if (floating) setsockopt(socket, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes);
-    });
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
           if (serve_page(request, response)) return Handled::Handled;
@@ -224,6 +103,10 @@ class LibraryServer : public HttpServer {
       if (!fits || response.status == 413) return put(too_large(), response);
       if (!complete)
         return put(refusal(names::invalid_param, "the body could not be read"), response);
+      if (count_values(body) > request_values_max)
+        return put(refusal(names::too_large,
+                           fmt::format("a body has at most {} JSON values", request_values_max)),
+                   response);
       serve(request, std::move(body), response);
     });
     server_.set_error_handler([](const httplib::Request&, httplib::Response& response) {
@@ -237,29 +120,21 @@ class LibraryServer : public HttpServer {
           response);
       response.status = status;
     });
-    if (address.port == 0) {
-      const int port = server_.bind_to_any_port(address.host);
-      if (port < 0) return Error(Code::exists, fmt::format("cannot listen on {}", address.text()));
-      address_ = {address.host, static_cast<uint16_t>(port)};
-    } else {
-      if (!server_.bind_to_port(address.host, address.port))
-        return Error(Code::exists, fmt::format("cannot listen on {}: is it in use, or not an "
-                                               "address of this host? Ports below 1024 need root",
-                                               address.text()));
-      address_ = address;
-    }
-    lobby_ = std::make_unique<HttpLobby>(
-        server_.take_listener(), options_.accept_patience, [this](Error error) {
-          if (options_.ended)
-            post_([ended = options_.ended, error = std::move(error)] { ended(error); });
-        });
-    for (uint32_t i = 0; i < limits::api_http_threads; ++i)
-      threads_.emplace_back([this] {
-        while (auto visitor = lobby_->next()) {
-          const bool stays = server_.answer(*visitor);
-          lobby_->back(std::move(visitor), stays);
-        }
-      });
+    const auto ended = [this](Error error) {
+      if (options_.ended)
+        post_([ended = options_.ended, error = std::move(error)] { ended(error); });
+    };
+    // Chunks have heads of their own.
+    const auto bound = server_.open(address, {.threads = limits::api_http_threads,
+                                              .body_bytes_max = 2 * limits::api_json_bytes_max,
+                                              .floating = options_.floating,
+                                              .accept_patience = options_.accept_patience,
+                                              .ended = ended});
+    if (!bound.ok())
+      return Error(Code::exists, fmt::format("cannot listen on {}: is it in use, or not an "
+                                             "address of this host? Ports below 1024 need root",
+                                             address.text()));
+    address_ = *bound;
     return {};
   }
   io::Address address() const override { return address_; }
@@ -284,6 +159,11 @@ class LibraryServer : public HttpServer {
     if (!options_.token.empty() &&
         !same_secret(token_of(request.get_header_value("Authorization")), options_.token))
       put(refusal(names::not_authorised, std::string(no_valid_token)), response);
+    else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")
+      put(refusal(names::wrong_method, "calls are made by GET and POST"), response);
+    else if (request.method == "POST" && request.is_multipart_form_data())
+      put(refusal(names::invalid_param, "the body is a multipart form: send JSON as it is"),
+          response);
     else if (request.get_header_value<uint64_t>("Content-Length") > limits::api_json_bytes_max)
       put(too_large(), response);
     else if (!coding.empty() && strcasecmp(coding.c_str(), "chunked") != 0)
@@ -364,9 +244,7 @@ class LibraryServer : public HttpServer {
   std::atomic<bool> stopping_ = false;
   Relay relay_{stopping_};
   const HttpOptions options_;
-  RequestServer server_;
-  std::unique_ptr<HttpLobby> lobby_;
-  std::vector<std::thread> threads_;
+  HttpFront server_;
   io::Address address_;
 };
 

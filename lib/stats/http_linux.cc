@@ -2,30 +2,19 @@
 
 #include <httplib.h>
 
-#include <atomic>
-#include <cstring>
 #include <future>
-#include <thread>
+
+#include "api/http_front.h"
 
 namespace sp::stats {
 
 namespace {
 
-constexpr size_t http_threads = 16;
-// A connection holds a thread: none may do so for long without a request.
-constexpr time_t silence_max_s = 2;
+constexpr uint32_t http_threads = 16;
 
 class LibraryEndpoint final : public Endpoint {
  public:
   explicit LibraryEndpoint(Scrape scrape) : scrape_(std::move(scrape)) {
-    server_.new_task_queue = [] { return new httplib::ThreadPool(http_threads); };
-    // Not the library's SO_REUSEPORT, with which two processes would share the scrapes.
-    server_.set_socket_options([](int socket) {
-      const int yes = 1;
-      setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    });
-    server_.set_tcp_nodelay(true).set_keep_alive_max_count(1);
-    server_.set_keep_alive_timeout(silence_max_s).set_read_timeout(silence_max_s);
     // Before the library reads a body, which nothing here has.
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
@@ -34,27 +23,14 @@ class LibraryEndpoint final : public Endpoint {
         });
   }
 
-  ~LibraryEndpoint() override {
-    if (!thread_.joinable()) return;
-    is_ending_ = true;
-    while (!server_.is_running() && !has_ended_) std::this_thread::yield();  // stop() needs that
-    server_.stop();
-    thread_.join();
-  }
+  ~LibraryEndpoint() override { server_.close(); }
 
   Status listen(const io::Address& address, std::function<void(Error)> ended) {
-    if (!server_.bind_to_port(address.host, address.port)) {
-      const int number = errno;
-      return Error(number == EADDRINUSE ? Code::exists : Code::invalid,
-                   "cannot listen on " + address.text() + ": " + std::strerror(number) +
-                       "; see stat_port in sp.toml(5), and --listen");
-    }
-    thread_ = std::thread([this, address, ended = std::move(ended)] {
-      server_.listen_after_bind();
-      has_ended_ = true;
-      if (!is_ending_) ended(Error(Code::io, "cannot take connections on " + address.text()));
-    });
-    return {};
+    const auto bound = server_.open(
+        address, {.threads = http_threads, .keeps_alive = false, .ended = std::move(ended)});
+    if (bound.ok()) return {};
+    return Error(bound.error().code(),
+                 bound.error().message() + "; see stat_port in sp.toml(5), and --listen");
   }
 
  private:
@@ -86,9 +62,7 @@ class LibraryEndpoint final : public Endpoint {
   }
 
   const Scrape scrape_;
-  httplib::Server server_;
-  std::atomic<bool> is_ending_ = false, has_ended_ = false;
-  std::thread thread_;
+  api::HttpFront server_;
 };
 
 Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::seconds patience) {

@@ -1,9 +1,5 @@
 #include "usage/form_post.h"
 
-// As Debian's library was built: its classes have other sizes without these.
-#define CPPHTTPLIB_OPENSSL_SUPPORT
-#define CPPHTTPLIB_ZLIB_SUPPORT
-#define CPPHTTPLIB_BROTLI_SUPPORT
 #include <httplib.h>
 
 namespace sp::usage {

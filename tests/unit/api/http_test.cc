@@ -185,6 +185,30 @@ TEST_CASE("a body beyond the bound is refused before it is read") {
   CHECK(service.client().get("X").ok());
 }
 
+TEST_CASE("no method, form or coding gets past the bounds of a body") {
+  Service service;
+  service.start();
+  const auto status_of = [&](const std::string& method, const std::string& rest) {
+    return raw(service.address(), method + " /ctrl/1.0/X HTTP/1.1\r\n" + rest).substr(9, 3);
+  };
+  const auto sized = [](const std::string& body) {
+    return "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+  };
+  const std::string chunked = "Transfer-Encoding: chunked\r\n\r\n";
+  for (const char* method : {"PUT", "PATCH", "DELETE"})
+    CHECK(status_of(method, chunked + "2\r\n{}\r\n0\r\n\r\n") == "405");
+  CHECK(status_of("POST", "Content-Type: multipart/form-data; boundary=b\r\n" +
+                              sized("--b\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\n"
+                                    "1\r\n--b--\r\n")) == "400");
+  const std::string long_line(2 * limits::api_json_bytes_max, 'x');
+  CHECK(status_of("POST", chunked + "2;" + long_line + "\r\n{}\r\n0\r\n\r\n") == "400");
+  std::string many;
+  while (many.size() < 1'000'000) many += "{},";
+  CHECK(status_of("POST", sized("[" + many + "{}]")) == "413");
+  CHECK(service.requests == 0);
+  CHECK(status_of("POST", sized("\"\\\"" + many + "\"")) == "200");
+}
+
 TEST_CASE("a POST without a body has none, and is answered at once") {
   Service service;
   service.start();

@@ -1,0 +1,43 @@
+// HttpFront: cpp-httplib's server, made safe to face strangers. Of the library the listening socket
+// and the parsing of requests are used. Its loop is not: it ends permanently with the first error
+// of accept(2) that it does not know, gives each connection a thread from the moment it is
+// accepted, and reads lines of any length. Connections wait in an HttpLobby instead.
+//
+// Thread rule: set the handlers, then open(). Handlers run on this object's threads until close().
+#pragma once
+#include <httplib.h>
+
+#include <thread>
+#include <vector>
+
+#include "api/http_lobby.h"
+#include "io/net.h"
+
+namespace sp::api {
+
+class HttpFront : public httplib::Server {
+ public:
+  struct Options {
+    uint32_t threads = 1;
+    size_t body_bytes_max = 0;  // as they come over the connection; reading more fails
+    bool keeps_alive = true;    // else each connection ends with its first answer
+    bool floating = false;      // the address need not be one of this host yet
+    std::chrono::milliseconds accept_patience{10'000};
+    HttpLobby::Ended ended;
+  };
+  ~HttpFront() override { close(); }
+
+  // The address that it listens on; port 0 takes any free one. Code::exists: it is in use.
+  Result<io::Address> open(const io::Address& address, const Options& options);
+  // Waits for the handlers that run.
+  void close();
+
+ private:
+  // Answers one request. False: the connection cannot be used for another one.
+  bool answer(HttpVisitor& visitor, const Options& options);
+
+  std::unique_ptr<HttpLobby> lobby_;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace sp::api
