@@ -23,16 +23,23 @@ bool is_sound(const care::Row& row) {
 
 }  // namespace
 
-Caller::Caller(Home& home, api::Site site, Pipes pipes)
-    : home_(home), site_(std::move(site)), link_(home.host(), std::move(pipes), {}) {
+Caller::Caller(Home& home, api::Site site, Pipes pipes, OpenLane open_lane)
+    : home_(home),
+      site_(std::move(site)),
+      open_lane_(std::move(open_lane)),
+      lanes_(home.host(), std::move(pipes)),
+      link_(home.host(), lanes_.session(), {}) {
   link_.set_bandwidth(site_.bytes_per_second);
 }
 
 void Caller::hello(Done done) {
   api::Json json;
   json.begin_object().put("verb", "hello").put_number("protocol", site_protocol);
-  json.put("from", home_.id()).put("to", site_.id).end_object();
-  link_.ask(json.take(), [this, done = std::move(done)](const Result<api::Value>& answer) {
+  json.put("from", home_.id()).put("to", site_.id);
+  if (open_lane_) json.put_boolean("lanes", true);
+  const std::string question = json.end_object().take();
+  link_.ask(question, [this, size = question.size(),
+                       done = std::move(done)](const Result<api::Value>& answer) {
     if (!answer.ok()) return done(answer.error());
     const api::Value& said = *answer;
     welcome_.you = printable(said["you"].text_or_empty());
@@ -42,8 +49,19 @@ void Caller::hello(Done done) {
     for (const api::Value& word : said["accept"].elements())
       welcome_.accept.push_back(word.text_or_empty());
     welcome_.policies = pairs_of(said["policies"]);
-    done({});
+    done(use_lanes(said["ticket"].text_or_empty(), frame_head_bytes + size));
   });
+}
+
+// An older site gives no ticket.
+Status Caller::use_lanes(const std::string& ticket, uint64_t hello_bytes) {
+  if (!open_lane_ || ticket.empty()) return {};
+  if (ticket.size() > 64 || ticket.find_first_not_of("0123456789abcdef") != std::string::npos)
+    return Error(Code::invalid, "the site gives a ticket that is not of hexadecimal digits");
+  lanes_.open_by([open = open_lane_, ticket] { return open(ticket); });
+  lanes_.number_output(hello_bytes);
+  lanes_.number_input();
+  return {};
 }
 
 void Caller::pages(const std::string& members, int64_t after, size_t rows, Page each, Done done) {

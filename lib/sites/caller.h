@@ -4,7 +4,7 @@
 // Thread rule: one reactor; callbacks run in a later turn, and never after the Caller is gone.
 #pragma once
 #include "sites/backlog.h"
-#include "sites/link.h"
+#include "sites/lanes.h"
 
 namespace sp::sites {
 
@@ -27,7 +27,9 @@ struct Listing {
 
 class Caller {
  public:
-  Caller(Home& home, api::Site site, Pipes pipes);
+  // Makes a further connection for the session with this ticket. None: there is only the first.
+  using OpenLane = std::function<Result<Pipes>(const std::string& ticket)>;
+  Caller(Home& home, api::Site site, Pipes pipes, OpenLane open_lane = nullptr);
 
   void hello(Done done);  // first
   void have(Gives<Holdings> holdings);
@@ -44,11 +46,14 @@ class Caller {
   const Welcome& welcome() const { return welcome_; }
 
  private:
+  Status use_lanes(const std::string& ticket, uint64_t hello_bytes);
   using Page = std::function<void(const api::Value& page)>;
   void pages(const std::string& members, int64_t after, size_t rows, Page each, Done done);
 
   Home& home_;
   api::Site site_;
+  OpenLane open_lane_;
+  Lanes lanes_;
   Link link_;
   Welcome welcome_;
 };

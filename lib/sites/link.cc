@@ -41,6 +41,14 @@ std::string frame_head(std::string_view kind, uint32_t number, size_t size) {
   return fmt::format("{} {:08x} {:08x}\n", kind, number, size);
 }
 
+std::optional<FrameHead> parse_frame_head(std::string_view text) {
+  FrameHead head{text.substr(0, 4)};
+  if (text[4] != ' ' || text[13] != ' ' || text[22] != '\n' ||
+      !read_hex(text.substr(5, 8), head.number) || !read_hex(text.substr(14, 8), head.size))
+    return std::nullopt;
+  return head;
+}
+
 std::string printable(std::string_view text) {
   std::string out(text.substr(0, told_bytes_max));
   std::replace_if(
@@ -111,16 +119,16 @@ struct Link::State : std::enable_shared_from_this<State> {
   }
   void take_head() {
     const std::string_view text = as_text(Bytes(head));
-    uint32_t size = 0;
-    kind = text.substr(0, 4);
-    if (std::find(std::begin(frame_kinds), std::end(frame_kinds), kind) == std::end(frame_kinds) ||
-        text[4] != ' ' || text[13] != ' ' || text[22] != '\n' ||
-        !read_hex(text.substr(5, 8), number) || !read_hex(text.substr(14, 8), size) ||
-        size > frame_bytes_max)
+    const std::optional<FrameHead> parsed = parse_frame_head(text);
+    if (!parsed || std::ranges::find(frame_kinds, parsed->kind) == std::end(frame_kinds) ||
+        parsed->size > frame_bytes_max)
       return close(
           Error(Code::invalid, fmt::format("the other end is no sp-replicate: it says '{}' (does a "
                                            "login shell print something?)",
                                            printable(text))));
+    kind = parsed->kind;
+    number = parsed->number;
+    const uint32_t size = parsed->size;
     if (size == 0) return take_frame();
     payload = Buffer::allocate(size);
     filled = 0;
@@ -131,6 +139,7 @@ struct Link::State : std::enable_shared_from_this<State> {
     if (closed) return;
     reading = false;
     if (kind == "data" || kind == "over") {
+      busy();  // on a slow line the sender has long written all, and hears nothing else
       take_data();
     } else if (const auto out = outgoing.find(number); kind == "stop" && out != outgoing.end()) {
       out->second.stopped = true;
@@ -197,6 +206,12 @@ struct Link::State : std::enable_shared_from_this<State> {
     unwritten.append(frame_head(what, stream, first.size() + second.size()));
     unwritten.append(as_text(first)).append(as_text(second));
     if (!std::exchange(writing, true)) host.reactor.post(kept([this] { write_all(); }));
+  }
+  void busy() {
+    const io::Instant now = host.clock.now();
+    if (now - busy_at < busy_interval) return;
+    busy_at = now;
+    put("busy", 0);
   }
   void write_all() {
     being_written.clear();
@@ -388,12 +403,7 @@ std::unique_ptr<replicate::ByteSink> Link::sink(uint32_t number) {
   return std::make_unique<Sink>(state_, number);
 }
 
-void Link::busy() {
-  const io::Instant now = state_->host.clock.now();
-  if (now - state_->busy_at < busy_interval) return;
-  state_->busy_at = now;
-  state_->put("busy", 0);
-}
+void Link::busy() { state_->busy(); }
 
 void Link::close(const Error& why) { state_->close(why); }
 bool Link::is_closed() const { return state_->closed.has_value(); }

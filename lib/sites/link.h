@@ -6,6 +6,7 @@
 #pragma once
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "api/value.h"
@@ -24,6 +25,11 @@ struct Pipes {
 };
 
 std::string frame_head(std::string_view kind, uint32_t number, size_t size);
+struct FrameHead {
+  std::string_view kind;  // in `text`
+  uint32_t number = 0, size = 0;
+};
+std::optional<FrameHead> parse_frame_head(std::string_view text);  // of frame_head_bytes
 // What a peer says, fit for a terminal and a log.
 std::string printable(std::string_view text);
 

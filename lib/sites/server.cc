@@ -13,11 +13,13 @@ constexpr auto site_interval = std::chrono::seconds(30);
 constexpr auto wind_up_max = std::chrono::seconds(20), hello_patience = std::chrono::seconds(60);
 }  // namespace
 
-Server::Server(Home& home, std::string site, Pipes pipes, Done done)
+Server::Server(Home& home, std::string site, Pipes pipes, Done done, std::string ticket)
     : home_(home),
       site_{.name = std::move(site)},
       done_(std::move(done)),
-      link_(home.host(), std::move(pipes),
+      ticket_(std::move(ticket)),
+      lanes_(home.host(), std::move(pipes)),
+      link_(home.host(), lanes_.session(),
             {.asked =
                  [this](uint32_t number, const api::Value& json) {
                    asked({number, json});
@@ -75,6 +77,8 @@ Status Server::hello(const Question& question) {
                  fmt::format("the cluster that answers is {}, not {}: if it was made anew, change "
                              "'id' in its section",
                              home_.id(), care::in_quotes(question.text("to"))));
+  if (!question.json["lanes"].boolean_or_false()) ticket_.clear();
+  if (!ticket_.empty()) lanes_.number_input();
   const auto asked = std::make_shared<Question>(question);
   home_.read_site(site_.name, life_.guard([this, asked](Result<api::Site> site) {
     if (!site.ok()) return reply(asked->number, site.error());
@@ -107,7 +111,10 @@ void Server::welcome(const Question& question, const care::Config& config) {
   for (const auto& [name, policy] : config.policies)
     if (api::accepts(site_.accept, name)) policies.emplace(name, kept_there(policy));
   put_pairs(json.end_array(), "policies", policies);
-  reply(question.number, json.end_object().take());
+  if (!ticket_.empty()) json.put("ticket", ticket_);
+  const std::string answer = json.end_object().take();
+  if (!ticket_.empty()) lanes_.number_output(frame_head_bytes + answer.size());
+  reply(question.number, answer);
 }
 
 Status Server::terms(const Question& question) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sites/arrival.h"
-#include "sites/link.h"
+#include "sites/lanes.h"
 #include "sites/quota.h"
 
 namespace sp::sites {
@@ -18,7 +18,9 @@ constexpr int64_t site_protocol = 1;
 
 class Server {
  public:
-  Server(Home& home, std::string site, Pipes pipes, Done done);
+  // `ticket`: by which further connections of the caller find add_lane(); empty: they cannot.
+  Server(Home& home, std::string site, Pipes pipes, Done done, std::string ticket = "");
+  void add_lane(Pipes pipes) { lanes_.admit(std::move(pipes)); }
 
  private:
   struct Question {
@@ -61,6 +63,8 @@ class Server {
   Home& home_;
   api::Site site_;
   Done done_;
+  std::string ticket_;
+  Lanes lanes_;
   Link link_;
   Quota quota_;
   bool greeted_ = false, welcomed_ = false;

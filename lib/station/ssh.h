@@ -11,9 +11,17 @@ class RealHost;
 
 namespace sp::station {
 
-// Starts the program for the `way`-th address. It ends with the pipes; its errors go to ours.
+struct Dialing {
+  size_t way = 0;      // which of the site's addresses
+  std::string ticket;  // of the session that this is a further lane of; empty: a new session
+  // Gets what ssh has logged, when the pipes go before the site has said anything.
+  std::function<void(std::string)> refused;
+};
+// Starts the program. It ends with the pipes.
 Result<sites::Pipes> dial(io::RealHost& real, const cli::Config& config, const api::Site& site,
-                          size_t way);
+                          const Dialing& dialing);
+// What to tell of a host that has answered, but is not trusted or does not trust us. Else empty.
+std::string explain_refusal(std::string_view complaints, const std::string& site);
 // "TYPE BASE64" of replicate.key beside sp.toml, which is made unless it is there.
 Result<std::string> own_public_key(const cli::Config& config);
 // Of sshd on this host. Without `file` the usual one, or empty when that cannot be read.

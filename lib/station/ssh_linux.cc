@@ -14,6 +14,7 @@
 #include "cli/text_file.h"
 #include "io/real_host.h"
 #include "replicate/fd_stream_linux.h"
+#include "station/door.h"
 
 namespace sp::station {
 
@@ -23,6 +24,7 @@ using replicate::OwnFd;
 
 constexpr char host_alias[] = "sp-site";
 constexpr int end_patience_ms = 25'000;  // longer than a Server takes to wind up
+constexpr size_t log_bytes_max = 16u << 10;
 
 std::string whole_path(const std::string& path) {
   std::error_code ignored;
@@ -51,20 +53,30 @@ Result<pid_t> spawn(std::vector<std::string> words, int in, int out) {
   return Error(Code::failed, fmt::format("cannot run {}: {}", words[0], std::strerror(fault)));
 }
 
+// Files without names, so nothing is left behind.
+struct SshFiles {
+  OwnFd known_hosts{memfd_create("known_hosts", MFD_CLOEXEC)};
+  OwnFd log{memfd_create("ssh_log", MFD_CLOEXEC)};
+};
+
 // What a child says. One that has said anything has time to end by itself: the other site notes how
 // far it has come.
 class ChildSource final : public replicate::ByteSource {
  public:
-  ChildSource(std::unique_ptr<ByteSource> pipe, pid_t child, OwnFd known_hosts)
-      : pipe_(std::move(pipe)), child_(child), known_hosts_(std::move(known_hosts)) {}
+  ChildSource(std::unique_ptr<ByteSource> pipe, pid_t child, SshFiles files,
+              std::function<void(std::string)> refused)
+      : pipe_(std::move(pipe)),
+        child_(child),
+        files_(std::move(files)),
+        refused_(std::move(refused)) {}
   ~ChildSource() override {
     pipe_.reset();
-    for (int waited_ms = 0; has_spoken_ && waited_ms < end_patience_ms; waited_ms += 2) {
-      if (waitpid(child_, nullptr, WNOHANG) != 0) return;
-      usleep(2000);
-    }
-    kill(child_, SIGKILL);
-    waitpid(child_, nullptr, 0);
+    end_child();
+    std::string log(log_bytes_max, '\0');
+    log.resize(static_cast<size_t>(
+        std::max<ssize_t>(pread(files_.log.number(), log.data(), log.size(), 0), 0)));
+    std::fputs(log.c_str(), stderr);
+    if (!has_spoken_ && refused_) refused_(std::move(log));
   }
   void read(MutableBytes into, Callback<void(Result<size_t>)> done) override {
     done_ = std::move(done);
@@ -75,17 +87,27 @@ class ChildSource final : public replicate::ByteSource {
   }
 
  private:
+  void end_child() const {
+    for (int waited_ms = 0; has_spoken_ && waited_ms < end_patience_ms; waited_ms += 2) {
+      if (waitpid(child_, nullptr, WNOHANG) != 0) return;
+      usleep(2000);
+    }
+    kill(child_, SIGKILL);
+    waitpid(child_, nullptr, 0);
+  }
+
   std::unique_ptr<ByteSource> pipe_;
   pid_t child_;
-  OwnFd known_hosts_;
+  SshFiles files_;
+  std::function<void(std::string)> refused_;
   Callback<void(Result<size_t>)> done_;
   bool has_spoken_ = false;
 };
 
-// `known_hosts` gets the site's host keys: a file without a name, so nothing is left behind.
 Result<std::vector<std::string>> ssh_command(const cli::Config& config, const api::Site& site,
-                                             size_t way, int known_hosts) {
-  SP_TRY(const api::SshAddress address, api::parse_ssh_address(site.addresses.at(way)));
+                                             const Dialing& dialing, const SshFiles& files) {
+  const int known_hosts = files.known_hosts.number();
+  SP_TRY(const api::SshAddress address, api::parse_ssh_address(site.addresses.at(dialing.way)));
   const std::string key = key_path(config);
   if (access(key.c_str(), R_OK) != 0)
     return Error(
@@ -104,8 +126,11 @@ Result<std::vector<std::string>> ssh_command(const cli::Config& config, const ap
     words.push_back(fmt::format("-o{}", option));
   words.push_back(fmt::format("-oHostKeyAlias={}", host_alias));
   words.push_back(fmt::format("-oUserKnownHostsFile=/proc/{}/fd/{}", getpid(), known_hosts));
-  // The command is the one that the other site forces.
-  words.insert(words.end(), {"-l", address.user, "-p", address.port, "--", address.host, "false"});
+  words.push_back(fmt::format("-E/proc/{}/fd/{}", getpid(), files.log.number()));
+  // The other site forces its own command, which looks at this one.
+  const std::string command =
+      dialing.ticket.empty() ? "false" : std::string(lane_command) + dialing.ticket;
+  words.insert(words.end(), {"-l", address.user, "-p", address.port, "--", address.host, command});
   return words;
 }
 
@@ -117,12 +142,12 @@ std::string first_two_words(const std::string& text) {
 }  // namespace
 
 Result<sites::Pipes> dial(io::RealHost& real, const cli::Config& config, const api::Site& site,
-                          size_t way) {
-  OwnFd known_hosts(memfd_create("known_hosts", MFD_CLOEXEC));
+                          const Dialing& dialing) {
+  SshFiles files;
   // A name, not a command: who may write to the store must not get to run what he likes.
   std::vector<std::string> words = {beside_config(config, "via/" + site.via), site.name};
   if (site.via.empty()) {
-    SP_TRY(words, ssh_command(config, site, way, known_hosts.number()));
+    SP_TRY(words, ssh_command(config, site, dialing, files));
   }
   int to[2] = {-1, -1}, from[2] = {-1, -1};
   const bool made = pipe2(to, O_CLOEXEC) == 0 && pipe2(from, O_CLOEXEC) == 0;
@@ -130,9 +155,29 @@ Result<sites::Pipes> dial(io::RealHost& real, const cli::Config& config, const a
   if (!made) return Error(Code::io, fmt::format("make a pipe: {}", std::strerror(errno)));
   SP_TRY(const pid_t child, spawn(std::move(words), its_in.number(), its_out.number()));
   auto in = replicate::own_source(real.host(), real.watcher(), std::move(our_in), "the link");
+  auto out = replicate::own_sink(real.host(), real.watcher(), std::move(our_out), "the link");
+  if (!dialing.ticket.empty())
+    for (const int fd : {to[1], from[0]}) (void)fcntl(fd, F_SETPIPE_SZ, lane_pipe_bytes);
   return sites::Pipes{
-      std::make_unique<ChildSource>(std::move(in), child, std::move(known_hosts)),
-      replicate::own_sink(real.host(), real.watcher(), std::move(our_out), "the link")};
+      std::make_unique<ChildSource>(std::move(in), child, std::move(files), dialing.refused),
+      std::move(out)};
+}
+
+std::string explain_refusal(std::string_view complaints, const std::string& site) {
+  constexpr size_t none = std::string_view::npos;
+  if (complaints.find("Permission denied (") != none)
+    return "it does not take the key of this cluster: compare 'sp-replicate key' here with 'key' "
+           "in the section there";
+  if (complaints.find("Host key verification failed") == none) return "";
+  std::string shown;
+  if (const size_t at = complaints.find("SHA256:"); at != none)
+    shown = fmt::format(" to {}",
+                        sites::printable(complaints.substr(at, complaints.find('.', at) - at)));
+  return fmt::format(
+      "its host key has changed{0}, and is not in 'host-key' of [site:{1}]. If that host was "
+      "installed again, take the new key from 'sp-replicate key' there; otherwise another host "
+      "answers at this address",
+      shown, site);
 }
 
 Result<std::string> own_public_key(const cli::Config& config) {

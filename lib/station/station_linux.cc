@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <condition_variable>
@@ -11,10 +9,12 @@
 #include <mutex>
 #include <thread>
 
+#include "cli/claim.h"
 #include "cli/identity.h"
 #include "io/real_host.h"
 #include "replicate/fd_stream_linux.h"
 #include "sites/server.h"
+#include "station/door.h"
 #include "station/ssh.h"
 
 namespace sp::station {
@@ -134,9 +134,20 @@ Result<std::unique_ptr<sites::Caller>> Station::connect(const std::string& name,
     return Error(Code::invalid,
                  fmt::format("site {} has no 'address': it can call, and cannot be called", name));
   std::string faults;
+  bool has_refused = false;
   for (size_t way = 0; way < std::max<size_t>(site.addresses.size(), 1); ++way) {
-    SP_TRY(sites::Pipes pipes, dial(*real_, config_, site, way));
-    auto caller = std::make_unique<sites::Caller>(*home_, site, std::move(pipes));
+    const auto refusal = std::make_shared<std::string>();
+    const auto refused = [refusal, name](const std::string& log) {
+      *refusal = explain_refusal(log, name);
+    };
+    SP_TRY(sites::Pipes pipes, dial(*real_, config_, site, {.way = way, .refused = refused}));
+    // The program of an administrator is started once: it may not expect more.
+    sites::Caller::OpenLane open_lane;
+    if (site.via.empty())
+      open_lane = [this, site, way](const std::string& ticket) {
+        return dial(*real_, config_, site, {.way = way, .ticket = ticket});
+      };
+    auto caller = std::make_unique<sites::Caller>(*home_, site, std::move(pipes), open_lane);
     caller->link().set_patience(patience);
     const auto greeted = wait<Status>([&](auto done) { caller->hello(done); });
     caller->link().set_patience(sites::link_patience);
@@ -144,10 +155,14 @@ Result<std::unique_ptr<sites::Caller>> Station::connect(const std::string& name,
     const Code code = greeted.error().code();
     if (code != Code::closed && code != Code::timed_out && code != Code::unreachable)
       return Error(greeted.error()).with("site " + name);
+    caller.reset();
+    has_refused = has_refused || !refusal->empty();
     faults += fmt::format("; {}: {}", site.via.empty() ? site.addresses[way] : site.via,
-                          greeted.error().message());
+                          refusal->empty() ? greeted.error().message() : *refusal);
   }
-  return Error(Code::unreachable, fmt::format("site {} does not answer{}", name, faults));
+  return Error(Code::unreachable,
+               fmt::format("site {} {}{}", name,
+                           has_refused ? "cannot be called" : "does not answer", faults));
 }
 
 sites::Report Station::send(sites::Caller& caller, sites::RunOptions options) {
@@ -178,22 +193,18 @@ Status Station::serve(const std::string& site) {
   sites::Pipes pipes{std::move(in.source), replicate::own_sink(real_->host(), real_->watcher(),
                                                                own(STDOUT_FILENO), "the link")};
   std::optional<sites::Server> server;
-  return wait<Status>([&](auto done) { server.emplace(*home_, site, std::move(pipes), done); });
+  const Door door(*real_, site,
+                  [&server](sites::Pipes lane) { server->add_lane(std::move(lane)); });
+  return wait<Status>(
+      [&](auto done) { server.emplace(*home_, site, std::move(pipes), done, door.ticket()); });
 }
 
 bool claim_place(const cli::Config& config, const std::string& name, uint32_t count) {
-  for (uint32_t place = 0; place < count; ++place) {
-    // A name without a file: bound to by one process at a time, free when that ends.
-    const std::string path = fmt::format("sp-{:x}-{}-{}", config.cluster_id, place, name);
-    sockaddr_un address{.sun_family = AF_UNIX};
-    const size_t size = path.copy(address.sun_path + 1, sizeof address.sun_path - 1);
-    const int claim = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (::bind(claim, reinterpret_cast<const sockaddr*>(&address),
-               static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + size)) == 0)
-      return true;
-    ::close(claim);
-  }
-  return false;
+  std::vector<std::string> places;
+  places.reserve(count);
+  for (uint32_t place = 0; place < count; ++place)
+    places.push_back(fmt::format("sp-{:x}-{}-{}", config.cluster_id, place, name));
+  return cli::claim_one_of(config.key_file, places).ok();
 }
 
 }  // namespace sp::station

@@ -7,6 +7,7 @@
 #include "care/lookup.h"
 #include "care/times.h"
 #include "sites/dr_talk.h"
+#include "station/door.h"
 #include "station/station.h"
 #include "station/verbs.h"
 
@@ -144,6 +145,7 @@ Status run(cli::Remote& remote, const Values& v) {
 }
 
 Status serve(cli::Remote& remote, const Values& v) {
+  if (const auto ticket = ticket_of_lane()) return serve_lane(v.site, *ticket);
   SP_TRY(const cli::Config config, remote.config());
   if (!claim_place(config, "serve-" + v.site, sessions_of_site_max))
     return Error(Code::transient, fmt::format("site {} has {} sessions on this host: try again",

@@ -191,6 +191,11 @@ take vmid=17
 grep -q "Accepted publickey" sshd.log || fail "sshd has let nobody in"
 equal "$(newest web1)"
 (. <(examples sp-site-protocol.7 | sed "s/2gq\.b/$(id_of here)/; s/4kd\.b/$(id_of there)/; s/ sp-replicate/ there&/")) | grep '^{.*"you":"berlin"' >/dev/null || fail "no answer to hello"
+# A copy that is large enough for further connections.
+sp-volume import wide image --template demo >/dev/null
+sp-snap create wide@far --tag sp-to.rome=1 >/dev/null
+sp-replicate run >/dev/null
+equal wide@far
 # With the sender's key there is no shell; a host or a key that is not known gets nothing.
 printf '[127.0.0.1]:%d %s\n' $((port + 222)) "$(cat host_key.pub)" >known
 ssh -F /dev/null -i here/replicate.key -oIdentityAgent=none -oBatchMode=yes "-oUserKnownHostsFile=$dir/known" "ssh://$address" "touch $dir/shell" </dev/null
@@ -198,9 +203,9 @@ ssh -F /dev/null -i here/replicate.key -oIdentityAgent=none -oBatchMode=yes "-oU
 sp-replicate site show rome >rome
 sed "s|^host-key.*|host-key = $(cat here/replicate.key.pub)|" rome | sp-replicate site set rome - >/dev/null
 expect 7 sp-replicate run
-says "Host key verification failed"
+says "its host key has changed to $(ssh-keygen -lf host_key.pub | cut -d' ' -f2)"
 sp-replicate site set rome rome >/dev/null
 there sp-replicate site remove berlin --yes >/dev/null
 expect 7 sp-replicate run
-says "Permission denied"
+says "does not take the key of this cluster"
 echo "sites: all is well"
