@@ -9,13 +9,14 @@ export no_proxy='*' NO_PROXY='*'
 usage() {
   cat <<'END'
 Turn metrics, series and alarms of this server on and off.
-Usage: sp-watch enable|configure [OPTIONS] | disable | status [--json] | run PART [ARGUMENT...]
+Usage: sp-watch enable|configure [OPTIONS] | disable | status [--json] | trial | run PART [ARGUMENT...]
 
 Verbs:
   enable                      Configure, and start all, also at each boot.
   configure                   Write the configuration of alarms, and start nothing.
   disable                     Stop all. The series stay on the disk.
   status                      Say what answers.
+  trial                       Send a trial alarm, and wait until it is delivered.
   run                         Be one part: second, minute, vmalert, alertmanager, check, targets, merge.
 
 Options:
@@ -118,8 +119,8 @@ run() { # part, argument...
     minute) run_series minute "$minute" 2y "${@:2}" ;;
     vmalert)
       exec vmalert -httpListenAddr="$vmalert" -enableTCP6 -rule="$share/rules/sp.yml" -datasource.url="http://$second" \
-        -remoteWrite.url="http://$second" -notifier.url="http://$alertmanager" -rule.resendDelay=1m \
-        -datasource.queryStep=10s -loggerLevel=WARN "${@:2}"
+        -remoteWrite.url="http://$second" -remoteRead.url="http://$second" -notifier.url="http://$alertmanager" \
+        -rule.resendDelay=1m -datasource.queryStep=10s -loggerLevel=WARN "${@:2}"
       ;;
     alertmanager)
       [[ $* == *--cluster.listen-address* ]] || set -- "$@" --cluster.listen-address=
@@ -163,9 +164,12 @@ check_delivery() {
 
 # The shipped file with each @WORD@ replaced. What is put in is not looked at again.
 alertmanager_config() {
-  local line word to
+  local line word to host
+  # Mail servers refuse who greets them as localhost, or by a name without a domain.
+  host=$(hostname --fqdn 2>/dev/null || true)
+  [[ $host == *.* && $host != localhost* ]] || host=$(uname -n)
   to=$(printf '%s, ' "${mail[@]}")
-  local -A text=([MAIL_TO]=${to%, } [MAIL_FROM]=${from:-sp@$(uname -n)} [SMTP]=$smtp [SLACK_URL_FILE]=$etc/slack-url [WATCHDOG_URL]=$watchdog)
+  local -A text=([MAIL_TO]=${to%, } [MAIL_FROM]=${from:-sp@$host} [HELLO]=$host [SMTP]=$smtp [SLACK_URL_FILE]=$etc/slack-url [WATCHDOG_URL]=$watchdog)
   local -A bare=([SHARE]=$share [SMTP_TLS]=true)
   [[ ! ${smtp%:*} =~ ^(localhost|127\.[0-9.]+|\[::1\])$ ]] || bare[SMTP_TLS]=false
   echo "# Made by sp-watch(8), which replaces it when it is given a place for alarms."
@@ -233,6 +237,39 @@ status() {
   ! grep -q $'\tno$' <<<"$seen" || return 7
 }
 
+# Alertmanager's attempts by this way so far: those that were delivered, and those that failed.
+attempts() { # email|slack
+  get "http://$alertmanager/metrics" | awk -v way="{integration=\"$1\"" '
+    index($0, "alertmanager_notification_requests_total" way) == 1 { all += $NF }
+    index($0, "alertmanager_notification_requests_failed_total" way) == 1 { failed += $NF }
+    END { printf "%d %d\n", all - failed, failed }'
+}
+
+# Alertmanager only logs and counts what it cannot deliver.
+trial() {
+  local way ways now delivered failed end=$((SECONDS + 45)) silent="Alertmanager does not answer at $alertmanager: see sp-watch status"
+  local -A before
+  [ ! -e "$etc" ] || [ -x "$etc" ] || fail 8 "run it as root"
+  ways=$(delivery || true)
+  [ -n "$ways" ] || fail 3 "alarms go nowhere: name a place with sp-watch enable --mail or --slack-url-file"
+  for way in $ways; do before[$way]=$(attempts "${way/mail/email}") || fail 7 "$silent"; done
+  jq -n --arg cluster "$cluster" --arg trial "$$-$RANDOM" '[{labels: {alertname: "Trial", severity: "info", $cluster, $trial},
+    annotations: {summary: "a trial of sp-watch: alarms reach you", fix: "nothing"}, endsAt: (now + 60 | todate)}]' |
+    get -H 'Content-Type: application/json' --data-binary @- "http://$alertmanager/api/v2/alerts" >/dev/null || fail 7 "$silent"
+  for way in $ways; do
+    while :; do
+      now=$(attempts "${way/mail/email}") || fail 7 "$silent"
+      delivered=$((${now% *} - ${before[$way]% *})) failed=$((${now#* } - ${before[$way]#* }))
+      [ "$delivered" -le 0 ] || break
+      # One failure may be chance. A hook that refuses is not tried again.
+      [ "$failed" -lt 2 ] && [ "$SECONDS" -lt "$end" ] ||
+        fail 7 "the trial alarm was not delivered by $way ($failed attempts have failed): journalctl -u sp-alertmanager says why"
+      sleep 0.2
+    done
+    say "the trial alarm was delivered by $way"
+  done
+}
+
 enable() {
   [ -n "$stat_only" ] || need_all
   need_systemd
@@ -255,6 +292,7 @@ enable() {
       say "Debian's $unit.service runs too, on all addresses. sp has no use for it: systemctl disable --now $unit"
   done
   status || true
+  [ -z "$smtp$slack_file" ] || trial
 }
 
 verb='' mail=() smtp='' from='' slack_file='' slack_url='' watchdog='' forget='' stat_only='' json=''
@@ -263,6 +301,7 @@ if [ "${1:-}" = run ]; then
   run "${@:2}"
   exit
 fi
+set -- "${@%$'\r'}" # of a file with the line ends of Windows
 while [ $# -gt 0 ]; do
   [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
   case $1 in
@@ -296,5 +335,6 @@ case $verb in
   configure) need_all; read_config; configure ;;
   disable) need_systemd; systemctl disable --quiet --now "${keepers[@]}" sp-stat.service ;;
   status) need curl:curl jq:jq; read_config; status ;;
-  *) fail 2 "say enable, configure, disable, status or run. Try: sp-watch --help" ;;
+  trial) need curl:curl jq:jq; read_config; trial ;;
+  *) fail 2 "say enable, configure, disable, status, trial or run. Try: sp-watch --help" ;;
 esac

@@ -5,7 +5,7 @@ _sp_watch() { # command, word, the word before
     --slack-url-file) mapfile -t COMPREPLY < <(compgen -f -- "$2"); return ;;
     --from | --mail | --smtp | --watchdog-url) words= ;;
     run) words='alertmanager check merge minute second targets vmalert' ;;
-    "$1") [[ $2 == -* ]] || words='configure disable enable run status' ;;
+    "$1") [[ $2 == -* ]] || words='configure disable enable run status trial' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$2")
 }

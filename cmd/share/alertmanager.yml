@@ -15,6 +15,10 @@ route:
       receiver: watchdog
       group_wait: 0s
       repeat_interval: 50s
+    # Each trial of sp-watch goes at once, and by itself.
+    - matchers: ['alertname="Trial"']
+      group_by: [cluster, alertname, trial]
+      group_wait: 0s
     # They fire at once, for the sake of the inhibitions below.
     - matchers: ['alertname=~"ClusterUnseen|NoSeries"']
       group_wait: 2m
@@ -55,6 +59,7 @@ receivers:
       - to: @MAIL_TO@ # mail
         from: @MAIL_FROM@ # mail
         smarthost: @SMTP@ # mail
+        hello: @HELLO@ # mail
         require_tls: @SMTP_TLS@ # mail
         send_resolved: true # mail
         headers: # mail

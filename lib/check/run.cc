@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdio>
 
+#include "check/delivery.h"
 #include "check/judge.h"
 #include "check/outside.h"
 #include "cli/exit_code.h"
@@ -63,6 +64,17 @@ Status ask_vmalert(const std::string& address, std::chrono::milliseconds timeout
   return {};
 }
 
+Status ask_alertmanager(const Values& v, std::chrono::milliseconds timeout, Verdict& verdict) {
+  SP_CHECK(http_get(v.alertmanager, "/-/healthy", timeout));
+  SP_TRY(const std::string metrics, http_get(v.alertmanager, "/metrics", timeout));
+  // Without a baseline it is judged by the counters alone. mail_change() tells of a bad folder.
+  const std::string path = v.state + ".delivery";
+  const auto baseline = v.state.empty() ? Result(std::string()) : read_state(path);
+  const std::string next = judge_delivery(metrics, baseline.ok() ? *baseline : "", verdict);
+  if (!v.state.empty()) (void)write_state(path, next);
+  return {};
+}
+
 Verdict ask_monitor(cli::Remote& remote, const Values& v) {
   Verdict verdict;
   verdict.well = "the cluster answers";
@@ -79,7 +91,7 @@ Verdict ask_monitor(cli::Remote& remote, const Values& v) {
   }
   if (!v.alertmanager.empty()) {
     verdict.well += ", Alertmanager answers";
-    if (const auto answer = http_get(v.alertmanager, "/-/healthy", remote.timeout); !answer.ok())
+    if (const Status answer = ask_alertmanager(v, remote.timeout, verdict); !answer.ok())
       verdict.add(Level::critical, "Alertmanager",
                   "no alarm is delivered: Alertmanager: " + answer.error().message());
   }

@@ -32,7 +32,8 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
     run watch $line
     assert_failure 2
   done
-  [ ! -e watch ] && [ ! -e asked ]
+  [ ! -e watch ]
+  [ ! -e asked ]
 }
 
 @test "addresses stay text, and TLS is demanded beyond loopback" {
@@ -42,6 +43,7 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   assert_line --partial "to: 'o''neil&co#1@example.org, x@SMTP'"
   assert_line --partial "from: '*!@example.org'"
   assert_line --partial "require_tls: true"
+  assert_line --partial "hello: '$(uname -n | cut -d. -f1)"
   refute_output --partial slack_configs
   watch configure --mail a@b --smtp 127.0.0.1.example.org:25
   grep -q 'require_tls: true' watch/alertmanager.yml
@@ -84,7 +86,8 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   run env PATH="$PWD/few:$PWD/bin" "$SP_SOURCE/cmd/sp-watch.sh" enable
   assert_failure 3
   assert_output --partial "apt-get install --no-install-recommends victoria-metrics prometheus-alertmanager"
-  [ ! -e watch ] && [ ! -e asked ]
+  [ ! -e watch ]
+  [ ! -e asked ]
 }
 
 @test "disable names only units that are shipped" {

@@ -37,6 +37,15 @@ wait_for "gives 'count(sp_cluster_disk_up{node=\"2\",disk=\"201\"} == 1)' 1"
 watch run merge
 if curl -fs -m 10 "$second/api/v1/admin/tsdb/delete_series" -d 'match[]=up'; then fail "anybody may delete series"; fi
 
+# Mail that is delivered, and mail that nobody takes.
+monitor() { watch run check --state "$dir/monitor" >"$dir/verdict"; }
+watch trial
+grep -rq 'a trial of sp-watch' "$dir/cluster/mail/new" || fail "the trial is not in the mailbox"
+wait_for monitor
+kill "$(cat "$dir/cluster/run/watch-mailbox.pid")"
+if watch trial; then fail "a trial is delivered without a mail server"; fi
+if monitor || ! grep -q 'not delivered by mail' "$dir/verdict"; then fail "lost mail is not noticed: $(cat "$dir/verdict")"; fi
+
 cluster kill 3
 if watch status >"$dir/status" 2>&1 || ! grep -qE '^stat-3 .* no$' "$dir/status"; then fail "a dead node answers: $(cat "$dir/status")"; fi
 cluster down

@@ -2,7 +2,11 @@
 
 #include <doctest/doctest.h>
 
+#include <fmt/format.h>
+
 #include <algorithm>
+
+#include "check/delivery.h"
 
 using namespace sp;
 using namespace sp::check;
@@ -118,4 +122,31 @@ TEST_CASE("thousands of long findings make a short output of whole characters") 
   CHECK(std::ranges::count(text, '\n') == 52);
   CHECK(std::ranges::count(text, '\xc3') == std::ranges::count(text, '\xbc'));
   CHECK(text.ends_with("and 5950 more\n"));
+}
+
+TEST_CASE("failed deliveries are critical until one succeeds, or Alertmanager restarts") {
+  std::string baseline;
+  const auto level_after = [&baseline](int messages, int tries, int failed, int started = 1) {
+    Verdict verdict;
+    baseline = judge_delivery(
+        fmt::format("alertmanager_notifications_total{{integration=\"email\"}} {}\n"
+                    "alertmanager_notification_requests_total{{integration=\"email\"}} {}\n"
+                    "alertmanager_notification_requests_failed_total{{integration=\"email\"}} {}\n"
+                    "process_start_time_seconds 1.79000000{}e+09\n",
+                    messages, tries, failed, started),
+        baseline, verdict);
+    return verdict.level();
+  };
+  CHECK(level_after(0, 0, 0) == Level::ok);
+  CHECK(level_after(1, 4, 4) == Level::critical);
+  CHECK(level_after(1, 4, 4) == Level::critical);
+  CHECK(level_after(1, 6, 5) == Level::ok);
+  CHECK(level_after(1, 6, 5) == Level::ok);
+  CHECK(level_after(2, 7, 6) == Level::critical);
+  SUBCASE("a restart") { CHECK(level_after(1, 1, 1, 2) == Level::critical); }
+  SUBCASE("a restart without failures") { CHECK(level_after(0, 0, 0, 2) == Level::ok); }
+  SUBCASE("without a baseline") {
+    baseline.clear();
+    CHECK(level_after(2, 7, 6) == Level::warning);
+  }
 }
