@@ -2,6 +2,8 @@
 // this node's services and the other beacons, and hands out map and leases. One runs on every node.
 //   sp-beacon [--node N] [--config PATH] [--bootstrap]
 // Exit codes: 0 ended by a signal; 5 --bootstrap where there is a cluster already; others: sp(7).
+#include <sys/stat.h>
+
 #include "beacon/beacon.h"
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
@@ -36,6 +38,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.log_path = node.state_dir + "/beacon.log";
   options.snapshot_path = node.state_dir + "/beacon.snapshot";
   options.state_path = node.state_dir + "/state.db";
+  // It has all names and tags. SQLite gives its other files the mode of the first one.
+  umask(S_IRWXG | S_IRWXO);
+  for (const char* ending : {"", "-wal", "-shm"})
+    (void)chmod((options.state_path + ending).c_str(), S_IRUSR | S_IWUSR);
   options.bootstrap = bootstrap;
   SP_TRY(auto service,
          beacon::Beacon::start(daemon.host(), std::move(options),

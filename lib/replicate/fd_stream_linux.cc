@@ -279,7 +279,7 @@ Result<std::unique_ptr<ByteSink>> open_sink(io::Host& host, io::FdWatcher& watch
   // A device that is mounted, or held by another, is never written to: open(2), O_EXCL.
   if (replace && stat(path.c_str(), &status) == 0 && S_ISBLK(status.st_mode))
     flags = O_WRONLY | O_EXCL | O_CLOEXEC;
-  OwnFd fd(standard ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3) : ::open(path.c_str(), flags, 0666));
+  OwnFd fd(standard ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3) : ::open(path.c_str(), flags, 0600));
   if (fd.number() < 0 && errno == EBUSY)
     return Error(Code::refused, name + " is in use: it is mounted, or another process holds it");
   if (fd.number() < 0 || fstat(fd.number(), &status) != 0) return os_error("open " + name);
