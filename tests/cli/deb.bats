@@ -39,6 +39,14 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
   shellcheck -S warning sp*/DEBIAN/p*
 }
 
+@test "needrestart is told to leave each service of the packages alone, and no other" {
+  grep -qx /etc/needrestart/conf.d/sp.conf sp/DEBIAN/conffiles
+  run perl -e 'do "./sp/etc/needrestart/conf.d/sp.conf"; my $rules = $nrconf{override_rc};
+    for my $unit (@ARGV) { $unit =~ s,.*/,,; print "$unit\n" unless grep { $unit =~ $_ && !$rules->{$_} } keys %$rules }' \
+    sp*/lib/systemd/system/*.service ssh.service
+  assert_output ssh.service
+}
+
 @test "sp-setup refuses a wrong line before it asks any server" {
   for line in "" berlin "127.0.0.1,/dev/a 127.0.0.2,/dev/a" "berlin 127.0.0.1" "berlin localhost,/dev/a" "berlin 127.0.0.1,a" 'berlin 127.0.0.1,/a;b' "-x"; do
     # shellcheck disable=SC2086

@@ -15,6 +15,10 @@ done
 install -D -m 644 cmd/systemd/90-storpool.rules "$root/lib/udev/rules.d/90-storpool.rules"
 install -D -m 644 cmd/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
 install -D -m 644 cmd/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
+# needrestart reads only /etc, which an installation into another prefix leaves as it is.
+if [ -n "${DESTDIR:-}" ] || [[ $root == /usr || $root == /usr/local ]]; then
+  install -D -m 644 packaging/needrestart.conf "${DESTDIR:-}/etc/needrestart/conf.d/sp.conf"
+fi
 # One folder for all units whose name begins so: systemd.unit(5).
 install -D -m 644 cmd/systemd/devices.conf "$root/lib/systemd/system/dev-storpool-.device.d/40-storpool.conf"
 install -D -m 644 cmd/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-block-fuse-.mount.d/50-storpool.conf"
