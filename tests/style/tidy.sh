@@ -48,7 +48,7 @@ only_in() { # header pattern, path pattern
 only_in 'liburing' '^lib/io/.*uring|^lib/attach/ublk'
 only_in 'sqlite3' '^lib/state/'
 only_in 'openssl' '^lib/wire/.*\.cc'
-only_in 'httplib' '^lib/api/.*\.cc|^lib/usage/form_post\.cc|^lib/stats/http_linux\.cc'
+only_in 'httplib' '^lib/api/(.*\.cc|http_front\.h)|^lib/usage/form_post\.cc|^lib/stats/http_linux\.cc'
 only_in 'nlohmann' '^lib/(api|cli)/'
 only_in 'CLI/' '^lib/cli/.*\.cc'
 only_in 'toml' '^lib/cli/.*\.cc'
@@ -155,6 +155,9 @@ while read -r difference; do fault "lib/io/buggify.def: $difference"; done < <(n
 while read -r script; do
   shellcheck -S warning "$script" >/dev/null || fault "$script: shellcheck -S warning $script"
 done < <(sources '*.sh' '.ci/run')
+while read -r place; do
+  fault "$place: set -e ignores a failure of '! A', and of A in 'A && B': add '|| fail ...', or write two commands"
+done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs awk -f tests/style/idle_checks.awk)
 
 # --- headers compile on their own: those that no source of the same name includes before anything else --------
 if [ "$faults" -eq 0 ]; then

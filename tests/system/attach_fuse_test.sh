@@ -45,13 +45,13 @@ wipefs -qa "$node"; detach
 # The image of a disk, as all are.
 printf 'size=100M\n' | sfdisk -q "$image"
 start 256M
-[ "$(blockdev --getsize64 "$node")" = $((256 << 20)) ] && [ "$(blockdev --getss "$node")" = 512 ]
+[ "$(blockdev --getsize64 "$node")" = $((256 << 20)) ] && [ "$(blockdev --getss "$node")" = 512 ] || fail "the device has another size, or other sectors"
 [ "$(partition)" = 2048 ] || fail "the partition of an image is not found"
 mkdir "$work/mnt"; timeout 60 mkfs.ext4 -q -b 1024 "${node}p1"; mount "${node}p1" "$work/mnt"
 kill -TERM $daemon; wait_for 'grep -q "^detached.*in use: mounted on $work/mnt" "$work/out.log"'
 umount "$work/mnt"; wipefs -qaf "$node"
 [ "$(cat "/sys/block/${node#/dev/}/loop/dio")" = 1 ]
-[ "$(readlink "$work/run/by-name/vol")" = "$node" ] && [ "$(readlink "$work/run/by-id/7")" = "$node" ]
+[ "$(readlink "$work/run/by-name/vol")" = "$node" ] && [ "$(readlink "$work/run/by-id/7")" = "$node" ] || fail "a link does not lead to the device"
 kill -USR1 $daemon; wait_for 'grep -q "^resized ok" "$work/out.log"'
 [ "$(blockdev --getsize64 "$node")" = $((512 << 20)) ]
 

@@ -9,7 +9,7 @@ count=${1:-6}
 leave() {
   [ -z "${writer:-}" ] || kill "$writer" 2>/dev/null
   wait
-  for mount in "$dir/books" "$dir/copy"; do mountpoint -q "$mount" && umount -l "$mount"; done
+  for mount in "$dir/books" "$dir/copy"; do ! mountpoint -q "$mount" || umount -l "$mount"; done
 }
 
 [ "$(id -u)" -eq 0 ] || fail "needs root, for block devices"

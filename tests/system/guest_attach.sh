@@ -53,7 +53,7 @@ for way in ${WAYS:-ublk nbd fuse}; do
   exec 9<&-; detach
   printf 'label: gpt\nsize=10M\n' | sfdisk -q "$work/image"
   start
-  [ "$(blockdev --getsize64 "$node")" = $((64 << 20)) ] && [ "$(blockdev --getss "$node")" = 512 ]
+  [ "$(blockdev --getsize64 "$node")" = $((64 << 20)) ] && [ "$(blockdev --getss "$node")" = 512 ] || fail "the device has another size, or other sectors"
   [ "$(cat "/sys/block/${node#/dev/}/${node#/dev/}p1/start")" = 2048 ] || fail "$way: the partition of an image is not found"
   wipefs -qaf "$node"
   # Of another cluster, with a volume of the same number: it gets a device of its own.

@@ -28,7 +28,8 @@ load() { # folder
   trap 'exit 0' TERM
   while :; do
     i=$((i + 1))
-    head -c 100000 /dev/urandom >"$folder/$stage.$i" && (cd "$folder" && sha256sum "$stage.$i") >>"$list"
+    head -c 100000 /dev/urandom >"$folder/$stage.$i"
+    (cd "$folder" && sha256sum "$stage.$i") >>"$list"
     sleep 0.05
   done
 }

@@ -57,7 +57,9 @@ refused 5 "in use" sp-state rebuild --from "$c/state1" --plan "$dir/plan"
 
 # The state of node 2 is gone, that of node 3 cannot be reached.
 end_all KILL
-rm -rf "$c/state2" "$dir/old3" && mv "$c/state3" "$dir/old3" && mkdir "$c/state2" "$c/state3"
+rm -rf "$c/state2" "$dir/old3"
+mv "$c/state3" "$dir/old3"
+mkdir "$c/state2" "$c/state3"
 sp-state rebuild --from "$c/state1" --from "$c/disks/101" --plan "$dir/plan" >"$dir/rebuild.log"
 grep -q "^voter *node 1" "$dir/rebuild.log" || fail "who votes? $(cat "$dir/rebuild.log")"
 refused 5 "this is node 2" sp-state apply "$dir/plan" --yes --node 2
@@ -69,14 +71,16 @@ same "after the loss of two beacons"
 # Node 3 comes back with what it had.
 kill "$(cat "$c/run/beacon3.pid")"
 wait_for "! kill -0 $(cat "$c/run/beacon3.pid") 2>/dev/null"
-rm -rf "$c/state3" && mv "$dir/old3" "$c/state3"
+rm -rf "$c/state3"
+mv "$dir/old3" "$c/state3"
 timeout 60 sp-beacon --node 3 >>"$c/log/beacon3.log" 2>&1 && fail "a beacon of the old life ended well" || code=$?
 [ "$code" -eq 5 ] && grep -q "beacon.log of incarnation 1; move that file away" "$c/log/beacon3.log" || fail "the old beacon ended with $code"
 rm "$c/state3/beacon.log"
 
 # No beacon has a state any more.
 end_all KILL
-rm -rf "$c"/state[123] && mkdir "$c"/state{1,2,3}
+rm -rf "$c"/state[123]
+mkdir "$c"/state{1,2,3}
 sp-state save --from "$c/disks/201" --from "$c/disks/301" "$dir/others"
 sp-state rebuild --from "$c/disks/101" --from "$dir/others" --plan "$dir/plan" --overwrite >/dev/null
 sp-state apply "$dir/plan" --yes >/dev/null
@@ -87,7 +91,8 @@ sp-volume show young >/dev/null
 
 # Only a disk of node 3 is left.
 end_all TERM
-mkdir "$dir/left" && mv "$c/disks/301" "$dir/left/bay1"
+mkdir "$dir/left"
+mv "$c/disks/301" "$dir/left/bay1"
 rm -rf "$c/sp.toml" "$c/key" "$c/token" "$c/disks" "$c"/state[123]
 export SP_NODE=3
 [ "$(sp-disk-scan "$dir/left" --format=tsv --no-header | cut -f2,5,10)" = "$(printf '301\t3\tyes')" ] || fail "scan: $(sp-disk-scan "$dir/left")"

@@ -144,7 +144,7 @@ expect 2 sp-volume import empty --template demo </dev/null
 [ -z "$(sp-volume list --format=tsv --no-header | grep importing)" ] || fail "an import left something behind"
 # Single blocks of zeros within a write are stored; what they take is given back, and nothing else.
 sp-volume create mixed --size 16M --template demo >/dev/null
-for _ in $(seq 64); do head -c 4096 /dev/zero && head -c 12288 /dev/urandom; done >"$dir/mixed"
+for _ in $(seq 64); do head -c 4096 /dev/zero; head -c 12288 /dev/urandom; done >"$dir/mixed"
 io mixed "write -s $dir/mixed 4M 1M"
 sp-snap create mixed@before >/dev/null
 sp-volume sparsify mixed | grep -q '256 KiB of zeros' || fail "not all zeros were found"
