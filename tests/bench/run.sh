@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# make bench: what the data path costs, beside the floors of the same run. Prints a page in Markdown, tests/bench/RESULTS.md when KEEP=1.
+# make bench: what the data path costs, beside the floors of the same run. Prints a page in Markdown, and with KEEP=1
+# writes it to tests/bench/RESULTS.md, where sections that this run does not make stay.
 #
 # Three servers, three copies, one disk each, on loopback: disks in memory, on tmpfs through io_uring, and in files of DISK_DIR (default: TMPDIR). The
 # volume and all places of the disks are written first. The floor of a row is the skeleton (the same processes, connections and bytes, and nothing else).
@@ -20,7 +21,7 @@ ninja -C "$build" --quiet io_bench erasure_bench store_bench write_bench index_b
 # Before the long rest, so that a package that is missing shows at once.
 peers=
 [ -z "${PEER:-}${VITASTOR:-}" ] || peers=$(KEEP='' "$root/tests/bench/peers.sh")
-if [ -n "${KEEP:-}" ]; then exec > >(tee "$root/tests/bench/RESULTS.md"); fi
+if [ -n "${KEEP:-}" ]; then exec 3>&1 > >(tee "$work/page"); copier=$!; fi
 
 skeleton() { # read|write, depth, block: CPU us of servers, of the client; median us; ops/s
   skeleton_bench "$1" "$2" "$3" "$seconds" | awk -F'\t' '{ print $8, $7, $5, $4 }'
@@ -121,14 +122,14 @@ many() { # count
 cat <<END
 # Benchmarks
 
-\`make bench KEEP=1\` makes this page: one run on one machine, at commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown).
+\`make bench\` makes these figures: one run on one machine, at commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown).
 $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), Linux $(uname -r), $(awk '/MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo) of memory.
 Compare only figures of one run: the speed of such a machine changes by the hour.
 
 END
 if [ -n "$peers" ]; then
   printf '%s\n\n' "$peers"
-else
+elif [ -z "${KEEP:-}" ]; then
   section "Beside other block storage" "This run had no peer. \`make bench VITASTOR=FOLDER\` and \`PEER=\"ceph nbdkit tgt\"\` name some."
 fi
 mkdir -p "$work/tmpfs" && dir=$work/tmpfs
@@ -218,4 +219,12 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Ways to attach" "\`attach_bench.sh\`: fio on the device or socket, \`sp-bench\` for the client library."
   SECONDS_EACH=$seconds "$root/tests/bench/attach_bench.sh"
+fi
+
+# Only a run that has come to its end changes the page.
+if [ -n "${KEEP:-}" ]; then
+  exec >&3
+  wait "$copier"
+  awk -f "$root/tests/bench/kept_sections.awk" "$work/page" "$root/tests/bench/RESULTS.md" >"$work/whole"
+  cp "$work/whole" "$root/tests/bench/RESULTS.md"
 fi
