@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
+#include <set>
 
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
@@ -22,6 +24,17 @@ std::string numbers(const std::vector<VolumeId>& layers) {
   std::string text;
   for (const VolumeId layer : layers) text += (text.empty() ? "" : ",") + std::to_string(layer);
   return text;
+}
+
+// A folder like /dev/disk/by-id has several links to each device.
+std::vector<std::string> each_disk_once(std::vector<std::string> paths) {
+  std::set<std::filesystem::path> seen;
+  std::erase_if(paths, [&seen](const std::string& path) {
+    std::error_code error;
+    const std::filesystem::path real = std::filesystem::canonical(path, error);
+    return !error && !seen.insert(real).second;
+  });
+  return paths;
 }
 
 struct ReadRun {
@@ -43,11 +56,11 @@ Status DiskReadValues::check() {
     return Error(Code::invalid, "--list takes no option but --deleted, and those of tables");
   if (!map.empty() && !request.skip_damaged)
     return Error(Code::invalid, "--map is for --skip-damaged");
-  request.disks = words;
+  request.disks = each_disk_once(words);
   if (list) return {};
   if (words.size() < 2) return Error(Code::invalid, "a name and at least one disk are needed");
   request.name = words.front();
-  request.disks.erase(request.disks.begin());
+  request.disks = each_disk_once({words.begin() + 1, words.end()});
   return {};
 }
 

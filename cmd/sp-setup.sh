@@ -23,6 +23,9 @@ fail() { say "$2"; exit "$1"; }
 
 direct='' dry_run='' format=table words=()
 for word in "$@"; do
+  # A list of servers may come from a file of Windows, with its byte order mark and line ends.
+  [ "$word" != $'\r' ] || continue
+  word=${word//$'\r'/} word=${word#$'\xef\xbb\xbf'}
   case $word in
     -h | --help) usage; exit 0 ;;
     --version) exec sp-status --version ;;
@@ -121,6 +124,16 @@ disk_paths() { # path, parts
     esac
   done
 }
+# Two paths of one drive would pass all checks, and fail only when the first one is formatted.
+refuse_twins() { # node
+  local path real
+  local -A first=()
+  for path in ${drives[$1]}; do
+    real=$(on "$1" realpath -m "$path" </dev/null) || fail 7 "${address[$1]} does not answer"
+    [ -z "${first[$real]:-}" ] || fail 2 "${name[$1]}: ${first[$real]} and $path are the same drive: name it once"
+    first[$real]=$path
+  done
+}
 # Makes drives[node] a list of "PATH,PARTS", and disks[node] the paths for sp.toml. A path that sp.toml has already stays as it is.
 plan_disks() { # node
   local path drive note named planned=() paths=() disk
@@ -162,8 +175,15 @@ each_disk() { # function, node
 }
 is_made() { on "$1" sp-disk-scan --format=tsv --no-header "$3" 2>/dev/null </dev/null | awk -F'\t' -v disk="$2" -v id="$id" '$2 == disk && $3 == id { ours = 1 } END { exit !ours }'; }
 check_disk() {
-  [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --cluster "$id" --id "$2" --dry-run "${@:3}" >/dev/null </dev/null ||
-    fail $? "${name[$1]}: $3 is left as it is, and nothing was changed. If it holds something that may be lost, run wipefs --all on it"
+  local code=0
+  [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --cluster "$id" --id "$2" --dry-run "${@:3}" >/dev/null </dev/null || code=$?
+  case $code in
+    0) ;;
+    3) fail 3 "${name[$1]} has no drive $3, and nothing was changed. 'sp-disk-init --list' there shows its drives" ;;
+    5) fail 5 "${name[$1]}: $3 is left as it is, and nothing was changed. First make sure with 'sp-disk-init --list' there that it is the drive you mean. Only if nothing uses it and all on it may be lost, empty it with wipefs(8)" ;;
+    255) fail 7 "${address[$1]} does not answer" ;;
+    *) fail "$code" "${name[$1]}: $3 cannot become a disk, and nothing was changed" ;;
+  esac
 }
 make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "${@:3}" >/dev/null </dev/null; }
 
@@ -171,6 +191,11 @@ for ((node = 1; node <= nodes; node++)); do
   name[node]=$(on "$node" uname -n </dev/null) || fail 7 "cannot log in to ${address[node]} as root with ssh"
   [[ ${name[node]} =~ $plain ]] || fail 2 "${address[node]} has a host name that no node can have: set one with hostnamectl"
   on "$node" sp-beacon --version >/dev/null </dev/null || fail 3 "${name[node]}: install the package sp there first"
+  for ((other = 1; other < node; other++)); do
+    [ "${name[other]}" != "${name[node]}" ] ||
+      fail 2 "${address[other]} and ${address[node]} are both called ${name[node]}: name a server once, and give each a host name of its own"
+  done
+  refuse_twins "$node"
   plan_disks "$node"
 done
 

@@ -5,6 +5,7 @@
 #include "api/calls.h"
 #include "api/fields.h"
 #include "base/units.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -17,6 +18,11 @@ const map::Node* node_argument(Context& context) {
   for (const auto& [id, node] : context.map().nodes) {
     if (node.name == given || (number.ok() && *number == id)) return &node;
   }
+  // Names of hosts have no case.
+  std::vector<const map::Node*> alike;
+  for (const auto& [id, node] : context.map().nodes)
+    if (map::lower_case(node.name) == map::lower_case(given)) alike.push_back(&node);
+  if (alike.size() == 1) return alike.front();
   context.fail(names::does_not_exist,
                fmt::format("node '{}' does not belong to the cluster", given.substr(0, 128)));
   return nullptr;

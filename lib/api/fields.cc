@@ -9,6 +9,7 @@
 #include "api/volume_names.h"
 #include "base/units.h"
 #include "map/global_id.h"
+#include "map/target_rules.h"
 
 namespace sp::api {
 
@@ -293,11 +294,12 @@ Result<const map::Volume*> find_row(const map::Map& map, VolumeNames& names, std
   if (name.starts_with('~')) {
     const std::string prefix = "~" + location_id(map.cluster.id) + ".";
     uint64_t id = 0;
-    if (!name.starts_with(prefix))
+    const std::string lower = map::lower_case(name);  // digits of ids have no case
+    if (!lower.starts_with(prefix))
       return Error(Code::not_found,
                    fmt::format("'{}' is not a {} of this cluster: its ids begin with {}",
                                name.substr(0, 200), what, prefix));
-    if (!from_base32(name.substr(prefix.size()), id) || id > UINT32_MAX) return missing();
+    if (!from_base32(lower.substr(prefix.size()), id) || id > UINT32_MAX) return missing();
     const auto at = map.volumes.find(static_cast<VolumeId>(id));
     if (at == map.volumes.end() || map::is_in_trash(map, at->first)) return missing();
     return &at->second;

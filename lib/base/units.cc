@@ -17,6 +17,13 @@ Error bad(std::string_view what, std::string_view text, std::string_view forms) 
   return {Code::invalid, fmt::format("'{}' is not a {}: write {}", text, what, forms)};
 }
 
+// As it comes out of a table, or of a file with the line ends of Windows.
+std::string_view without_blanks_around(std::string_view text) {
+  constexpr std::string_view blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
 // Splits "12.5abc" into 12.5 and "abc". False when there is no number in front.
 bool split_number(std::string_view text, double& number, std::string_view& suffix) {
   const auto [end, error] =
@@ -68,6 +75,7 @@ std::optional<std::string> nearest_size(std::string_view text) {
 }  // namespace
 
 Result<uint64_t> parse_size(std::string_view text) {
+  text = without_blanks_around(text);
   constexpr std::string_view forms = "a number with k, M, G, T or P, like 4k, 10M or 2GiB";
   const auto refused = [&] {
     return bad("size", text, nearest_size(text).value_or(std::string(forms)));
@@ -95,6 +103,7 @@ Result<uint64_t> parse_room(std::string_view text) {
 }
 
 Result<std::chrono::microseconds> parse_duration(std::string_view text) {
+  text = without_blanks_around(text);
   constexpr std::string_view forms = "a number with us, ms, s, m, h, d or w, like 500ms or 10m";
   double number = 0;
   std::string_view suffix;

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -50,6 +51,11 @@ Result<NodeConfig> known_node(const Config& config, uint64_t id, std::string_vie
 
 // "node1" of "node1.example.org".
 std::string_view short_name(std::string_view name) { return name.substr(0, name.find('.')); }
+
+// Names of hosts have no case: RFC 4343.
+bool is_same_host(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && strncasecmp(a.data(), b.data(), a.size()) == 0;
+}
 
 }  // namespace
 
@@ -113,11 +119,15 @@ std::string show_config(const Config& config) {
 // A host may call itself by its full name and be known by the short one, or the other way round.
 // Two full names are two hosts.
 Result<NodeConfig> node_named(const Config& config, const std::string& host) {
-  std::vector<const NodeConfig*> alike;
+  std::vector<const NodeConfig*> alike, in_other_case;
   for (const auto& [id, node] : config.nodes) {
     if (node.name == host) return node;
     if (node.name == short_name(host) || short_name(node.name) == host) alike.push_back(&node);
+    if (is_same_host(node.name, host) || is_same_host(node.name, short_name(host)) ||
+        is_same_host(short_name(node.name), host))
+      in_other_case.push_back(&node);
   }
+  if (alike.empty()) alike = in_other_case;
   if (alike.size() == 1) return *alike.front();
   const std::string why = alike.empty() ? fmt::format("no node of {} is named", config.path)
                                         : fmt::format("nodes {} and {} of {} are both named nearly",
@@ -139,8 +149,9 @@ Result<NodeConfig> own_node(const Config& config, uint16_t option) {
   if (const char* environment = std::getenv("SP_NODE");
       environment != nullptr && *environment != '\0') {
     auto id = parse_number(environment, limits::nodes_max);
-    if (!id.ok()) return std::move(id).error().with("SP_NODE");
-    return known_node(config, *id, "SP_NODE");
+    if (id.ok()) return known_node(config, *id, "SP_NODE");
+    auto named = node_named(config, environment);
+    return named.ok() ? named : std::move(id).error().with("SP_NODE");
   }
   char host[256] = {};
   gethostname(host, sizeof host - 1);

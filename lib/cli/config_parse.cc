@@ -30,6 +30,7 @@
 #include "cli/config.h"
 #include "cli/hint.h"
 #include "io/drive_name.h"
+#include "map/network.h"
 
 namespace sp::cli {
 
@@ -374,12 +375,19 @@ bool is_loopback(const std::string& address) {
          plain.substr(0, plain.size() - 1).find_first_not_of("0:") == std::string_view::npos;
 }
 
+// One text for all ways to write an address.
+std::string one_spelling(const std::string& address) {
+  const auto network = map::Network::parse(plain_address(address));
+  return network ? network->ip() : address;
+}
+
 // Every node connects to the address of every other one.
 void check_addresses(Faults& faults, const Config& config) {
   if (!config.floating_address.empty() && is_any(config.floating_address))
     faults.add("api.floating_address means every address of a host: give one that nobody has");
   for (const auto& [id, node] : config.nodes) {
-    if (!node.address.empty() && node.address == config.floating_address)
+    if (!node.address.empty() &&
+        one_spelling(node.address) == one_spelling(config.floating_address))
       faults.add(fmt::format(
           "api.floating_address is the address of node.{}: give one that nobody has", id));
   }
@@ -405,7 +413,7 @@ void check_addresses(Faults& faults, const Config& config) {
 void check_whole(Faults& faults, const Config& config) {
   std::set<std::string> names, places, disks;
   const auto claim = [&](const NodeConfig& node, uint16_t port, const std::string& who) {
-    if (!places.insert(io::Address{node.address, port}.text()).second)
+    if (!places.insert(io::Address{one_spelling(node.address), port}.text()).second)
       faults.add(
           fmt::format("{} listens on {} port {}, which is given twice", who, node.address, port));
   };

@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <string>
 
+#include "cli/text_file.h"
+
 namespace sp::cli {
 
 int exit_code(Code code) {
@@ -35,7 +37,7 @@ int fail(std::string_view program, const Error& error) {
     if (end == std::string_view::npos) break;
     rest.remove_prefix(end + 1);
   }
-  std::fputs(text.c_str(), stderr);
+  std::fputs(with_returns_shown(text).c_str(), stderr);
   return exit_code(error.code());
 }
 

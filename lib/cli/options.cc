@@ -9,8 +9,19 @@
 #include "base/limits.h"
 #include "base/units.h"
 #include "cli/exit_code.h"
+#include "cli/text_file.h"
 
 namespace sp::cli {
+
+namespace {
+
+// A word of `$(cat FILE)` ends with one when the file has the line ends of Windows.
+std::string without_carriage_return(std::string word) {
+  if (word.ends_with('\r')) word.pop_back();
+  return word;
+}
+
+}  // namespace
 
 struct Options::Level {
   CLI::App* app = nullptr;
@@ -60,6 +71,7 @@ Options& Options::flag(const std::string& names, bool& into, const std::string& 
 Options& Options::text(const std::string& names, const std::string& value, std::string& into,
                        const std::string& help) {
   level_->last = level_->app->add_option(names, into, help)->type_name(value);
+  if (names != "VALUE") level_->last->transform(without_carriage_return);  // that one is data
   level_->checks.push_back([option = level_->last, &into]() -> Status {
     if (option->count() > 0 && into.empty())
       return Error(Code::invalid, fmt::format("{} must not be empty", option->get_name()));
@@ -71,7 +83,9 @@ Options& Options::text(const std::string& names, const std::string& value, std::
 Options& Options::number(const std::string& names, uint64_t min, uint64_t max,
                          std::optional<uint64_t>& into, const std::string& help) {
   std::string& text = level_->texts.emplace_back();
-  level_->last = level_->app->add_option(names, text, help)->type_name("N");
+  level_->last = level_->app->add_option(names, text, help)
+                     ->type_name("N")
+                     ->transform(without_carriage_return);
   level_->checks.push_back([option = level_->last, &text, &into, min, max]() -> Status {
     if (option->count() == 0) return {};
     auto value = parse_number(text, max);
@@ -143,7 +157,8 @@ Options& Options::any_duration(const std::string& names, const std::string& help
 Options& Options::choice(const std::string& names, const std::vector<std::string>& words,
                          std::string& into, const std::string& help) {
   level_->last = level_->app->add_option(names, into, help)
-                     ->type_name(fmt::format("{}", fmt::join(words, "|")));
+                     ->type_name(fmt::format("{}", fmt::join(words, "|")))
+                     ->transform(without_carriage_return);
   level_->checks.push_back([option = level_->last, words, &into]() -> Status {
     if (option->count() == 0 || std::find(words.begin(), words.end(), into) != words.end())
       return {};
@@ -157,6 +172,7 @@ Options& Options::list(const std::string& names, const std::string& value,
                        std::vector<std::string>& into, const std::string& help) {
   level_->last = level_->app->add_option(names, into, help)
                      ->type_name(value)
+                     ->transform(without_carriage_return)
                      ->expected(1)
                      ->allow_extra_args(false)  // else the next argument is one of them
                      ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
@@ -183,7 +199,8 @@ Options& Options::arguments(const std::string& value, std::vector<std::string>& 
 
 Options& Options::optional_arguments(const std::string& value, std::vector<std::string>& into,
                                      const std::string& help) {
-  level_->last = level_->app->add_option(value, into, help)->type_name("");
+  level_->last =
+      level_->app->add_option(value, into, help)->type_name("")->transform(without_carriage_return);
   return *this;
 }
 
@@ -281,7 +298,7 @@ std::optional<int> Options::parse(int argc, const char* const* argv) {
   }
   if (!faults.empty()) {
     faults += fmt::format("Try: {}{}{} --help\n", tree.program, verb ? " " : "", tree.chosen);
-    std::fputs(faults.c_str(), stderr);
+    std::fputs(with_returns_shown(faults).c_str(), stderr);
     return exit_usage;
   }
   for (auto& action : tree.actions) {
@@ -293,8 +310,28 @@ std::optional<int> Options::parse(int argc, const char* const* argv) {
 void ClusterOptions::add(Options& options) {
   options.text("--config", "PATH", config,
                "The cluster's configuration (else $SP_CONFIG, else /etc/sp/sp.toml).");
-  options.number("--node", 1, limits::nodes_max, node,
-                 "Act as this node (else $SP_NODE, else the node named as this host).");
+  const auto word = std::make_shared<std::string>();
+  options.text("--node", "N", *word,
+               "Act as this node (else $SP_NODE, else the node named as this host).");
+  options.check([this, word]() -> Status {
+    if (word->empty()) return {};
+    if (word->find_first_not_of("-0123456789") != std::string::npos) {
+      const Result<Config> loaded = load();
+      const auto named = loaded.ok() ? node_named(*loaded, *word) : loaded.error();
+      if (!named.ok())
+        return Error(
+            Code::invalid,
+            fmt::format("--node: '{}' is not a whole number, nor the name of one node of {}", *word,
+                        config_path(config)));
+      node = named->id;
+      return {};
+    }
+    auto number = parse_number(*word, limits::nodes_max);
+    if (!number.ok()) return std::move(number).error().with("--node");
+    if (*number == 0) return Error(Code::invalid, "--node: 0 is too small: at least 1");
+    node = *number;
+    return {};
+  });
   options.flag("--show-config", show_config, "Print the effective configuration and exit.");
   options.action([this, &options]() -> std::optional<int> {
     if (!show_config) return std::nullopt;

@@ -105,6 +105,12 @@ Line first_line(std::string_view text) {
           static_cast<uint32_t>(std::count(before.begin(), before.end(), '\n')) + 1};
 }
 
+std::string with_returns_shown(std::string_view message) {
+  std::string shown;
+  for (const char c : message) shown += c == '\r' ? "<carriage return>" : std::string(1, c);
+  return shown;
+}
+
 std::string first_wrong(std::string_view line, bool (*good)(char)) {
   const auto at = std::find_if_not(line.begin(), line.end(), good);
   if (at == line.end()) return {};

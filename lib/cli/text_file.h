@@ -22,6 +22,9 @@ struct Line {
 };
 Line first_line(std::string_view text);
 
+// For a message that quotes input: a carriage return would overwrite its beginning on a terminal.
+std::string with_returns_shown(std::string_view message);
+
 // The first character of the line that `good` refuses, for a message: "'x' at column 3"; empty when
 // there is none. Quotes nothing else, as the line is a secret.
 std::string first_wrong(std::string_view line, bool (*good)(char));

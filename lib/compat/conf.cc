@@ -26,6 +26,11 @@ std::string_view take_line(std::string_view& text) {
   return line;
 }
 
+// A '#' behind a blank begins a comment. Elsewhere it may be a part of a token.
+std::string_view without_comment(std::string_view line) {
+  return line.substr(0, std::min(line.find(" #"), line.find("\t#")));
+}
+
 bool is_variable(std::string_view key) {
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   return !key.empty() && !is_digit(key.front()) && std::all_of(key.begin(), key.end(), [&](char c) {
@@ -61,12 +66,12 @@ Status read_conf(std::string_view text, const std::string& file, const std::stri
   std::string section;
   Settings own;
   for (uint32_t number = 1; !text.empty(); ++number) {
-    std::string whole(without_blanks(take_line(text)));
+    std::string whole(without_blanks(without_comment(take_line(text))));
     if (whole.empty() || whole.front() == '#' || whole.front() == ';') continue;
     const uint32_t first = number;
     for (; whole.ends_with('\\') && !text.empty(); ++number) {
       whole.pop_back();
-      whole += take_line(text);
+      whole += without_comment(take_line(text));
     }
     const std::string_view line = whole;
     if (line.starts_with('[') && line.ends_with(']')) {

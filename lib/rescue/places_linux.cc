@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <set>
 
 #include "io/file_lock.h"
 #include "rescue/apply.h"
@@ -37,6 +38,12 @@ std::vector<Place> places_of(const std::vector<std::string>& paths) {
     std::sort(files.begin(), files.end());
     for (std::string& file : files) places.push_back({std::move(file), false});
   }
+  // A link and its device are one disk, not a disk and its copy.
+  std::set<fs::path> seen;
+  std::erase_if(places, [&](const Place& place) {
+    const fs::path real = fs::canonical(place.path, ignored);
+    return !real.empty() && !seen.insert(real).second;
+  });
   return places;
 }
 

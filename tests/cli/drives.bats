@@ -138,6 +138,36 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_line "disks = [\"/dev/disk/by-id/nvme-Small_1\", \"$large-part1\", \"$large-part2\", \"$large-part3\", \"$nameless\"]"
 }
 
+@test "sp-setup takes a list from Windows, passes warnings on, and names a wrong path as that" {
+  [ ! -e /etc/sp/sp.toml ] || skip "this host is a node"
+  [ "$(id -u)" -eq 0 ] || skip "needs root"
+  plan() { run bash "$SP_SOURCE/cmd/sp-setup.sh" --dry-run test "$@"; }
+  make_file 30T
+  plan "127.0.0.1,$file"$'\r' $'\r'
+  assert_success
+  assert_line "disks = [\"$file\"]"
+  assert_output --regexp "warning.*stays unused"
+  plan "127.0.0.1,$file.typo"
+  assert_failure 3
+  refute_output --partial wipefs
+  ln -s "$file" "$BATS_TEST_TMPDIR/link"
+  plan "127.0.0.1,$file,$BATS_TEST_TMPDIR/link"
+  assert_failure 2
+  assert_output --partial "are the same drive"
+}
+
+@test "a link and its disk are one disk" {
+  make_file 100M
+  init --id 7 "$file"
+  assert_success
+  ln -s "$file" "$BATS_TEST_TMPDIR/link"
+  run sp-disk-scan --format=tsv --no-header "$file" "$BATS_TEST_TMPDIR/link"
+  assert_line --partial "$file"
+  refute_output --partial link
+  run sp-disk-read list "$file" "$BATS_TEST_TMPDIR/link"
+  refute_output --partial link
+}
+
 @test "a server whose cpu does not exist says so" {
   make_config
   printf '[node.1.server.1]\ndisks = []\ncpu = 8191\n' >>"$SP_CONFIG"

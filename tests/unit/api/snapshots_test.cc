@@ -164,7 +164,9 @@ TEST_CASE("calls for volumes say of a snapshot that it is one, and the other way
   CHECK(names_in(bench.data("GET", "SnapshotsList")) == Names{"snap"});
   const std::string id = described(bench, "Snapshot/snap")["globalId"].text_or_empty();
   const size_t before = bench.member.commands.size();
-  for (const std::string& name : {std::string("snap"), "~" + id}) {
+  std::string upper = id;
+  for (char& c : upper) c = static_cast<char>(std::toupper(c));
+  for (const std::string& name : {std::string("snap"), "~" + id, "~" + upper}) {
     for (const auto& [method, call, json] : {std::tuple{"GET", "Volume/", ""},
                                              {"GET", "VolumeDescribe/", ""},
                                              {"POST", "VolumeDelete/", ""},

@@ -12,7 +12,8 @@ TEST_CASE("sizes are read as people write them") {
   CHECK(*parse_size("1.5G") == 3ull << 29);
   CHECK(*parse_size("9007199254740993") ==
         9007199254740993ull);  // above 2^53: doubles would round it
-  for (const char* gib : {"1G", "1g", "1GB", "1gb", "1Gi", "1gi", "1GiB", "1gib", "1 GB", "1.0G"})
+  for (const char* gib :
+       {"1G", "1g", "1GB", "1gb", "1Gi", "1gi", "1GiB", "1gib", "1 GB", "1.0G", "1G ", " 1G\r\n"})
     CHECK_MESSAGE(*parse_size(gib) == 1u << 30, gib);
   CHECK(*parse_size("1000000000") == 1000000000);
   CHECK(*parse_size("1.2T") == 1319413953332);  // up to a whole byte

@@ -245,6 +245,8 @@ TEST_CASE("which node this is comes from the option, then SP_NODE, then the host
   setenv("SP_NODE", "3", 1);
   CHECK(own_node(config, 0)->name == "gamma");
   CHECK(own_node(config, 1)->name == "alpha");
+  setenv("SP_NODE", "beta", 1);
+  CHECK(own_node(config, 0)->id == 2);
   setenv("SP_NODE", "65539", 1);  // 3 in the low 16 bits
   CHECK_FALSE(own_node(config, 0).ok());
   unsetenv("SP_NODE");
@@ -262,6 +264,7 @@ TEST_CASE("a host with a domain is the node of its short name, unless two could 
     return node.ok() ? node->id : 0;
   };
   CHECK(id("beta.example.org") == 2);
+  CHECK(id("BETA.example.org") == 2);
   config.nodes.at(1).name = "alpha.example.org";
   CHECK(id("alpha") == 1);
   CHECK(id("alpha.other.org") == 0);  // another host
@@ -377,6 +380,7 @@ TEST_CASE("a floating address is an address that no node has") {
   const auto config = parse_config(with("10.0.0.100"), "sp.toml");
   REQUIRE(config.ok());
   CHECK(parse_config(show_config(*config), "")->floating_address == "10.0.0.100");
-  for (const char* wrong : {"10.0.0.100/24", "api.example.org", "10.0.0.1", "0.0.0.0"})
+  for (const char* wrong :
+       {"10.0.0.100/24", "api.example.org", "10.0.0.1", "0.0.0.0", "::ffff:10.0.0.1"})
     CHECK(faults_of(with(wrong)).find("floating_address") != std::string::npos);
 }

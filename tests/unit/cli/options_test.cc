@@ -100,3 +100,13 @@ TEST_CASE("checks run after conversion and an action may end the program") {
   other.options.action([]() -> std::optional<int> { return 42; });
   CHECK(other.parse({"list"}) == 42);
 }
+
+TEST_CASE("words from a file with the line ends of Windows mean the same") {
+  Line line;
+  CHECK_FALSE(line.parse({"create", "vol\r", "-s", "1G \r", "--tag", "a=1\r", "--count", "2\r"})
+                  .has_value());
+  CHECK(line.name == "vol");
+  CHECK(line.size == 1u << 30);
+  CHECK(line.count == 2);
+  CHECK(line.tags == std::vector<std::string>{"a=1"});
+}

@@ -35,6 +35,11 @@ TEST_CASE("a host's section lies over the common lines, with any ends of lines")
   }
 }
 
+TEST_CASE("a comment behind a value or a section is no part of it") {
+  const std::string text = "A=1  # this host \\\nT=#a#b\nE= # none\n[one]\t# rack 2\nB=2\n";
+  CHECK(compat::settings_text(settings_of(text, "one"), false) == "A=1\nB=2\nE=\nT=#a#b\n");
+}
+
 TEST_CASE("nothing in storpool.conf becomes a command of the shell that reads it") {
   CHECK(compat::settings_text({{"A", "it's $(x)"}}, true) == "A='it'\\''s $(x)'\n");
   for (const char* wrong : {"A=1\n$(x)=secret", "A=1\nsecret", "A=1\n1A=secret", "A=1\n[secret"}) {
