@@ -14,7 +14,7 @@ active() { virsh list --name | { grep -xF -- "$domain" || true; }; }
 
 case $action in
   start)
-    sp-attach "$@"
+    sp-attach -- "$@" # a name may begin with a dash
     running=$(active)
     [ -n "$running" ] || virsh start --domain "$domain"
     ;;
@@ -26,6 +26,6 @@ case $action in
     fi
     # For as long as the plan's hook-timeout allows.
     while [ -n "$running" ]; do sleep 1; running=$(active); done
-    sp-attach "$@" --detach
+    sp-attach --detach -- "$@"
     ;;
 esac

@@ -12,7 +12,7 @@ status=$(qm status "$id")
 
 case $action in
   start)
-    sp-attach "$@"
+    sp-attach -- "$@" # a name may begin with a dash
     [ "$status" = "status: running" ] || qm start "$id"
     ;;
   check) [ "$status" = "status: running" ] ;;
@@ -20,6 +20,6 @@ case $action in
     if [ "$status" != "status: stopped" ]; then
       if [ "$mode" = real ]; then qm shutdown "$id" --timeout 300; else qm stop "$id"; fi
     fi
-    sp-attach "$@" --detach
+    sp-attach --detach -- "$@"
     ;;
 esac
