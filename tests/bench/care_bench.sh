@@ -30,7 +30,7 @@ timed() { # quarter of an hour, command...: sets ms
   time=$(date -u -d "@$((1906502400 + $1 * 900))" '+%F %T')
   shift
   from=$(now_us)
-  TZ=UTC FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -f "$time" "$@" >"$work/out"
+  TZ=UTC LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=$time FAKETIME_DONT_FAKE_MONOTONIC=1 "$@" >"$work/out"
   ms=$((($(now_us) - from) / 1000))
 }
 echo "| volumes and snapshots | taken | deleted | points taken a second | a run with nothing to do, ms | sp-snap list, ms |"

@@ -3,7 +3,9 @@
 # `sp-snap send | sp-snap receive`, best of three; a run with many volumes that have not changed, beside that pipe for one of them. CPU is that of the sending
 # and the receiving command, and of all services of both clusters. Prints Markdown. SIZE_MIB=1024, VOLUMES=1000.
 # shellcheck disable=SC1091,SC2154 # what two_sites.sh sets
-set -euo pipefail
+set -Eeuo pipefail
+shopt -s inherit_errexit # a copy that fails must not give a figure
+trap 'echo "sites_bench: line $LINENO: $BASH_COMMAND has failed" >&2' ERR
 size=${SIZE_MIB:-1024} volumes=${VOLUMES:-1000}
 export DISK_SIZE=$((3 * size + 512))M
 . "$(dirname "$0")/../system/two_sites.sh"
@@ -22,7 +24,11 @@ best() { # command...: MiB/s
   for _ in 1 2 3; do
     measure "$@" | awk -v mib="$size" '{ print int(mib / $1) }'
     clear_there
-    until [ "$(there sp-volume space --total --json | jq .storedSize)" -eq 0 ]; do sleep 0.2; done
+    end=$((SECONDS + 120))
+    until [ "$(there sp-volume space --total --json | jq .storedSize)" -eq 0 ]; do
+      [ "$SECONDS" -lt "$end" ] || fail "the space of the deleted copy does not come back"
+      sleep 0.2
+    done
   done | sort -n | tail -n 1
 }
 
@@ -35,11 +41,13 @@ row() { printf '| %s | %d | %d %% |\n' "$1" "$2" "$((100 * $2 / pipe))"; }
 echo "| a first copy of $size MiB | MiB/s | of the pipe |"
 echo "|---|---|---|"
 row 'sp-snap send \| sp-snap receive' "$pipe"
-row "sp-replicate run" "$(best sp-replicate run)"
+rate=$(best sp-replicate run)
+row "sp-replicate run" "$rate"
 start_sshd
 know there "accept = *\nkey = $(sp-replicate key --json | jq -r .key)"
 printf '[site:rome]\nid = %s\naddress = %s\nhost-key = %s\n' "$(id_of there)" "$address" "$(cat host_key.pub)" | sp-replicate site set rome - >/dev/null
-row "sp-replicate run through sshd" "$(best sp-replicate run)"
+rate=$(best sp-replicate run)
+row "sp-replicate run through sshd" "$rate"
 know here 'accept = *'
 sp-snap delete "$snapshot" --yes --now >/dev/null
 sp-volume delete large --yes --now >/dev/null
@@ -53,7 +61,8 @@ echo "| $volumes volumes of 10 GiB | s | CPU of commands, s | CPU of services, s
 echo "|---|---|---|---|---|"
 sp-vcctl run >/dev/null
 many "first copies, all empty" "$volumes" sp-replicate run
-FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -f +16m sp-vcctl run >/dev/null
+# Not by faketime(1), which fails where a killed process with its number has left a file in /dev/shm.
+LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=+16m FAKETIME_DONT_FAKE_MONOTONIC=1 sp-vcctl run >/dev/null
 many "a new point of each, unchanged" "$volumes" sp-replicate run
 same "$(rows there sp-snap list | wc -l)" $((2 * volumes)) "snapshots that have arrived"
 many "nothing to send" "$volumes" sp-replicate run
