@@ -145,7 +145,7 @@ Result<io::Address> HttpFront::open(const io::Address& address, const Options& o
                  fmt::format("cannot listen on {}: {}", address.text(), std::strerror(number)));
   // It listens with room for 5 connections that wait to be accepted: clients beyond that lose
   // seconds to TCP's repetitions. Calling listen(2) again only changes the room.
-  const int listener = svr_sock_.exchange(INVALID_SOCKET);
+  const int listener = svr_sock_;  // it stays there: without one, no content provider is run
   ::listen(listener, connections_in_backlog);
   ::fcntl(listener, F_SETFL, ::fcntl(listener, F_GETFL) | O_NONBLOCK);
   lobby_ = std::make_unique<HttpLobby>(listener, options.accept_patience, options.ended);
