@@ -21,7 +21,7 @@ int drain(Remote& remote, const DrainValues& v) {
   const char* const done = v.pause    ? "disk {} keeps what has not left it"
                            : v.cancel ? "disk {} is in use again"
                                       : "disk {} is being drained; see sp-disk drain";
-  return remote.change(call + api::path_part(v.disk), "{}",
+  return remote.change(call + api::path_part(v.disk), v.force ? R"({"force":true})" : "{}",
                        fmt::format(fmt::runtime(done), v.disk));
 }
 
@@ -31,11 +31,15 @@ void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
   auto& draining = options.verb("drain", "Move all copies off a disk while it serves.");
   draining.optional_argument("DISK", v.disk, "Number of the disk; without it: how far those are.")
       .flag("--pause", v.pause, "What has not moved stays for now.")
-      .flag("--cancel", v.cancel, "Use the disk again.");
+      .flag("--cancel", v.cancel, "Use the disk again.")
+      .flag("--force", v.force, "Also when disks would become too full.");
   draining.check([&v]() -> Status {
     if (v.pause && v.cancel) return Error(Code::invalid, "--pause or --cancel, not both");
+    if (v.force && (v.pause || v.cancel))
+      return Error(Code::invalid, "--force is for the beginning of a drain");
     if (v.disk.empty())
-      return v.pause || v.cancel ? Status(Error(Code::invalid, "name the DISK")) : Status();
+      return v.pause || v.cancel || v.force ? Status(Error(Code::invalid, "name the DISK"))
+                                            : Status();
     auto number = parse_number(v.disk, limits::disks_max - 1);
     return number.ok() ? Status() : std::move(number).error().with("DISK");
   });

@@ -8,7 +8,7 @@ namespace sp::cli {
 
 struct DrainValues {
   std::string disk;
-  bool pause = false, cancel = false;
+  bool pause = false, cancel = false, force = false;
 };
 
 void add_drain_verb(Options& options, Remote& remote, DrainValues& values);

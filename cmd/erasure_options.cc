@@ -21,6 +21,7 @@ std::string ErasureOptions::json() const {
   if (!scheme.empty()) json.put("scheme", scheme);
   if (after.count() >= 0) json.key("afterMs").number(after.count());
   if (rate) json.put_number("rate", *rate);
+  if (force) json.put_boolean("force", true);
   return json.end_object().take();
 }
 

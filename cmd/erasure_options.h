@@ -13,6 +13,7 @@ struct ErasureOptions {
   std::string scheme;                   // empty: not given
   std::chrono::milliseconds after{-1};  // negative: not given
   std::optional<uint64_t> rate;
+  bool force = false;  // of sp-template update
 
   void add(Options& verb);
   bool any() const { return !scheme.empty() || after.count() >= 0 || rate; }

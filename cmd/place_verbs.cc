@@ -21,6 +21,7 @@ int move(Remote& remote, const PlaceValues& v) {
                          fmt::format("volume {} stays where it is", v.name));
   api::Json json;
   v.pace.put(json.begin_object().put("template", v.template_name));
+  if (v.force) json.put_boolean("force", true);
   return remote.change(v.call("SpVolumeMove"), json.end_object().take(),
                        fmt::format("volume {} is moving; see sp-volume moving", v.name));
 }
@@ -30,6 +31,7 @@ int rebase(Remote& remote, const PlaceValues& v) {
   json.begin_object();
   if (!v.snapshot.empty()) json.put("parentName", v.snapshot);
   v.pace.put(json);
+  if (v.force) json.put_boolean("force", true);
   return remote.change(v.call("VolumeRebase"), json.end_object().take(),
                        fmt::format("volume {} is being copied; see sp-volume moving", v.name));
 }
@@ -53,6 +55,7 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   auto& moving = verb("move", "Move a volume to the disks of another template, while it is used.");
   moving.text("--template", "NAME", v.template_name, "Where it goes.");
   moving.flag("--cancel", v.cancel, "Let it stay where it is.");
+  moving.flag("--force", v.force, "Begin though the copy may not fit.");
   v.pace.add(moving, "of copying");
   moving.check([&v]() -> Status {
     if (v.cancel != v.template_name.empty())
@@ -62,6 +65,7 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   moving.run([&] { return move(remote, v); });
   auto& rebasing = verb("rebase", "Give a volume content of its own, away from its snapshots.");
   rebasing.text("--snapshot", "NAME", v.snapshot, "Share what this one holds, an earlier one.");
+  rebasing.flag("--force", v.force, "Begin though the copy may not fit.");
   v.pace.add(rebasing, "of copying");
   rebasing.run([&] { return rebase(remote, v); });
   options.verb("moving", "Volumes that are moving, and how far they are.").run([&] {

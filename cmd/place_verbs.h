@@ -10,7 +10,7 @@ namespace sp::cli {
 struct PlaceValues {
   std::string name, size_text, template_name, snapshot;
   LimitOptions pace;
-  bool shrink_ok = false, cancel = false;
+  bool shrink_ok = false, cancel = false, force = false;
 
   std::string call(const char* name_of_call) const;
 };

@@ -16,7 +16,7 @@ namespace {
 struct Values {
   std::string disk, description;
   cli::Confirmation confirmation;
-  bool accept_loss = false;
+  bool accept_loss = false, force = false;
   std::optional<uint64_t> keep;
 
   std::string call(const char* name_of_call) const {
@@ -34,8 +34,10 @@ int forget(cli::Remote& remote, const Values& v) {
     const auto accepted = remote.post(v.call("DiskIgnore"), json.end_object().take());
     if (!accepted.ok()) return remote.failed(accepted.error());
   }
-  return remote.destroy(v.confirmation, "DisksList", v.call("DiskForget"),
-                        fmt::format("disk {} forgotten", v.disk));
+  const std::string done = fmt::format("disk {} forgotten", v.disk);
+  if (v.force && !v.confirmation.dry_run)
+    return remote.change(v.call("DiskForget"), R"({"force":true})", done);
+  return remote.destroy(v.confirmation, "DisksList", v.call("DiskForget"), done);
 }
 
 }  // namespace
@@ -78,6 +80,7 @@ int main(int argc, char** argv) {
   forgetting
       .flag("--accept-loss", v.accept_loss,
             "Also when it has the only copy of something: that reads as errors then.")
+      .flag("--force", v.force, "Also when disks would become too full.")
       .number("--keep", 1, limits::disks_max - 1, v.keep,
               "With --accept-loss: serve the old copies that this disk has of it.")
       .check([&v]() -> Status {

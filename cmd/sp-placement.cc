@@ -16,6 +16,7 @@ struct Values {
   std::string group, rename;
   std::vector<std::string> disks;
   cli::Confirmation confirmation;
+  bool force = false;
 
   std::string call(const char* name_of_call) const {
     return std::string(name_of_call) + "/" + api::path_part(group);
@@ -32,7 +33,9 @@ Status check_disks(const Values& v) {
 
 int change_disks(cli::Remote& remote, const Values& v, const char* member) {
   api::Json json;
-  json.begin_object().key(member).begin_array();
+  json.begin_object();
+  if (v.force) json.put_boolean("force", true);
+  json.key(member).begin_array();
   for (const auto& disk : v.disks)
     json.number(static_cast<int64_t>(*parse_number(disk, limits::disks_max - 1)));
   return remote.change(v.call("PlacementGroupUpdate"), json.end_array().end_object().take(),
@@ -55,12 +58,14 @@ int main(int argc, char** argv) {
     return remote.show(v.call("PlacementGroupDescribe"), cli::columns::placement_groups);
   });
   auto& adding = verb("add", "Add disks; makes the group when there is none.")
-                     .arguments("DISK", v.disks, "Numbers of disks.");
+                     .arguments("DISK", v.disks, "Numbers of disks.")
+                     .flag("--force", v.force, "Also when disks would become too full.");
   adding.check([&] { return check_disks(v); }).run([&] {
     return change_disks(remote, v, "addDisks");
   });
   auto& removing = verb("remove", "Take disks out; their data moves to the others.")
-                       .arguments("DISK", v.disks, "Numbers of disks.");
+                       .arguments("DISK", v.disks, "Numbers of disks.")
+                       .flag("--force", v.force, "Also when disks would become too full.");
   removing.check([&] { return check_disks(v); }).run([&] {
     return change_disks(remote, v, "rmDisks");
   });

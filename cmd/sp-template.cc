@@ -3,6 +3,7 @@
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
+#include "api/findings.h"
 #include "cli/exit_code.h"
 #include "cli/volume_options.h"
 #include "erasure_options.h"
@@ -52,6 +53,8 @@ std::string policy(const Values& v, bool named) {
     if (*number) json.put_number(key, **number);
   }
   v.limits.put(json);
+  const bool places = !(v.place_all + v.place_tail + v.place_head).empty();
+  if (v.erasure.force && places) json.put_boolean("force", true);
   if (v.propagate) json.put_boolean("propagate", true);
   return json.end_object().take();
 }
@@ -65,6 +68,21 @@ int create(cli::Remote& remote, const Values& v) {
                "copies are needed (--min-copies)\n",
                copies);
   return code;
+}
+
+// The API names what has gone; a dry run has to look for itself.
+int delete_template(cli::Remote& remote, const Values& v) {
+  std::string what = fmt::format("template {} deleted", v.name);
+  if (v.confirmation.dry_run) {
+    std::vector<std::string> names;
+    if (const auto trash = remote.get("SpVolumesDeleted"); trash.ok())
+      for (const api::Value& row : trash->elements())
+        if (row["templateName"].text_or_empty() == v.name)
+          names.push_back(row["name"].text_or_empty());
+    if (!names.empty()) what += "; gone from the trash for good: " + api::some_of(names);
+  }
+  return remote.destroy(v.confirmation, v.call("VolumeTemplateDescribe"),
+                        v.call("VolumeTemplateDelete"), what);
 }
 
 }  // namespace
@@ -97,6 +115,7 @@ int main(int argc, char** argv) {
   updating.text("--rename", "NEW", v.rename, "New name.");
   add_policy(updating, v);
   updating.flag("--propagate", v.propagate, "Its limits replace those of the volumes it has, too.");
+  updating.flag("--force", v.erasure.force, "Also when disks would become too full.");
   updating.check([&v]() -> Status {
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
@@ -104,10 +123,6 @@ int main(int argc, char** argv) {
   updating.run([&] { return v.erasure.update(remote, v.name, v.rename, policy(v, false)); });
   auto& deleting = verb("delete", "Delete a template that no volume uses.");
   v.confirmation.add(deleting, v.name);
-  deleting.run([&] {
-    return remote.destroy(v.confirmation, v.call("VolumeTemplateDescribe"),
-                          v.call("VolumeTemplateDelete"),
-                          fmt::format("template {} deleted", v.name));
-  });
+  deleting.run([&] { return delete_template(remote, v); });
   return options.execute(argc, argv);
 }

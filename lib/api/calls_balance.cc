@@ -10,6 +10,7 @@
 #include "api/erasure.h"
 #include "api/fields.h"
 #include "api/planned_warnings.h"
+#include "api/space_check.h"
 #include "base/units.h"
 
 namespace sp::api {
@@ -17,7 +18,6 @@ namespace sp::api {
 namespace {
 
 constexpr size_t sets_a_command = 64;
-constexpr uint32_t fill_percent_max = 90;
 
 using Sets = std::vector<map::SetTarget>;
 
@@ -45,8 +45,10 @@ map::BalanceRequest request_of(const map::Map& map, const Usage& usage,
   for (const auto& [id, disk] : map.disks)
     if (const map::DiskFill fill = fill_of(reports, id); fill.capacity > 0)
       request.disks[id] = fill;
+  for (const auto& [id, bytes] : Forecast(map, reports, &usage).beside_copies())
+    if (request.disks.contains(id)) request.disks[id].used += bytes;
   request.template_name = template_name;
-  request.fill_percent_max = fill_percent_max;
+  request.fill_percent_max = fill_percent_planned;
   return request;
 }
 
@@ -108,28 +110,28 @@ Sets sets_in(Fields& fields) {
   return sets;
 }
 
-// A disk that would be too full with these, or nothing.
-std::string find_full(const map::Map& map, const Sets& sets, const Usage& usage,
-                      const std::vector<member::ServiceReport>& reports) {
-  for (const auto& [disk, bytes] : map::room_needed(map, sets, usage.sets)) {
-    const map::DiskFill fill = fill_of(reports, disk);
-    if (fill.used + bytes > fill.capacity / 100 * fill_percent_max)
-      return fmt::format("disk {} has no room for {} more: make another plan", disk,
-                         format_size(bytes));
-  }
-  return {};
+void apply_sets(const ContextPtr& context, const Sets& sets) {
+  SpaceCheck check{.refusal = "this plan does not fit", .needs_all = true};
+  check.judge = [sets](Forecast& forecast, const map::Map&) -> Status {
+    Rearrangement change;
+    for (const map::SetTarget& set : sets) change.sets[set.set] = set.after;
+    const Status fits = forecast.check(change);
+    if (fits.ok()) return {};
+    return Error(Code::refused, fits.error().message() + "; make another plan");
+  };
+  check.may_be_forced = false;
+  check_space(context, check, [context, sets] { reply_moved(context, sets); });
 }
 
-void apply_plan(const ContextPtr& context, const std::string& template_name, Sets sets) {
-  measure(context, [context, template_name, sets = std::move(sets)](const Usage& usage,
-                                                                    const auto& reports) {
-    const map::Map& map = context->map();
-    if (sets.empty())
-      return reply_moved(
-          context, map::plan_balance(map, request_of(map, usage, reports, template_name)).sets);
-    const std::string full = find_full(map, sets, usage, reports);
-    if (!full.empty()) return context->fail(names::refused, full);
-    reply_moved(context, sets);
+// A plan that is made here counts what is under way by itself.
+void apply_plan(const ContextPtr& context, const std::string& template_name, const Sets& sets) {
+  if (!sets.empty()) return apply_sets(context, sets);
+  measure(context, [context, template_name](const Usage& usage, const auto& reports) {
+    context->in_turn([context, template_name, usage, reports] {
+      const map::Map& map = context->map();
+      reply_moved(context,
+                  map::plan_balance(map, request_of(map, usage, reports, template_name)).sets);
+    });
   });
 }
 
@@ -154,9 +156,9 @@ void balance_plan(const ContextPtr& context) {
 
 void balance_apply(const ContextPtr& context) {
   Fields fields(context->json());
-  Sets sets = sets_in(fields);
+  const Sets sets = sets_in(fields);
   std::string name;
-  if (take_template(*context, fields, name)) apply_plan(context, name, std::move(sets));
+  if (take_template(*context, fields, name)) apply_plan(context, name, sets);
 }
 
 void balance_cancel(const ContextPtr& context) {

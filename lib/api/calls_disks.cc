@@ -8,6 +8,7 @@
 #include "api/down_reasons.h"
 #include "api/fields.h"
 #include "api/room.h"
+#include "api/space_check.h"
 #include "api/views.h"
 #include "base/units.h"
 
@@ -200,8 +201,18 @@ void disk_forget(const ContextPtr& context) {
   const map::Disk* disk = disk_argument(*context);
   if (disk == nullptr) return;
   Fields fields(context->json());
+  SpaceCheck check{.force = read_force(fields)};
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command_and_confirm(map::ForgetDisk{disk->id});
+  const DiskId id = disk->id;
+  if (disk->up) return context->command_and_confirm(map::ForgetDisk{id});  // which is refused
+  check.refusal = fmt::format("the copies of disk {} cannot be made anew on the others", id);
+  check.judge = [id](Forecast& forecast, const map::Map& map) {
+    const auto forget = [id](map::Map& then) {
+      for (auto& [name, group] : then.placement_groups) group.disks.erase(id);
+    };
+    return forecast.check(placed_after(map, placement_groups_with(map, id), forget));
+  };
+  check_space(context, check, [context, id] { context->command_and_confirm(map::ForgetDisk{id}); });
 }
 
 void placement_groups_list(const ContextPtr& context) {
@@ -236,8 +247,23 @@ void placement_group_update(const ContextPtr& context) {
     if (std::binary_search(update.remove.begin(), update.remove.end(), disk))
       fields.fault(fmt::format("disk {} is both added and removed", disk));
   }
+  SpaceCheck check{.force = read_force(fields)};
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(update, [context](uint64_t) { context->reply_ok(); });
+  const auto propose = [context, update] {
+    context->command(update, [context](uint64_t) { context->reply_ok(); });
+  };
+  if (update.add.empty() && update.remove.empty()) return propose();
+  check.refusal = fmt::format("placement group '{}' cannot be changed", update.name);
+  check.judge = [update](Forecast& forecast, const map::Map& map) {
+    const Rearrangement change = placed_after(map, {update.name}, [&](map::Map& then) {
+      std::set<DiskId>& disks = then.placement_groups[update.name].disks;
+      for (const DiskId disk : update.remove) disks.erase(disk);
+      for (const DiskId disk : update.add)
+        if (then.disks.contains(disk)) disks.insert(disk);
+    });
+    return update.remove.empty() ? forecast.check_relief(change) : forecast.check(change);
+  };
+  check_space(context, check, propose);
 }
 
 void placement_group_delete(const ContextPtr& context) {

@@ -2,22 +2,20 @@
 #include <fmt/format.h>
 
 #include "api/calls_planned.h"
-#include "api/erasure.h"
 #include "api/fields.h"
 #include "api/planned_warnings.h"
+#include "api/space_check.h"
 #include "base/units.h"
 #include "map/balance.h"
-#include "map/group_placement.h"
 
 namespace sp::api {
 
 namespace {
 
-constexpr uint64_t fill_percent_max = 90;
-
 // The disk that the path names, or 0: the request has failed.
-DiskId drained_disk(Context& context) {
+DiskId drained_disk(Context& context, bool* force = nullptr) {
   Fields fields(context.json());
+  if (force != nullptr) *force = read_force(fields);
   if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error()), 0;
   const auto id = parse_number(context.argument(0), limits::disks_max - 1);
   if (!id.ok()) return context.fail(names::invalid_param, "disk: " + id.error().message()), 0;
@@ -33,21 +31,6 @@ void set_drain(const ContextPtr& context, DiskId disk, map::Drain drain) {
   context->command(command, [context](uint64_t) { context->reply_ok(); });
 }
 
-// A disk that would have no room for what comes to it, or nothing.
-std::string find_full(const map::Map& map, DiskId drained, const Usage& usage,
-                      const std::vector<member::ServiceReport>& reports) {
-  const auto sets = bytes_that_move(map, codings_of(map, reports), usage, true);
-  for (const auto& [disk, bytes] : map::room_needed(map, map::drained(map, drained), sets)) {
-    const map::DiskFill fill = fill_of(reports, disk);
-    if (fill.capacity == 0 || fill.used + bytes <= fill.capacity / 100 * fill_percent_max) continue;
-    return fmt::format(
-        "disk {} cannot be drained: disk {} would be {} % full; add disks, or delete volumes or "
-        "snapshots",
-        drained, disk, (fill.used + bytes) / (fill.capacity / 100 + 1));
-  }
-  return {};
-}
-
 }  // namespace
 
 map::DiskFill fill_of(const std::vector<member::ServiceReport>& reports, DiskId disk) {
@@ -59,19 +42,15 @@ map::DiskFill fill_of(const std::vector<member::ServiceReport>& reports, DiskId 
 }
 
 void disk_soft_eject(const ContextPtr& context) {
-  const DiskId disk = drained_disk(*context);
+  SpaceCheck check{.needs_all = true};
+  const DiskId disk = drained_disk(*context, &check.force);
   if (disk == 0) return;
-  context->count_usage([context, disk](const Usage& usage) {
-    if (!usage.missing.empty())
-      return context->fail(names::try_again,
-                           "it is not known whether others have room: " + usage.missing);
-    context->reports([context, disk, usage](Context::Reports reports) {
-      if (!reports.ok()) return context->fail(reports.error());
-      const std::string full = find_full(context->map(), disk, usage, *reports);
-      if (!full.empty()) return context->fail(names::refused, full);
-      set_drain(context, disk, map::Drain::on);
-    });
-  });
+  check.refusal = fmt::format("disk {} cannot be drained", disk);
+  check.judge = [disk](Forecast& forecast, const map::Map& map) {
+    const auto drain = [disk](map::Map& then) { then.disk_care[disk].drain = map::Drain::on; };
+    return forecast.check(placed_after(map, placement_groups_with(map, disk), drain));
+  };
+  check_space(context, check, [context, disk] { set_drain(context, disk, map::Drain::on); });
 }
 
 void disk_soft_eject_pause(const ContextPtr& context) {

@@ -4,6 +4,7 @@
 #include "api/calls.h"
 #include "api/erasure.h"
 #include "api/fields.h"
+#include "api/space_check.h"
 #include "base/units.h"
 #include "map/band_rules.h"
 
@@ -13,39 +14,18 @@ namespace {
 
 constexpr uint64_t erasure_after_ms_max = uint64_t{3650} * 24 * 3600 * 1000;
 constexpr uint64_t erasure_rate_min = 64u << 10, erasure_rate_max = uint64_t{1} << 40;
-constexpr uint64_t undone_fill_percent_max = 90;
 
-// Why what is coded cannot become copies now; nothing: it can.
-Status check_room_for_copies(const map::Map& map, GroupId group,
-                             const std::vector<member::ServiceReport>& reports) {
-  const Codings codings = codings_of(map, reports);
-  if (!codings.contains(group)) return {};
-  if (!codings.at(group).known)
+void undo_erasure(const ContextPtr& context, const map::SetCoding& command, bool force) {
+  const auto judge = [group = command.group](Forecast& forecast, const map::Map&) -> Status {
+    const auto figures = forecast.codings().find(group);
+    if (figures == forecast.codings().end()) return {};
+    if (figures->second.known) return forecast.check_undoing(group);
     return Error(Code::transient,
                  "it is not known whether three copies would fit: not all disk sets have said how "
                  "much of them is coded; see sp-status");
-  const DiskUsage now = disk_usage(reports);
-  for (const auto& [disk, then] : after_undoing(map, codings, now, group)) {
-    if (!map.disk_serves(disk) || then.blocks_used <= now.at(disk).blocks_used ||
-        then.blocks_used * 100 <= then.blocks_total * undone_fill_percent_max)
-      continue;
-    return Error(
-        Code::refused,
-        fmt::format("three copies of the {} that are coded would not fit: disk {} would be {} % "
-                    "full; add disks, or delete volumes or snapshots",
-                    format_size(codings.at(group).coded), disk,
-                    then.blocks_used * 100 / std::max<uint64_t>(then.blocks_total, 1)));
-  }
-  return {};
-}
-
-void undo_erasure(const ContextPtr& context, const map::SetCoding& command) {
-  context->reports([context, command](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const Status room = check_room_for_copies(context->map(), command.group, *reports);
-    if (!room.ok()) return context->fail(room.error());
-    context->command_and_confirm(command);
-  });
+  };
+  check_space(context, {"three copies of what is coded would not fit", judge, force},
+              [context, command] { context->command_and_confirm(command); });
 }
 
 }  // namespace
@@ -66,6 +46,7 @@ void template_erasure(const ContextPtr& context) {
     if (rate && *rate != 0 && (*rate < erasure_rate_min || *rate > erasure_rate_max))
       fields.fault(fmt::format("rate is in bytes a second: {} to {}, or 0 to pause",
                                format_size(erasure_rate_min), format_size(erasure_rate_max)));
+    const bool force = read_force(fields);
     const map::Coding* const coding = map::coding_of(map, row->second.group);
     if (!fields.has("scheme") && coding == nullptr)
       fields.fault(fmt::format("template '{}' is not coded: name a scheme", row->first));
@@ -81,7 +62,7 @@ void template_erasure(const ContextPtr& context) {
       command.data = scheme == "none" ? 0 : static_cast<uint8_t>(scheme[0] - '0');
     command.after_ms = after_ms.value_or(command.after_ms);
     command.bytes_per_second = rate.value_or(command.bytes_per_second);
-    if (codes && command.data == 0) return undo_erasure(context, command);
+    if (codes && command.data == 0) return undo_erasure(context, command, force);
     context->command_and_confirm(command);
   });
 }

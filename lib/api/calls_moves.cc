@@ -4,7 +4,9 @@
 
 #include "api/calls.h"
 #include "api/fields.h"
+#include "api/moving.h"
 #include "api/policy.h"
+#include "api/space_check.h"
 
 namespace sp::api {
 
@@ -63,10 +65,11 @@ void volume_move(const ContextPtr& context) {
   if (const auto* row = choose_template(fields, context->map(), Policy(fields)))
     move.template_name = row->name;
   move.pace = LimitsWish(fields).on({});
+  const bool force = read_force(fields);
   const map::Volume* const volume = named_volume(*context, fields);
   if (volume == nullptr) return;
   move.volume = volume->id;
-  context->command(move, [context](uint64_t) { context->reply_ok(); });
+  begin_move(context, move, force);
 }
 
 void volume_move_cancel(const ContextPtr& context) {
@@ -82,6 +85,7 @@ void volume_rebase(const ContextPtr& context) {
   const std::string parent = fields.text("parentName").value_or("");
   map::MoveVolume move{.started_ms = context->time_ms()};
   move.pace = LimitsWish(fields).on({});
+  const bool force = read_force(fields);
   const map::Volume* const volume = named_volume(*context, fields);
   if (volume == nullptr) return;
   move.volume = volume->id;
@@ -91,7 +95,7 @@ void volume_rebase(const ContextPtr& context) {
     if (!snapshot.ok()) return context->fail(snapshot.error());
     move.parent = (*snapshot)->id;
   }
-  context->command(move, [context](uint64_t) { context->reply_ok(); });
+  begin_move(context, move, force);
 }
 
 }  // namespace sp::api

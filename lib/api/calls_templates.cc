@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "api/policy.h"
 #include "api/room.h"
+#include "api/space_check.h"
 #include "api/views.h"
 
 namespace sp::api {
@@ -134,6 +135,20 @@ void put_status(Json& json, const map::Map& map, const map::Template& row, const
   json.end_object();
 }
 
+bool is_placed_alike(const map::Template& a, const map::Template& b) {
+  return a.place_all == b.place_all && a.place_tail == b.place_tail && a.place_head == b.place_head;
+}
+
+SpaceCheck check_of_placing(const std::string& name, map::Template row, bool force) {
+  row.name = name;
+  const auto judge = [row](Forecast& forecast, const map::Map& map) -> Status {
+    if (!map.templates.contains(row.name)) return {};
+    const auto edit = [&row](map::Map& then) { then.templates = {{row.name, row}}; };
+    return forecast.check(placed_after(map, {row.place_all}, edit));
+  };
+  return {fmt::format("the data of template '{}' cannot go there", name), judge, force};
+}
+
 }  // namespace
 
 void templates_list(const ContextPtr& context) {
@@ -211,17 +226,22 @@ void template_update(const ContextPtr& context) {
     if (put.row.copies != row->copies)
       fields.fault(
           "replication of a template that has disk sets cannot change; create another template");
+    const bool force = read_force(fields);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
     // A service that was replaced may still get its change agreed, after one that its successor
     // made: what that one set must not be put back.
-    if (limit_volumes)
-      context->command(map::ChangeTemplate{*row, put.row}, [context, put](uint64_t) {
-        context->command_and_confirm(map::LimitVolumes{put.row.name});
-      });
-    else if (level >= 2)
-      context->command_and_confirm(map::ChangeTemplate{*row, put.row});
-    else
-      context->command_and_confirm(put);
+    const auto propose = [context, put, read = *row, limit_volumes, level] {
+      if (limit_volumes)
+        context->command(map::ChangeTemplate{read, put.row}, [context, put](uint64_t) {
+          context->command_and_confirm(map::LimitVolumes{put.row.name});
+        });
+      else if (level >= 2)
+        context->command_and_confirm(map::ChangeTemplate{read, put.row});
+      else
+        context->command_and_confirm(put);
+    };
+    if (is_placed_alike(*row, put.row)) return propose();
+    check_space(context, check_of_placing(row->name, put.row, force), propose);
   });
 }
 

@@ -27,6 +27,7 @@ Result<const map::AllocationGroup*> wanted_vag(Context& context, const map::Volu
   const map::Map& map = context.map();
   Fields fields(context.json());
   fields.require("vagId");
+  fields.boolean("force");
   SP_CHECK(fields.finish());
   const std::string id = context.json()["vagId"].text_or_empty();
   if (id != "parent") return find_vag(map, id);
@@ -82,7 +83,8 @@ void volume_update_vag(const ContextPtr& context) {
   if (!volume.ok()) return context->fail(volume.error());
   const auto group = wanted_vag(*context, **volume);
   if (!group.ok()) return context->fail(group.error());
-  send_to_template(context, (*volume)->id, (*group)->template_name);
+  send_to_template(context, (*volume)->id, (*group)->template_name,
+                   context->json()["force"].boolean_or_false());
 }
 
 void snapshot_update_vag(const ContextPtr& context) {

@@ -8,6 +8,7 @@
 #include "api/moving.h"
 #include "api/policy.h"
 #include "api/snapshot_names.h"
+#include "api/space_check.h"
 #include "api/take_snapshots.h"
 #include "api/trash.h"
 #include "base/units.h"
@@ -25,6 +26,7 @@ struct Wish {
   LimitsWish limits;
   std::optional<uint64_t> size;
   std::map<std::string, std::string> tags;
+  bool force = false;
 
   explicit Wish(Fields& fields) : policy(fields), limits(fields) {
     name = fields.name_or_none("name", NameKind::volume).value_or("");
@@ -32,6 +34,7 @@ struct Wish {
     base_on = fields.text("baseOn").value_or("");
     size = fields.size("size");
     tags = fields.tags("tags");
+    force = read_force(fields);
     if (!parent.empty() && !base_on.empty()) fields.fault("parent and baseOn exclude each other");
   }
 };
@@ -76,8 +79,9 @@ void make_volume(Context& context, Create create, const std::string& snapshot,
     if (volume->template_name == home) return self->reply(std::move(answer));
     const map::MoveVolume move{
         .volume = volume->id, .template_name = home, .started_ms = create.created_ms};
-    self->command_or(
-        move, [self, answer](uint64_t) { self->reply(answer); },
+    propose_move(
+        self, move, self->json()["force"].boolean_or_false(),
+        [self, answer] { self->reply(answer); },
         [self, name = shown_name(map, *volume), home](const Error& error) {
           self->fail(names::timeout,
                      fmt::format("volume '{}' was created, but may not move to template '{}': {}",
@@ -140,6 +144,14 @@ map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
           .tags = wish.tags};
 }
 
+// A clone for another template is a copy of all that `source` holds.
+void when_clone_fits(Context& context, const map::Volume& source, const std::string& home,
+                     bool force, std::function<void()> then) {
+  if (home == source.template_name) return then();
+  check_space(context.shared_from_this(), check_of_move(source.id, 0, home, force),
+              std::move(then));
+}
+
 void create_of_snapshot(Context& context, Fields& fields, const Wish& wish) {
   const auto found = context.snapshot(wish.parent);
   if (!found.ok()) return context.fail(found.error());
@@ -147,7 +159,9 @@ void create_of_snapshot(Context& context, Fields& fields, const Wish& wish) {
   const std::string home =
       home_of_clone(fields, context.map(), wish, **found, template_of_clones(**found));
   if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
-  make_volume(context, clone, "", home);
+  when_clone_fits(
+      context, **found, home, wish.force,
+      [self = context.shared_from_this(), clone, home] { make_volume(*self, clone, "", home); });
 }
 
 // Of a volume as it is now. The snapshot between the two has done its work once the new volume is
@@ -166,21 +180,28 @@ void create_of_volume(Context& context, Fields& fields, const Wish& wish) {
   const std::string name = made_name(map, **found, open.created_ms, {});
   const int64_t delete_at_s = (open.created_ms + base_snapshot_kept_ms) / 1000;
   open.items.push_back({(*found)->id, name, {}, delete_at_s});
-  take_snapshots(context, open, [clone, name, home](Context& taken, const auto& snapshots) mutable {
-    clone.snapshot = snapshots.front();
-    make_volume(taken, clone, name, home);
-  });
+  const auto make = [clone, name, home](Context& taken, const auto& snapshots) {
+    map::CloneVolume of_snapshot = clone;
+    of_snapshot.snapshot = snapshots.front();
+    make_volume(taken, of_snapshot, name, home);
+  };
+  when_clone_fits(
+      context, **found, home, wish.force,
+      [self = context.shared_from_this(), open, make] { take_snapshots(*self, open, make); });
 }
 
 // What else is asked for first: the move goes on for as long as it takes.
 void update_and_move(const ContextPtr& context, const map::UpdateVolume& update,
-                     const std::string& template_name) {
-  const auto start = [context, volume = update.volume, template_name](uint64_t) {
-    send_to_template(context, volume, template_name);
+                     const std::string& template_name, bool force) {
+  const auto start = [context, volume = update.volume, template_name, force](uint64_t) {
+    send_to_template(context, volume, template_name, force);
   };
-  const bool nothing_else =
-      !update.rename && !update.size_bytes && !update.limits && update.tags.empty();
-  nothing_else ? start(0) : context->command(update, start);
+  if (!update.rename && !update.size_bytes && !update.limits && update.tags.empty())
+    return start(0);
+  // Before anything is changed. A volume that is on its way is checked when that has been ended.
+  const bool unchecked = force || context->map().moves.contains(update.volume);
+  check_space(context, check_of_move(update.volume, 0, template_name, unchecked),
+              [context, update, start] { context->command(update, start); });
 }
 
 }  // namespace
@@ -223,9 +244,10 @@ void volume_update(const ContextPtr& context) {
     }
     if (const LimitsWish limits(fields); !limits.empty()) update.limits = limits.on(volume.limits);
     update.tags = fields.tags("tags");
+    const bool force = read_force(fields);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
     if (target != nullptr && target->name != bound_for)
-      return update_and_move(context, update, target->name);
+      return update_and_move(context, update, target->name, force);
     if (update.size_bytes || update.limits) return context->command_and_confirm(update);
     context->command(update, [context](uint64_t) { context->reply_ok(); });
   });

@@ -1,5 +1,6 @@
 #include "api/mgmt_service.h"
 
+#include "api/forecast.h"
 #include "api/usage.h"
 #include "client/servers.h"
 #include "client/volume.h"
@@ -7,7 +8,7 @@
 namespace sp::api {
 
 MgmtService::MgmtService(io::Host& host, member::Options options, std::string token,
-                         std::chrono::milliseconds keep_deleted, SeriesPlaces series)
+                         std::chrono::milliseconds keep_deleted, SeriesPlaces series, Access access)
     : clock_(host.clock), self_(options.self) {
   options.with_buckets = true;
   const ServiceId self = options.self.service;
@@ -25,9 +26,10 @@ MgmtService::MgmtService(io::Host& host, member::Options options, std::string to
   };
   member_ = member::Member::start(host, std::move(options), std::move(events));
   std::shared_ptr<UsageCount> usage = UsageCount::make(host, *member_, std::move(servers));
-  api_ = Api::make(
-      host, *member_,
-      {self, std::move(token), start_id, std::move(usage), keep_deleted, std::move(series)});
+  usage_ = usage;
+  api_ = Api::make(host, *member_,
+                   {self, std::move(token), start_id, std::move(usage), keep_deleted,
+                    std::move(series), std::move(access)});
 }
 
 void MgmtService::handle(Request request, Callback<void(Response)> done) {
@@ -39,6 +41,36 @@ void MgmtService::handle(Request request, Callback<void(Response)> done) {
   api_->handle(std::move(request), [this, id](Response response) {
     pending_.extract(id).mapped().done.call_once(std::move(response));
   });
+}
+
+// A count asks every disk set, so it is made only where the whole sizes do not fit.
+void MgmtService::ask_room_for_move(VolumeId volume,
+                                    const std::function<void(Result<uint64_t>)>& done) {
+  using Reports = Result<Forecast::Reports>;
+  const auto judge = [this, volume](const Reports& reports,
+                                    const Usage* usage) -> Result<uint64_t> {
+    if (!reports.ok()) return reports.error();
+    const map::Map& map = member_->map();
+    const auto move = map.moves.find(volume);
+    if (move == map.moves.end()) return UINT64_MAX;
+    return Forecast(map, *reports, usage).allowance(move->second);
+  };
+  const auto count = [this, judge, done] {
+    const auto counter = usage_.lock();
+    if (!counter) return;
+    counter->ask([this, judge, done](const Usage& usage) {
+      const auto then = std::make_shared<std::function<void(const Reports&)>>(
+          [judge, done, usage](const Reports& reports) { done(judge(reports, &usage)); });
+      member_->reports([then](const Reports& reports) { (*then)(reports); });
+    });
+  };
+  const auto by_sizes = std::make_shared<std::function<void(const Reports&)>>(
+      [this, judge, count, done](const Reports& reports) {
+        const Result<uint64_t> room = judge(reports, nullptr);
+        const bool fits = room.ok() && *room == UINT64_MAX && Forecast::is_at_rest(member_->map());
+        fits || !reports.ok() ? done(room) : count();
+      });
+  member_->reports([by_sizes](const Reports& reports) { (*by_sizes)(reports); });
 }
 
 void MgmtService::describe(meter::Snapshot& snapshot) const {

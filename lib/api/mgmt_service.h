@@ -1,6 +1,7 @@
 // MgmtService: one management service: a Member with the key-value store, and the Api over it. HTTP
 // is the affair of the program (http_server.h). Thread rule: one reactor.
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -15,7 +16,7 @@ class MgmtService {
   // `options.self.service` names it; `token` is what requests must carry; `keep_deleted`: see
   // ApiOptions.
   MgmtService(io::Host& host, member::Options options, std::string token,
-              std::chrono::milliseconds keep_deleted, SeriesPlaces series = {});
+              std::chrono::milliseconds keep_deleted, SeriesPlaces series = {}, Access access = {});
   Api& api() { return *api_; }
   // As of the Api, but counted.
   void handle(Request request, Callback<void(Response)> done);
@@ -25,6 +26,8 @@ class MgmtService {
   Callback<void()> on_map_changed;  // for what else works beside the Api
   // What requests, and the Member, wait for, in words; empty: for nothing.
   std::string waits_for() const;
+  // For the mover: Forecast::allowance of the move of this volume. `done` runs in a later turn.
+  void ask_room_for_move(VolumeId volume, const std::function<void(Result<uint64_t>)>& done);
 
  private:
   struct Pending {
@@ -36,6 +39,7 @@ class MgmtService {
   std::map<uint64_t, Pending> pending_;  // the oldest first
   uint64_t request_last_ = 0;
   std::unique_ptr<member::Member> member_;
+  std::weak_ptr<UsageCount> usage_;  // the Api owns it
   // Destroyed first: then the requests that the Member's completions hold need no answer any more.
   // Set in the constructor, before the Member's first event.
   std::unique_ptr<Api> api_;

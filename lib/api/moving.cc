@@ -1,5 +1,7 @@
 #include "api/moving.h"
 
+#include "api/space_check.h"
+
 namespace sp::api {
 
 namespace {
@@ -37,18 +39,44 @@ void when_at_rest(const ContextPtr& context, VolumeId volume, std::function<void
       });
 }
 
-void send_to_template(const ContextPtr& context, VolumeId volume, const std::string& name) {
+void propose_move(const ContextPtr& context, const map::MoveVolume& move, bool forced,
+                  const std::function<void()>& then, std::function<bool(const Error&)> copes) {
+  const auto begun = [context, volume = move.volume, forced, then](uint64_t) {
+    const auto row = context->map().moves.find(volume);
+    if (!forced || row == context->map().moves.end()) return then();
+    // The copy is gone where the move is over already.
+    context->command_or(
+        map::UpdateVolume{.volume = row->second.copy, .tags = {{forced_move_tag, "yes"}}},
+        [then](uint64_t) { then(); },
+        [then](const Error& error) {
+          if (error.code() == Code::not_found) then();
+          return error.code() == Code::not_found;
+        });
+  };
+  context->command_or(move, begun, std::move(copes));
+}
+
+void begin_move(const ContextPtr& context, const map::MoveVolume& move, bool force) {
+  // The state refuses a second move of a volume, and says why.
+  const bool unchecked = force || context->map().moves.contains(move.volume);
+  check_space(context, check_of_move(move.volume, move.parent, move.template_name, unchecked),
+              [context, move, force] {
+                propose_move(context, move, force, [context] { context->reply_ok(); });
+              });
+}
+
+void send_to_template(const ContextPtr& context, VolumeId volume, const std::string& name,
+                      bool force) {
   const auto row = context->map().volumes.find(volume);
   if (row != context->map().volumes.end() && destination_of(context->map(), row->second) == name &&
       !context->careful())
     return context->reply_ok();
-  when_at_rest(context, volume, [context, volume, name] {
+  when_at_rest(context, volume, [context, volume, name, force] {
     const auto now = context->map().volumes.find(volume);
     if (now != context->map().volumes.end() && now->second.template_name == name)
       return context->reply_ok();
-    context->command(
-        map::MoveVolume{.volume = volume, .template_name = name, .started_ms = context->time_ms()},
-        [context](uint64_t) { context->reply_ok(); });
+    begin_move(context, {.volume = volume, .template_name = name, .started_ms = context->time_ms()},
+               force);
   });
 }
 

@@ -164,33 +164,4 @@ PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_wei
   return coding == nullptr ? place(request) : place_coded(map, *coding, request);
 }
 
-std::vector<SetTarget> drained(const Map& map, DiskId disk) {
-  Map then;  // only what placement looks at
-  then.nodes = map.nodes;
-  then.disks = map.disks;
-  then.placement_groups = map.placement_groups;
-  then.templates = map.templates;
-  then.groups = map.groups;
-  then.sets = map.sets;
-  then.disk_care = map.disk_care;
-  then.services = map.services;
-  then.codings = map.codings;
-  then.bands = map.bands;
-  then.disk_care[disk].drain = Drain::on;
-  std::vector<SetTarget> changed;
-  for (const auto& [id, group] : map.groups) {
-    const auto has = [&, &group = group](size_t place) {
-      return may_hold(map, group, place, disk);
-    };
-    if (!has(0) && !has(1) && !has(group.copies - 1u)) continue;
-    const PlacementResult result = place_group(then, id);
-    for (uint32_t index = 0; index < group.set_count; ++index) {
-      const auto set = map.sets.find({id, static_cast<uint16_t>(index)});
-      if (set == map.sets.end() || result.sets[index] == set->second.target) continue;
-      changed.push_back({set->first, set->second.target, result.sets[index]});
-    }
-  }
-  return changed;
-}
-
 }  // namespace sp::map

@@ -17,9 +17,6 @@ namespace sp::map {
 // `by_weight`: disks stand elsewhere than they did, so shares that fitted that do not count.
 PlacementResult place_group(const Map& map, GroupId group, DiskId back = 0, bool by_weight = false);
 
-// The sets that get other disks when this one is drained.
-std::vector<SetTarget> drained(const Map& map, DiskId disk);
-
 // Whether the disk may have the copy at this place of a set, 0 being the primary's.
 bool may_hold(const Map& map, const AllocationGroup& group, size_t place, DiskId disk);
 

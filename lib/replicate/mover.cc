@@ -26,6 +26,8 @@ constexpr uint64_t little_bytes = 16u << 20;
 constexpr io::Duration little_time = std::chrono::seconds(1);
 constexpr uint32_t halves_max = 4;
 constexpr uint32_t passes_before_saying = 5;
+constexpr auto room_interval = std::chrono::seconds(3);
+constexpr auto reported_within = std::chrono::seconds(1);  // what was written, by the servers
 
 }  // namespace
 
@@ -53,6 +55,8 @@ class Mover::Work {
                                                                              : &found->second;
   }
   bool knows_attachment();
+  bool has_to_ask_for_room() const;
+  void ask_for_room(void (Work::*then)());
   void attach(VolumeId volume, Device as);
   void begin_pass();
   void pass_begun();
@@ -93,6 +97,9 @@ class Mover::Work {
   uint32_t held_in_vain_ = 0;
   io::Instant noted_;
   bool noting_ = false;
+  std::optional<io::Instant> room_told_;
+  bool waits_for_room_ = false;
+  uint64_t room_bytes_ = 0;  // that may be copied before it is asked again
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
@@ -100,6 +107,7 @@ void Mover::Work::look() {
   const map::Move* const now = move();
   if (busy_ || pause_.armed() || now == nullptr) return;
   if (now->phase == map::MovePhase::settling || now->phase == map::MovePhase::switched) return;
+  if (has_to_ask_for_room()) return ask_for_room(&Work::step_over);
   if (!devices_[of_copy]) return attach(copy_, of_copy);
   if (!knows_attachment()) return;
   if (now->next == 0 && std::exchange(asked_, false))
@@ -122,6 +130,35 @@ bool Mover::Work::knows_attachment() {
   if (row != nullptr && row->generation == generation) return true;
   trouble(Error(Code::transient, "another management service has taken the copy"));
   return false;
+}
+
+// Not while writes wait for the last pass, which is short.
+bool Mover::Work::has_to_ask_for_room() const {
+  const map::Move* const now = move();
+  if (now == nullptr || now->phase == map::MovePhase::held) return false;
+  return !room_told_ || room_bytes_ == 0 || host_.clock.now() - *room_told_ >= room_interval;
+}
+
+void Mover::Work::ask_for_room(void (Work::*then)()) {
+  busy_ = true;
+  if (room_told_ && room_bytes_ == 0) {
+    room_told_.reset();
+    return pause_.arm(reported_within, [this, then] { ask_for_room(then); });
+  }
+  mover_.service_.ask_room_for_move(
+      volume_, [this, then, alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>& room) {
+        if (!alive.lock()) return;
+        if (!room.ok()) {
+          room_told_.reset();
+          waits_for_room_ = true;
+          if (room.error().code() == Code::no_space) mover_.begin_anew(volume_, copy_);
+          return trouble(room.error());
+        }
+        if (std::exchange(waits_for_room_, false)) mover_.service_.api().move_waits(volume_, "");
+        room_told_ = host_.clock.now();
+        room_bytes_ = *room;
+        (this->*then)();
+      });
 }
 
 void Mover::Work::attach(VolumeId volume, Device as) {
@@ -189,13 +226,14 @@ void Mover::Work::copy_next() {
     if (found.is_data) {
       fill_->write(found.offset, found.buffer, found.at, found.size);
       pass_bytes_ += found.size;
+      room_bytes_ -= std::min<uint64_t>(room_bytes_, found.size);
     } else {
       fill_->zero(found.offset, found.size);
     }
     note_position();
     fill_->when_ready([this](const Status& ready) {
       if (!ready.ok()) return trouble(ready.error());
-      copy_next();
+      has_to_ask_for_room() ? ask_for_room(&Work::copy_next) : copy_next();
     });
   });
 }
@@ -370,6 +408,26 @@ void Mover::fill_places() {
     works_[volume] =
         std::make_unique<Work>(*this, volume, member_.map().moves.at(volume).copy, *instances);
   }
+}
+
+// Only the copying is lost. The new move waits, without a block, until all of it fits.
+void Mover::begin_anew(VolumeId volume, VolumeId copy) {
+  const map::Map& map = member_.map();
+  const auto move = map.moves.find(volume);
+  if (move == map.moves.end() || move->second.copy != copy || !map.volumes.contains(copy)) return;
+  const auto again = std::make_shared<map::MoveVolume>(
+      map::MoveVolume{volume, map.volumes.at(copy).template_name, move->second.parent,
+                      move->second.pace, move->second.started_ms});
+  host_.log.warning("a move gives back its room: the disks are nearly full", {{"volume", volume}});
+  member_.command(map::CancelMove{volume},
+                  [&member = member_, &log = host_.log, again](const Result<uint64_t>& cancelled) {
+                    if (!cancelled.ok()) return;
+                    member.command(*again, [&log, again](const Result<uint64_t>& begun) {
+                      if (!begun.ok())
+                        log.warning("the move is cancelled, and has to be asked for again",
+                                    {{"volume", again->volume}, {"why", begun.error().message()}});
+                    });
+                  });
 }
 
 void Mover::cannot_go_on(VolumeId volume) {

@@ -7,6 +7,9 @@
 // fenced from it before anything is written. A pass reads the snapshot that was taken for it, so
 // that after it the copy is that snapshot, however often the pass was begun. A move that cannot go
 // on says why, and gives its place to the next one for a while.
+//
+// It copies only while the rest fits (api/forecast.h). When the disks reach the limit all the same,
+// it gives back what it has copied, before clients have to wait for room.
 // Thread rule: one reactor.
 #pragma once
 #include <array>
@@ -40,6 +43,7 @@ class Mover {
   void map_changed();
   void end(VolumeId volume);
   void fill_places();
+  void begin_anew(VolumeId volume, VolumeId copy);
   void cannot_go_on(VolumeId volume);
   bool active() const;
 
