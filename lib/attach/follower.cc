@@ -219,7 +219,7 @@ void Follower::open(const map::Attachment& row, const map::Volume& volume) {
                 .id_text = id_text_(member_->map().cluster.id, volume.id),
                 .read_only = row.rights == map::Rights::read_only,
                 .generation = row.generation,
-                .sector_bytes = sector_bytes_of(volume.tags)};
+                .sector_bytes = sector_bytes_of(member_->map(), volume)};
   if (entry.item.name.empty()) entry.item.name = entry.item.id_text;
   entry.generation = row.generation;
   entry.size_bytes = volume.size_bytes;

@@ -11,6 +11,11 @@
 #include "base/callback.h"
 #include "client/block_device.h"
 
+namespace sp::map {
+struct Map;
+struct Volume;
+}  // namespace sp::map
+
 namespace sp::attach {
 
 constexpr uint32_t small_sector_bytes = 512, large_sector_bytes = 4096;
@@ -19,8 +24,14 @@ constexpr uint32_t small_sector_bytes = 512, large_sector_bytes = 4096;
 constexpr char sector_size_tag[] = "sector-size";
 uint32_t sector_bytes_of(const std::map<std::string, std::string>& tags);
 
+// A volume from before feature level 8 had large sectors. It keeps them unless its content needs
+// small ones.
+constexpr uint32_t large_sectors_if_possible = 1;
+// What its tag says; else that value for such a volume; else 0.
+uint32_t sector_bytes_of(const map::Map& map, const map::Volume& volume);
+
 // `wanted` if it is one of the two. Else reads the partition table, and for an old one (MBR), which
-// does not say it, what its first partition begins with. What cannot be read counts as empty.
+// does not say it, what its partitions begin with. What cannot be read counts as empty.
 // `found` runs inside the call or later, or never when the device goes before.
 void find_sector_bytes(client::BlockDevice& device, uint32_t wanted,
                        Callback<void(uint32_t)> found);

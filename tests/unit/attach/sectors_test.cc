@@ -7,6 +7,7 @@
 
 #include "client/memory_device.h"
 #include "io/sim_world.h"
+#include "map/map.h"
 
 using namespace sp;
 using namespace std::chrono_literals;
@@ -31,13 +32,13 @@ struct Disk {
     put(sector_bytes, "EFI PART");
     put(sector_bytes + 24, std::string("\1\0\0\0\0\0\0\0", 8));
   }
-  // The only partition, in sectors.
-  void put_mbr(uint32_t start, uint32_t count) {
+  // A partition, in sectors.
+  void put_mbr(uint32_t start, uint32_t count, size_t index = 0) {
     std::string entry(16, '\0');
     entry[4] = '\x83';
     std::memcpy(entry.data() + 8, &start, 4);
     std::memcpy(entry.data() + 12, &count, 4);
-    put(446, entry);
+    put(446 + 16 * index, entry);
     put(510, "\x55\xaa");
   }
   uint32_t sectors(uint32_t wanted = 0) {
@@ -114,4 +115,33 @@ TEST_CASE("a tag of the volume decides its sectors") {
   CHECK(disk.sectors(attach::sector_bytes_of({{"sector-size", "520"}})) == 4096);
   CHECK(Disk().sectors(attach::sector_bytes_of({{"sector-size", "4096"}})) == 4096);
   CHECK(attach::sector_bytes_of({{"sector", "4096"}}) == 0);
+}
+
+TEST_CASE("the second partition tells the sectors where the first one is empty") {
+  Disk disk;
+  disk.put_mbr(256, 4096);
+  disk.put_mbr(4352, 8192, 1);
+  disk.put(4352 * 4096 + 1080, "\x53\xef");
+  CHECK(disk.sectors() == 4096);
+}
+
+TEST_CASE("a volume from before feature level 8 keeps large sectors, unless it needs small ones") {
+  map::Map map;
+  const map::Volume old{.created_ms = 1000}, young{.created_ms = 3000};
+  map.cluster.feature_level = 7;
+  CHECK(Disk().sectors(attach::sector_bytes_of(map, old)) == 4096);
+  map.cluster.feature_level = 9;
+  map.eras[1] = {.number = 1, .index = 500, .begun_ms = 2000};
+  CHECK(Disk().sectors(attach::sector_bytes_of(map, young)) == 512);
+  const uint32_t wanted = attach::sector_bytes_of(map, old);
+  Disk disk;
+  disk.put_mbr(256, 4096);  // with nothing known in it
+  CHECK(disk.sectors(wanted) == 4096);
+  disk.put(256 * 512, "XFSB");
+  CHECK(disk.sectors(wanted) == 512);
+  Disk whole;
+  whole.put(1080, "\x53\xef");  // with blocks of 1 KiB
+  CHECK(whole.sectors(wanted) == 512);
+  map.eras[1].index = 3;  // a new cluster, whose first leader's clock was ahead
+  CHECK(attach::sector_bytes_of(map, old) == 0);
 }
