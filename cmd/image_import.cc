@@ -60,8 +60,13 @@ Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
   const std::string command =
       fmt::format("sp-volume import {} - --template {}{}", v.name, v.template_name,
                   v.size ? fmt::format(" --size {}", *v.size) : "");
-  if (!v.raw)
-    SP_CHECK(check_is_raw(headed.head, opened.tail, v.file == "-" ? "" : v.file, command));
+  const Status raw =
+      v.raw ? Status()
+            : check_is_raw(headed.head, opened.tail, v.file == "-" ? "" : v.file, command);
+  // A pipe has no size. It may come from an export of a volume that holds such a file.
+  if (!raw.ok() && opened.size_bytes != 0) return raw;
+  if (!raw.ok())
+    fmt::print(stderr, "warning: it is imported as it is, but {}\n", raw.error().message());
   const uint64_t known = std::max(opened.size_bytes, v.size.value_or(0));
   SP_CHECK(volume.make(known == 0 ? size_step : rounded_up(known, limits::block_bytes)));
   const WorkOptions options{.volume = volume.name(),
