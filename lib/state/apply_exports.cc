@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "base/planted.h"
+#include "map/global_id.h"
 #include "map/network.h"
 #include "map/share_options.h"
 #include "map/target_rules.h"
@@ -113,6 +114,39 @@ Status check_new_share(const Draft& draft, const std::string& who, const Share& 
   return check_ip_is_free(draft, who, row.ip);
 }
 
+// From this level on a volume remembers the name of its iSCSI target while it is not exported.
+constexpr uint32_t level_of_kept_target_names = 9;
+
+// The volume's id is in the name of the tag, so it means nothing on a copy that has the same tags.
+std::string target_name_tag(const Draft& draft, VolumeId volume) {
+  return "sp-iqn." + global_id_text(draft.map().cluster.id, volume);
+}
+
+void remember_target_name(Draft& draft, VolumeId volume) {
+  const Export* const row = draft.find<Export>(volume);
+  if (row == nullptr || draft.map().cluster.feature_level < level_of_kept_target_names) return;
+  const TargetGroup* const group = draft.find<TargetGroup>(row->group);
+  const std::map<std::string, std::string> tag{{target_name_tag(draft, volume), row->name}};
+  if ((group == nullptr || group->protocol == Protocol::iscsi) && check_tags(tag).ok())
+    draft.edit<Volume>(volume).tags[tag.begin()->first] = row->name;
+}
+
+// What hosts knew it by, unless another export has that name by now, or the base name is new.
+std::string take_target_name(Draft& draft, const Volume& volume) {
+  const std::string key = target_name_tag(draft, volume.id);
+  const auto tag = volume.tags.find(key);
+  if (tag == volume.tags.end() || draft.map().cluster.feature_level < level_of_kept_target_names)
+    return new_target_name(draft.map(), volume);
+  const std::string name = tag->second;
+  draft.edit<Volume>(volume.id).tags.erase(key);
+  const bool is_taken = std::ranges::any_of(
+      draft.map().exports, [&](const auto& row) { return row.second.name == name; });
+  const bool is_of_base = name.starts_with(base_name(draft.map()) + ':');
+  const bool is_plain =
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.:") == name.npos;
+  return is_taken || !is_of_base || !is_plain ? new_target_name(draft.map(), volume) : name;
+}
+
 Error not_exported(const Draft& draft, VolumeId volume) {
   const Volume* const row = draft.find<Volume>(volume);
   if (row == nullptr) return no_volume(draft, volume);
@@ -166,7 +200,7 @@ Status apply_one(Draft& draft, const PutExport& command) {
   const std::string who = volume_text(draft, *volume);
   if (draft.find<Export>(command.volume) == nullptr) {
     SP_CHECK(take_volume(draft, who, command.volume, command.force));
-    const std::string name = new_target_name(draft.map(), *volume);
+    const std::string name = take_target_name(draft, *volume);
     draft.edit<Export>(command.volume) = {command.volume, name};
   }
   Export& row = draft.edit<Export>(command.volume);
@@ -197,6 +231,7 @@ Status apply_one(Draft& draft, const PutExport& command) {
 
 Status apply_one(Draft& draft, const DeleteExport& command) {
   if (!is_exported(draft.map(), command.volume)) return not_exported(draft, command.volume);
+  remember_target_name(draft, command.volume);
   drop_export(draft, command.volume);
   place_targets(draft);  // its owner has room for another one
   return {};

@@ -98,6 +98,29 @@ TEST_CASE_FIXTURE(Targets, "targets keep their names, and a number does not soon
   refused(NameTargets{"IQN 1"}, Code::invalid, "iqn.YYYY-MM");
 }
 
+TEST_CASE_FIXTURE(Targets, "an export that is made again has the name that its hosts know") {
+  done(RaiseFeatureLevel{9});
+  done(create_volume("v-1"));
+  for (const VolumeId volume : {1, 7, 2}) done(exporting(volume));
+  done(UpdateVolume{.volume = 2, .rename = "renamed"});
+  for (const VolumeId volume : {1, 7, 2}) done(DeleteExport{volume});
+  for (const VolumeId volume : {7, 1, 2}) done(exporting(volume));
+  CHECK_EQ(map().exports.at(1).name, "iqn.2026-01.internal.sp.7:v-1");
+  CHECK_EQ(map().exports.at(7).name, "iqn.2026-01.internal.sp.7:v-1.7");
+  CHECK_EQ(map().exports.at(2).name, "iqn.2026-01.internal.sp.7:v-2");
+  CHECK(map().volumes.at(2).tags.empty());
+  for (const VolumeId volume : {1, 7, 2}) done(DeleteExport{volume});
+  done(create_volume("V_2"));  // takes the place of the renamed one
+  done(exporting(8));
+  done(exporting(2));
+  CHECK_EQ(map().exports.at(8).name, "iqn.2026-01.internal.sp.7:v-2");
+  CHECK_EQ(map().exports.at(2).name, "iqn.2026-01.internal.sp.7:renamed");
+  for (const VolumeId volume : {8, 2}) done(DeleteExport{volume});
+  done(NameTargets{"iqn.2020-01.example"});
+  done(exporting(1));
+  CHECK_EQ(map().exports.at(1).name, "iqn.2020-01.example:v-1");
+}
+
 TEST_CASE_FIXTURE(Targets, "no address floats that is something else's") {
   PutNode node = put_node(4);
   node.node.address = "10.0.0.4:4100";
