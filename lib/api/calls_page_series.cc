@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <set>
 
 #include "api/calls_page.h"
 #include "api/client.h"
@@ -18,6 +19,10 @@ namespace {
 constexpr int64_t day_s = 86400, seconds_kept_s = 7 * day_s, span_max_s = 3 * 366 * day_s;
 constexpr uint64_t curve_points_max = 3600;
 constexpr size_t curve_lines_max = 12;
+constexpr std::string_view slowest_curve = "volumes.slowest";
+// Of the searches for the slowest volumes, which look at all of them.
+constexpr size_t slowest_last_steps = 4, slowest_peak_steps = 12;
+constexpr uint64_t slowest_samples_max = 1'000'000;  // of one metric, in the series of seconds
 
 // In MetricsQL. `@` is what selects the cluster and the subject, with the window of one step. Each
 // series of the result has the name of its line as the label `line`, or the `id` of a volume.
@@ -47,15 +52,15 @@ constexpr Curve curves[] = {
                    sum(rate(sp_volume_read_ops_total@)), "line", "read"),
          label_set(sum(rate(sp_volume_write_seconds_total@)) /
                    sum(rate(sp_volume_write_ops_total@)), "line", "write")))"},
-    // Operations that hang have no latency yet: their age stands for it. Those that are slowest at
-    // the end are shown, and those that had the highest peaks.
-    {"volumes.slowest", "seconds",
-     R"(with (slow = max((label_set(
-             sum(rate(sp_volume_read_seconds_total@) + rate(sp_volume_write_seconds_total@))
-               by (id) /
-             sum(rate(sp_volume_read_ops_total@) + rate(sp_volume_write_ops_total@)) by (id),
-             "of", "ended"), max_over_time(sp_volume_oldest_request_seconds@) > 1)) by (id))
-        topk_last(4, slow) or topk_max(4, slow))"},
+    // Operations that hang have no latency yet: their age stands for it. Each sum is of one rate,
+    // which the series add up as they read.
+    {slowest_curve, "seconds",
+     R"(max((label_set(
+          (sum(rate(sp_volume_read_seconds_total@)) by (id) +
+           sum(rate(sp_volume_write_seconds_total@)) by (id)) /
+          (sum(rate(sp_volume_read_ops_total@)) by (id) +
+           sum(rate(sp_volume_write_ops_total@)) by (id)), "of", "ended"),
+          max(max_over_time(sp_volume_oldest_request_seconds@)) by (id) > 1)) by (id))"},
     {"disk.iops", "ops",
      R"((label_set(sum(rate(sp_disk_read_ops_total@)), "line", "read"),
          label_set(sum(rate(sp_disk_write_ops_total@)), "line", "write")))"},
@@ -76,6 +81,7 @@ struct CurveWish {
   int64_t from_s = 0, step_s = 0;
   size_t count = 0;
   io::Address address;
+  std::string_view top{};  // a function that picks four lines; empty: all are wanted
 };
 
 Result<std::string> selector_of(Context& context, std::string_view curve, const std::string& of) {
@@ -134,6 +140,7 @@ std::string curve_target(const CurveWish& wish) {
       query += fmt::format("{{{}}}[{}s]", wish.selector, window_s);
     else if (c != ' ' || !query.ends_with(' '))
       query += c;
+  if (!wish.top.empty()) query = fmt::format("{}(4, {})", wish.top, query);
   return fmt::format("/api/v1/query_range?nocache=1&timeout={}s&start={}&end={}&step={}&query={}",
                      series_patience.count(), wish.from_s,
                      wish.from_s + static_cast<int64_t>(wish.count - 1) * wish.step_s, wish.step_s,
@@ -186,6 +193,74 @@ void reply_curve(Context& context, const CurveWish& wish, const Result<Value>& l
   context.reply(json.end_array().end_object().take());
 }
 
+void draw_curve(const ContextPtr& context, const CurveWish& wish) {
+  fetch_series(context->core(), wish.address, curve_target(wish),
+               [context, wish](Result<std::string> body) {
+                 reply_curve(*context, wish, curve_lines_of(std::move(body)));
+               });
+}
+
+CurveWish last_steps_of(CurveWish wish, size_t count) {
+  count = std::min(count, wish.count);
+  wish.from_s += static_cast<int64_t>(wish.count - count) * wish.step_s;
+  wish.count = count;
+  return wish;
+}
+
+// Of many volumes: a few long steps, in the series of minutes.
+CurveWish peak_search(Context& context, CurveWish wish) {
+  wish.top = "topk_max";
+  const int64_t span_s = static_cast<int64_t>(wish.count) * wish.step_s;
+  const uint64_t volumes = context.map().volumes.size();
+  if (volumes * static_cast<uint64_t>(span_s) <= slowest_samples_max) return wish;
+  const int64_t last_s = wish.from_s + span_s - wish.step_s;
+  wish.step_s = (span_s / static_cast<int64_t>(slowest_peak_steps) / 60 + 1) * 60;
+  wish.count = static_cast<size_t>((span_s + wish.step_s - 1) / wish.step_s);
+  wish.from_s = last_s - static_cast<int64_t>(wish.count - 1) * wish.step_s;
+  if (const io::Address& minute = context.core().options.series.minute; minute.port != 0)
+    wish.address = minute;
+  return wish;
+}
+
+// Ids come from the series and go into a query: only those of the right letters are taken.
+void add_slow_ids(std::set<std::string>& ids, const Value& lines) {
+  for (const Value& line : lines.elements()) {
+    const std::string id = line["metric"]["id"].text_or_empty();
+    const bool is_id = !id.empty() && id.size() <= 64 &&
+                       id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.") == id.npos;
+    if (is_id && ids.size() < curve_lines_max) ids.insert(id);
+  }
+}
+
+// Those that are slowest at the end, and those with the highest peaks. Only these get all points.
+void draw_slowest(const ContextPtr& context, const CurveWish& wish) {
+  CurveWish end = last_steps_of(wish, slowest_last_steps);
+  end.top = "topk_last";
+  const auto with_peaks = [context, wish](const Value& at_end, const Result<Value>& peaks) {
+    std::set<std::string> ids;
+    add_slow_ids(ids, at_end);
+    if (peaks.ok()) add_slow_ids(ids, *peaks);
+    if (ids.empty())
+      return reply_curve(*context, wish, peaks.ok() ? Result<Value>(Value()) : peaks);
+    CurveWish chosen = wish;
+    std::string pattern;
+    for (const char c : fmt::format("{}", fmt::join(ids, "|")))
+      pattern += c == '.' ? std::string("[.]") : std::string(1, c);
+    chosen.selector += fmt::format(R"(,id=~"{}")", pattern);
+    draw_curve(context, chosen);
+  };
+  fetch_series(context->core(), end.address, curve_target(end),
+               [context, wish, with_peaks](Result<std::string> body) {
+                 const Result<Value> at_end = curve_lines_of(std::move(body));
+                 if (!at_end.ok()) return reply_curve(*context, wish, at_end);
+                 const CurveWish peaks = peak_search(*context, wish);
+                 fetch_series(context->core(), peaks.address, curve_target(peaks),
+                              [with_peaks, lines = *at_end](Result<std::string> of_peaks) {
+                                with_peaks(lines, curve_lines_of(std::move(of_peaks)));
+                              });
+               });
+}
+
 }  // namespace
 
 void series(const ContextPtr& context) {
@@ -196,10 +271,7 @@ void series(const ContextPtr& context) {
   if (context->core().fetches.size() >= series_fetches_max)
     return context->fail(names::busy,
                          fmt::format("{} curves are being made: try again", series_fetches_max));
-  fetch_series(context->core(), wish->address, curve_target(*wish),
-               [context, wish = *wish](Result<std::string> body) {
-                 reply_curve(*context, wish, curve_lines_of(std::move(body)));
-               });
+  wish->curve->name == slowest_curve ? draw_slowest(context, *wish) : draw_curve(context, *wish);
 }
 
 }  // namespace sp::api

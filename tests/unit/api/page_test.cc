@@ -265,6 +265,22 @@ TEST_CASE("a curve is asked for by its name, and comes on an even grid") {
                  "series at 10.0.0.1:9783"));
 }
 
+TEST_CASE("only the slowest volumes are asked for with all their points") {
+  SeriesBench bench;
+  const std::string id = global_id(bench.member.row.cluster.id, 1);
+  bench.answer = fmt::format(
+      "HTTP/1.0 200 OK\r\n\r\n"
+      R"({{"status":"success","data":{{"result":[{{"metric":{{"id":"{}"}},"values":[]}},)"
+      R"({{"metric":{{"id":"\"}}evil"}},"values":[]}}]}}}})",
+      id);
+  const Value curve = bench.data("GET", "SpSeries", R"({"what":"volumes.slowest"})");
+  CHECK(curve["lines"].elements().at(0)["name"].text_or_empty() == "alpha");
+  const std::string last = bench.request.substr(bench.request.rfind("GET "));
+  CHECK(last.find(id.substr(0, id.find('.'))) != std::string::npos);
+  CHECK(last.find("topk") == std::string::npos);
+  CHECK(last.find("evil") == std::string::npos);
+}
+
 TEST_CASE("series that answer nonsense give no curves, and the reason") {
   SeriesBench bench;
   const std::string head = "HTTP/1.1 422 No\r\n\r\n";
