@@ -2,6 +2,7 @@
 // active.
 //   sp-mgmt [--node N] [--config PATH] [--is-active]
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
+#include "api/gate.h"
 #include "api/http_server.h"
 #include "api/mgmt_service.h"
 #include "cli/active_mgmt.h"
@@ -15,7 +16,50 @@ using namespace sp;
 
 namespace {
 
+// Follows the files of the tokens, and has the gate write its lines.
+class GateKeeper {
+ public:
+  GateKeeper(io::Host& host, cli::Config config)
+      : host_(host), config_(std::move(config)), timer_(host.reactor) {}
+
+  Status start() {
+    SP_CHECK(read_tokens());
+    look();
+    return {};
+  }
+  const std::shared_ptr<api::Gate>& gate() const { return gate_; }
+
+ private:
+  static constexpr auto interval = std::chrono::milliseconds(250);
+
+  Status read_tokens() {
+    SP_TRY(std::string first, cli::load_token(config_));
+    SP_TRY(std::string second, cli::load_second_token(config_));
+    const int count = second.empty() ? 1 : 2;
+    if (gate_->set_tokens(std::move(first), std::move(second)))
+      host_.log.info("tokens are read", {{"valid", count}});
+    return {};
+  }
+
+  // A file that is being written may be empty for a moment: the tokens stay as they are then.
+  void look() {
+    const Status read = read_tokens();
+    const std::string trouble = read.ok() ? "" : read.error().message();
+    if (std::exchange(trouble_, trouble) != trouble && !read.ok())
+      host_.log.warning("the tokens stay as they were", {{"why", trouble}});
+    gate_->report(host_.log, host_.clock.now());
+    timer_.arm(interval, [this] { look(); });
+  }
+
+  io::Host& host_;
+  const cli::Config config_;
+  io::Timer timer_;
+  std::shared_ptr<api::Gate> gate_ = std::make_shared<api::Gate>();
+  std::string trouble_;
+};
+
 struct Running {
+  std::unique_ptr<GateKeeper> keeper;
   std::unique_ptr<api::MgmtService> service;
   std::unique_ptr<replicate::Mover> mover;
   std::unique_ptr<api::HttpServer> http;  // destroyed first: it hands requests to the service
@@ -29,14 +73,16 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     return Error(Code::invalid, "node " + std::to_string(node.id) +
                                     " is not configured for management: set mgmt = true in " +
                                     config.path);
-  SP_TRY(std::string token, cli::load_token(config));
+  auto running = std::make_shared<Running>();
+  running->keeper = std::make_unique<GateKeeper>(daemon.host(), config);
+  SP_CHECK(running->keeper->start());
   const io::Address address{node.address, node.api_port};
   SP_TRY(member::Options options,
          cli::member_options(daemon.host(), config, node, ServiceKind::mgmt, 1, address));
-  auto running = std::make_shared<Running>();
   running->service = std::make_unique<api::MgmtService>(
-      daemon.host(), options, token, config.keep_deleted,
-      api::SeriesPlaces{config.second_series, config.minute_series});
+      daemon.host(), options, "", config.keep_deleted,
+      api::SeriesPlaces{config.second_series, config.minute_series},
+      api::Access{running->keeper->gate(), config.careful_by_default});
   running->mover = std::make_unique<replicate::Mover>(
       daemon.host(), *running->service, options,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
@@ -48,8 +94,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     service->handle(std::move(request), std::move(done));
   };
   // A service that nobody can ask must not stay the active one.
-  api::HttpOptions http{.token = std::move(token),
-                        .ended = [&daemon](Error error) { daemon.finish(std::move(error)); }};
+  api::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
+                        .gate = running->keeper->gate()};
   if (config.web) http.page = api::installed_page();
   SP_TRY(running->http, api::HttpServer::start(address, post, handle, http));
   if (!config.floating_address.empty()) {

@@ -1,10 +1,11 @@
 // sp-status: one screen of the cluster's health.
-//   sp-status [--quiet] [--wait healthy]
+//   sp-status [--quiet] [--wait healthy] | --acknowledge CODE [--for DURATION]
 // Exit codes: 0 all is well; 4 warnings: redundancy or spare is reduced, data is served; 1
 // critical: something does not serve; 6 not healthy in --timeout, with --wait; 7 no quorum, or
 // nobody answers. Others: sp(7).
 #include <cstdio>
 
+#include "cli/acknowledge.h"
 #include "cli/exit_code.h"
 #include "cli/health.h"
 #include "cli/remote.h"
@@ -15,17 +16,28 @@ int main(int argc, char** argv) {
   cli::Options options("sp-status", "One screen of the cluster's health.");
   cli::Remote remote(options);
   bool quiet = false;
-  std::string wait;
+  std::string wait, code;
+  std::chrono::milliseconds length{-1};
   options.flag("-q,--quiet", quiet, "Print nothing; the exit code tells.");
   options.choice("--wait", {"healthy"}, wait,
                  "Wait until all is well, at most --timeout; then print.");
+  options.text("--acknowledge", "CODE", code, "The present warnings of this code count as notes.");
+  options.duration("--for", length, "How long they do (default 30d); 0 ends it.");
+  options.check([&]() -> Status {
+    if (code.empty() && length.count() >= 0)
+      return Error(Code::invalid, "--for is for --acknowledge");
+    if (!code.empty() && (quiet || !wait.empty()))
+      return Error(Code::invalid, "--acknowledge goes without --wait and --quiet");
+    return {};
+  });
   options.run([&] {
+    if (!code.empty()) return cli::acknowledge(remote, code, length);
     const auto status = wait.empty() ? remote.get("SpStatus") : cli::await_health(remote);
     if (!status.ok()) return remote.failed(status.error());
     const std::string text = cli::health_text(*status, remote.output);
     if (!quiet) std::fwrite(text.data(), 1, text.size(), stdout);
-    const int code = cli::health_exit_code(*status);
-    return !wait.empty() && code != cli::exit_done ? int(cli::exit_timed_out) : code;
+    if (wait.empty()) return cli::health_exit_code(*status);
+    return cli::is_settled(remote, *status) ? int{cli::exit_done} : int{cli::exit_timed_out};
   });
   return options.execute(argc, argv);
 }

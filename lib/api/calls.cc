@@ -13,7 +13,9 @@
 #include "api/emptier.h"
 #include "api/erasure.h"
 #include "api/expiry.h"
+#include "api/gate.h"
 #include "api/prefixes.h"
+#include "api/settings.h"
 #include "api/status_parts.h"
 #include "api/token.h"
 #include "api/trash.h"
@@ -30,6 +32,7 @@ constexpr Call table[] = {
     {"GET", "TasksList", tasks_list},
     {"GET", "FaultSetsList", fault_sets_list},
     {"GET", "SpStatus", status_summary, true},
+    {"POST", "SpAcknowledge", status_acknowledge},
     {"GET", "SpFigures", status_figures, true},
     {"GET", "SpSpaceFigures", space_figures},
     {"GET", "SpStateSave", state_save},
@@ -287,11 +290,15 @@ std::unique_ptr<Api> Api::make(io::Host& host, member::Member& member, ApiOption
 
 void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
                      Callback<void(Response)> done) {
+  const Access& access = core->options.access;
+  if (request.by_default)
+    request.careful = access.careful_by_default.value_or(has_careful_past(core->member.map()));
   const bool crowded = core->in_flight >= limits::api_requests_in_flight_max;
   const auto context = std::make_shared<Context>(core, std::move(request), std::move(done));
   const Request& asked = context->request_;
-  if (!same_secret(asked.token, core->options.token))
-    return context->fail(names::not_authorised, no_valid_token);
+  const bool admitted = access.gate ? access.gate->which(asked.token) != Gate::Token::wrong
+                                    : same_secret(asked.token, core->options.token);
+  if (!admitted) return context->fail(names::not_authorised, no_valid_token);
   if (crowded)
     return context->fail(names::busy, fmt::format("{} requests are in progress: try again",
                                                   limits::api_requests_in_flight_max));
@@ -336,6 +343,7 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   if (const Status ours = prefixes.check_cluster(context->map()); !ours.ok())
     return context->fail(ours.error());
   context->of_all_clusters_ = prefixes.all_clusters;
+  context->is_audited_ = asked.method == "POST";
   if (!asked.json.empty()) {
     auto json = parse_json(asked.json);
     if (!json.ok()) return context->fail(json.error());

@@ -2,6 +2,7 @@
 // nobody is to miss them.
 #include <fmt/format.h>
 
+#include "api/calls_nodes.h"
 #include "api/calls_planned.h"
 #include "api/fields.h"
 #include "api/stop_text.h"
@@ -13,15 +14,6 @@ namespace {
 constexpr uint64_t longest_s = 30 * 24 * 3600;
 constexpr size_t description_bytes_max = 200;
 
-// The node by number or name, or the request has failed.
-const map::Node* find_node(Context& context, const std::string& given) {
-  for (const auto& [id, node] : context.map().nodes)
-    if (node.name == given || std::to_string(id) == given) return &node;
-  context.fail(names::does_not_exist,
-               fmt::format("node '{}' does not belong to the cluster", given.substr(0, 128)));
-  return nullptr;
-}
-
 void put_texts(Json& json, std::string_view name, const std::vector<std::string>& texts) {
   json.key(name).begin_array();
   for (const std::string& text : texts) json.text(text);
@@ -31,7 +23,7 @@ void put_texts(Json& json, std::string_view name, const std::vector<std::string>
 }  // namespace
 
 void node_check_stop(const ContextPtr& context) {
-  const map::Node* const node = find_node(*context, context->argument(0));
+  const map::Node* const node = node_named(*context, context->argument(0));
   if (node == nullptr) return;
   const map::Map& map = context->map();
   const map::StopCheck check = map::check_stop(map, node->id, context->time_ms());
@@ -97,7 +89,7 @@ void maintenance_set(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (force) begin.nodes_max = 0;
   context->in_turn([context, begin, limits, force, duration_s]() mutable {
-    const map::Node* const node = find_node(*context, std::to_string(begin.row.node));
+    const map::Node* const node = node_named(*context, std::to_string(begin.row.node));
     if (node == nullptr) return;
     begin.row.begun_ms = context->time_ms();
     begin.row.until_ms = begin.row.begun_ms + static_cast<int64_t>(duration_s) * 1000;

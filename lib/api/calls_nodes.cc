@@ -1,9 +1,13 @@
 // Calls about nodes: who belongs to the cluster and who votes, and the level of features that all
 // of them support.
+#include "api/calls_nodes.h"
+
 #include <fmt/format.h>
 
-#include "api/calls.h"
 #include "api/fields.h"
+#include "api/findings.h"
+#include "api/settings.h"
+#include "base/client_id.h"
 #include "base/units.h"
 #include "map/target_rules.h"
 
@@ -11,24 +15,61 @@ namespace sp::api {
 
 namespace {
 
-// The node that the path names by number or name, or the request has failed.
-const map::Node* node_argument(Context& context) {
-  const std::string& given = context.argument(0);
-  const auto number = parse_number(given, limits::nodes_max);
-  for (const auto& [id, node] : context.map().nodes) {
-    if (node.name == given || (number.ok() && *number == id)) return &node;
-  }
-  // Names of hosts have no case.
-  std::vector<const map::Node*> alike;
-  for (const auto& [id, node] : context.map().nodes)
-    if (map::lower_case(node.name) == map::lower_case(given)) alike.push_back(&node);
-  if (alike.size() == 1) return alike.front();
-  context.fail(names::does_not_exist,
-               fmt::format("node '{}' does not belong to the cluster", given.substr(0, 128)));
-  return nullptr;
+std::string program_text(const map::Service& service) {
+  const ServiceId id = service.id;
+  if (map::protocol_of(service))
+    return "target service " + map::target_text(client_of(id.node, id.instance));
+  if (id.kind == ServiceKind::server) return fmt::format("sp-serve@{}", id.instance);
+  if (id.kind == ServiceKind::mgmt) return "sp-mgmt";
+  if (id.kind == ServiceKind::beacon) return "sp-beacon";
+  if (id.instance == 1) return "sp-block";
+  return fmt::format("client {} (sp-attach --socket, or a command that copies data)",
+                     client_of(id.node, id.instance));
+}
+
+// The leading beacon knows only the lowest level of each node. Services say their versions.
+std::string older_processes(const map::Map& map, const ServiceId& self) {
+  const auto own = map.services.find(self);
+  if (own == map.services.end()) return "";
+  std::vector<std::string> others;
+  for (const auto& [id, service] : map.services)
+    if (service.up && service.version != own->second.version)
+      others.push_back(
+          fmt::format("{} on node {} has {}", program_text(service), id.node, service.version));
+  if (others.empty())
+    return fmt::format(
+        ". All services that run have version {}: if that supports the level, "
+        "restart sp-beacon on that node",
+        own->second.version);
+  return fmt::format(". This service has version {}, but {}", own->second.version,
+                     some_of(others, 10));
 }
 
 }  // namespace
+
+const map::Node* node_named(Context& context, const std::string& given) {
+  const auto number = parse_number(given, limits::nodes_max);
+  std::vector<const map::Node*> found;
+  for (const auto& [id, node] : context.map().nodes)
+    if (node.name == given || (number.ok() && *number == id)) found.push_back(&node);
+  // Names of hosts have no case.
+  if (found.empty())
+    for (const auto& [id, node] : context.map().nodes)
+      if (map::lower_case(node.name) == map::lower_case(given)) found.push_back(&node);
+  std::vector<std::string> texts;
+  for (const map::Node* const node : found)
+    texts.push_back(fmt::format("node {} ('{}')", node->id, node->name));
+  if (found.size() == 1) return found.front();
+  if (found.empty())
+    context.fail(names::does_not_exist,
+                 fmt::format("node '{}' does not belong to the cluster", given.substr(0, 128)));
+  else
+    context.fail(names::refused,
+                 fmt::format("'{}' fits {}: give a name, or a number with a 0 in front, that fits "
+                             "only one",
+                             given, some_of(texts)));
+  return nullptr;
+}
 
 void nodes_list(const ContextPtr& context) {
   const map::Map& map = context->map();
@@ -70,7 +111,7 @@ void node_add(const ContextPtr& context) {
 }
 
 void node_remove(const ContextPtr& context) {
-  const map::Node* node = node_argument(*context);
+  const map::Node* node = node_named(*context, context->argument(0));
   if (node == nullptr) return;
   Fields fields(context->json());
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
@@ -78,7 +119,7 @@ void node_remove(const ContextPtr& context) {
 }
 
 void node_set_voting(const ContextPtr& context) {
-  const map::Node* node = node_argument(*context);
+  const map::Node* node = node_named(*context, context->argument(0));
   if (node == nullptr) return;
   Fields fields(context->json());
   fields.require("voting");
@@ -93,7 +134,16 @@ void feature_level_raise(const ContextPtr& context) {
   fields.require("level");
   const auto level = static_cast<uint32_t>(fields.number("level", 1, UINT32_MAX).value_or(0));
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(map::RaiseFeatureLevel{level}, [context](uint64_t) { context->reply_ok(); });
+  const auto explain = [context](const Error& error) {
+    if (error.message().find("supports levels up to") == std::string::npos) return false;
+    context->fail_command(
+        Error(error.code(), error.message() + older_processes(context->map(), context->self())));
+    return true;
+  };
+  keep_careful_past(context, level, [context, level, explain] {
+    context->command_or(
+        map::RaiseFeatureLevel{level}, [context](uint64_t) { context->reply_ok(); }, explain);
+  });
 }
 
 }  // namespace sp::api

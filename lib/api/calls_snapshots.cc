@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include <algorithm>
+
 #include "api/calls.h"
 #include "api/fields.h"
 #include "api/in_use.h"
@@ -191,6 +193,45 @@ map::Command revert_command(Context& context, const map::Volume& volume,
   return map::RevertVolume{volume.id, snapshot.id};
 }
 
+// Neither was it taken of the volume, nor does the volume stand on it.
+bool is_unrelated(const map::Map& map, VolumeId volume, VolumeId snapshot) {
+  const std::vector<VolumeId> chain = map::chain_of(map, map::layer_of(map, volume));
+  return map.lineages.at(snapshot).source != volume &&
+         std::ranges::count(chain, map::layer_of(map, snapshot)) == 0;
+}
+
+// What the volume holds becomes a snapshot in the trash. It stays a snapshot where this service
+// does not live to put it there.
+void revert_and_keep(Context& context, VolumeId volume, const map::Command& revert,
+                     const std::function<void(Context&)>& then) {
+  const auto row = context.map().volumes.find(volume);
+  if (row == context.map().volumes.end())
+    return context.fail(names::does_not_exist, "the volume was deleted meanwhile");
+  map::OpenCut open;
+  open.created_ms = context.time_ms();
+  const std::string name = made_name(context.map(), row->second, open.created_ms, {});
+  open.items.push_back({volume, name, {}, 0});
+  take_snapshots(context, open, [revert, name, then](Context& taken, const auto& snapshots) {
+    const ContextPtr self = taken.shared_from_this();
+    const VolumeId kept = snapshots.front();
+    // Whatever becomes of a deletion, the answer is that of the revert.
+    const auto delete_kept = [self, kept](bool at_once, const std::function<void()>& go_on) {
+      self->command_or(
+          deletion_of(*self, kept, at_once), [go_on](uint64_t) { go_on(); },
+          [go_on](const Error&) { return go_on(), true; });
+    };
+    const auto reverted = [self, name, then, delete_kept](uint64_t) {
+      self->note(fmt::format("what the volume held is in the trash, as snapshot {}", name));
+      delete_kept(false, [self, then] { then(*self); });
+    };
+    self->command_or(revert, reverted, [self, delete_kept](const Error& error) {
+      const bool may_be_done = error.code() == Code::timed_out;
+      delete_kept(!may_be_done, [self, error] { self->fail(error); });
+      return true;
+    });
+  });
+}
+
 }  // namespace
 
 void volume_snapshot(const ContextPtr& context) {
@@ -263,6 +304,7 @@ void volume_revert(const ContextPtr& context) {
   Fields fields(context->json());
   fields.require("toSnapshot");
   const std::string name = fields.text("toSnapshot").value_or("");
+  const bool for_good = fields.boolean("now").value_or(false);
   const bool keeps_size = !fields.boolean("revertSize").value_or(true);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto snapshot = context->snapshot(name);
@@ -272,9 +314,20 @@ void volume_revert(const ContextPtr& context) {
     return context->fail(names::refused, "the snapshot is larger than the volume: say revertSize");
   const bool grows = keeps_size && *grow.size_bytes > (*snapshot)->size_bytes;
   const map::Command revert = revert_command(*context, **volume, **snapshot);
-  when_detached(context, grow.volume, [context, revert, grow, grows] {
-    if (!grows) return context->command_and_confirm(revert);
-    context->command(revert, [context, grow](uint64_t) { context->command_and_confirm(grow); });
+  const map::Map& map = context->map();
+  const bool is_refused =
+      std::holds_alternative<map::RevertVolume>(revert) &&
+      ((*volume)->root != (*snapshot)->root || (*volume)->group != (*snapshot)->group);
+  const bool keeps = !is_refused && is_unrelated(map, grow.volume, (*snapshot)->id) &&
+                     std::holds_alternative<map::TrashVolume>(deletion_of(*context, 0, for_good));
+  const auto finish = [grow, grows](Context& reverted) {
+    if (grows) return reverted.command_and_confirm(grow);
+    reverted.confirm(reverted.map().index,
+                     [self = reverted.shared_from_this()] { self->reply_ok(); });
+  };
+  when_detached(context, grow.volume, [context, revert, volume = grow.volume, keeps, finish] {
+    if (keeps) return revert_and_keep(*context, volume, revert, finish);
+    context->command(revert, [context, finish](uint64_t) { finish(*context); });
   });
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/acknowledged.h"
 #include "api/calls.h"
 #include "api/client_warnings.h"
 #include "api/disk_warnings.h"
@@ -12,6 +13,7 @@
 #include "api/fields.h"
 #include "api/node_warnings.h"
 #include "api/planned_warnings.h"
+#include "api/settings.h"
 #include "api/state_warnings.h"
 #include "api/status_parts.h"
 #include "api/target_views.h"
@@ -166,12 +168,17 @@ void put_findings(Json& json, const Findings& findings) {
   json.end_array().put("severity", worst == Severity::note ? "ok" : severity_text(worst));
 }
 
-void report_status(const ContextPtr& context, const Result<Reports>& reports, bool figures) {
+const Reports& known_reports(const Result<Reports>& reports) {
   static const Reports none;
+  return reports.ok() ? *reports : none;
+}
+
+// All members but the findings, into an open object.
+Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>& reports) {
   const map::Map& map = context->map();
   const bool quorum =
       map.index != 0 && context->host().clock.now() < context->member().lease_until();
-  const auto& known = reports.ok() ? *reports : none;
+  const Reports& known = known_reports(reports);
   Findings findings;
   if (!quorum)
     find_why_no_quorum(map, reports, findings);
@@ -179,8 +186,6 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
     findings.warn(FindingCode::network, "no reports of services: " + reports.error().message());
   if (quorum && !map.cluster.active_mgmt)
     findings.warn(FindingCode::service_down, "no management service is active");
-  Json json;
-  json.begin_object();
   put_cluster(json, *context, quorum);
   const int64_t now_ms = context->time_ms();
   put_nodes(json, map, now_ms, findings);
@@ -201,8 +206,16 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);
   }
+  return findings;
+}
+
+void report_status(const ContextPtr& context, const Result<Reports>& reports, bool figures) {
+  Json json;
+  const Findings findings =
+      with_acknowledged(put_parts(json.begin_object(), context, reports),
+                        pairs_of(context->map(), acknowledged_bucket), context->time_ms());
   put_findings(json, findings);
-  if (figures) put_figures(json, *context, known, findings);
+  if (figures) put_figures(json, *context, known_reports(reports), findings);
   json.end_object();
   context->reply(json.take());
 }
@@ -221,5 +234,24 @@ void ask_for_status(const ContextPtr& context, bool figures) {
 
 void status_summary(const ContextPtr& context) { ask_for_status(context, false); }
 void status_figures(const ContextPtr& context) { ask_for_status(context, true); }
+
+void status_acknowledge(const ContextPtr& context) {
+  context->reports([context](const Context::Reports& reports) {
+    if (!reports.ok()) return context->fail(reports.error());
+    Json unused;
+    const auto made =
+        acknowledge(context->json(), put_parts(unused.begin_object(), context, reports),
+                    pairs_of(context->map(), acknowledged_bucket), context->time_ms());
+    if (!made.ok()) return context->fail(made.error());
+    const auto answer = [context, done = *made] {
+      Json json;
+      json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
+      done.put(json);
+      context->reply(json.end_object().take());
+    };
+    made->changes.empty() ? answer()
+                          : put_pairs(context, acknowledged_bucket, made->changes, answer);
+  });
+}
 
 }  // namespace sp::api

@@ -122,6 +122,8 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   const auto trashed = at_once && !found.ok()
                            ? find_deleted(context->map(), name, kind)
                            : Result<const map::Trashed*>(static_cast<const map::Trashed*>(nullptr));
+  if (!trashed.ok() && trashed.error().code() == Code::refused)
+    return context->fail(trashed.error());
   if (!found.ok() && (!trashed.ok() || *trashed == nullptr)) return context->fail(found.error());
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (!found.ok()) return purge_deleted(context, **trashed);
@@ -144,6 +146,7 @@ Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view n
     if (own != name && (row.name != name || name.empty())) continue;
     found = &row;
     if (++count <= 8) ids += (ids.empty() ? "" : ", ") + own;
+    if (count == 9) ids += " and more";
   }
   if (count == 1) return found;
   const std::string_view what = kind == Kind::snapshot ? "snapshot" : "volume";

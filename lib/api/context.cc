@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "api/audit.h"
 #include "api/calls.h"
 #include "api/fields.h"
 #include "api/findings.h"
 #include "api/prefixes.h"
 #include "api/sites.h"
+#include "api/trash_watch.h"
 #include "base/planted.h"
 
 namespace sp::api {
@@ -67,7 +69,7 @@ void Context::respond(int status, std::string body, std::string_view active) {
   if (core_->closed) return;
   SP_ASSERT(done_);
   end_turn();
-  done_.call_once(Response{status, std::move(body), std::string(active)});
+  done_.call_once(Response{status, std::move(body), std::string(active), careful()});
 }
 
 // A change that is in our map while that has us in place is in the map of whoever comes after us.
@@ -81,6 +83,9 @@ void Context::reply(std::string data) {
                           "was asked for may have been done; look before you ask again")
                    : fail(names::try_again,
                           "this management service has ceased to be the active one meanwhile");
+  if (!note_.empty() && data.size() > 2 && data.ends_with('}'))
+    data.insert(data.size() - 1, R"(,"note":)" + Json().text(note_).take());
+  if (is_audited_ && !core_->closed) audit_change(host().log, request_, json_, "ok", map().index);
   // In place: lists have tens of megabytes.
   data.insert(0, fmt::format(R"({{"generation":{},"data":)", map().index));
   data += '}';
@@ -108,6 +113,8 @@ void Context::fail(std::string_view name, std::string_view description) {
 }
 
 void Context::fail(const ErrorKind& kind, std::string_view description, std::string_view active) {
+  if (is_audited_ && !core_->closed)
+    audit_change(host().log, request_, json_, kind.name, map().index);
   respond(kind.http_status, error_body(kind, description, active), active);
 }
 
@@ -155,13 +162,15 @@ struct Context::Proposal {
   std::function<void(uint64_t)> then;
   std::function<bool(const Error&)> copes;
   io::Instant until;
+  TrashWatch trash;
 };
 
 void Context::command_or(const map::Command& command, std::function<void(uint64_t)> then,
                          std::function<bool(const Error&)> copes) {
-  propose(command, std::make_shared<Proposal>(
-                       Proposal{careful() ? std::nullopt : std::optional(command), std::move(then),
-                                std::move(copes), host().clock.now() + moment_max}));
+  propose(command,
+          std::make_shared<Proposal>(Proposal{
+              careful() ? std::nullopt : std::optional(command), std::move(then), std::move(copes),
+              host().clock.now() + moment_max, TrashWatch(map(), command)}));
 }
 
 // What is refused for a moment, as a snapshot of the volume is being taken for its move, is
@@ -180,6 +189,10 @@ void Context::propose(const map::Command& command, const std::shared_ptr<Proposa
       return self->fail(names::refused, result.error().message());
     if (!result.ok()) return self->fail_command(result.error());
     self->has_changed_ = true;
+    if (const std::string gone = proposal->trash.gone(self->map()); !gone.empty()) {
+      self->host().log.info(gone, {{"from", self->from()}});
+      self->note(gone);
+    }
     proposal->then(*result);
   });
 }

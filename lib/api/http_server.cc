@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "api/errors.h"
+#include "api/gate.h"
 #include "api/http_front.h"
 #include "api/http_relay.h"
 #include "api/token.h"
@@ -156,8 +157,9 @@ class LibraryServer : public HttpServer {
   // What is refused before the body is read: the library would read all of it first.
   Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {
     const std::string coding = request.get_header_value("Transfer-Encoding");
-    if (!options_.token.empty() &&
-        !same_secret(token_of(request.get_header_value("Authorization")), options_.token))
+    const std::string token = token_of(request.get_header_value("Authorization"));
+    if (options_.gate ? !options_.gate->admit(token, request.remote_addr)
+                      : !options_.token.empty() && !same_secret(token, options_.token))
       put(refusal(names::not_authorised, std::string(no_valid_token)), response);
     else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")
       put(refusal(names::wrong_method, "calls are made by GET and POST"), response);
@@ -191,12 +193,13 @@ class LibraryServer : public HttpServer {
     Request asked{request.method,      request.path,
                   std::move(json),     token_of(request.get_header_value("Authorization")),
                   request.remote_addr, is_careful(request)};
+    asked.by_default = !asked.careful && !request.has_header(rules_header);
     const bool passed_on = request.has_header(passed_on_header);
     if (passed_on)
       asked.from = fmt::format(
           "{} by way of {}", request.get_header_value(passed_on_header).substr(0, 64), asked.from);
     Response answer = ask_here(asked);
-    if (!answer.active.empty() && !asked.careful && !passed_on)
+    if (!answer.active.empty() && !asked.careful && !answer.careful && !passed_on)
       answer =
           relay_.pass_on(asked, request.target, std::move(answer), [&] { return ask_here(asked); });
     put(std::move(answer), response);

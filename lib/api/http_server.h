@@ -29,6 +29,7 @@ struct HttpOptions {
   std::chrono::milliseconds accept_patience{10'000};  // with errors of accept(2)
   bool floating = false;  // the address need not be one of this host yet: IP_FREEBIND of ip(7)
   std::optional<PagePlaces> page{};  // its files need no token; nothing: they are not served
+  std::shared_ptr<Gate> gate{};      // in the place of `token`
 };
 
 class HttpServer {

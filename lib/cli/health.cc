@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "base/units.h"
+#include "cli/acknowledge.h"
 #include "cli/exit_code.h"
 
 namespace sp::cli {
@@ -114,7 +115,7 @@ Result<api::Value> await_health(Remote& remote) {
   const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
   while (true) {
     auto status = remote.get("SpStatus");
-    const bool healthy = status.ok() && health_exit_code(*status) == exit_done;
+    const bool healthy = status.ok() && is_settled(remote, *status);
     if (healthy || std::chrono::steady_clock::now() >= deadline) return status;
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
   }

@@ -8,7 +8,7 @@
 namespace sp::cli {
 
 std::string health_text(const api::Value& status, const OutputOptions& output);
-// Asks again until the health is "ok", or remote.timeout has passed: then the last answer. Pauses
+// Asks again until is_settled() holds, or remote.timeout has passed: then the last answer. Pauses
 // of half a second.
 Result<api::Value> await_health(Remote& remote);
 // 0 ok, 4 warning, 1 critical, 7 no quorum.

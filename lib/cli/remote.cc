@@ -291,6 +291,8 @@ int Remote::told(const Result<api::Value>& data, const std::string& done) const 
     print_line(api::to_json(*data));
   else
     print_line(done);
+  if (const std::string note = (*data)["note"].text_or_empty(); !note.empty())
+    fmt::print(stderr, "note: {}\n", note);
   return exit_done;
 }
 

@@ -395,6 +395,7 @@ TEST_CASE("a service that is not active passes the requests of drivers on") {
   CHECK(seen.json == "{}");
   CHECK(seen.from == "127.0.0.1 by way of 127.0.0.1");
   CHECK_FALSE(seen.careful);
+  CHECK_FALSE(seen.by_default);  // the passive service has decided it
   driver_asks(passive, "GET /ctrl/1.0/X?json=%7B%22a%22%3A1%7D");
   CHECK(seen.json == R"({"a":1})");
   // Commands find the active one themselves, those of the first release too; and nothing is passed
