@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "beacon/leader.h"
 #include "map/disk_rules.h"
+#include "map/host_secrets.h"
 #include "map/target_rules.h"
 #include "wire/handshake.h"
 
@@ -77,6 +78,27 @@ std::optional<ServiceId> target_of(const map::Command& command) {
 bool hands_on(const map::Command& command) {
   const auto* const move = std::get_if<map::MoveExport>(&command);
   return move != nullptr && move->to == 0;
+}
+
+// Which tables a service gets beside those that all get, as bits.
+constexpr size_t view_buckets = 1, view_secrets = 2;
+
+// Of the clients only those that let hosts in need their secrets.
+size_t view_of(const wire::Register& registration) {
+  const auto protocol = protocol_of(registration.service);
+  const bool with_secrets = registration.service.id.kind != ServiceKind::client ||
+                            protocol == map::Protocol::nvmf || protocol == map::Protocol::iscsi;
+  return (registration.with_buckets ? view_buckets : 0) | (with_secrets ? view_secrets : 0);
+}
+
+std::vector<std::byte> changes_in_view(const std::vector<map::Change>& changes, size_t view) {
+  Writer out;
+  for (const map::Change& change : changes) {
+    if (change.table == map::Table::bucket && (view & view_buckets) == 0) continue;
+    if (change.table == map::Table::host_secret && (view & view_secrets) == 0) continue;
+    map::encode(out, change);
+  }
+  return std::move(out).take();
 }
 
 }  // namespace
@@ -367,9 +389,12 @@ void Sessions::send_pieces(LinkId id, Session& session, MessageType type, uint64
 }
 
 void Sessions::send_map(LinkId id, Session& session) {
-  const bool with_buckets = session.registration->with_buckets;
-  std::vector<std::byte>& encoded = encoded_map_[with_buckets ? 1 : 0];
-  if (encoded.empty()) encoded = map::encode(*map_, with_buckets);
+  const size_t view = view_of(*session.registration);
+  const bool with_buckets = (view & view_buckets) != 0;
+  std::vector<std::byte>& encoded = encoded_map_[view];
+  if (encoded.empty())
+    encoded = (view & view_secrets) != 0 ? map::encode(*map_, with_buckets)
+                                         : map::encode_without_secrets(*map_, with_buckets);
   send_pieces(id, session, MessageType::map_full, 0, map_->index, encoded);
 }
 
@@ -390,11 +415,7 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
                        const std::vector<map::Change>& changes) {
   take_map(map);
   drop_older();
-  Writer all, without_buckets;
-  for (const map::Change& change : changes) {
-    map::encode(all, change);
-    if (change.table != map::Table::bucket) map::encode(without_buckets, change);
-  }
+  std::map<size_t, std::vector<std::byte>> encoded;  // by view
   for (auto& [id, session] : sessions_) {
     if (!session.registration) continue;
     if (session.map_index == 0) {
@@ -403,8 +424,9 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
     }
     if (session.map_index == map.index) continue;  // taken in just now
     SP_ASSERT_OP(session.map_index, ==, from_index);
-    send_pieces(id, session, MessageType::map_delta, from_index, map.index,
-                (session.registration->with_buckets ? all : without_buckets).view());
+    const auto [bytes, is_new] = encoded.try_emplace(view_of(*session.registration));
+    if (is_new) bytes->second = changes_in_view(changes, bytes->first);
+    send_pieces(id, session, MessageType::map_delta, from_index, map.index, bytes->second);
   }
 }
 

@@ -136,7 +136,7 @@ class Sessions {
   const map::Map* map_ = nullptr;  // the State's; nullptr before the start
   // As it is sent to those that come, without buckets and with them; empty: not encoded yet. After
   // a restart of the beacon all of its node come at once.
-  std::vector<std::byte> encoded_map_[2];
+  std::vector<std::byte> encoded_map_[4];
   std::map<LinkId, Session> sessions_;
   std::map<ServiceId, Departing> departing_;
   std::map<ServiceId, io::Instant>

@@ -5,6 +5,7 @@
 #include "base/checksum.h"
 #include "map/command.h"
 #include "map/field_codec.h"
+#include "map/host_secrets.h"
 
 namespace sp::map {
 namespace {
@@ -86,9 +87,7 @@ bool apply_row(Map& map, const Change& change) {
   return true;
 }
 
-}  // namespace
-
-std::vector<std::byte> encode(const Map& map, bool with_buckets) {
+std::vector<std::byte> encode_map(const Map& map, bool with_buckets, bool with_secrets) {
   Writer out;
   Encoder encoder(out);
   out.number(map_format).number(map.index);
@@ -96,12 +95,23 @@ std::vector<std::byte> encode(const Map& map, bool with_buckets) {
   for_each_row_type([&]<class Row>(std::type_identity<Row>) {
     if (!has_table<Row>(map)) return;
     const auto& rows = Rows<Row>::in(map);
-    const bool left_out = std::is_same_v<Row, KeyValueBucket> && !with_buckets;
+    const bool left_out = (std::is_same_v<Row, KeyValueBucket> && !with_buckets) ||
+                          (std::is_same_v<Row, HostSecret> && !with_secrets);
     out.number(static_cast<uint32_t>(left_out ? 0 : rows.size()));
     if (left_out) return;
     for (const auto& [key, row] : rows) encoder.put(row);
   });
   return std::move(out).take();
+}
+
+}  // namespace
+
+std::vector<std::byte> encode(const Map& map, bool with_buckets) {
+  return encode_map(map, with_buckets, true);
+}
+
+std::vector<std::byte> encode_without_secrets(const Map& map, bool with_buckets) {
+  return encode_map(map, with_buckets, false);
 }
 
 std::optional<Map> decode_map(Bytes bytes) {

@@ -1,5 +1,7 @@
 #include "cluster.h"
 
+#include "map/target_rules.h"
+
 using namespace sp;
 using namespace sp::test;
 using Death = io::SimHost::Death;
@@ -104,6 +106,38 @@ TEST_CASE("whoever comes gets the map as it is, also when others have come at th
         CHECK_EQ(map::encode(service->member->map(), true), map::encode(cluster.map(1), true));
     }
   }
+}
+
+TEST_CASE("of all clients only target services get the secrets of hosts") {
+  Cluster cluster(1);
+  cluster.form();
+  Cluster::Service& mgmt = cluster.add_management(1);
+  REQUIRE(cluster.run_until([&] { return cluster.map(1).cluster.feature_level >= 8; }, 5s));
+  const auto add_host = [&](const char* name) {
+    REQUIRE(cluster.command(mgmt, map::PutTargetHost{.name = name, .secret = "DHHC-1:x"}).ok());
+  };
+  add_host("nqn.x:before");
+  Cluster::Service& plain = cluster.add_service(ServiceKind::client, 1, 1);
+  Cluster::Service& target =
+      cluster.add_service(ServiceKind::client, 1, map::target_instance(map::Protocol::nvmf, 1));
+  cluster.kill_service(target);
+  target.protocol = "nvmf";
+  target.host->restart();
+  cluster.start_service(target);
+  const auto all_have = [&](size_t hosts) {
+    return cluster.run_until(
+        [&] {
+          return plain.member->map().target_hosts.size() == hosts &&
+                 target.member->map().target_hosts.size() == hosts;
+        },
+        5s);
+  };
+  REQUIRE(all_have(1));
+  add_host("nqn.x:after");
+  REQUIRE(all_have(2));
+  CHECK(plain.member->map().host_secrets.empty());
+  CHECK(target.member->map().host_secrets.size() == 2);
+  CHECK(mgmt.member->map().host_secrets.size() == 2);
 }
 
 TEST_CASE("a service that starts again is taken up with its new start id") {
