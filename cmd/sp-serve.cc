@@ -85,6 +85,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   member::Options membership;
   membership.key = options.key;
   membership.self = options.self;
+  membership.with_buckets = true;  // for the copies of the state on its disks
   membership.beacons = {{node.address, node.beacon_port}};
   membership.registration.id = options.self.service;
   membership.registration.address = options.listen.text();

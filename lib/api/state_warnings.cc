@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/down_reasons.h"
+#include "map/host_secrets.h"
 
 namespace sp::api {
 
@@ -12,6 +13,9 @@ namespace {
 
 // All disks get the changes of seconds together; one that is so many behind the others gets none.
 constexpr uint64_t changes_behind_max = 1000;
+// A server of version 0.1 does not say that a copy has stopped. The map may be seconds ahead of
+// all.
+constexpr uint64_t changes_behind_map_max = 10 * changes_behind_max;
 
 void add_strangers(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                    Findings& findings) {
@@ -59,19 +63,34 @@ void add_missing_copies(const map::Map& map, const std::vector<member::ServiceRe
         continue;
       if (news.state_index == 0)
         without.push_back(std::to_string(news.disk));
-      else if (news.state_index + changes_behind_max < newest)
+      else if (news.state_index + changes_behind_max < newest ||
+               news.state_index + changes_behind_map_max < map.index)
         old.push_back(std::to_string(news.disk));
       else
         ++good;
     }
   }
   const Severity severity = good > without.size() + old.size() ? Severity::note : Severity::warning;
-  for (const auto& [names, what] : {std::pair(&without, "no copy of the agreed state"),
+  for (const auto& [names, what] : {std::pair(&without,
+                                              "no copy of the agreed state as it is now: "
+                                              "the state may have outgrown the room for it"),
                                     std::pair(&old, "only an old copy of the agreed state")})
     if (!names->empty())
       findings.add(severity, FindingCode::state_copy,
                    fmt::format("disk{} {} keep{} {}", names->size() == 1 ? "" : "s",
                                some_of(*names), names->size() == 1 ? "s" : "", what));
+}
+
+void add_lost_secrets(const map::Map& map, Findings& findings) {
+  std::vector<std::string> hosts;
+  for (const auto& [name, row] : map.host_secrets)
+    if (map::is_lost(row)) hosts.push_back(name);
+  if (!hosts.empty())
+    findings.warn(FindingCode::target_trouble,
+                  fmt::format("host{} {} refused: the state was rebuilt from disks, which keep no "
+                              "secrets; set them with 'sp-target update-host'",
+                              hosts.size() == 1 ? "" : "s",
+                              some_of(hosts) + (hosts.size() == 1 ? " is" : " are")));
 }
 
 }  // namespace
@@ -80,6 +99,7 @@ void state_warnings(const map::Map& map, const std::vector<member::ServiceReport
                     Findings& findings) {
   add_strangers(map, reports, findings);
   add_missing_copies(map, reports, findings);
+  add_lost_secrets(map, findings);
 }
 
 }  // namespace sp::api

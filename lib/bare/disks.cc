@@ -1,11 +1,13 @@
 #include "bare/disks.h"
 
 #include <algorithm>
+#include <numeric>
 #include <set>
 #include <tuple>
 
 #include "base/planted.h"
 #include "disk/state_copy.h"
+#include "map/journal.h"
 
 namespace sp::bare {
 
@@ -51,7 +53,7 @@ struct Opening : std::enable_shared_from_this<Opening> {
                           [self = shared_from_this()](const Result<disk::StateCopy>& copy) {
                             BareDisk& disk = self->found->disks.back();
                             std::optional<map::Map> map;
-                            if (copy.ok()) map = map::decode_map(copy->state);
+                            if (copy.ok()) map = map::decode_kept(copy->state, copy->index);
                             if (map) {
                               disk.mark = {copy->incarnation, copy->era, copy->era_id, copy->index};
                               disk.written_ms = copy->written_ms;
@@ -79,8 +81,13 @@ struct Opening : std::enable_shared_from_this<Opening> {
     for (size_t i = 0; i < disks.size(); ++i)
       if (age(i) > age(found->map_from)) found->map_from = i;
     found->map = std::move(maps[found->map_from]);
+    // Of a disk and an image of it, the one that has served last is read.
+    std::vector<size_t> order(disks.size());
+    std::iota(order.begin(), order.end(), size_t{0});
+    std::ranges::stable_sort(order, [&](size_t a, size_t b) { return age(a) > age(b); });
     std::set<DiskId> seen;
-    for (BareDisk& disk : disks) {
+    for (const size_t i : order) {
+      BareDisk& disk = disks[i];
       disk.problem = why_strange(disk);
       if (disk.problem.empty() && !seen.insert(disk.superblock.disk).second)
         disk.problem =

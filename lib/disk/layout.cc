@@ -2,6 +2,7 @@
 
 #include "base/units.h"
 #include "disk/large_drives.h"
+#include "disk/state_copy.h"
 #include "disk/superblock.h"
 
 namespace sp::disk {
@@ -25,6 +26,14 @@ uint64_t index_home_bytes(uint64_t slots) {
                   index_chunk_bytes);
 }
 
+// Of both homes of the copy of the state, where they lie behind the saved index. The largest ones
+// hold a state of 128 MiB and its journal. Small disks take theirs from the saved index.
+uint64_t state_region_bytes(uint64_t device_bytes, uint16_t minor) {
+  constexpr uint64_t device_bytes_least = uint64_t{4} << 30, home_bytes_most = 192 << 20;
+  if (minor < state_journal_minor_least || device_bytes < device_bytes_least) return 0;
+  return 2 * round_up(std::min(device_bytes / 256, home_bytes_most), index_chunk_bytes);
+}
+
 }  // namespace
 
 Result<Layout> plan_layout(uint64_t device_bytes, uint16_t minor) {
@@ -45,7 +54,8 @@ Result<Layout> plan_layout_with_rest(uint64_t device_bytes, uint16_t minor) {
   layout.log_bytes = std::max(layout.device_bytes / 1024, floor) / page * page;
 
   layout.table_offset = round_up(layout.log_offset + layout.log_bytes, region_alignment);
-  uint64_t end = layout.device_bytes - superblock_bytes;
+  uint64_t end =
+      layout.device_bytes - superblock_bytes - state_region_bytes(layout.device_bytes, minor);
   if (minor >= index_minor_least) {
     layout.index_bytes =
         2 * index_home_bytes(std::min((end - layout.table_offset) / page, slots_max));

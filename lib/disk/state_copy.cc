@@ -1,253 +1,194 @@
 #include "disk/state_copy.h"
 
 #include <algorithm>
-#include <cstring>
+#include <memory>
 #include <optional>
 
 #include "base/buffer.h"
-#include "base/checksum.h"
-#include "base/units.h"
+#include "disk/state_head.h"
 
 namespace sp::disk {
 
 namespace {
 
-constexpr uint64_t magic = 0x313050414d50532f;  // "/SPMAP01"
-constexpr uint64_t home_bytes_max = 32 << 20;
+constexpr uint64_t home_bytes_max = 32 << 20;  // in a home of the saved index
 constexpr uint64_t piece_bytes = 1 << 20;
 
-struct Head {
-  uint64_t magic;
-  uint64_t crc;  // of the 4096 bytes, with this field zero
-  uint64_t cluster;
-  uint64_t uuid;
-  uint64_t sequence;
-  uint64_t state_bytes;
-  uint64_t state_crc;
-  uint32_t incarnation;
-  uint32_t era;
-  uint64_t era_id;
-  uint64_t index;
-  int64_t written_ms;
-  int64_t scrub_begun_ms;
-  int64_t scrub_ended_ms;
-  uint64_t scrub_at;
-  uint64_t scrub_bytes;
-  uint64_t scrubs_done;
-  uint64_t errors;
-  uint64_t blocks_repaired;
-  uint64_t blocks_lost;
-  int64_t counted_ms;
-  uint64_t scrubs_begun;
-};
-static_assert(sizeof(Head) == 168);
-
-uint64_t crc_of(Bytes page) {
-  Head head = load<Head>(page);
-  head.crc = 0;
-  return crc64(page.subspan(sizeof(Head)), crc64(struct_bytes(head)));
+// Of each of two homes between the saved index and the last superblock; 0: there are none.
+uint64_t own_home_bytes(const Layout& layout) {
+  const uint64_t used = layout.index_offset + layout.index_bytes + superblock_bytes;
+  if (layout.index_bytes == 0 || layout.device_bytes < used) return 0;
+  return (layout.device_bytes - used) / 2 / index_chunk_bytes * index_chunk_bytes;
 }
 
-Buffer encode_head(const Superblock& superblock, const StateCopy& copy) {
-  const DiskNotes& notes = copy.notes;
-  const Head head{magic,
-                  0,
-                  superblock.cluster,
-                  superblock.uuid,
-                  copy.sequence,
-                  copy.state.size(),
-                  crc64(copy.state),
-                  copy.incarnation,
-                  copy.era,
-                  copy.era_id,
-                  copy.index,
-                  copy.written_ms,
-                  notes.scrub_begun_ms,
-                  notes.scrub_ended_ms,
-                  notes.scrub_at,
-                  notes.scrub_bytes,
-                  notes.scrubs_done,
-                  notes.errors,
-                  notes.blocks_repaired,
-                  notes.blocks_lost,
-                  notes.counted_ms,
-                  notes.scrubs_begun};
-  Buffer page = Buffer::zeroed(state_copy_head_bytes);
-  std::memcpy(page.data(), &head, sizeof head);
-  const uint64_t crc = crc_of(page.bytes());
-  std::memcpy(page.data() + offsetof(Head, crc), &crc, sizeof crc);
-  return page;
+StateStamp stamp_of(const StateHead& head) {
+  return {
+      head.sequence,
+      head.incarnation,
+      head.era,
+      head.era_id,
+      head.index,
+      head.written_ms,
+      {head.scrub_begun_ms, head.scrub_ended_ms, head.scrub_at, head.scrub_bytes, head.scrubs_done,
+       head.errors, head.blocks_repaired, head.blocks_lost, head.counted_ms, head.scrubs_begun},
+      head.nonce,
+      head.volume_last};
 }
 
-// Without the state itself; none: no head of this disk.
-std::optional<StateCopy> decode_head(Bytes page, const Superblock& superblock, uint64_t& bytes,
-                                     uint64_t& crc) {
-  const auto head = load<Head>(page);
-  if (head.magic != magic || head.crc != crc_of(page) || head.cluster != superblock.cluster ||
-      head.uuid != superblock.uuid ||
-      head.state_bytes > state_home_bytes(superblock.layout) - state_copy_head_bytes)
-    return std::nullopt;
-  bytes = head.state_bytes;
-  crc = head.state_crc;
-  StateCopy copy;
-  copy.sequence = head.sequence;
-  copy.incarnation = head.incarnation;
-  copy.era = head.era;
-  copy.era_id = head.era_id;
-  copy.index = head.index;
-  copy.written_ms = head.written_ms;
-  copy.notes = {head.scrub_begun_ms, head.scrub_ended_ms, head.scrub_at,        head.scrub_bytes,
-                head.scrubs_done,    head.errors,         head.blocks_repaired, head.blocks_lost,
-                head.counted_ms,     head.scrubs_begun};
-  return copy;
-}
-
-uint64_t padded(uint64_t bytes) { return (bytes + 4095) / 4096 * 4096; }
-
-// Reads both heads, then the state of the newest, and that of the other one if it is damaged.
-struct Reading : std::enable_shared_from_this<Reading> {
-  io::Disk& disk;
-  Superblock superblock;
-  Callback<void(Result<StateCopy>)> done;
-  struct Home {
-    Buffer head = Buffer::zeroed(state_copy_head_bytes);
-    std::optional<StateCopy> copy;
-    uint64_t bytes = 0, crc = 0;
-  };
-  Home homes[2];
-  int left = 2;
-  uint32_t at = 0;  // the home whose state is being read
-  uint64_t position = 0;
-  Buffer piece;
-
-  Reading(io::Disk& disk_, const Superblock& superblock_) : disk(disk_), superblock(superblock_) {}
+// Reads both heads, then the state of the newest, or that of the other one if it is damaged, then
+// the records of its journal.
+class CopyReading : public std::enable_shared_from_this<CopyReading> {
+ public:
+  CopyReading(io::Disk& disk, const Superblock& superblock, Callback<void(Result<StateCopy>)> done)
+      : disk_(disk),
+        superblock_(superblock),
+        room_(state_home_bytes(superblock.layout)),
+        done_(std::move(done)) {}
 
   void start() {
+    // Without room a read is made all the same, so that completion is never inside the call.
     for (uint32_t home = 0; home < 2; ++home)
-      disk.read(state_home_offset(superblock.layout, home), homes[home].head.mutable_bytes(),
-                [self = shared_from_this(), home](const Status& status) {
-                  Home& one = self->homes[home];
-                  if (status.ok())
-                    one.copy = decode_head(one.head.bytes(), self->superblock, one.bytes, one.crc);
-                  if (--self->left == 0) self->choose();
-                });
+      disk_.read(room_ == 0 ? 0 : state_home_offset(superblock_.layout, home),
+                 pages_[home].mutable_bytes(),
+                 [self = shared_from_this(), home](const Status& status) {
+                   if (status.ok()) self->take_head(home);
+                   if (--self->heads_left_ == 0) self->choose();
+                 });
+  }
+
+ private:
+  void take_head(uint32_t home) {
+    const auto head = load<StateHead>(pages_[home].bytes());
+    const uint64_t magic = head.nonce == 0 ? plain_copy_magic : journalled_copy_magic;
+    if (room_ != 0 && head.magic == magic && head.crc == state_head_crc(pages_[home].bytes()) &&
+        head.cluster == superblock_.cluster && head.uuid == superblock_.uuid &&
+        head.state_bytes <= room_ - state_copy_head_bytes)
+      heads_[home] = head;
   }
 
   void choose() {
-    if (!homes[0].copy && !homes[1].copy)
-      return done.call_once(Error(Code::not_found, "the disk has no copy of the agreed state"));
-    const bool second =
-        !homes[0].copy || (homes[1].copy && homes[1].copy->sequence > homes[0].copy->sequence);
-    at = second ? 1 : 0;
-    position = 0;
-    next();
+    if (!heads_[0] && !heads_[1])
+      return done_.call_once(
+          Error(Code::not_found, room_ == 0 ? "the disk has no room for a copy of the agreed state"
+                                            : "the disk has no copy of the agreed state"));
+    home_ = !heads_[0] || (heads_[1] && heads_[1]->sequence > heads_[0]->sequence) ? 1 : 0;
+    part_ = *std::exchange(heads_[home_], std::nullopt);
+    in_journal_ = false;
+    copy_ = {};
+    // A journal is seldom larger than its copy, and memory that is not touched costs nothing.
+    copy_.state.reserve(part_->nonce == 0 ? part_->state_bytes : 2 * part_->state_bytes);
+    at_ = state_copy_head_bytes;
+    window_ = {};
+    window_at_ = whole_bytes_ = crc_ = 0;
+    parse();
   }
 
-  void next() {
-    Home& home = homes[at];
-    if (position == home.bytes) return finish(crc64(home.copy->state) == home.crc);
-    const uint64_t size = std::min(piece_bytes, home.bytes - position);
-    piece = Buffer::allocate(padded(size));
-    disk.read(state_home_offset(superblock.layout, at) + state_copy_head_bytes + position,
-              piece.mutable_bytes(), [self = shared_from_this(), size](const Status& status) {
-                if (!status.ok()) return self->finish(false);
-                auto& state = self->homes[self->at].copy->state;
-                const Bytes read = self->piece.bytes().first(size);
-                state.insert(state.end(), read.begin(), read.end());
-                self->position += size;
-                self->next();
-              });
+  // Takes what the window has of the copy and its records.
+  void parse() {
+    while (true) {
+      const uint64_t taken = copy_.state.size() - whole_bytes_;
+      if (part_ && taken == part_->state_bytes) {
+        if (crc_ != part_->state_crc) return stop();
+        end_part();
+        if (copy_.nonce == 0 || at_ == room_) return stop();
+        continue;
+      }
+      if (at_ >= window_at_ + window_.size()) return read_window();
+      const Bytes rest = window_.bytes().subspan(at_ - window_at_);
+      if (!part_) {
+        if (!begin_record(rest)) return stop();
+        continue;
+      }
+      const Bytes more = rest.first(std::min<uint64_t>(rest.size(), part_->state_bytes - taken));
+      copy_.state.insert(copy_.state.end(), more.begin(), more.end());
+      crc_ = crc64(more, crc_);
+      at_ += more.size();
+    }
   }
 
-  void finish(bool whole) {
-    if (whole) return done.call_once(std::move(*homes[at].copy));
-    homes[at].copy.reset();
-    choose();
-  }
-};
-
-// First the state, then the head that vouches for it. The head of the copy before it fails by the
-// checksum of its state from the first piece on.
-struct Writing : std::enable_shared_from_this<Writing> {
-  io::Disk& disk;
-  uint64_t offset;
-  std::shared_ptr<const StateCopy> copy;
-  Buffer head;
-  Callback<void(Status)> done;
-  uint64_t position = 0;
-  Buffer piece;
-
-  Writing(io::Disk& disk_, uint64_t offset_) : disk(disk_), offset(offset_) {}
-
-  template <class Next>
-  io::DiskDone then(Next next) {
-    return [self = shared_from_this(), next](const Status& status) {
-      if (!status.ok())
-        return self->done.call_once(Error(status.error()).with("writing the copy of the state"));
-      next(*self);
-    };
+  bool begin_record(Bytes page) {
+    const auto head = load<StateHead>(page);
+    if (head.magic != state_record_magic || head.crc != state_head_crc(page.first(sizeof head)) ||
+        head.nonce != copy_.nonce || head.sequence != copy_.sequence || head.page != at_ / 4096 ||
+        head.state_bytes > room_ - at_ - sizeof head)
+      return false;
+    part_ = head;
+    at_ += sizeof head;
+    return true;
   }
 
-  void next() {
-    const std::vector<std::byte>& state = copy->state;
-    if (position == state.size())
-      return disk.flush(then([](Writing& self) {
-        self.disk.write(self.offset, self.head.bytes(), self.then([](Writing& last) {
-          last.disk.flush(last.then([](Writing& end) { end.done.call_once(Status{}); }));
-        }));
-      }));
-    const uint64_t size = std::min<uint64_t>(piece_bytes, state.size() - position);
-    piece = Buffer::zeroed(padded(size));
-    std::memcpy(piece.data(), state.data() + position, size);
-    const uint64_t to = offset + state_copy_head_bytes + position;
-    position += size;
-    disk.write(to, piece.bytes(), then([](Writing& self) { self.next(); }));
+  void end_part() {
+    static_cast<StateStamp&>(copy_) = stamp_of(*part_);
+    part_.reset();
+    in_journal_ = true;
+    whole_bytes_ = copy_.state.size();
+    crc_ = 0;
+    at_ = in_whole_pages(at_);
   }
+
+  // A page that cannot be read may lie behind the end of the journal: then one is read at a time.
+  void read_window() {
+    const uint64_t wanted = copy_.nonce != 0 || part_->nonce != 0
+                                ? room_ - at_
+                                : in_whole_pages(part_->state_bytes - copy_.state.size());
+    window_at_ = at_;
+    window_ = Buffer::allocate(std::min(window_bytes_, wanted));
+    disk_.read(state_home_offset(superblock_.layout, home_) + at_, window_.mutable_bytes(),
+               [self = shared_from_this()](const Status& status) {
+                 if (status.ok()) return self->parse();
+                 if (self->window_.size() == 4096) return self->stop();
+                 self->window_bytes_ = 4096;
+                 self->read_window();
+               });
+  }
+
+  // Nothing more is whole in this home.
+  void stop() {
+    if (!in_journal_) return choose();
+    copy_.state.resize(whole_bytes_);
+    done_.call_once(std::move(copy_));
+  }
+
+  io::Disk& disk_;
+  Superblock superblock_;
+  uint64_t room_;
+  Callback<void(Result<StateCopy>)> done_;
+  Buffer pages_[2] = {Buffer::zeroed(state_copy_head_bytes), Buffer::zeroed(state_copy_head_bytes)};
+  std::optional<StateHead> heads_[2];  // that are whole, and were not tried yet
+  int heads_left_ = 2;
+  uint32_t home_ = 0;
+  StateCopy copy_;
+  uint64_t whole_bytes_ = 0;       // of copy_.state, that their checksums vouch for
+  std::optional<StateHead> part_;  // of the copy or the record that is being read
+  uint64_t crc_ = 0;               // of what was read of that
+  bool in_journal_ = false;
+  uint64_t at_ = 0;  // in the home
+  Buffer window_;
+  uint64_t window_at_ = 0, window_bytes_ = piece_bytes;
 };
 
 }  // namespace
 
-uint64_t state_home_bytes(const Layout& layout) {
+uint64_t state_bytes_in_index_home(const Layout& layout) {
   const uint64_t chunks = index_chunk_count(layout);
-  if (chunks < 2) return 0;
+  if (chunks < 2 || own_home_bytes(layout) != 0) return 0;
   const uint64_t wanted = std::min<uint64_t>(chunks / 8, home_bytes_max / index_chunk_bytes);
   return std::max<uint64_t>(wanted, 1) * index_chunk_bytes;
 }
 
+uint64_t state_home_bytes(const Layout& layout) {
+  return own_home_bytes(layout) + state_bytes_in_index_home(layout);
+}
+
 uint64_t state_home_offset(const Layout& layout, uint32_t home) {
+  if (const uint64_t own = own_home_bytes(layout); own != 0)
+    return layout.index_offset + layout.index_bytes + home * own;
   return layout.index_offset + (home + 1) * (layout.index_bytes / 2) - state_home_bytes(layout);
 }
 
 void read_state_copy(io::Disk& disk, const Superblock& superblock,
                      Callback<void(Result<StateCopy>)> done) {
-  auto reading = std::make_shared<Reading>(disk, superblock);
-  reading->done = std::move(done);
-  if (state_home_bytes(superblock.layout) != 0) return reading->start();
-  // A read all the same, so that completion is never inside the call.
-  disk.read(0, reading->homes[0].head.mutable_bytes(), [reading](const Status&) {
-    reading->done.call_once(
-        Error(Code::not_found, "the disk has no room for a copy of the agreed state"));
-  });
-}
-
-void write_state_copy(io::Disk& disk, const Superblock& superblock,
-                      std::shared_ptr<const StateCopy> copy, Callback<void(Status)> done) {
-  const uint64_t room = state_home_bytes(superblock.layout);
-  const auto home = static_cast<uint32_t>(copy->sequence % 2);
-  const uint64_t offset = room == 0 ? 0 : state_home_offset(superblock.layout, home);
-  auto writing = std::make_shared<Writing>(disk, offset);
-  writing->done = std::move(done);
-  if (state_copy_head_bytes + copy->state.size() > room) {
-    const uint64_t size = copy->state.size();
-    return disk.flush([writing, size, room](const Status&) {
-      writing->done.call_once(Error(Code::no_space, "the agreed state has " + format_size(size) +
-                                                        ", and the disk has room for " +
-                                                        format_size(room)));
-    });
-  }
-  writing->head = encode_head(superblock, *copy);
-  writing->copy = std::move(copy);
-  writing->next();
+  std::make_shared<CopyReading>(disk, superblock, std::move(done))->start();
 }
 
 }  // namespace sp::disk

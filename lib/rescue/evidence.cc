@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/checksum.h"
+#include "rescue/donors.h"
 
 namespace sp::rescue {
 
@@ -108,6 +109,30 @@ Source take_source(Reader& in) {
   return source;
 }
 
+// Keeps a state as the newest, as the newest of an earlier incarnation, or not at all. Of two with
+// one mark, that of a disk has less.
+void take_state(Evidence& evidence, map::Map state, size_t from) {
+  const auto replaces = [&](const std::optional<map::Map>& kept, size_t kept_from) {
+    if (!kept) return true;
+    if (mark_of(state) != mark_of(*kept)) return is_newer(mark_of(state), mark_of(*kept));
+    return evidence.sources.at(kept_from).disk && !evidence.sources.at(from).disk;
+  };
+  if (!evidence.state) {
+    evidence.state = std::move(state);
+    evidence.state_from = from;
+    return;
+  }
+  if (replaces(evidence.state, evidence.state_from)) {
+    std::swap(*evidence.state, state);
+    std::swap(evidence.state_from, from);
+  }
+  if (state.cluster.incarnation == evidence.state->cluster.incarnation ||
+      !replaces(evidence.earlier, evidence.earlier_from))
+    return;
+  evidence.earlier = std::move(state);
+  evidence.earlier_from = from;
+}
+
 }  // namespace
 
 bool is_newer(const map::Mark& mark, const map::Mark& than) {
@@ -122,13 +147,13 @@ Status add(Evidence& evidence, Evidence more) {
                                     evidence.sources.front().name() + "; sp-disk-scan shows which");
   }
   const size_t before = evidence.sources.size();
-  const bool newer =
-      more.state && (!evidence.state || is_newer(mark_of(*more.state), mark_of(*evidence.state)));
-  if (newer) {
-    evidence.state = std::move(more.state);
-    evidence.state_from = before + more.state_from;
-  }
   std::move(more.sources.begin(), more.sources.end(), std::back_inserter(evidence.sources));
+  add(evidence.donors, std::move(more.donors));
+  if (more.state) {
+    note_donor(evidence.donors, *more.state, evidence.sources.at(before + more.state_from));
+    take_state(evidence, std::move(*more.state), before + more.state_from);
+  }
+  if (more.earlier) take_state(evidence, std::move(*more.earlier), before + more.earlier_from);
   return {};
 }
 

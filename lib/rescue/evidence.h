@@ -64,10 +64,23 @@ struct Source {
   std::string name() const { return file.empty() ? path : file + " (" + path + ")"; }
 };
 
+struct Donor {       // see rescue/donors.h
+  std::string name;  // for people
+  map::Mark mark;
+  map::Map rows;  // only those that it gives
+};
+struct Donors {
+  std::optional<Donor> buckets, secrets;
+};
+
 struct Evidence {
   std::vector<Source> sources;
   std::optional<map::Map> state;  // the newest of theirs
   size_t state_from = 0;          // whose, in `sources`
+  // No file carries what follows.
+  std::optional<map::Map> earlier;  // the newest of a lower incarnation than `state`
+  size_t earlier_from = 0;
+  Donors donors;
 };
 
 // Higher is newer, among states of one past.

@@ -5,6 +5,8 @@
 #include "beacon/state_files.h"
 #include "disk/state_copy.h"
 #include "disk/superblock.h"
+#include "map/journal.h"
+#include "rescue/donors.h"
 #include "store/closed.h"
 #include "stripe/names.h"
 
@@ -218,7 +220,8 @@ struct Looking : std::enable_shared_from_this<Looking> {
     source.disk = facts_of(*seen.back().superblock, *store);
     if (!copy) return end_with_state(std::nullopt);
     source.written_ms = copy->written_ms;
-    auto state = map::decode_map(copy->state);
+    auto state = map::decode_kept(copy->state, copy->index);
+    if (state) lock_hosts(*state, host.random);
     if (state) return end_with_state(std::move(state));
     end(Error(Code::invalid, source.path +
                                  ": its copy of the agreed state is of a newer version; use the "

@@ -91,6 +91,7 @@ struct Context {
   Links links;
   Peers peers;
   Exchange exchange{host, links, peers, self.service};
+  StateFeed state_feed{host, [this]() -> const map::Map& { return map(); }};
   std::map<DiskId, std::shared_ptr<LocalDisk>> disks;
   Space space;                 // of disks of other servers
   uint32_t other_servers = 1;  // with disks

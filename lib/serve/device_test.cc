@@ -47,8 +47,8 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
                                      format_duration(std::chrono::ceil<std::chrono::milliseconds>(
                                          limits.latency))));
     begun = context.now();
-    disk->keeper->write(context.map(), [self = shared_from_this()](const Status& status) {
-      // A state that has outgrown its place says nothing of the device.
+    disk->keeper->try_disk([self = shared_from_this()](const Status& status) {
+      // A sparse file without room says nothing of the device.
       if (!status.ok() && status.error().code() != Code::no_space)
         return self->end(Error(Code::io, status.error().message()));
       if (self->context.now() - self->begun >= self->limits.silence)

@@ -1,5 +1,5 @@
 // DeviceTest: whether the device of a disk that is out of use works. Reads pages spread over all of
-// it one after the other, then writes the copy of the agreed state, or flushes where there is none.
+// it one after the other, then flushes, and writes a page beside the copy of the agreed state.
 //
 // Single sectors that cannot be read, or pages that take long, are forgiven: what is stored there
 // is mended from other copies. `done` may never be called: a device that answers nothing has not

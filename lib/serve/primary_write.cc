@@ -59,6 +59,9 @@ void Primary::admit_write(ClientRequest request) {
                  "too many operations of this attachment are remembered");
   }
   const Stand& stand = context_.volume(w.object.volume).stand;
+  // Else the disks alone would show the volume without this write.
+  if (disk_.keeper && disk_.keeper->holds_back(w.object.volume, stand.layer))
+    return park(std::move(request));
   store::BlockSet uncovered;
   if (w.discard && !stand.below.empty()) {
     if (!holes_known(stand, w.object.index)) return park(std::move(request));

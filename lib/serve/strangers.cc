@@ -46,7 +46,7 @@ std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& dis
                     fmt::format("it has served under a newer state of this cluster (index {}) than "
                                 "the one that the beacons have (index {}), which is of an older "
                                 "day. Put the newer logs of the beacons back, or rebuild the state "
-                                "from the disks: sp-state rebuild",
+                                "from all disks and a beacon's log: sp-state rebuild",
                                 disk.mark.index, map.index));
   }
   SP_PROBE(serve_refuses_disk_of_other_life);

@@ -29,6 +29,7 @@ ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& me
   context_.peers.on_ready = [this](ServiceId server) {
     for (auto& [set, primary] : primaries_) primary->peer_ready(server);
   };
+  context_.state_feed.on_image = [this] { keep_state(); };
   context_.decisions.on_due = [this] {
     for (auto& [set, primary] : primaries_) primary->tell_decided();
   };
@@ -71,8 +72,7 @@ void ServerImpl::tick() {
   ticked_first_ = first == primaries_.end() ? SetId{} : first->first;
   constexpr uint32_t sweep_ticks = 20, mend_ticks = 10 * sweep_ticks;
   constexpr uint32_t admission_ticks = 4;
-  for (auto& [id, disk] : context_.disks)
-    if (!disk->failed && disk->keeper && context_.holds(id)) disk->keeper->tick(context_.map());
+  keep_state();
   care_for_disks();
   keeper_.tick();
   ++ticks_;
@@ -235,7 +235,7 @@ void ServerImpl::save_indexes(Callback<void(Status)> done) {
     disk->store->save_index(end);
     if (!disk->keeper || !context_.holds(id)) continue;
     ++work->open;
-    disk->keeper->settle(context_.map(), end);
+    disk->keeper->settle(end);
   }
   host_.reactor.post([end] { end({}); });
 }

@@ -1,6 +1,7 @@
 // Disks that were opened and are not used yet: whether they are what they say (serve/strangers.h).
 #include <algorithm>
 
+#include "map/journal.h"
 #include "server/server_impl.h"
 
 namespace sp::server {
@@ -22,8 +23,8 @@ DiskIdentity ServerImpl::identity_of(const std::string& path, const OpenedDisk& 
   if (disk.copy) {
     identity.mark = {disk.copy->incarnation, disk.copy->era, disk.copy->era_id, disk.copy->index};
     identity.marked_ms = disk.copy->written_ms;
-    if (const auto map = map::decode_map(disk.copy->state))
-      for (const auto& [number, era] : map->eras) identity.eras[number] = era.id;
+    for (const auto& [number, era] : map::eras_of_kept(disk.copy->state))
+      identity.eras[number] = era.id;
   }
   identity.keeps_mark = disk.superblock && disk::state_home_bytes(disk.superblock->layout) != 0;
   identity.holds_data = disk.store != nullptr && !disk.store->sets().empty();

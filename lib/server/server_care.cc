@@ -1,4 +1,6 @@
 // Disks that are tested, opened anew and scrubbed, and what is told of them.
+#include <algorithm>
+
 #include "server/server_impl.h"
 
 namespace sp::server {
@@ -15,6 +17,16 @@ void ServerImpl::care_for_disks() {
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->scrubber) disk->scrubber->tick();
   guard_.tick();
+}
+
+void ServerImpl::keep_state() {
+  uint64_t needed = UINT64_MAX;
+  for (const auto& [id, disk] : context_.disks) {
+    if (!disk->keeper) continue;
+    disk->keeper->tick(!disk->failed && context_.holds(id));
+    needed = std::min(needed, disk->keeper->needed());
+  }
+  context_.state_feed.tick(needed);
 }
 
 // Of one whose store has failed, and has said so to all who had asked it: nobody refers to it, and

@@ -117,9 +117,14 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   disk->id = opened.id;
   disk->uuid = opened.uuid;
   disk->store = std::move(opened.store);
-  if (opened.superblock)
-    disk->keeper = std::make_unique<StateKeeper>(host_, *disk->store, *opened.superblock,
-                                                 std::move(opened.copy));
+  if (opened.superblock) {
+    disk->keeper = std::make_unique<StateKeeper>(host_, context_.state_feed, *disk->store,
+                                                 *opened.superblock, opened.copy);
+    disk->keeper->on_caught_up = [this, id = disk->id] {
+      for (auto& [set, primary] : primaries_)
+        if (primary->disk() == id) primary->layers_changed();
+    };
+  }
   map::Disk& row = disk->row;
   row.id = disk->id;
   row.server = options_.self.service;

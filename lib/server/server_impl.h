@@ -69,6 +69,7 @@ class ServerImpl final : public Server {
   void open_anew(DiskId id, const DiskGuard::Opened& done);
   static bool is_at_rest(const std::shared_ptr<LocalDisk>& disk);
   void care_for_disks();
+  void keep_state();  // in the copies on the disks
   void report_care(member::Report& report) const;
   // server_sets.cc
   void update_peers();

@@ -39,6 +39,7 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
       default: break;
     }
   }
+  context_.state_feed.map_changed(changes);
   context_.facts.map_changed(context_.map(), changes);
   keeper_.map_changed(changes);
   if (groups)

@@ -205,6 +205,7 @@ void Cluster::start_server(Node& node) {
                  world.random().number() | 1,
                  process.versions};
   member.beacons = {{node.ip, beacon_port}};
+  member.with_buckets = true;
   member.registration.id = member.self.service;
   member.registration.start_id = member.self.start_id;
   member.registration.address = node.ip + ":" + std::to_string(server_port);

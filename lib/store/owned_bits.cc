@@ -14,7 +14,7 @@ uint32_t chunks_of_bit_pages(uint32_t pages) {
 
 uint32_t chunks_before_state(const disk::Layout& layout) {
   return static_cast<uint32_t>(disk::index_chunk_count(layout) -
-                               disk::state_home_bytes(layout) / disk::index_chunk_bytes);
+                               disk::state_bytes_in_index_home(layout) / disk::index_chunk_bytes);
 }
 
 }  // namespace

@@ -24,6 +24,21 @@ TEST_CASE("a snapshot keeps what the volume writes over and discards") {
   rig.same_copies();
 }
 
+TEST_CASE("a write after a snapshot is answered only when a disk's state names its layer") {
+  LayerRig rig;
+  for (uint64_t round = 0; round < 3; ++round) {
+    rig.take(rig.source, "s" + std::to_string(round));
+    REQUIRE(rig.write(0, 10 + round).ok());
+    const map::Map& map = rig.control.map();
+    const DiskId primary = map.sets.at(set_of(map, map.volumes.at(rig.source), 0)).acting.front();
+    uint64_t kept = 0;
+    for (const ServerProcess& process : rig.servers)
+      for (const wire::DiskNews& news : process.server->make_report().news.disks)
+        if (news.disk == primary) kept = news.state_index;
+    CHECK_EQ(kept, map.index);
+  }
+}
+
 TEST_CASE("a read over many blocks is put together from all layers") {
   LayerRig rig;
   for (uint64_t block = 0; block < 12; ++block) REQUIRE(rig.write(block, 10 + block).ok());

@@ -8,7 +8,7 @@
 
 #include "bare/reading.h"
 #include "crash/store/store_rig.h"
-#include "disk/state_copy.h"
+#include "disk/state_writer.h"
 
 namespace sp::test {
 

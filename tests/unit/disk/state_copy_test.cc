@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "crash/store/store_rig.h"
-#include "disk/state_copy.h"
+#include "disk/state_writer.h"
 
 using namespace sp;
 using namespace sp::disk;
@@ -79,4 +79,13 @@ TEST_CASE("a state that is too large is refused, and the copy that is there stay
   Rig without(bare);
   CHECK(without.write(copy_of(1, 0)).error().code() == Code::no_space);
   CHECK(without.read().error().code() == Code::not_found);
+}
+
+TEST_CASE("a new disk has room for the largest state, beside its saved index") {
+  const Layout old = *plan_layout(uint64_t{256} << 30, 2), now = *plan_layout(uint64_t{256} << 30);
+  CHECK_EQ(state_home_bytes(old), 32 << 20);
+  CHECK_EQ(state_home_bytes(now), 192 << 20);
+  CHECK_EQ(state_bytes_in_index_home(now), 0);
+  CHECK_EQ(state_home_offset(now, 0), now.index_offset + now.index_bytes);
+  CHECK_LE(state_home_offset(now, 1) + state_home_bytes(now), now.device_bytes - superblock_bytes);
 }

@@ -374,8 +374,8 @@ TEST_CASE("scrubbing mends columns, names what is lost, and finds parity that is
   for (auto& [id, disk] : rig.context.disks) {
     const auto superblock =
         disk::decode_superblock(Bytes(rig.media[id - 1].bytes).first(disk::superblock_bytes));
-    disk->keeper =
-        std::make_unique<StateKeeper>(rig.machine.host, *disk->store, *superblock, std::nullopt);
+    disk->keeper = std::make_unique<StateKeeper>(rig.machine.host, rig.context.state_feed,
+                                                 *disk->store, *superblock, std::nullopt);
     disk->scrubber = std::make_shared<upkeep::Scrubber>(rig.context, *disk);
   }
   CHECK(rig.run(99, [&] { return rig.sum(&News::stripes_wrong) == 1; }));
