@@ -46,7 +46,8 @@ std::vector<Sighting> sightings_of(const Disks& disks, const std::vector<VolumeI
 
 std::optional<std::vector<VolumeId>> layers_in(const std::string& text) {
   std::vector<VolumeId> layers;
-  for (size_t at = 0; at <= text.size();) {
+  // A comma at the end tells a layer from a volume whose name is a number.
+  for (size_t at = 0; at < text.size() || layers.empty();) {
     const size_t end = std::min(text.find(',', at), text.size());
     const auto number = parse_number(text.substr(at, end - at), map::hole_bit - 1);
     if (!number.ok() || *number == 0) return std::nullopt;
@@ -56,11 +57,69 @@ std::optional<std::vector<VolumeId>> layers_in(const std::string& text) {
   return layers;
 }
 
-const map::Volume* find_volume(const map::Map& map, const std::string& name) {
-  if (const map::Volume* const volume = map.find_volume(name)) return volume;
-  for (const auto& [id, trashed] : map.trash)
-    if (trashed.name == name) return &map.volumes.at(id);
-  return nullptr;
+bool has_layer(const Disks& disks, VolumeId layer) {
+  return std::ranges::any_of(disks.disks, [layer](const BareDisk& disk) {
+    return disk.store && disk.store->volumes(layer - 1, 1) == std::vector{layer};
+  });
+}
+
+// Null: there is none. A name that is in use means the volume that has it, unless deleted ones are
+// asked for.
+Result<const map::Volume*> find_volume(const Disks& disks, const std::string& name, bool deleted) {
+  if (!disks.map) return nullptr;
+  const map::Map& map = *disks.map;
+  std::vector<const map::Volume*> found;
+  if (const map::Volume* const volume = map.find_volume(name)) found.push_back(volume);
+  if (found.empty() || deleted)
+    for (const auto& [id, trashed] : map.trash)
+      if (trashed.name == name) found.push_back(&map.volumes.at(id));
+  if (found.empty()) return nullptr;
+  const auto layers = layers_in(name);
+  const bool is_layer = layers && layers->front() != map::layer_of(map, found.front()->id) &&
+                        has_layer(disks, layers->front());
+  if (found.size() == 1 && !is_layer) return found.front();
+  std::string text =
+      "'" + name + "' fits more than one; name one of these instead (a higher id was made later):";
+  for (const map::Volume* volume : found)
+    text += "\n~" + std::to_string(volume->id) + "  " + format_size(volume->size_bytes) +
+            (map::is_snapshot(map, volume->id) ? " snapshot" : " volume") +
+            (map.trash.contains(volume->id) ? ", deleted" : "");
+  if (is_layer) text += "\n" + name + ",  the layer with this number";
+  return Error(Code::invalid, text);
+}
+
+// A layer that is newer than the state, and lies where the volume does; 0: there is none.
+VolumeId newer_layer(const Disks& disks, VolumeId known_last, const map::Striping& striping) {
+  std::set<VolumeId> newer;
+  for (const BareDisk& disk : disks.disks)
+    if (disk.store)
+      for (const VolumeId id : disk.store->volumes())
+        if (map::layer_of_holes(id) > known_last) newer.insert(map::layer_of_holes(id));
+  for (const VolumeId layer : newer) {
+    std::vector<Sighting> seen = sightings_of(disks, {layer});
+    std::erase_if(seen, [](const Sighting& one) {
+      return map::is_column(one.set) || stripe::kind_of(one.object) == stripe::Kind::notes;
+    });
+    const auto fits = [&striping](const Sighting& one) {
+      return striping.set_of(one.object.index) == one.set;
+    };
+    // Of a layer that is all coded nothing tells whose it is.
+    if (std::ranges::all_of(seen, fits)) return layer;
+  }
+  return 0;
+}
+
+// See Content::doubt.
+std::string doubt_of(const Disks& disks, const map::Volume& volume, const Content& content) {
+  const map::Map& map = *disks.map;
+  if (map::is_snapshot(map, volume.id) || !content.striping) return {};
+  const VolumeId layer = newer_layer(disks, map.cluster.volume_last, *content.striping);
+  if (layer == 0) return {};
+  std::string chain = std::to_string(layer);
+  for (const VolumeId below : content.layers) chain += "," + std::to_string(below);
+  return "layer " + std::to_string(layer) + " is newer than the state on these disks, and may " +
+         "hold the newest writes of '" + content.name + "'. Give the other disks too; or name " +
+         chain + " to read it with that layer";
 }
 
 // The volume or snapshot that has this layer, or one above it.
@@ -105,10 +164,11 @@ Result<Content> find_content(const Disks& disks, const std::string& name,
                              std::optional<uint64_t> size_bytes, bool deleted) {
   Content content;
   content.name = name;
-  const map::Volume* const volume = disks.map ? find_volume(*disks.map, name) : nullptr;
+  SP_TRY(const map::Volume* const volume, find_volume(disks, name, deleted));
   if (volume != nullptr) {
     content.layers = map::chain_of(*disks.map, map::layer_of(*disks.map, volume->id));
     place(content, *disks.map, *volume);
+    content.doubt = doubt_of(disks, *volume, content);
   } else if (const auto layers = layers_in(name)) {
     content.name = "layer " + name;
     content.layers = *layers;

@@ -23,6 +23,8 @@ void Reading::opened() {
   auto found = find_content(*disks_, request_.name, request_.size_bytes, request_.deleted);
   if (!found.ok()) return end(std::move(found).error());
   content_ = std::move(found).value();
+  if (!content_.doubt.empty() && !request_.outdated)
+    return end(Error(Code::damaged, content_.doubt + "; --outdated reads it without"));
   if (!request_.deleted) return begin(held_by_copies(disks_, content_, request_.outdated));
   find_remains(host_, disks_, content_.layers,
                [this, weak = std::weak_ptr<char>(alive_)](std::shared_ptr<Remains> remains) {

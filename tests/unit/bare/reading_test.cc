@@ -162,3 +162,39 @@ TEST_CASE("blocks of a deleted volume are found by their records, as long as the
   CHECK(read.damage.bytes(Kind::lost) == 4096);
   CHECK(read.damage.bytes(Kind::unknown) == limits::object_bytes - 8 * 4096);
 }
+
+TEST_CASE("a name that fits two deleted volumes, or a volume and a layer, is refused with both") {
+  TwoDisks disks;
+  disks.write(0, Version(1, 1), 1, old_layer);
+  disks.write(0, Version(1, 2), 2, 12);
+  for (const VolumeId id : {12, 13}) {
+    map::Volume& row = disks.map.volumes[id] = disks.map.volumes.at(web);
+    row.id = id;
+    row.name.clear();
+    disks.map.trash[id] = {id, "db", 0, 0};
+  }
+  disks.map.volumes.at(web).name = "12";
+  disks.a.keep(disks.map);
+  const Error both = disks.read(of("db")).status->error();
+  CHECK(both.code() == Code::invalid);
+  CHECK(both.message().find("\n~12 ") != std::string::npos);
+  CHECK(both.message().find("\n~13 ") != std::string::npos);
+  CHECK(disks.read(of("~12")).holds(0, 2));
+  CHECK(disks.read(of("12")).status->error().code() == Code::invalid);
+  CHECK(disks.read(of("12,")).holds(0, 2));
+  CHECK(disks.read(of("~9")).holds(0, 1));
+}
+
+TEST_CASE("a volume is not read without a layer that is newer than the state, unless asked for") {
+  TwoDisks disks;
+  disks.write(0, Version(1, 1), 1);
+  disks.a.keep(disks.map);
+  disks.write(0, Version(1, 2), 2, 21);
+  bare::ReadRequest request = of("web");
+  const auto refused = disks.read(request);
+  REQUIRE_FALSE(refused.status->ok());
+  CHECK(refused.status->error().message().find("name 21,9,7 ") != std::string::npos);
+  CHECK(disks.read(of("21,9,7")).holds(0, 2));
+  request.outdated = true;
+  CHECK(disks.read(request).holds(0, 1));
+}
