@@ -3,7 +3,7 @@
 //
 //   sp-state save [--from PLACE]... [--overwrite] [FILE]
 //   sp-state show PLACE | diff PLACE PLACE
-//   sp-state rebuild --from PLACE... [--sole-voter NODE] --plan PLAN [--overwrite]
+//   sp-state rebuild --from PLACE... [--sole-voter NODE] [--outdated] --plan PLAN [--overwrite]
 //   sp-state apply PLAN --yes
 // PLACE: a disk, a beacon's log or folder, or a file of 'save'.
 //
@@ -50,6 +50,8 @@ int main(int argc, char** argv) {
   rebuilding.text("--plan", "PLAN", work.plan, "File for the plan.").required();
   rebuilding.number("--sole-voter", 1, limits::nodes_max, work.voter,
                     "The node that begins; the others join it.");
+  rebuilding.flag("--outdated", work.outdated,
+                  "Go on although the disks have data that the state does not know.");
   overwrite(rebuilding);
   rebuilding.run([&] { return rebuild_state(remote, work); });
 

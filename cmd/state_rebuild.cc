@@ -31,6 +31,12 @@ int rebuild_state(const cli::Remote& remote, const StateWork& work) {
   while (how.era_id == 0) how.era_id = (*real)->host().random.number();
   const auto rebuilt = rescue::rebuild(std::move(evidence).value(), how);
   if (!rebuilt.ok()) return cli::fail(program, rebuilt.error());
+  if (!rebuilt->outdated.empty() && !work.outdated)
+    return cli::fail(program, Error(Code::refused,
+                                    rebuilt->outdated +
+                                        ". Give the disks of the other nodes too: one of them may "
+                                        "know it. Or save these data with sp-disk-read, and give "
+                                        "them up with --outdated"));
   if (const Status written = write_state_file(work.plan, work.overwrite, rebuilt->plan);
       !written.ok())
     return cli::fail(program, written.error());

@@ -13,6 +13,7 @@ struct StateWork {
   std::string file, second, plan;
   std::optional<uint64_t> voter;
   bool overwrite = false;
+  bool outdated = false;
   bool yes = false;
 };
 

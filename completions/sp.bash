@@ -98,7 +98,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-state save") printf '%s\n' '--from=PLACE' --help --overwrite ;;
     "sp-state show") printf '%s\n' --help ;;
     "sp-state diff") printf '%s\n' --help ;;
-    "sp-state rebuild") printf '%s\n' '--from=PLACE' --help --overwrite '--plan=PLAN' '--sole-voter=N' ;;
+    "sp-state rebuild") printf '%s\n' '--from=PLACE' --help --outdated --overwrite '--plan=PLAN' '--sole-voter=N' ;;
     "sp-state apply") printf '%s\n' --help --yes ;;
     "sp-status ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --quiet --show-config '--timeout=DURATION' --version '--wait=healthy' ;;
     "sp-template ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;

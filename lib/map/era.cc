@@ -17,6 +17,12 @@ Mark mark_of(const Map& map) {
 
 Kinship kinship(const Map& map, const Mark& mark) {
   if (SP_PLANTED_BUG(map_knows_every_mark)) return Kinship::past;
+  // A rebuild that takes in a disk which an earlier one left out repeats the era of its mark, under
+  // a new number and with the index of that mark (rescue/left_out.h).
+  for (auto at = map.eras.upper_bound(mark.era); at != map.eras.end(); ++at)
+    if (const Era& era = at->second; era.id == mark.era_id && era.index == mark.index &&
+                                     era.incarnation == mark.incarnation && mark.era != 0)
+      return Kinship::past;
   const auto next = map.eras.upper_bound(mark.era);
   // Eras that are forgotten were before the oldest that is known.
   const bool forgotten = !map.eras.empty() && mark.era < map.eras.begin()->first && mark.era != 0;

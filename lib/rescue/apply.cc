@@ -81,7 +81,8 @@ Status check_own_log(const StateFile& plan, const Seen& seen) {
   if (now.mark.incarnation >= plan.evidence.state->cluster.incarnation)
     return Error(Code::refused, seen.path + " is of incarnation " +
                                     std::to_string(now.mark.incarnation) +
-                                    " already: the plan was applied, or is an old one");
+                                    " already: the plan was applied, or is an old one. To rebuild "
+                                    "once more, make a plan with this log among --from");
   return Error(Code::refused,
                seen.path +
                    " has a state that the plan was made without: make it anew, with "

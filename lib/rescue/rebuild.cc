@@ -4,27 +4,61 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
+#include <utility>
 
+#include "base/checksum.h"
 #include "base/planted.h"
 #include "map/set_rules.h"
 #include "map/target_rules.h"
 #include "rescue/bands.h"
 #include "rescue/complete.h"
+#include "rescue/donors.h"
+#include "rescue/left_out.h"
 
 namespace sp::rescue {
 
 namespace {
 
+// If the newest state is that of a rebuild which these disks have all refused, theirs becomes the
+// state of the evidence. Returns the one that it replaces.
+std::optional<map::Map> undo_rebuild(Evidence& evidence) {
+  if (!evidence.state || !evidence.earlier ||
+      kinship(*evidence.state, mark_of(*evidence.earlier)) == map::Kinship::past)
+    return std::nullopt;
+  bool has_disks = false;
+  for (const Source& source : evidence.sources) {
+    if (!source.disk) continue;
+    if (source.mark.incarnation > evidence.earlier->cluster.incarnation) return std::nullopt;
+    has_disks = true;
+  }
+  // A cluster that was made anew has other eras from the first one on.
+  const bool is_one_cluster = std::ranges::any_of(evidence.earlier->eras, [&](const auto& era) {
+    const auto same = evidence.state->eras.find(era.first);
+    return same != evidence.state->eras.end() && same->second.id == era.second.id;
+  });
+  if (!has_disks || !is_one_cluster) return std::nullopt;
+  evidence.state_from = evidence.earlier_from;
+  return std::exchange(evidence.state, std::exchange(evidence.earlier, std::nullopt));
+}
+
 class Work {
  public:
   Work(Evidence evidence, const Rebuilding& how)
-      : evidence_(std::move(evidence)), how_(how), old_(*evidence_.state), map_(*evidence_.state) {}
+      : evidence_(std::move(evidence)),
+        how_(how),
+        undone_(undo_rebuild(evidence_)),
+        old_(*evidence_.state),
+        map_(*evidence_.state) {}
 
   Result<Rebuilt> run() {
     SP_CHECK(check_pasts());
     SP_CHECK(find_disks());
     SP_TRY(const NodeId voter, choose_voter());
     tell_state();
+    for (Remark& one : complete_state(map_, newest(), evidence_.donors))
+      remarks_.push_back(std::move(one));
+    if (undone_) pass_undone(*undone_);
     map_.nodes.at(voter).voting = true;
     for (auto& [id, node] : map_.nodes) node.up = false;
     for (auto& [id, service] : map_.services) service.up = false;
@@ -61,14 +95,33 @@ class Work {
     for (auto& [address, row] : map_.portals) row.holder = 0;
   }
 
-  Status check_pasts() const {
+  // Services may run on that know its numbers, and so may disks that are not here.
+  void pass_undone(const map::Map& undone) {
+    remark("undone", fmt::format("the rebuild to incarnation {}, under which none of these disks "
+                                 "has served: what was agreed since then is dropped",
+                                 undone.cluster.incarnation));
+    map::Cluster& cluster = map_.cluster;
+    cluster.incarnation = undone.cluster.incarnation;
+    cluster.volume_last = std::max(cluster.volume_last, undone.cluster.volume_last);
+    cluster.group_last = std::max(cluster.group_last, undone.cluster.group_last);
+    cluster.generation_last = std::max(cluster.generation_last, undone.cluster.generation_last);
+    map_.index = std::max(map_.index, undone.index);
+    for (const auto& [id, row] : undone.sets) undone_epoch_ = std::max(undone_epoch_, row.epoch);
+  }
+
+  Status check_pasts() {
     std::string foreign;
     for (const Source& source : evidence_.sources) {
       map::Mark mark = source.mark;
+      if (undone_ && mark.incarnation > old_.cluster.incarnation) continue;
       const auto next = old_.eras.upper_bound(mark.era);
       if (source.log && next != old_.eras.end())
         mark.index = std::min(mark.index, next->second.index);
       if (mark.incarnation == 0 || kinship(old_, mark) == map::Kinship::past) continue;
+      if (was_left_out(old_, source.mark) && knows_disk(source)) {
+        if (source.disk) late_.insert(source.disk->id);
+        continue;
+      }
       foreign += fmt::format("\n{}: index {} of era {}, incarnation {}", source.name(),
                              source.mark.index, source.mark.era, source.mark.incarnation);
     }
@@ -80,12 +133,19 @@ class Work {
                              newest().name(), old_.index, mark_of(old_).era, foreign));
   }
 
+  // True also of a source that is no disk.
+  bool knows_disk(const Source& source) const {
+    if (!source.disk) return true;
+    const auto row = old_.disks.find(source.disk->id);
+    return row != old_.disks.end() && row->second.uuid == source.disk->uuid;
+  }
+
   // Which of the disks are here: those that the state knows, each once.
   Status find_disks() {
     for (const Source& source : evidence_.sources) {
       if (!source.disk) continue;
       const auto row = old_.disks.find(source.disk->id);
-      if (row == old_.disks.end() || row->second.uuid != source.disk->uuid) {
+      if (!knows_disk(source)) {
         remark("not used", fmt::format("{}: disk {} is {}", source.name(), source.disk->id,
                                        row == old_.disks.end() ? "not known to the state"
                                                                : "another one in the state"));
@@ -154,8 +214,17 @@ class Work {
           if (disks_.count(disk) != 0) copies.try_emplace(disk);
       const auto group = map_.groups.find(id.group);
       const uint32_t min_copies = group == map_.groups.end() ? 1 : group->second.min_copies;
-      const Complete complete = complete_copies(row, min_copies, copies);
+      const auto reunion = reunite(row, copies, late_);
+      if (!reunion)
+        return Error(Code::refused,
+                     fmt::format("disks that an earlier rebuild left out have a copy of disk set "
+                                 "{}.{}, which has to be compared with that on disk {}: give that "
+                                 "one, too",
+                                 id.group, id.index, row.base.front()));
+      const Complete complete = reunion->winner != 0 ? Complete{{reunion->winner}, true}
+                                                     : complete_copies(row, min_copies, copies);
       SP_CHECK(wake(row, complete.disks, copies));
+      drop_other_side(row, *reunion);
       least = std::min(least, row.epoch), most = std::max(most, row.epoch);
       // All are here, and none is complete: what they lack is an error, not zeros (map/loss.h).
       if (!complete.known && disks_.count(complete.disks.front()) != 0 &&
@@ -171,6 +240,7 @@ class Work {
     if (!map_.sets.empty())
       remark("epochs", fmt::format("of {} disk sets are raised, to {} and above (the newest is {})",
                                    map_.sets.size(), least, most));
+    tell_late_disks();
     for (const auto& [disks, sets] : waiting)
       remark("incomplete", fmt::format("no complete copy of disk set {} is here: it waits for disk "
                                        "{}; give that one, too, if you have it",
@@ -178,8 +248,29 @@ class Work {
     return {};
   }
 
-  static Status wake(map::DiskSet& row, const std::vector<DiskId>& complete, const Copies& copies) {
-    uint32_t epoch = row.epoch;
+  void drop_other_side(const map::DiskSet& row, const Reunion& reunion) {
+    if (reunion.winner == 0 && reunion.stale_below == 0) return;
+    map::Loss& loss = map_.losses[row.id];
+    loss.set = row.id;
+    loss.epoch = reunion.winner != 0 ? row.epoch : std::max(loss.epoch, reunion.stale_below);
+    if (reunion.winner != 0 || late_.contains(loss.kept)) loss.kept = reunion.winner;
+    ++(reunion.winner != 0 ? sets_won_ : sets_refilled_);
+  }
+
+  void tell_late_disks() {
+    std::vector<std::string> names;
+    for (const DiskId disk : late_) names.push_back(std::to_string(disk));
+    if (names.empty()) return;
+    remark("taken in",
+           fmt::format("disk {}, which an earlier rebuild left out. Of {} disk sets they have the "
+                       "newest copy, and the others are filled anew. {} disk sets were written "
+                       "without them: there they are filled anew, and writes that only they have "
+                       "are lost",
+                       listed(names), sets_won_, sets_refilled_));
+  }
+
+  Status wake(map::DiskSet& row, const std::vector<DiskId>& complete, const Copies& copies) const {
+    uint32_t epoch = std::max(row.epoch, undone_epoch_);
     for (const auto& [disk, copy] : copies) epoch = std::max(epoch, copy.epoch);
     if (epoch > Version::epoch_max - 2 * epochs_skipped)
       return Error(Code::refused,
@@ -199,14 +290,21 @@ class Work {
 
   void skip_ids() {
     map::Cluster& cluster = map_.cluster;
-    const VolumeId known = cluster.volume_last;
+    const VolumeId known = old_.cluster.volume_last;
     for (const auto& [id, source] : disks_) {
       const DiskFacts& disk = *source->disk;
       cluster.volume_last = std::max(cluster.volume_last, disk.layer_last);
-      if (disk.layer_last > known)
+      // The earlier rebuild has skipped the ids that only a disk which it left out knows.
+      if (disk.layer_last > known ||
+          (late_.contains(id) && disk.layer_last != 0 && old_.is_deleted(disk.layer_last))) {
         remark("newer", fmt::format("{} has data of volume {}, which is newer than the state: read "
                                     "them with sp-disk-read before its server runs",
                                     source->name(), disk.layer_last));
+        outdated_ = fmt::format(
+            "{} has data of layer {}, which the state does not know: a new volume, or the newest "
+            "writes of a volume after a snapshot",
+            source->name(), disk.layer_last);
+      }
       for (const SetFacts& set : disk.sets)
         cluster.group_last = std::max(cluster.group_last, set.set.group);
       for (const ColumnFacts& column : disk.columns)
@@ -220,14 +318,29 @@ class Work {
   void begin_era() {
     ++map_.cluster.incarnation;
     if (map_.cluster.feature_level < map::level_of_eras) return;
-    const uint32_t number = map_.eras.empty() ? 1 : map_.eras.rbegin()->first + 1;
+    const uint32_t incarnation = map_.cluster.incarnation;
+    // Marks that are taken in (map::kinship) stand between two eras: the first one ends the past.
+    if (!late_.empty()) add_era(mix64(how_.era_id) | 1, old_.index, incarnation);
+    std::set<std::tuple<uint64_t, uint64_t, uint32_t>> marks;
+    for (const auto& [id, source] : disks_)
+      if (late_.contains(id))
+        marks.emplace(source->mark.era_id, source->mark.index, source->mark.incarnation);
+    for (const auto& [id, index, of] : marks) add_era(id, index, of);
+    add_era(how_.era_id, old_.index, incarnation);
+  }
+
+  void add_era(uint64_t id, uint64_t index, uint32_t incarnation) {
+    uint32_t number = map_.eras.empty() ? 1 : map_.eras.rbegin()->first + 1;
+    // Above the eras that late disks know, which the state never had.
+    for (const DiskId disk : late_) number = std::max(number, disks_.at(disk)->mark.era + 1);
     if (map_.eras.size() >= map::eras_max) map_.eras.erase(map_.eras.begin());
-    map_.eras[number] = {number, how_.era_id, old_.index, map_.cluster.incarnation, how_.now_ms};
+    map_.eras[number] = {number, id, index, incarnation, how_.now_ms};
   }
 
   Rebuilt finish(NodeId voter) {
     Rebuilt rebuilt;
     rebuilt.remarks = std::move(remarks_);
+    rebuilt.outdated = std::move(outdated_);
     rebuilt.plan.made_ms = how_.now_ms;
     rebuilt.plan.voter = voter;
     rebuilt.plan.term = 1;
@@ -240,10 +353,14 @@ class Work {
 
   Evidence evidence_;
   const Rebuilding& how_;
+  const std::optional<map::Map> undone_;  // the state of a rebuild that is undone
   const map::Map old_;
   map::Map map_;
   std::map<DiskId, const Source*> disks_;  // that are here
+  std::set<DiskId> late_;                  // of these: an earlier rebuild has left them out
+  uint32_t undone_epoch_ = 0, sets_won_ = 0, sets_refilled_ = 0;
   std::vector<Remark> remarks_;
+  std::string outdated_;
 };
 
 }  // namespace

@@ -5,6 +5,9 @@
 // refused by name: its numbers of volumes, sets and epochs mean something else. The tail of an
 // agreement log is no past: what was never agreed may be there.
 //
+// An earlier rebuild may have missed the newest state. If none of the disks has served since, that
+// rebuild is undone: their own state counts. Otherwise they are taken in (rescue/left_out.h).
+//
 // What becomes new in it, and why:
 //  - The incarnation: a beacon that still has a log of the old life hears of the higher one and
 //    stops (beacon/peers.h).
@@ -45,6 +48,8 @@ struct Rebuilding {
 struct Rebuilt {
   StateFile plan;
   std::vector<Remark> remarks;
+  // Why volumes may lack acknowledged writes under this plan; empty: nothing points to that.
+  std::string outdated;
 };
 
 // Code::not_found: no source has a state; Code::refused: sources contradict each other,

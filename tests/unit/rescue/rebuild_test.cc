@@ -1,7 +1,9 @@
 // From what is left of a cluster to the state with which it goes on.
 #include "rescue/rebuild.h"
 
+#include "map/host_secrets.h"
 #include "map/target_rules.h"
+#include "rescue/donors.h"
 #include "rescue/items.h"
 #include "unit/state/world.h"
 
@@ -29,6 +31,19 @@ Evidence disk_of(const map::Map& map, DiskId disk, std::vector<SetFacts> sets = 
   source.mark = mark_of(map);
   source.disk = DiskFacts{disk, 1000u + disk, true, 1, std::move(sets), {}};
   evidence.state = map;
+  return evidence;
+}
+
+Evidence saved(const map::Map& map) {
+  Evidence evidence = disk_of(map, 0);
+  evidence.sources[0].path = "/nightly";
+  evidence.sources[0].disk.reset();
+  return evidence;
+}
+
+Evidence all_of(std::vector<Evidence> parts) {
+  Evidence evidence;
+  for (Evidence& part : parts) REQUIRE(add(evidence, std::move(part)).ok());
   return evidence;
 }
 
@@ -65,6 +80,7 @@ TEST_CASE("the newest state goes on in a life of its own, above all that a disk 
   CHECK(map.cluster.volume_last > 500);
   CHECK(map.cluster.generation_last > newest.cluster.generation_last);
   CHECK(says(*result, "newer", "volume 500"));
+  CHECK(result->outdated.find("layer 500") != std::string::npos);
   for (const auto& [id, set] : map.sets) {
     CHECK(map::check_set(set) == "");
     CHECK_FALSE(set.activated);
@@ -187,4 +203,85 @@ TEST_CASE("exports are listed, and in a rebuilt state nobody owns or holds anyth
   CHECK(map.exports.at(web).owner == 0);
   CHECK(map.portals.at("10.7.0.2:4420").holder == 0);
   CHECK(map.attachments.empty());
+}
+
+TEST_CASE("what disks do not keep comes from a saved state, and a host without it stays locked") {
+  Founded world;
+  world.done(map::CreateBucket{"policies"});
+  world.done(map::PutTargetHost{.name = "nqn.x:a", .secret = "DHHC-1:first"});
+  const map::Map nightly = world.map();
+  world.done(map::PutTargetHost{.name = "nqn.x:b", .secret = "DHHC-1:second"});
+  map::Map kept = world.map();
+  kept.buckets.clear();
+  for (auto& [name, row] : kept.host_secrets) row.secret.clear();
+  io::SeededRandom random(1);
+  lock_hosts(kept, random);
+
+  const auto alone = rebuilt(all_of({disk_of(kept, 10)}));
+  CHECK(says(*alone, "key-value", "no buckets"));
+  CHECK(says(*alone, "secrets", "nqn.x:a, nqn.x:b are not on disks"));
+  const auto result = rebuilt(all_of({disk_of(kept, 10), saved(nightly)}));
+  const map::Map& map = *result->plan.evidence.state;
+  CHECK(map.buckets.contains("policies"));
+  CHECK(says(*result, "key-value", "/nightly"));
+  CHECK(map.host_secrets.at("nqn.x:a").secret == "DHHC-1:first");
+  CHECK(map::is_lost(map.host_secrets.at("nqn.x:b")));
+  CHECK(map.host_secrets.at("nqn.x:b").secret != kept.host_secrets.at("nqn.x:a").secret);
+  // From level 9 on a disk without buckets says that they were deleted.
+  kept.cluster.feature_level = 9;
+  CHECK(rebuilt(all_of({disk_of(kept, 10), saved(nightly)}))->plan.evidence.state->buckets.empty());
+}
+
+TEST_CASE("a rebuild from an old file, which all disks refuse, is undone by one with the disks") {
+  Founded world;
+  const map::Map first = *rebuild(saved(world.map()), {1, 98, 2500})->plan.evidence.state;
+  world.done(state::test::create_volume("newer"));
+  const auto second = rebuilt(all_of({saved(first), disk_of(world.map(), 10)}));
+  if (!second.ok()) FAIL(second.error().message());
+  const map::Map& map = *second->plan.evidence.state;
+  CHECK(says(*second, "undone", "incarnation 2"));
+  CHECK(map.find_volume("newer") != nullptr);
+  CHECK(kinship(map, mark_of(world.map())) == map::Kinship::past);
+  CHECK(kinship(map, mark_of(first)) == map::Kinship::foreign);
+  CHECK(map.cluster.incarnation == 3);
+  CHECK(map.cluster.volume_last > first.cluster.volume_last);
+  for (const auto& [id, set] : map.sets) CHECK(set.epoch > first.sets.at(id).epoch);
+}
+
+TEST_CASE("a second rebuild takes in a disk that the first left out, and one side of each set") {
+  Founded world;
+  map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
+  for (auto& [id, row] : first.sets) row.acting = row.base = {10};
+  const uint32_t epoch = first.sets.at({1, 0}).epoch;
+  world.done(map::BeginEra{13, 2600});
+  const Evidence served = disk_of(first, 10,
+                                  {{{1, 0}, epoch, false, Version(epoch, 1)},
+                                   {{1, 1}, epoch, false, Version(3, 5)},
+                                   {{1, 2}, epoch, false, Version(3, 5)}});
+  const Evidence late = disk_of(world.map(), 20,
+                                {{{1, 0}, 4, false, Version(4, 9)},
+                                 {{1, 1}, 4, false, Version(4, 9)},
+                                 {{1, 2}, 3, false, Version(3, 5)}});
+  const auto second = rebuilt(all_of({served, late}));
+  if (!second.ok()) FAIL(second.error().message());
+  const map::Map& map = *second->plan.evidence.state;
+  CHECK(says(*second, "taken in", "disk 20"));
+  CHECK(second->outdated.empty());
+  CHECK(kinship(map, mark_of(world.map())) == map::Kinship::past);
+  CHECK(kinship(map, mark_of(first)) == map::Kinship::past);
+  CHECK(kinship(map, mark_of(map)) == map::Kinship::past);
+  // Written since: the late copy is dropped. Not written: its newer writes are kept. Equal: both.
+  CHECK(map.sets.at({1, 0}).base == std::vector<DiskId>{10});
+  CHECK(map.losses.at({1, 0}).epoch == 5);
+  CHECK(map.sets.at({1, 1}).base == std::vector<DiskId>{20});
+  CHECK(map.losses.at({1, 1}).kept == 20);
+  CHECK(map.losses.at({1, 1}).epoch > epoch);
+  CHECK_FALSE(map.losses.contains({1, 2}));
+  CHECK_FALSE(map::has_losses(map, 1, map.find_volume("web")->id));
+  // A disk that went further still is not taken in unseen, and the copies have to be compared.
+  world.done(state::test::create_volume("further"));
+  CHECK(kinship(map, mark_of(world.map())) != map::Kinship::past);
+  const auto blind = rebuilt(all_of({disk_of(first, 30), late}));
+  REQUIRE_FALSE(blind.ok());
+  CHECK(blind.error().message().find("on disk 10: give that one") != std::string::npos);
 }
