@@ -181,6 +181,9 @@ fi
 section "Snapshots" "\`snapshot_bench.sh\`"
 SECONDS_EACH=$seconds "$root/tests/bench/snapshot_bench.sh"
 echo
+section "Copies of the state" "\`state_bench.sh\`"
+"$root/tests/bench/state_bench.sh"
+echo
 section "Limits and neighbours" "\`limits_bench.sh\`: disks in memory."
 SECONDS_EACH=$seconds "$root/tests/bench/limits_bench.sh"
 echo

@@ -8,7 +8,7 @@ packages=(
   libtcmalloc-minimal4 robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev
   clang libclang-rt-14-dev clang-tidy clang-format
   bats bats-assert bats-support bats-file shellcheck mandoc systemd
-  faketime
+  faketime strace
   openssh-client openssh-server
   fio qemu-utils libnbd-bin zstd jq curl sqlite3 e2fsprogs fdisk util-linux procps psmisc iproute2
   dpkg-dev confget keepalived

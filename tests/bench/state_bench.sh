@@ -1,0 +1,94 @@
+#!/usr/bin/env bash
+# state_bench.sh [ROWS]: what the copy of the agreed state costs a server with DISKS (4) disks, in a cluster with ROWS (100000) volumes and snapshots that have the names
+# and tags of a cloud. Prints rows for RESULTS.md, and ends with 1 when a figure misses its bound.
+# A turn is the time between two entries into io_uring, as strace sees them: other load on the machine makes it longer.
+# shellcheck disable=SC1091,SC2034,SC2154 # what three_servers.sh has
+set -euo pipefail
+place=${place:-${TMPDIR:-/var/tmp}} # not in memory: there the kernel counts no written bytes
+. "$(dirname "$0")/three_servers.sh"
+rows=${1:-100000} disks=${DISKS:-4} seconds=${SECONDS_EACH:-30}
+
+mkdir -p "$work/cluster/state" "$work/cluster/run"
+(umask 077 && openssl rand -hex 32 >"$work/cluster/key" && openssl rand -hex 16 >"$work/cluster/token")
+cat >"$SP_CONFIG" <<END
+[cluster]
+name = "bench"
+id = "$(openssl rand -hex 8)"
+key_file = "$work/cluster/key"
+[api]
+token_file = "$work/cluster/token"
+port = $((port + 1))
+[node.1]
+name = "n1"
+address = "127.0.0.1"
+beacon_port = $port
+mgmt = true
+state_dir = "$work/cluster/state"
+[node.1.server.1]
+port = $((port + 11))
+disks = [$(seq -s, -f "\"$work/disk%g\"" "$disks")]
+END
+for disk in $(seq "$disks"); do sp-disk-init --id "$disk" --size 64G --sparse "$work/disk$disk" >/dev/null; done
+pids=()
+trap 'kill -9 "${pids[@]}" 2>/dev/null || true; wait 2>/dev/null; rm -rf "$work"' EXIT
+launch() {
+  "$@" >>"$work/$1.log" 2>&1 </dev/null &
+  pids+=($!)
+}
+launch sp-beacon --bootstrap
+launch sp-mgmt
+launch sp-serve
+server=${pids[-1]}
+for _ in $(seq 300); do
+  # shellcheck disable=SC2046 # one word for each disk
+  if sp-placement add all $(seq "$disks") >/dev/null 2>&1; then break; fi
+  sleep 0.2
+done
+sp-template create demo --place-all all --copies 1 --min-copies 1 >/dev/null
+sp-status --wait healthy --timeout 120s >/dev/null
+
+load() { python3 "$root/tests/bench/state_load.py" "$((port + 1))" "$work/cluster/token" "$@"; }
+written() { awk '$1 == "write_bytes:" { print $2 }' "/proc/$server/io"; }
+# Sets turn_ms, bytes (written to one disk) and took_ms.
+measure() { # command...
+  local from tracer
+  launch strace -qq -ttt -T -e trace=io_uring_enter -o "$work/turns" -p "$server"
+  tracer=${pids[-1]}
+  unset 'pids[-1]'
+  sleep 2
+  bytes=$(written) from=$(now_us)
+  "$@"
+  took_ms=$((($(now_us) - from) / 1000))
+  sleep 3
+  bytes=$((($(written) - bytes) / disks))
+  kill "$tracer"
+  wait "$tracer" || true
+  turn_ms=$(awk '$NF ~ /^<[0-9.]+>$/ { if (left && $1 - left > most) most = $1 - left; left = $1 + substr($NF, 2) }
+    END { if (!left) exit 1; printf "%.1f", most * 1000 }' "$work/turns")
+}
+
+load fill "$rows"
+sp-state save "$work/saved"
+state=$(stat -c %s "$work/saved")
+sleep 15 # for a whole copy that the filling has made due
+
+measure load create "$seconds"
+create_ms=$turn_ms
+# A whole copy follows a journal as large as itself, unless the homes are nearly full.
+daily_mb=$((2 * bytes * 86400 / took_ms / 1000))
+# Changes as large as the state, twice over: whole copies are encoded and written meanwhile.
+measure load retag $((2 * state))
+ratio=$(awk -v bytes="$bytes" -v state="$state" 'BEGIN { printf "%.1f", bytes / (2 * state) }')
+
+head -c 1M /dev/urandom >"$work/newest"
+sp-volume import newest "$work/newest" --template demo >/dev/null
+kill -9 "${pids[@]}"
+wait 2>/dev/null
+found=no
+if sp-disk-read newest "$work"/disk* 2>"$work/read.log" | cmp -s - "$work/newest"; then found=yes; fi
+
+echo "| rows | state, MB | longest turn while volumes are created, ms | state for a disk at five volumes a second, MB a day | longest turn with whole copies, ms |" \
+  "bytes written for a byte changed | newest volume read after kill -9 |"
+echo "|---|---|---|---|---|---|---|"
+echo "| $rows | $((state / 1000000)) | $create_ms | $daily_mb | $turn_ms | $ratio | $found |"
+[ "$found" = yes ] && [ "$daily_mb" -lt 1000 ] && awk -v ms="$create_ms" 'BEGIN { exit ms > 10 }'
