@@ -2,6 +2,7 @@
 # make soak: SEEDS fresh simulator seeds, and 10000 sequences of all that is done with volumes; then, on real processes, servers killed under a verified
 # load for SECONDS_LOAD seconds, and FAULTS faults of processes and links (as root), and SNAPSHOTS snapshots of a database at work.
 # OLD=FOLDER: also an upgrade under load from the programs of an earlier release in that folder.
+# MINUTES (120): how long the memory of all services is watched under coding, snapshots and moves.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -16,6 +17,7 @@ SP_FIRST_YEAR=$first SP_YEARS=${SEEDS:-1000} "$root/${BUILD:-build}/tests/model_
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
+"$here/memory_soak.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
