@@ -29,7 +29,6 @@ struct MemoryDevice::State {
   io::Host& host;
   uint64_t size = 0;
   bool read_only = false;
-  bool reordering = true;
   bool held = false;
   MutableBytes external;
   std::vector<std::unique_ptr<std::byte[]>> chunks;  // thin: null where nothing was written
@@ -157,7 +156,7 @@ struct MemoryDevice::State {
 
   static void schedule(const std::shared_ptr<State>& state, std::unique_ptr<Operation> operation,
                        bool may_lag) {
-    const bool lag = may_lag && state->reordering && state->coin();
+    const bool lag = may_lag && state->coin();
     state->host.reactor.post(
         [weak = std::weak_ptr<State>(state), operation = std::move(operation), lag]() mutable {
           const auto alive = weak.lock();
@@ -256,7 +255,6 @@ void MemoryDevice::set_size(uint64_t size_bytes) {
   state_->chunks.resize((size_bytes + chunk_bytes - 1) / chunk_bytes);
 }
 void MemoryDevice::set_read_only(bool read_only) { state_->read_only = read_only; }
-void MemoryDevice::set_reordering(bool reordering) { state_->reordering = reordering; }
 void MemoryDevice::fail_all(std::optional<Code> code) { state_->failure = code; }
 void MemoryDevice::fail_range(uint64_t offset, uint64_t size, Code code) {
   state_->bad_ranges.push_back({offset, size, code});

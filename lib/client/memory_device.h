@@ -41,7 +41,6 @@ class MemoryDevice final : public BlockDevice, public Inventory {
   // size, and content stays.
   void set_size(uint64_t size_bytes);
   void set_read_only(bool read_only);
-  void set_reordering(bool reordering);     // on at first
   void fail_all(std::optional<Code> code);  // every operation from now on; nullopt ends it
   void fail_range(uint64_t offset, uint64_t size, Code code);
   void hold(bool held);  // held operations wait until hold(false)

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "io/uring_reactor.h"
 

@@ -10,8 +10,6 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_maintenance = 8;
-
 struct Maintenance {
   NodeId node = 0;
   std::string description;

@@ -328,7 +328,6 @@ std::unique_ptr<member::Member> FakeControl::join(io::Host& host, member::Option
 // commands and leases
 
 Status FakeControl::apply(const map::Command& command) {
-  ++commands_;
   const auto up = [this](DiskId disk) { return disk_up(disk); };
   const auto set_event = [&](SetId id, bool current, const auto& rule) -> Status {
     const auto found = map_.sets.find(id);

@@ -76,7 +76,6 @@ class FakeControl {
   bool is_empty(VolumeId merged) const;
   // Fenced everywhere: every server has put the map up to index in force, or has no lease.
   bool in_force(uint64_t index) const;
-  uint64_t command_count() const { return commands_; }
 
  private:
   friend class FakeMember;
@@ -116,7 +115,6 @@ class FakeControl {
                  // activated
   std::map<ServiceId, bool> unreachable_;
   bool quorum_ = true;
-  uint64_t commands_ = 0;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
