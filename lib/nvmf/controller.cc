@@ -237,9 +237,11 @@ void Controller::follow_namespace(uint32_t nsid, const target::Exported* exporte
       space.access.reset();
       fail_commands(nsid, Answer::inaccessible, true);
     }
-    if (!space.access && exported->device)
+    if (!space.access && exported->device) {
       space.access.emplace(exported->device, to_hex(registrant_),
                            [this, nsid](target::Notice notice) { noticed(nsid, notice); });
+      space.access->set_patience(std::chrono::seconds(command_patience_seconds));
+    }
   }
   if (tells && moves) raise(log_page::ana);
   if (tells && differs) {

@@ -38,6 +38,9 @@ void Controller::identify(Command& command) {
     case of_controller: page = identify_controller(); break;
     case of_controller_in_set:
       page.put<uint8_t>(1, in_pages(32u << 20));  // WZSL: all that the command can say
+      page.put<uint8_t>(3, 255);                  // DMRL
+      page.put<uint32_t>(4, deallocate_bytes_max / target::sector_bytes);  // DMRSL
+      page.put<uint64_t>(8, deallocate_bytes_max / target::sector_bytes);  // DMSL
       break;
     case of_namespace:
     case of_namespace_in_set:

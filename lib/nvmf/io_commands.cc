@@ -65,6 +65,8 @@ Answer Controller::answer_of(Verdict verdict) const {
     case Verdict::miscompare: return Answer::miscompare;
     case Verdict::aborted: return Answer::preempted;
     case Verdict::busy: return retries_later_ ? Answer::interrupted : Answer::not_ready;
+    // Linux repeats a path error without end. After the fifth "interrupted" it fails the command.
+    case Verdict::overdue: return Answer::path_error;
     case Verdict::out_of_range: return Answer::out_of_range;
     case Verdict::read_only: return Answer::write_protected;
     case Verdict::no_space: return Answer::capacity_exceeded;

@@ -12,6 +12,9 @@ constexpr uint32_t capsule_data_bytes_max = 16u << 10;
 constexpr uint32_t queue_entries_max = 128;
 constexpr uint32_t io_queues_max = 8;  // all lie on one reactor: more would only cost
 constexpr uint32_t event_requests_max = 4;
+// Linux resets the controller when a command is 30 s old.
+constexpr uint32_t command_patience_seconds = 20;
+constexpr uint32_t deallocate_bytes_max = 512u << 20;  // of one command, as announced
 constexpr uint32_t version = 0x10400;
 constexpr uint32_t all_namespaces = 0xffffffff;
 constexpr std::string_view discovery_name = "nqn.2014-08.org.nvmexpress.discovery";
@@ -131,6 +134,7 @@ enum class Answer : uint16_t {
   authentication_required = 0x191,
   unrecovered_read = 0x281,
   miscompare = 0x285,
+  path_error = 0x300,
   inaccessible = 0x302,
 };
 
@@ -145,6 +149,7 @@ constexpr uint16_t status_of(Answer answer) {
     case Answer::transport_error:
     case Answer::not_ready:
     case Answer::controller_busy:
+    case Answer::path_error:
     case Answer::inaccessible: return code;
     default: return code | 0x8000;
   }

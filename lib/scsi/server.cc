@@ -169,6 +169,7 @@ void Server::answer_verdict(Server& server, Job& job, Outcome& outcome) {
     case Verdict::away: job.reply.end = End::away; break;
     case Verdict::aborted: job.reply.end = End::aborted; break;
     case Verdict::conflict: job.reply.status = reservation_conflict; break;
+    case Verdict::overdue:
     case Verdict::busy: job.reply.status = busy; break;
     case Verdict::miscompare:
       return server.fail(job, sense::miscompare(static_cast<uint32_t>(outcome.number)));

@@ -18,6 +18,7 @@
 
 #include "base/buffer.h"
 #include "base/callback.h"
+#include "io/clock.h"
 #include "target/reservations.h"
 
 namespace sp::target {
@@ -35,6 +36,7 @@ enum class Verdict : uint8_t {
   miscompare,  // Outcome::number: the first byte that differs, from the command's start
   aborted,     // by a reset, or by another host's preempt and abort
   busy,        // too much is open; nothing was done
+  overdue,     // it has not begun within set_patience(), and never will
   out_of_range,
   read_only,
   no_space,
@@ -64,6 +66,9 @@ class Access {
   Access(const Access&) = delete;
   Access& operator=(const Access&) = delete;
   const std::shared_ptr<ExportedDevice>& device() const { return device_; }
+
+  // So long its commands wait behind earlier changes; zero: for as long as those take.
+  void set_patience(io::Duration patience) { patience_ = patience; }
 
   // Sizes are not 0; those of data at most limits::buffer_bytes_max.
   Ticket read(uint64_t offset, uint32_t size, Done done);
@@ -99,6 +104,7 @@ class Access {
   std::shared_ptr<ExportedDevice> device_;
   std::string nexus_;
   Callback<void(Notice)> noticed_;
+  io::Duration patience_{};
 };
 
 }  // namespace sp::target

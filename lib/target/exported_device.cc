@@ -107,7 +107,7 @@ void ExportedDevice::enter(Operation* operation) {
       operation->kind == Kind::compare_and_write && SP_PLANTED_BUG(target_compares_without_lock);
   operation->ordered = (place.changes && !unlocked) || operation->waits_for > 0;
   if (operation->ordered) order_.push_back(place);
-  if (operation->waits_for == 0) start(operation);
+  operation->waits_for == 0 ? start(operation) : watch(operation);
 }
 
 void ExportedDevice::start(Operation* operation) {

@@ -91,6 +91,8 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   void run_answers();
   void disown(const Chosen& chosen, std::optional<Verdict> verdict);
   void wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket, Access::Done done);
+  void watch(Operation* operation);
+  void end_overdue();
   void was_over(uint64_t id);
   void forget(const Access& access, Access::Ticket ticket);
   void part(Access& access);
@@ -113,7 +115,8 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   map::Reservation reservation_;
   Keep keep_;
   std::deque<Operation*> reserving_;  // one after the other; the first may have begun
-  std::string unit_holder_;           // by RESERVE(6)
+  io::Timer overdue_{host_.reactor};
+  std::string unit_holder_;  // by RESERVE(6)
 };
 
 }  // namespace sp::target

@@ -8,6 +8,10 @@
 
 namespace sp::target {
 
+namespace {
+constexpr auto overdue_looked_each = std::chrono::seconds(1);
+}
+
 void ExportedDevice::later(Access& access, Access::Ticket ticket, Access::Done done,
                            Outcome outcome) {
   answers_.push_back({&access, ticket, std::move(done), std::move(outcome)});
@@ -62,6 +66,21 @@ void ExportedDevice::disown(const Chosen& chosen, std::optional<Verdict> verdict
       operation->ordered = false;
     }
   }
+}
+
+void ExportedDevice::watch(Operation* operation) {
+  if (operation->access->patience_ == io::Duration::zero()) return;
+  operation->due = host_.clock.now() + operation->access->patience_;
+  if (!overdue_.armed()) overdue_.arm(overdue_looked_each, [this] { end_overdue(); });
+}
+
+void ExportedDevice::end_overdue() {
+  const io::Instant now = host_.clock.now();
+  disown([now](const Operation& operation) { return !operation.begun && operation.due <= now; },
+         Verdict::overdue);
+  const auto waits = [](const Place& place) { return !place.operation->begun; };
+  if (std::ranges::any_of(order_, waits))
+    overdue_.arm(overdue_looked_each, [this] { end_overdue(); });
 }
 
 void ExportedDevice::wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket,

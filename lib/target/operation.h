@@ -14,7 +14,8 @@ struct ExportedDevice::Operation {
   uint64_t bytes_held = 0;
   Buffer data, expected;
   Outcome outcome;
-  uint32_t waits_for = 0;  // earlier changes
+  uint32_t waits_for = 0;                  // earlier changes
+  io::Instant due = io::Instant::never();  // to have begun
   bool ordered = false, begun = false;
   std::unique_ptr<client::ObjectBlocks> blocks;
   ReservationRequest request;

@@ -57,6 +57,32 @@ TEST_CASE("writes take effect in the order in which their last bytes come") {
   CHECK((host.read(0) == filled(512, 2)));
 }
 
+TEST_CASE("a command that has not begun after 20 s gets a path error, and takes no effect") {
+  Rig rig;
+  Host host(rig);
+  rig.memory->hold(true);
+  const uint16_t begun = host.io().begin(on_blocks(0x01, 0, 1), filled(512, 1));
+  const uint16_t behind = host.io().begin(on_blocks(0x01, 0, 1), filled(512, 2));
+  rig.world.run_for(19s);
+  CHECK(host.io().replies.empty());
+  rig.world.run_for(3s);
+  REQUIRE(host.io().replies.size() == 1);
+  const Reply reply = host.io().await(behind);
+  CHECK(reply.code == 0x300);
+  CHECK(reply.retries);
+  rig.memory->hold(false);
+  CHECK(host.io().await(begun).code == 0);
+  CHECK((host.read(0) == filled(512, 1)));
+}
+
+TEST_CASE("a host is told to deallocate no more than 512 MiB with one command") {
+  Rig rig;
+  const Reply limits = Host(rig).identify(6);
+  CHECK(limits.at<uint8_t>(3) == 255);
+  CHECK(limits.at<uint32_t>(4) == 1u << 20);
+  CHECK(limits.at<uint64_t>(8) == 1u << 20);
+}
+
 TEST_CASE("zeroes, deallocation, compare, verify and flush do what they say") {
   Rig rig;
   Host host(rig);
