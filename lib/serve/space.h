@@ -11,9 +11,10 @@
 // that much the store still takes (store/bounds.h), even when recovery has filled it meanwhile. On
 // disks of which R is less than limits::space_under_way_blocks for each server that would hold up
 // large writes: there only what is free is parted, and what was told long ago may be too much.
-// A part of R is for holes alone (serve/layers.h): discards of volumes that stand on snapshots
-// write a block before they free any, and must go on when a disk is full for everybody else. Plain
-// values.
+// A part of R is for holes and notes alone (serve/layers.h, serve/notes.h): discards of volumes
+// that stand on snapshots, or are coded, write a block before they free any, and must go on when a
+// disk is full for everybody else. Recovery and new stripes may fill a disk beyond the mark of
+// clients, so that part lies above theirs. Plain values.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -55,9 +56,15 @@ inline Room room_of(const store::Space& space, uint32_t servers) {
   const uint64_t holes = reserve / space_holes_divisor;
   Room room;
   room.free = share - std::min(share, space.blocks_used + reserve);
-  room.for_holes = share - std::min(share, space.blocks_used + reserve - holes);
+  const uint64_t holes_mark =
+      std::min(space.blocks_total * store::share_for_recovery_percent / 100 + holes,
+               space.blocks_total - (reserve - holes));
+  room.for_holes = holes_mark - std::min(holes_mark, space.blocks_used);
+  // Who is told takes all but its part of `holes` for clients, and may count the servers otherwise.
+  const uint64_t told = std::max(share - std::min(share, space.blocks_used + reserve - holes),
+                                 std::min(room.for_holes, holes / 2));
   const uint64_t under_way = std::max(reserve - holes, others * limits::space_under_way_blocks);
-  room.for_each = std::min(room.for_holes, under_way) / others;
+  room.for_each = std::min(told, under_way) / others;
   // A write that is ordered has to find room everywhere, also for a new object.
   if (space.objects_used + limits::space_margin_objects >= space.objects_total) {
     room.free = 0;

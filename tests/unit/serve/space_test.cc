@@ -114,6 +114,12 @@ TEST_CASE("a disk that is full for clients takes holes, and no more of them than
   told.told(disk, full.for_each, now);
   CHECK_EQ(told.room(disk, 1, kept, now), Space::Answer::full);
   CHECK_EQ(told.room(disk, 1, 0, now), Space::Answer::enough);
+  // Stripes and recovery have taken all that a store gives them.
+  space.blocks_used = space.blocks_total * store::share_for_recovery_percent / 100;
+  CHECK_GT(room_of(space, servers).for_holes, 0);
+  told.told(disk, room_of(space, servers).for_each, now);
+  CHECK_EQ(told.room(disk, 1, kept, now), Space::Answer::full);
+  CHECK_EQ(told.room(disk, 1, 0, now), Space::Answer::enough);
   space.blocks_used += kept * servers;
   CHECK_EQ(room_of(space, servers).for_each, 0);
   // Full of objects, of which each object with holes is one.
