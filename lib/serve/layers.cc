@@ -1,6 +1,7 @@
 #include "serve/layers.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 
 #include "base/assert.h"
@@ -172,6 +173,14 @@ const Layers::View* Layers::view(const Stand& stand, uint32_t index) {
   if (const auto found = views_.find(key); found != views_.end()) return found->second.get();
   // Before the older ones go: it cannot be made again, the holes that it knows are not kept.
   auto known = older_views_.extract(key);
+  const auto is_deleted = [this](const auto& entry) {
+    return context_.map().is_deleted(entry.first.volume);
+  };
+  // Snapshots that rotate would fill each set's share with views that nobody can ask for.
+  if (std::has_single_bit(views_.size())) {
+    std::erase_if(views_, is_deleted);
+    std::erase_if(older_views_, is_deleted);
+  }
   if (views_.size() >= context_.tuning.layer_views_max) {
     SP_PROBE(serve_layer_views_grow_old);
     older_views_ = std::move(views_);
@@ -320,6 +329,11 @@ Layers::Holes* Layers::top_holes(ObjectId object) {
 
 // Those that nothing is ordered for make room: they can be read again.
 Layers::Holes& Layers::remember(ObjectId holes) {
+  if (std::has_single_bit(holes_.size()))
+    std::erase_if(holes_, [this](const auto& entry) {
+      return entry.second.shown == entry.second.ordered &&
+             context_.map().is_deleted(entry.first.volume);
+    });
   if (holes_.size() >= context_.tuning.holes_max)
     std::erase_if(holes_,
                   [](const auto& entry) { return entry.second.shown == entry.second.ordered; });
