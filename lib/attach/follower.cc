@@ -333,6 +333,7 @@ member::Report Follower::report() const {
   member::Report report;
   report.fenced_index = member_->map().index;
   report.unreachable = servers_->unreachable();
+  report.news.requests = servers_->meters().requests();
   for (const auto& [id, entry] : entries_) {
     if (entry->volume == nullptr) continue;
     if (const uint64_t age_ms = entry->volume->counters().oldest_request_ms; age_ms > 0)

@@ -35,7 +35,16 @@ void Meters::count(Meter& meter, bool is_write, uint64_t bytes, io::Instant begu
   (is_write ? writes_ : reads_).add(ns);
 }
 
+wire::RequestNews Meters::requests() const {
+  wire::RequestNews news;
+  news.is_told = true;
+  for (const auto& [id, meter] : meters_)
+    for (const VolumeHandle* const handle : meter.handles) handle->add_requests(news);
+  return news;
+}
+
 void Meters::describe(const map::Map& map, meter::Snapshot& snapshot) const {
+  snapshot.service.messages_garbled = garbled_;
   snapshot.service.bytes_read = bytes_read_;
   snapshot.service.bytes_written = bytes_written_;
   snapshot.service.read_latencies = reads_;

@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "map/map.h"
 #include "meter/snapshot.h"
+#include "wire/request_news.h"
 
 namespace sp::client {
 
@@ -30,6 +31,8 @@ class Meters {
   void close(Meter& meter, const VolumeHandle& handle);
   // A read or a write has ended.
   void count(Meter& meter, bool is_write, uint64_t bytes, io::Instant begun);
+  void count_garbled() { ++garbled_; }
+  wire::RequestNews requests() const;  // that are open
   void describe(const map::Map& map, meter::Snapshot& snapshot) const;
 
  private:
@@ -40,7 +43,7 @@ class Meters {
   const io::Clock& clock_;
   std::map<VolumeId, Meter> meters_;
   io::Instant sweep_next_{INT64_MIN};
-  uint64_t bytes_read_ = 0, bytes_written_ = 0;
+  uint64_t bytes_read_ = 0, bytes_written_ = 0, garbled_ = 0;
   meter::Latencies reads_, writes_;
 };
 

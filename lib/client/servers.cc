@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/probe.h"
 #include "client/volume.h"
+#include "wire/garbled.h"
 #include "wire/handshake.h"
 
 namespace sp::client {
@@ -150,6 +151,7 @@ void Servers::received(Link& link, wire::Message message) {
 }
 
 void Servers::lost(Link& link, const Error& why) {
+  if (wire::is_bad_frame(why)) meters_.count_garbled();
   leave_detour(link);
   link.connection.reset();
   link.attempt.reset();

@@ -180,6 +180,7 @@ class Session {
     member::Report report;
     report.fenced_index = member_ == nullptr ? 0 : member_->map().index;
     report.unreachable = servers_->unreachable();
+    report.news.requests = servers_->meters().requests();
     if (volume_ != nullptr && volume_->counters().in_flight > 0)
       report.requests_waiting.emplace_back(volume_id_, volume_->counters().oldest_request_ms);
     return report;

@@ -290,6 +290,7 @@ bool VolumeImpl::route(const Piece& piece, Route& route) const {
   }
   if (row == nullptr || row->acting.empty()) return false;
   route.epoch = row->epoch;
+  route.disk = row->acting.front();
   route.server = map.server_of(row->acting.front());
   return route.server != nullptr && route.server->up && !route.server->address.empty();
 }

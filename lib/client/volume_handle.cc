@@ -104,6 +104,19 @@ VolumeCounters VolumeHandle::counters() const {
   return counters;
 }
 
+void VolumeHandle::add_requests(wire::RequestNews& news) const {
+  engine_->add_requests(news);
+  for (const Call& call : held_) {
+    wire::OpenRequest* const row = news.add((host_.clock.now() - call.since).count());
+    if (row == nullptr) continue;
+    engine_->name_owner(*row);
+    row->kind = call.kind == Call::Kind::read ? wire::RequestKind::read : wire::RequestKind::write;
+    if (call.kind == Call::Kind::discard) row->kind = wire::RequestKind::discard;
+    row->offset = call.offset, row->size = call.size;
+    row->waits_for = "held back by the limits of the volume";
+  }
+}
+
 std::string VolumeHandle::waits_for() const {
   std::string text = engine_->waits_for();
   if (!held_.empty())

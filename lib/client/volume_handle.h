@@ -35,6 +35,7 @@ class VolumeHandle final : public Volume {
   void detaching() override;
   VolumeCounters counters() const override;
   uint64_t operations_open() const;  // reads, writes and discards, also those held back
+  void add_requests(wire::RequestNews& news) const;
   std::string waits_for() const override;
   void on_fenced(Callback<void()> fenced) override;
 

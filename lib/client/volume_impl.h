@@ -45,6 +45,10 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void detaching() override { detaching_ = true; }
   VolumeCounters counters() const override;
   std::string waits_for() const override;
+  void add_requests(wire::RequestNews& news) const;
+  void name_owner(wire::OpenRequest& row) const {
+    row.client = client_, row.volume = options_.volume;
+  }
   void on_fenced(Callback<void()> fenced) override;
   void open(const VolumeHandle&handle), close(const VolumeHandle&handle);  // no completion then
   void held_since(io::Instant asked) { held_since_ = asked; }              // of the next operation
@@ -103,6 +107,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     SetId set;
     uint32_t epoch = 0;
     const map::Service* server = nullptr;
+    DiskId disk = 0;  // that leads the set
   };
 
   const VolumeRow& volume() const;
@@ -139,6 +144,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void replied(uint64_t id, Result<wire::Message> message);
   void outcome(Piece& piece, wire::DataStatus status, const std::optional<map::DiskSet>& current,
                const std::string& text);
+  void write_garbled(Piece& piece, const std::string& why);
   bool is_beyond_end(const Piece& piece) const;
   bool take_read(Piece& piece, const wire::ReadReply& reply, const Buffer& data);
   void finish(Piece& piece, std::optional<Error> error);
@@ -146,6 +152,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void check_attachment();
   void fence(const std::string& why);
   std::string wait_text(const Piece& piece) const;
+  static std::string state_text(const Piece& piece);
 
   io::Host& host_;
   member::Member& member_;

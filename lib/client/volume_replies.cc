@@ -31,6 +31,7 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
       return outcome(piece, reply->status, reply->current, reply->text);
     if (take_read(piece, *reply, message->data)) return finish(piece, std::nullopt);
     ++counters_.checksum_mismatches;
+    servers_->meters().count_garbled();
     piece.checksum_failed = true;
     host_.log.warning("a read did not match its checksum", {{"volume", piece.object.volume},
                                                             {"object", piece.object.index},
@@ -70,9 +71,20 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
     case wire::DataStatus::damaged: return finish(piece, Error(Code::damaged, text));
     case wire::DataStatus::no_space: return wait_for_room(piece, text);
     case wire::DataStatus::invalid: return finish(piece, Error(Code::invalid, text));
+    case wire::DataStatus::garbled: return write_garbled(piece, text);
     case wire::DataStatus::ok: break;
   }
   SP_UNREACHABLE();
+}
+
+// As long as the content is right here, the network is to blame, and an error would not help.
+void VolumeImpl::write_garbled(Piece& piece, const std::string& why) {
+  for (size_t i = 0; i < piece.crcs.size(); ++i) {
+    const Bytes block = piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes);
+    if (crc64(block) != piece.crcs[i])
+      return finish(piece, Error(Code::invalid, why + ": it has changed in this host's memory"));
+  }
+  rest(piece, piece.attempts == 0, "garbled on its way: " + why);
 }
 
 // The volume has become smaller since the request came.
@@ -215,11 +227,35 @@ std::string VolumeImpl::wait_text(const Piece& piece) const {
   text += ", set " + std::to_string(to.set.index);
   if (routed)
     text += " epoch " + std::to_string(to.epoch) + " at " + wire::service_text(to.server->id);
-  text += piece.state == PieceState::sent       ? ": sent, not answered"
-          : piece.state == PieceState::waiting  ? ": not sent, others are before it"
-          : piece.state == PieceState::held     ? ": not sent, it touches a block of an open write"
-          : piece.state == PieceState::roomless ? ": waits for room"
-                                                : ": to be asked again";
+  return text + ": " + state_text(piece);
+}
+
+void VolumeImpl::add_requests(wire::RequestNews& news) const {
+  const io::Instant now = host_.clock.now();
+  for (const auto& [id, piece] : pieces_) {
+    wire::OpenRequest* const row = news.add((now - piece.since).count());
+    if (row == nullptr) continue;
+    name_owner(*row);
+    const Kind kind = piece.operation->kind;
+    row->kind = piece.discards ? wire::RequestKind::discard : wire::RequestKind::write;
+    if (!changes(kind))
+      row->kind = kind == Kind::read ? wire::RequestKind::read : wire::RequestKind::look_up;
+    row->offset = piece.operation->offset + piece.at;
+    row->size = uint64_t{piece.block_count} * limits::block_bytes;
+    Route to;
+    route(piece, to);
+    if (to.disk != 0) row->peers.push_back(to.disk);
+    row->waits_for = state_text(piece);
+  }
+}
+
+std::string VolumeImpl::state_text(const Piece& piece) {
+  std::string text = piece.state == PieceState::sent      ? "sent, not answered"
+                     : piece.state == PieceState::waiting ? "not sent, others are before it"
+                     : piece.state == PieceState::held
+                         ? "not sent, it touches a block of an open write"
+                     : piece.state == PieceState::roomless ? "waits for room"
+                                                           : "to be asked again";
   if (piece.attempts > 0)
     text += " after " + std::to_string(piece.attempts) + " tries (" + piece.refusal + ")";
   return text;

@@ -251,6 +251,7 @@ void SimNet::partition(const std::vector<std::string>& group) {
 void SimNet::heal() {
   for (auto& link : state_->links) {
     link.up = true;
+    link.garbling = 0;
     link.extra_base_ns = link.extra_mean_ns = 0;
   }
   state_->closed_ports.clear();
@@ -291,6 +292,10 @@ void SimNet::set_extra_delay(const std::string& from, const std::string& to, Dur
   auto& link = state_->link(state_->node_named(from), state_->node_named(to));
   link.extra_base_ns = base.count();
   link.extra_mean_ns = mean.count();
+}
+
+void SimNet::set_garbling(const std::string& from, const std::string& to, double probability) {
+  state_->link(state_->node_named(from), state_->node_named(to)).garbling = probability;
 }
 
 void SimNet::reset_connections(const std::string& a, const std::string& b) {

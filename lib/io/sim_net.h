@@ -39,6 +39,8 @@ class SimNet {
   // This direction takes longer by so much, and by an exponential draw of this mean.
   void set_extra_delay(const std::string& from, const std::string& to, Duration base,
                        Duration mean);
+  // One bit changes in each send of this direction with this probability, unseen by TCP.
+  void set_garbling(const std::string& from, const std::string& to, double probability);
   void reset_connections(const std::string& a, const std::string& b);  // all between the two nodes
   void set_options(const SimNetOptions& options);
   // Further addresses of a node, such as one that floats: it is taken from the node that had it.

@@ -143,6 +143,11 @@ void SimNet::State::enqueue(SimConnection& connection, int side, SimSegment segm
     flow.transfer_free_ns =
         std::max(flow.transfer_free_ns, now) + static_cast<int64_t>(transfer_ns);
     arrival += flow.transfer_free_ns - now;
+    if (const double garbling = link(from, to).garbling;
+        garbling > 0 && sim_draw(random, garbling)) {
+      const uint64_t bit = random.below(segment.data.size() * 8);
+      segment.data.data()[bit / 8] ^= std::byte{1} << (bit % 8);
+    }
     if (sim_draw(random, options.loss))
       arrival += options.retransmission.count() * (1 + static_cast<int64_t>(random.below(3)));
     if (sim_draw(random, options.clog)) {

@@ -66,10 +66,11 @@ struct ServiceFigures {
   uint64_t is_target = 0, sessions = 0, exports = 0;  // client
   uint64_t bytes_read = 0, bytes_written = 0;
   Latencies read_latencies, write_latencies;
+  uint64_t messages_garbled = 0;  // server and client
 };
 
 static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
-              sizeof(ServiceFigures) == 376);
+              sizeof(ServiceFigures) == 384);
 
 struct Snapshot {
   struct Volume {

@@ -144,6 +144,17 @@ void Admission::link_closed(uint64_t link) {
   clients_.erase(found);
 }
 
+void Admission::add_requests(wire::RequestNews& news) const {
+  std::vector<uint64_t> links;
+  for (const auto& [link, client] : clients_)
+    if (!client.waiting.empty()) links.push_back(link);
+  std::sort(links.begin(), links.end());
+  for (const uint64_t link : links)
+    for (const ClientRequest& request : clients_.at(link).waiting)
+      if (wire::OpenRequest* const row = add_request(news, request, clock_.now()))
+        row->waits_for = "its turn among the clients of this server";
+}
+
 void Admission::turn_over() {
   if (!window_.turn_over()) return;
   std::vector<Window::Served> served;

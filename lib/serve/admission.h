@@ -34,6 +34,7 @@ class Admission {
   void tick(size_t disks);
   void turn_over();  // after equal times, several between two ticks: see Window
   size_t waiting() const { return waiting_; }
+  void add_requests(wire::RequestNews& news) const;  // that wait for their turn
 
  private:
   friend class Ticket;

@@ -35,4 +35,30 @@ wire::Message refusal(const ClientRequest& request, wire::DataStatus status, std
                                      current);
 }
 
+wire::OpenRequest* add_request(wire::RequestNews& news, const ClientRequest& request,
+                               io::Instant now) {
+  wire::OpenRequest* const row = news.add((now - request.since).count());
+  if (row == nullptr) return row;
+  const auto fill = [row](const auto& body, wire::RequestKind kind) {
+    row->kind = kind;
+    row->client = body.attachment.client;
+    row->volume = body.object.volume;
+    set_range(*row, body.object, body.first_block, body.block_count);
+  };
+  if (request.is_write())
+    fill(request.write,
+         request.write.discard ? wire::RequestKind::discard : wire::RequestKind::write);
+  else
+    fill(request.read, request.kind == ClientRequest::Kind::read ? wire::RequestKind::read
+                                                                 : wire::RequestKind::look_up);
+  return row;
+}
+
+void set_range(wire::OpenRequest& row, ObjectId object, uint16_t first_block,
+               uint16_t block_count) {
+  row.offset =
+      uint64_t{object.index} * limits::object_bytes + uint64_t{first_block} * limits::block_bytes;
+  row.size = uint64_t{block_count} * limits::block_bytes;
+}
+
 }  // namespace sp::serve

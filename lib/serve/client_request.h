@@ -8,6 +8,7 @@
 #include "base/buffer.h"
 #include "io/clock.h"
 #include "wire/data_messages.h"
+#include "wire/request_news.h"
 
 namespace sp::serve {
 
@@ -54,5 +55,10 @@ struct ClientRequest {
 // The answer to one that is no write. `current`: a row that it did not know of, or null.
 wire::Message refusal(const ClientRequest& request, wire::DataStatus status, std::string text,
                       const map::DiskSet* current);
+
+// As wire::RequestNews::add, with what the request itself says filled in.
+wire::OpenRequest* add_request(wire::RequestNews& news, const ClientRequest& request,
+                               io::Instant now);
+void set_range(wire::OpenRequest& row, ObjectId object, uint16_t first_block, uint16_t block_count);
 
 }  // namespace sp::serve

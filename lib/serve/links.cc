@@ -3,8 +3,20 @@
 #include "base/limits.h"
 #include "base/planted.h"
 #include "base/probe.h"
+#include "wire/garbled.h"
+#include "wire/handshake.h"
 
 namespace sp::serve {
+
+namespace {
+// What a sender had queued when it was asked again is far less.
+constexpr size_t held_bytes_max = 256u << 20;
+constexpr auto garbled_said_each = std::chrono::minutes(1);
+
+size_t held_size(const wire::Message& message) {
+  return sizeof message + message.body.size() + message.data.size();
+}
+}  // namespace
 
 Links::Links(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self)
     : host_(host), key_(key), self_(self) {}
@@ -31,7 +43,10 @@ uint64_t Links::start(std::unique_ptr<io::Socket> socket, bool accepted) {
   wire::Connection::Events events;
   events.ready = [this, id](const wire::Identity& identity) { became_ready(id, identity); };
   events.message = [this, raw](wire::Message message) { received(*raw, std::move(message)); };
-  events.closed = [this, id](const Error& why) { drop(id, why); };
+  events.closed = [this, id](const Error& why) {
+    if (wire::is_bad_frame(why)) note_garbled(id);
+    drop(id, why);
+  };
   link->connection =
       wire::Connection::start(host_, std::move(socket), key_, self_, accepted, std::move(events));
   links_.emplace(id, std::move(link));
@@ -44,12 +59,67 @@ void Links::received(Link& link, wire::Message message) {
   if (link.peer.identity.service.kind == ServiceKind::server) {
     link.heard = host_.clock.now();
     if (message.type == wire::MessageType::speaks_here) return speaks_over(link, message.request);
-    if (link.left && !wire::is_reply(message.type)) {
-      SP_PROBE(serve_request_over_link_that_was_left);
-      return;
-    }
+    if (message.type == wire::MessageType::sent_again) return take_again(link, std::move(message));
+    if (!wire::is_reply(message.type)) return take_request(link, std::move(message));
   }
   on_message(link.peer, std::move(message));
+}
+
+void Links::take_request(Link& link, wire::Message message) {
+  if (!link.held.empty()) return hold(link, std::move(message));
+  if (!wire::is_garbled(message)) return hand_on(link, std::move(message));
+  link.held_bytes = held_size(message);
+  link.held.push_back(std::move(message));
+  ask_again(link);
+}
+
+void Links::hand_on(Link& link, wire::Message request) {
+  if (!link.left) return on_message(link.peer, std::move(request));
+  SP_PROBE(serve_request_over_link_that_was_left);
+}
+
+void Links::hold(Link& link, wire::Message message) {
+  link.held_bytes += held_size(message);
+  link.held.push_back(std::move(message));
+  if (link.held_bytes > held_bytes_max)
+    drop(link.peer.link, Error(Code::transient, "garbled blocks are not sent again"));
+}
+
+void Links::ask_again(Link& link) {
+  SP_PROBE(serve_request_garbled);
+  note_garbled(link.peer.link);
+  if (++link.tries > wire::garbled_tries_max ||
+      link.connection->protocol() < wire::protocol_of(wire::MessageType::send_again))
+    return drop(link.peer.link, Error(Code::transient, "blocks are garbled on their way"));
+  link.connection->send(wire::ask_to_send_again(link.held.front()));
+}
+
+void Links::take_again(Link& link, wire::Message message) {
+  if (link.held.empty() || link.held.front().request != message.request) return;
+  // Without data: the sender's own copy is wrong, and the request goes on to be refused.
+  bool as_it_is = !message.data;
+  if (message.data.size() == link.held.front().data.size())
+    link.held.front().data = std::move(message.data);
+  const uint64_t id = link.peer.link;
+  while (links_.contains(id) && !link.held.empty()) {  // a handler may close it
+    if (!std::exchange(as_it_is, false) && wire::is_garbled(link.held.front()))
+      return ask_again(link);
+    wire::Message request = std::move(link.held.front());
+    link.held.pop_front();
+    link.held_bytes -= held_size(request);
+    link.tries = 0;
+    hand_on(link, std::move(request));
+  }
+}
+
+void Links::note_garbled(uint64_t link) {
+  ++garbled_;
+  const auto found = links_.find(link);
+  if (found == links_.end() || host_.clock.now() < garbled_said_next_) return;
+  garbled_said_next_ = host_.clock.now() + garbled_said_each;
+  host_.log.warning("bytes changed on their way and are sent again: check the network between",
+                    {{"from", wire::service_text(found->second->peer.identity.service)},
+                     {"messages_so_far", garbled_}});
 }
 
 // What was sent over two links may arrive in any order; the higher count is the newer one.

@@ -6,11 +6,16 @@
 // goes on over another link; from then on nothing counts that it has asked over older ones and that
 // arrives late.
 //
+// A server's request whose block data came garbled is asked for again (wire/garbled.h), and its
+// later requests wait behind it, so their order stays. Where that does not help the link is closed,
+// and the sender repeats what is unanswered.
+//
 // A message is sent by the number of its link; one for a link that is gone is dropped. A new
 // connection that the same service opened (a reconnect, or a newer start) takes the place of the
 // old one, which is closed: what has not been read of the old one is never read. Thread rule: one
 // reactor.
 #pragma once
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -50,6 +55,9 @@ class Links {
   io::Instant heard(uint64_t link) const;    // when a server last said anything over it
   // The link that this start of a server has opened, if it takes requests over it as well; or 0.
   uint64_t from(ServiceId service, uint64_t start_id) const;
+  // A message has come over it that is not what was sent.
+  void note_garbled(uint64_t link);
+  uint64_t garbled() const { return garbled_; }
 
  private:
   struct Link {
@@ -58,12 +66,20 @@ class Links {
     bool left = false;  // the other end asks over another one
     io::Instant heard;
     std::unique_ptr<wire::Connection> connection;
+    std::deque<wire::Message> held;  // the first one came garbled
+    size_t held_bytes = 0;
+    uint32_t tries = 0;  // of the first one
   };
   struct Spoken {  // over which link a server asks
     uint64_t start_id = 0, count = 0, link = 0;
   };
   uint64_t start(std::unique_ptr<io::Socket> socket, bool accepted);
   void received(Link& link, wire::Message message);
+  void take_request(Link& link, wire::Message message);
+  void hold(Link& link, wire::Message message);
+  void ask_again(Link& link);
+  void take_again(Link& link, wire::Message message);
+  void hand_on(Link& link, wire::Message request);
   void speaks_over(Link& link, uint64_t count);
   void became_ready(uint64_t id, const wire::Identity& identity);
   void drop(uint64_t id, const Error& why);
@@ -77,6 +93,8 @@ class Links {
   std::map<ServiceId, uint64_t> by_service_;                   // that the service opened
   std::map<ServiceId, Spoken> spoken_;
   uint64_t spoken_count_ = 0;  // how often this server has said over which link it asks
+  uint64_t garbled_ = 0;
+  io::Instant garbled_said_next_{INT64_MIN};
 };
 
 }  // namespace sp::serve

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/planted.h"
 #include "base/probe.h"
+#include "wire/garbled.h"
 
 namespace sp::serve {
 
@@ -204,6 +205,10 @@ void Peers::transmit(Peer& p, Waiting request) {
     slot.used = true;
     slot.reply = std::move(request.reply);
     slot.since = host_.clock.now();
+    slot.data = message.data;
+    slot.type = message.type;
+    slot.tries = 0;
+    if (wire::fetches_data(message.type)) slot.body = message.body;
     message.request = uint64_t{++slot.round} << 32 | index;
   }
   links_.send(p.link, std::move(message));
@@ -221,12 +226,31 @@ void Peers::received(const Links::Peer& from, wire::Message message) {
   p.heard = host_.clock.now();
   const auto index = static_cast<uint32_t>(message.request);
   const auto round = static_cast<uint32_t>(message.request >> 32);
-  if (index >= p.slots.size() || !p.slots[index].used || p.slots[index].round != round) return;
+  const bool open = index < p.slots.size() && p.slots[index].used && p.slots[index].round == round;
+  if (message.type == wire::MessageType::send_again)
+    return send_again(p, open ? &p.slots[index] : nullptr, message);
+  if (!open) return;
   Slot& slot = p.slots[index];
+  const bool garbled = wire::fetches_data(slot.type) && wire::is_garbled(message);
+  if (garbled) {
+    SP_PROBE(serve_reply_garbled);
+    links_.note_garbled(p.link);
+    if (++slot.tries <= wire::garbled_tries_max)
+      return links_.send(p.link, {slot.type, message.request, slot.body, {}});
+  }
   slot.used = false;
+  slot.data = {};
   Reply reply = std::move(slot.reply);
   p.free_slots.push_back(index);
+  if (garbled) return reply.call_once(Error(Code::transient, "blocks are garbled on their way"));
   reply.call_once(std::move(message));
+}
+
+// The peer holds all later requests. Without the one that was given up they would be out of order.
+void Peers::send_again(Peer& p, const Slot* slot, const wire::Message& asked) {
+  if (slot == nullptr || !slot->data)
+    return lost(p, Error(Code::transient, "blocks were garbled on their way"));
+  links_.send(p.link, wire::send_again(asked, slot->data));
 }
 
 size_t Peers::open_requests() const {
@@ -272,6 +296,7 @@ void Peers::give_up(Peer& p, const std::vector<uint32_t>& slots, const Error& wh
   std::vector<Reply> ended;
   for (const uint32_t index : slots) {
     p.slots[index].used = false;
+    p.slots[index].data = {};
     ended.push_back(std::move(p.slots[index].reply));
     p.free_slots.push_back(index);
   }

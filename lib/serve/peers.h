@@ -7,9 +7,10 @@
 //
 // A request ends exactly once, in a later turn: with the reply's message, or with an Error when the
 // connection was lost (the outcome is then unknown) or could not be made. All requests on one
-// connection are delivered in the order given; a request is never repeated here. A peer that leaves
-// requests unanswered and answers no other for limits::copy_timeout loses its connection, or, when
-// it still asks things of this server, only those requests end. Thread rule: one reactor.
+// connection are delivered in the order given; a request is repeated here only when its block data,
+// or that of its reply, came garbled (wire/garbled.h). A peer that leaves requests unanswered and
+// answers no other for limits::copy_timeout loses its connection, or, when it still asks things of
+// this server, only those requests end. Thread rule: one reactor.
 #pragma once
 #include <functional>
 #include <map>
@@ -64,6 +65,11 @@ class Peers {
     uint32_t round = 0;
     bool used = false;
     io::Instant since;
+    // To be sent again: its block data; or, of one that fetches some, type and body.
+    Buffer data;
+    wire::MessageType type{};
+    std::vector<std::byte> body;
+    uint32_t tries = 0;
   };
   struct Waiting {
     wire::MessageType type;
@@ -95,6 +101,7 @@ class Peers {
   void check_dialled(Peer& peer, const wire::Identity& identity);
   void use(Peer& peer, uint64_t link);
   void lost(Peer& peer, const Error& why);
+  void send_again(Peer& peer, const Slot* slot, const wire::Message& asked);
   void give_up(Peer& peer, const std::vector<uint32_t>& slots, const Error& why);
   void submit(ServiceId to, Waiting request);
   void transmit(Peer& peer, Waiting request);

@@ -66,6 +66,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   uint64_t requests_waiting() const { return parked_.size(); }
   std::string waits_for() const;  // empty when nothing does
   std::string open_work() const;  // requests and records that have not ended; empty: none
+  void add_requests(wire::RequestNews& news) const;
   const SetUpkeep& upkeep() const { return *upkeep_; }
 
  private:
@@ -158,6 +159,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool add_alone(ObjectId object, Blocks& alone, uint32_t& looks);
   // primary_requests.cc
   bool refuse_bad(ClientRequest& request);
+  bool refuse_content(ClientRequest& request);
   void park(ClientRequest request);
   void retry_parked();
   void expire_parked();

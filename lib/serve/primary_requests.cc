@@ -68,11 +68,26 @@ bool Primary::refuse_bad(ClientRequest& request) {
   if (volume.striping.set_of(object.index) != set())
     return refuse(DataStatus::not_ready, "the object is not on this set, by this server's map");
   if (!request.is_write() || request.verified) return false;
-  const std::string wrong = check_content(request.write.discard, first, count, request.write.crcs,
-                                          request.data ? request.data.bytes() : Bytes());
-  if (!wrong.empty()) return refuse(DataStatus::invalid, wrong.c_str());
-  request.verified = true;
-  return false;
+  return refuse_content(request);
+}
+
+bool Primary::refuse_content(ClientRequest& request) {
+  const wire::WriteRequest& w = request.write;
+  const Bytes data = request.data ? request.data.bytes() : Bytes();
+  std::string wrong = check_content(w.discard, w.first_block, w.block_count, w.crcs, data);
+  request.verified = wrong.empty();
+  if (request.verified) return false;
+  DataStatus status = DataStatus::invalid;
+  if (check_shape(w.discard, w.first_block, w.block_count, w.crcs, data).empty()) {
+    SP_PROBE(serve_write_garbled);
+    context_.links.note_garbled(request.link);
+    // An older client does not know the word, and sends again what was not ready.
+    const bool knows =
+        context_.links.protocol(request.link) >= wire::protocol_of(wire::MessageType::send_again);
+    status = knows ? DataStatus::garbled : DataStatus::not_ready;
+  }
+  reply(request, status, std::move(wrong));
+  return true;
 }
 
 void Primary::park(ClientRequest request) {

@@ -1,6 +1,7 @@
 // What a leadership waits for, in words, and what it has open.
 #include <algorithm>
 
+#include "base/client_id.h"
 #include "serve/primary.h"
 
 namespace sp::serve {
@@ -73,6 +74,35 @@ std::string Primary::overdue() const {
   }
   return "room: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
          " writes are undecided";
+}
+
+void Primary::add_requests(wire::RequestNews& news) const {
+  if (parked_.empty() && undecided_.empty()) return;
+  const io::Instant now = context_.now();
+  const std::string why = waits_for();
+  for (const ClientRequest& request : parked_) {
+    wire::OpenRequest* const row = add_request(news, request, now);
+    if (row == nullptr) continue;
+    row->disk = disk_.id;
+    row->waits_for = why.empty() ? "an earlier request of its disk set" : why;
+  }
+  for (const Write* write : undecided_) {
+    wire::OpenRequest* const row = news.add((now - write->since).count());
+    if (row == nullptr) continue;
+    const wire::CopyRecord& record = write->prepare.record;
+    const bool own = record.attachment.client == servers_client;
+    row->kind = record.discard ? wire::RequestKind::discard : wire::RequestKind::write;
+    if (own) row->kind = wire::RequestKind::upkeep;
+    row->client = own ? 0 : record.attachment.client;
+    const VolumeId layer = map::layer_of_holes(record.object.volume);
+    row->volume = map::writer_of(context_.map(), layer);
+    if (layer == record.object.volume)
+      set_range(*row, record.object, record.first_block, record.block_count);
+    row->disk = disk_.id;
+    for (const Copy& copy : copies_)
+      if (copy.counted && (write->acked & copy.bit()) == 0) row->peers.push_back(copy.disk);
+    row->waits_for = why.empty() ? "its copies" : why;
+  }
 }
 
 std::string Primary::open_work() const {

@@ -57,8 +57,8 @@ bool vouches_for(const wire::BeginEpochReply& reply, Version version) {
          std::any_of(reply.operations.begin(), reply.operations.end(), is_it);
 }
 
-std::string check_content(bool discard, uint32_t first_block, uint32_t block_count,
-                          std::span<const uint64_t> crcs, Bytes data) {
+std::string check_shape(bool discard, uint32_t first_block, uint32_t block_count,
+                        std::span<const uint64_t> crcs, Bytes data) {
   const uint32_t count_max = discard ? limits::blocks_per_object : limits::io_blocks_max;
   if (block_count == 0 || block_count > count_max ||
       first_block + block_count > limits::blocks_per_object)
@@ -68,7 +68,15 @@ std::string check_content(bool discard, uint32_t first_block, uint32_t block_cou
   if (crcs.size() != block_count) return "the number of checksums is not that of the blocks";
   if (data.size() != size_t{block_count} * limits::block_bytes)
     return "the size of the data is not that of the blocks";
-  for (size_t i = 0; i < block_count; ++i) {
+  return "";
+}
+
+std::string check_content(bool discard, uint32_t first_block, uint32_t block_count,
+                          std::span<const uint64_t> crcs, Bytes data) {
+  if (std::string wrong = check_shape(discard, first_block, block_count, crcs, data);
+      !wrong.empty())
+    return wrong;
+  for (size_t i = 0; i < crcs.size(); ++i) {
     if (crc64(block_of(data, i)) != crcs[i])
       return "the content of block " + std::to_string(first_block + i) +
              " does not match its checksum";

@@ -24,6 +24,9 @@ Version newest_known(const wire::BeginEpochReply& reply, Version decided_to);
 // Whether a complete copy that has answered so holds this decided write.
 bool vouches_for(const wire::BeginEpochReply& reply, Version version);
 
+// Empty when range and sizes fit together; else what does not.
+std::string check_shape(bool discard, uint32_t first_block, uint32_t block_count,
+                        std::span<const uint64_t> crcs, Bytes data);
 // Empty when range, sizes and every block's CRC-64 fit together; else what does not.
 std::string check_content(bool discard, uint32_t first_block, uint32_t block_count,
                           std::span<const uint64_t> crcs, Bytes data);

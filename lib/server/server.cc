@@ -144,6 +144,7 @@ member::Report ServerImpl::make_report() {
   }
   for (const auto& [disk, task] : tasks) report.tasks.push_back(task);
   report_strangers(report);
+  report.news.requests = open_requests();
   return report;
 }
 

@@ -35,6 +35,8 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
                                         : handle_copy(from, std::move(message));
   if (message.type == MessageType::ask_usage && kind == ServiceKind::mgmt)
     return answer_usage(from, message);
+  if (message.type == MessageType::retrim && kind == ServiceKind::mgmt)
+    return answer_retrim(from, message);
   host_.log.warning("a peer said what it may not say", {{"type", type}});
   context_.links.close(from.link);
 }
@@ -94,6 +96,18 @@ void ServerImpl::answer_usage(const Links::Peer& from, const wire::Message& mess
     reply.text = "this server does not lead the set in that epoch";
   }
   answer(from.link, message.request, MessageType::usage_reply, reply);
+}
+
+void ServerImpl::answer_retrim(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::Retrim>(message.body);
+  if (!body) return context_.links.close(from.link);
+  LocalDisk* const disk = context_.disk(body->disk);
+  wire::RetrimReply reply;
+  reply.is_held = disk != nullptr && context_.holds(body->disk);
+  reply.has_begun = reply.is_held && disk->store->discard_free_space();
+  if (reply.has_begun)
+    host_.log.info("free space is discarded, as it was asked for", {{"disk", body->disk}});
+  answer(from.link, message.request, MessageType::retrim_reply, reply);
 }
 
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
@@ -182,8 +196,13 @@ void ServerImpl::prepare(uint64_t link, const wire::Message& message) {
     reply.text = "disk " + std::to_string(body->disk) + " is not held by this server";
     return answer(link, message.request, MessageType::prepare_reply, reply);
   }
+  const wire::CopyRecord& r = body->record;
+  const bool verified =
+      message.verified && !r.version.is_zero() &&
+      check_shape(r.discard, r.first_block, r.block_count, body->crcs, message.data.bytes())
+          .empty();
   disk->replica(host_, body->record.set)
-      .prepare(*body, message.data, false,
+      .prepare(*body, message.data, verified,
                [this, disk, link, request = message.request](wire::PrepareReply reply) {
                  reply.blocks_free = context_.room_on(*disk).for_each;
                  answer(link, request, MessageType::prepare_reply, reply);

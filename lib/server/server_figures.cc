@@ -59,10 +59,27 @@ void ServerImpl::describe(meter::Snapshot& snapshot) {
   service.bytes_recovered = counters.bytes_recovered;
   service.blocks_repaired = counters.blocks_repaired;
   service.blocks_lost = counters.blocks_lost;
+  service.messages_garbled = context_.links.garbled();
   for (const auto& [set, primary] : primaries_)
     service.requests_waiting += primary->requests_waiting();
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed) snapshot.disks.push_back(figures_of_disk(*disk, host_.clock.now()));
+}
+
+wire::RequestNews ServerImpl::open_requests() const {
+  wire::RequestNews news;
+  news.is_told = true;
+  for (const auto& [set, primary] : primaries_) primary->add_requests(news);
+  admission_.add_requests(news);
+  for (const auto& [id, disk] : context_.disks) {
+    if (!disk->counts || disk->counts->in_flight == 0) continue;
+    wire::OpenRequest* const row = news.add((host_.clock.now() - disk->counts->oldest).count());
+    if (row == nullptr) continue;
+    row->kind = wire::RequestKind::device;
+    row->disk = id;
+    row->waits_for = "the drive; commands under way: " + std::to_string(disk->counts->in_flight);
+  }
+  return news;
 }
 
 }  // namespace sp::server

@@ -81,6 +81,8 @@ class ServerImpl final : public Server {
   void settle_fences(const wire::Decided& told);
   uint64_t settled_index();
   wire::MergedReport merged();
+  // server_figures.cc
+  wire::RequestNews open_requests() const;
   // server_dispatch.cc
   void handle(const Links::Peer& from, wire::Message message);
   void handle_client(const Links::Peer& from, wire::Message message);
@@ -88,6 +90,7 @@ class ServerImpl final : public Server {
   void answer_digest(const Links::Peer& from, const wire::Message& message);
   void answer_check(const Links::Peer& from, const wire::Message& message);
   void answer_usage(const Links::Peer& from, const wire::Message& message);
+  void answer_retrim(const Links::Peer& from, const wire::Message& message);
   void answer_statistics(const Links::Peer& from, uint64_t request);
   void handle_copy(const Links::Peer& from, wire::Message message);
   void refuse_other_disk(uint64_t link, uint64_t request, const LocalDisk& disk);

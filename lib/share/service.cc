@@ -119,6 +119,7 @@ member::Report Service::report() const {
   member::Report report;
   report.fenced_index = member_->map().index;
   report.unreachable = servers_->unreachable();
+  report.news.requests = servers_->meters().requests();
   wire::TargetNews& news = report.news.target;
   for (const auto& [id, kept] : kept_) {
     if (kept.keeper->serving()) news.serving.push_back(id);

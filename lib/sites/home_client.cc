@@ -147,6 +147,7 @@ member::Report ClientHome::make_report() const {
   member::Report report;
   report.fenced_index = member_ == nullptr ? 0 : map().index;
   report.unreachable = servers_->unreachable();
+  report.news.requests = servers_->meters().requests();
   for (const auto& [id, volume] : held_)
     if (volume != nullptr && volume->counters().in_flight > 0)
       report.requests_waiting.emplace_back(id, volume->counters().oldest_request_ms);

@@ -114,6 +114,8 @@ Samples local_samples(const Labels& labels, ClusterId cluster, const LocalServic
       out.add(Metric::mgmt_active, labels, figures.is_active != 0 && figures.has_quorum != 0);
     if (!service.snapshot) continue;
     add_process(out, own, figures);
+    if (id.kind == ServiceKind::server || id.kind == ServiceKind::client)
+      out.add(Metric::service_garbled_messages, own, figures.messages_garbled);
     if (id.kind == ServiceKind::server) add_server(out, own, *service.snapshot);
     if (id.kind == ServiceKind::client) add_client(out, own, cluster, *service.snapshot);
     if (id.kind == ServiceKind::mgmt) {

@@ -43,6 +43,15 @@ void Discarder::stop() {
   timer_.cancel();
 }
 
+bool Discarder::discard_all() {
+  if (ages_.empty()) return false;
+  std::fill(ages_.begin(), ages_.end(), Age::ripe);
+  at_ = 0;
+  busy_ = true;
+  if (!under_way_) timer_.arm(discard_pause_min, [this] { go_on(); });
+  return true;
+}
+
 uint32_t Discarder::first_slot(size_t stretch) const {
   const uint64_t shifted = std::max<uint64_t>(uint64_t{stretch} * stretch_slots_, shift_);
   return static_cast<uint32_t>(std::min<uint64_t>(shifted - shift_, table_.slot_count()));
@@ -86,6 +95,7 @@ void Discarder::discard(uint32_t first, uint32_t end) {
   }
   for (uint32_t slot = held_first_; slot < held_end_; slot++) table_.take(slot);
   begun_ = host_.clock.now();
+  under_way_ = true;
   disk_->discard(table_.slot_offset(first), uint64_t{end - first} * page_bytes,
                  [this](const Status& status) { discarded(status); });
 }
@@ -95,6 +105,7 @@ void Discarder::discarded(const Status& status) {
   if (status.ok()) bytes_discarded_ += uint64_t{slots_held()} * page_bytes;
   for (uint32_t slot = held_first_; slot < held_end_; slot++) table_.release(slot);
   held_first_ = held_end_ = 0;
+  under_way_ = false;
   if (ages_.empty()) return;
   const io::Duration pause = (host_.clock.now() - begun_) * discard_pause_factor;
   timer_.arm(std::max<io::Duration>(pause, discard_pause_min), [this] { go_on(); });

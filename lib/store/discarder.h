@@ -26,6 +26,9 @@ class Discarder {
   // still needed. Does nothing on a disk that wants no discards. `disk` outlives it.
   void start(io::Disk& disk);
   void stop();
+  // Begins a pass at once in which all free stretches are due, also those that were discarded
+  // before. False: it does not work on this disk.
+  bool discard_all();
   void freed(uint32_t slot) {
     if (ages_.empty()) return;
     ages_[(slot + shift_) / stretch_slots_] = Age::fresh;
@@ -52,9 +55,10 @@ class Discarder {
   io::Duration delay_;
   Callback<void()> slots_returned_;
   io::Disk* disk_ = nullptr;
-  std::vector<Age> ages_;  // by stretch; empty while it does not work
-  size_t at_ = 0;          // of the pass
-  bool busy_ = false;      // a pass is going on, or its timer is armed
+  std::vector<Age> ages_;   // by stretch; empty while it does not work
+  size_t at_ = 0;           // of the pass
+  bool busy_ = false;       // a pass is going on, or its timer is armed
+  bool under_way_ = false;  // a command
   uint32_t held_first_ = 0, held_end_ = 0;
   io::Instant begun_;
   uint64_t bytes_discarded_ = 0;

@@ -135,6 +135,9 @@ class Store {
   virtual void save_index(Done durable) = 0;
   // Makes a disk of format 1.2 one of 1.3 soon, for good; others stay as they are. Calls go on.
   virtual void raise_format() = 0;
+  // Tells the drive of all free space in the background, without the usual delay
+  // (store/discarder.h). False: it takes no discards.
+  virtual bool discard_free_space() = 0;
   virtual uint16_t format_minor() const = 0;
   virtual WriteCounts write_counts() const = 0;
   virtual Space space() const = 0;  // at no cost; stats() looks at every set

@@ -62,6 +62,7 @@ class StoreImpl final : public Store {
   void checkpoint(Done durable) override;
   void save_index(Done durable) override;
   void raise_format() override;
+  bool discard_free_space() override { return discarder_.discard_all(); }
   uint16_t format_minor() const override { return superblock_.minor; }
   WriteCounts write_counts() const override;
   Space space() const override;
@@ -225,6 +226,7 @@ class StoreImpl final : public Store {
   enum class Raise : uint8_t { no, wanted, writing };
   Raise raise_ = Raise::no;
   Discarder discarder_;
+  uint8_t writes_to_refuse_ = 2, recoveries_to_refuse_ = 2;  // by points of io/buggify.def
   IndexSaver saver_;
   SavedIndexes saved_;
   io::Timer lazy_timer_, late_timer_;  // late: of a round that the simulator holds back

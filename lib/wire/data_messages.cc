@@ -59,7 +59,7 @@ SP_FIELDS(WriteRequest) {
 }
 
 SP_FIELDS(WriteReply) {
-  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
+  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::garbled));
   c(m.current), c.text(m.text, text_max);
 }
 
@@ -167,6 +167,10 @@ SP_FIELDS(UsageReply) {
   c.list(m.held, limits::usage_rows_max), c.list(m.alone, limits::usage_rows_max);
   c(m.next), c(m.last), c.text(m.text, text_max), c.since(9, m.coded);
 }
+
+SP_FIELDS(Retrim) { c(m.disk); }
+
+SP_FIELDS(RetrimReply) { c(m.is_held), c(m.has_begun); }
 
 SP_DATA_MESSAGES(SP_ENCODE_DECODE)
 SP_BLOCK_MESSAGES(SP_ENCODE_DECODE)

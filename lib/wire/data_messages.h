@@ -24,6 +24,7 @@ enum class DataStatus : uint8_t {
   no_space = 5,
   invalid = 6,  // malformed request, beyond the object
   busy = 7,     // window full: ask again
+  garbled = 8,  // a write's blocks do not fit their checksums: send it again. From version 10 on
 };
 
 struct ReadRequest {

@@ -82,10 +82,19 @@ SP_FIELDS(DriveNews) {
 
 SP_FIELDS(DrivesNews) { c.list(m.all, report_drives_max); }
 
+SP_FIELDS(OpenRequest) {
+  constexpr uint32_t peers_max = 32;
+  c.ranged(m.kind, 0, static_cast<uint64_t>(RequestKind::device));
+  c(m.client), c(m.volume), c(m.offset), c(m.size), c(m.age_us), c(m.disk);
+  c.list(m.peers, peers_max), c.text(m.waits_for, report_text_max);
+}
+
+SP_FIELDS(RequestNews) { c(m.is_told), c(m.count), c.list(m.oldest, report_requests_max); }
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
-  c(m.target), c(m.coding), c.since(10, m.drives);
+  c(m.target), c(m.coding), c.since(10, m.drives), c.since(10, m.requests);
 }
 
 constexpr uint32_t address_max = 300;

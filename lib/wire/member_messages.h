@@ -13,6 +13,7 @@
 #include "wire/coding_news.h"
 #include "wire/drive_news.h"
 #include "wire/message.h"
+#include "wire/request_news.h"
 #include "wire/target_news.h"
 
 namespace sp::wire {
@@ -72,7 +73,8 @@ struct ServerNews {  // from protocol version 9 on
   std::vector<LostRange> lost;
   TargetNews target;
   CodingNews coding;
-  DrivesNews drives;  // from protocol version 10 on
+  DrivesNews drives;     // from protocol version 10 on
+  RequestNews requests;  // likewise
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older

@@ -70,6 +70,11 @@ enum class MessageType : uint8_t {
   fetch_column_reply = 88,
   list_stripes = 89,
   list_stripes_reply = 90,
+  ask_ages = 91,
+  ages_reply = 92,
+  // of block data that changed on its way (wire/garbled.h)
+  send_again = 93,
+  sent_again = 94,
   // 96..: services and their beacon (wire/member_messages.h)
   register_ = 96,
   map_full = 97,
@@ -96,12 +101,16 @@ enum class MessageType : uint8_t {
   // 160..: management and servers (wire/usage_messages.h)
   ask_usage = 160,
   usage_reply = 161,
+  retrim = 162,
+  retrim_reply = 163,
 };
 
 // The version of the protocol that brought a request: to a peer with an older one it is not sent.
 constexpr uint8_t protocol_of(MessageType type) {
   if (type >= MessageType::detour_open && type <= MessageType::detour_closed) return 9;
   if (type >= MessageType::propose && type <= MessageType::list_stripes_reply) return 9;
+  if (type >= MessageType::ask_ages && type <= MessageType::sent_again) return 10;
+  if (type == MessageType::retrim) return 10;
   if (type == MessageType::check_column) return 9;
   if (type == MessageType::ask_objects) return 7;
   if (type == MessageType::ask_usage) return 6;
@@ -121,6 +130,8 @@ constexpr bool is_reply(MessageType type) {
     case MessageType::put_column_reply:
     case MessageType::fetch_column_reply:
     case MessageType::list_stripes_reply:
+    case MessageType::ages_reply:
+    case MessageType::send_again:
     case MessageType::ask_space_reply: return true;
     default: return false;
   }
@@ -138,6 +149,7 @@ struct Message {
   uint64_t request = 0;         // replies carry the request's number; 0 where there is no reply
   std::vector<std::byte> body;  // up to limits::message_body_bytes_max
   Buffer data;                  // up to limits::message_data_bytes_max; empty for most
+  bool verified = false;        // by the receiver: each block of `data` fits its checksum
 };
 
 // The message of type T that is exactly this body, or none; beside encode() of each.

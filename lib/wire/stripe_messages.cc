@@ -55,6 +55,10 @@ SP_FIELDS(ListStripesReply) {
 }
 SP_FIELDS(LookAt) { c(m.column), c(m.disk), c.list(m.units, proposals_max); }
 
+SP_FIELDS(Age) { c(m.set), c(m.decided_to), c(m.age_ms); }
+SP_FIELDS(AskAges) { c.list(m.sets, aged_sets_max); }
+SP_FIELDS(AgesReply) { c.list(m.ages, aged_sets_max * ages_of_set_max); }
+
 SP_FIELDS(CheckColumn) { c(m.column), c(m.disk), c(m.from); }
 SP_FIELDS(CheckColumnReply) {
   c(m.ok), c(m.to), c(m.compared), c(m.differing), c(m.left_out), c.text(m.text, stripe_text_max);

@@ -141,7 +141,26 @@ struct LookAt {
   std::vector<stripe::Unit> units;  // at most proposals_max
 };
 
+constexpr uint32_t aged_sets_max = 64, ages_of_set_max = 65;
+struct Age {  // all of the set up to this version was decided so long ago
+  SetId set;
+  Version decided_to;
+  uint64_t age_ms = 0;
+};
+struct AgesReply {
+  static constexpr MessageType type = MessageType::ages_reply;
+  std::vector<Age> ages;
+};
+// To another copy of these sets (upkeep/coding_pace.h). From protocol version 10 on.
+struct AskAges {
+  static constexpr MessageType type = MessageType::ask_ages;
+  using Reply = AgesReply;
+  std::vector<SetId> sets;  // at most aged_sets_max
+};
+
 #define SP_STRIPE_MESSAGES(X) \
+  X(AskAges)                  \
+  X(AgesReply)                \
   X(Propose)                  \
   X(Lend)                     \
   X(LendReply)                \

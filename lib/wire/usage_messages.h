@@ -35,7 +35,18 @@ struct UsageReply {
   CodedUsage coded;          // version 9: of `held`, what lies in stripes alone
 };
 
+// To the server of a disk: its drive is to be told of all free space. From version 10 on.
+struct Retrim {
+  DiskId disk = 0;
+};
+struct RetrimReply {
+  bool is_held = false;    // by this server
+  bool has_begun = false;  // else the drive takes no discards
+};
+
 #define SP_USAGE_MESSAGES(X) \
+  X(Retrim)                  \
+  X(RetrimReply)             \
   X(AskUsage)                \
   X(UsageReply)
 #define X(Name) \

@@ -60,6 +60,27 @@ TEST_CASE("what a deleted volume leaves is discarded after the delay, in aligned
   CHECK(stats.blocks_used + stats.blocks_free == stats.blocks_total);
 }
 
+TEST_CASE("on request free space is discarded without the delay, and nothing else is") {
+  FakeMedium medium = disk_that_wants_discards();
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  uint64_t sequence = 0;
+  fill(rig, kept_object, 100, sequence);
+  rig.settle();
+  medium.discards.clear();
+  auto& reactor = rig.machine().reactor;
+  const io::Instant asked = reactor.now();
+  REQUIRE(rig.store->discard_free_space());
+  REQUIRE(reactor.run_until([&] { return !medium.discards.empty(); }));
+  CHECK(reactor.now() - asked < std::chrono::seconds(1));
+  REQUIRE(rig.store->discard_free_space());  // beside the one that is under way
+  rig.settle();
+  for (uint16_t block = 0; block < 100; block++)
+    CHECK(rig.read(kept_object, block).holds(1, block));
+  const store::Stats stats = rig.store->stats();
+  CHECK(stats.blocks_used + stats.blocks_free == stats.blocks_total);
+}
+
 TEST_CASE("a write that needs slots whose discard is under way waits for it") {
   FakeMedium medium = disk_that_wants_discards();
   medium.hold_discards = true;
