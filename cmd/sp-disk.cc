@@ -1,5 +1,5 @@
 // sp-disk: the disks of the cluster.
-//   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK
+//   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
 //   sp-disk forget DISK DISK [--accept-loss [--keep DISK]]
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
@@ -74,6 +74,10 @@ int main(int argc, char** argv) {
   verb("retest", "Test a disk that is out of use, and have it back.").run([&] {
     return remote.change(v.call("SpDiskRetest"), "",
                          fmt::format("disk {} is being tested", v.disk));
+  });
+  verb("retrim", "Tell the drive of all free space now.").run([&] {
+    return remote.change(v.call("DiskRetrim"), "",
+                         fmt::format("the free space of disk {} is being discarded", v.disk));
   });
   auto& forgetting = verb("forget", "Strike a disk that will not come back off the list.");
   v.confirmation.add(forgetting, v.disk);

@@ -1,5 +1,5 @@
 // sp-status: one screen of the cluster's health.
-//   sp-status [--quiet] [--wait healthy] | --acknowledge CODE [--for DURATION]
+//   sp-status [--quiet] [--wait healthy] | --acknowledge CODE [--for DURATION] | --requests
 // Exit codes: 0 all is well; 4 warnings: redundancy or spare is reduced, data is served; 1
 // critical: something does not serve; 6 not healthy in --timeout, with --wait; 7 no quorum, or
 // nobody answers. Others: sp(7).
@@ -12,10 +12,26 @@
 
 using namespace sp;
 
+namespace {
+
+constexpr char request_columns[] =
+    "where WHERE, volume VOLUME, kind KIND, address OFFSET number, size SIZE size, "
+    "msecActive AGE milliseconds, waitsForDisks DISKS numbers, waitsFor WAITS_FOR";
+
+int print_requests(cli::Remote& remote) {
+  const auto data = remote.get("AllPeersActiveRequests");
+  if (!data.ok()) return remote.failed(data.error());
+  return remote.print((*data)["requests"], request_columns, false, [](const api::Value& row) {
+    return row["status"].text_or_empty() != "peerDone";
+  });
+}
+
+}  // namespace
+
 int main(int argc, char** argv) {
   cli::Options options("sp-status", "One screen of the cluster's health.");
   cli::Remote remote(options);
-  bool quiet = false;
+  bool quiet = false, requests = false;
   std::string wait, code;
   std::chrono::milliseconds length{-1};
   options.flag("-q,--quiet", quiet, "Print nothing; the exit code tells.");
@@ -23,7 +39,10 @@ int main(int argc, char** argv) {
                  "Wait until all is well, at most --timeout; then print.");
   options.text("--acknowledge", "CODE", code, "The present warnings of this code count as notes.");
   options.duration("--for", length, "How long they do (default 30d); 0 ends it.");
+  options.flag("--requests", requests, "List the requests that hang, and what they wait for.");
   options.check([&]() -> Status {
+    if (requests && (quiet || !wait.empty() || !code.empty()))
+      return Error(Code::invalid, "--requests goes without --wait, --quiet and --acknowledge");
     if (code.empty() && length.count() >= 0)
       return Error(Code::invalid, "--for is for --acknowledge");
     if (!code.empty() && (quiet || !wait.empty()))
@@ -31,6 +50,7 @@ int main(int argc, char** argv) {
     return {};
   });
   options.run([&] {
+    if (requests) return print_requests(remote);
     if (!code.empty()) return cli::acknowledge(remote, code, length);
     const auto status = wait.empty() ? remote.get("SpStatus") : cli::await_health(remote);
     if (!status.ok()) return remote.failed(status.error());

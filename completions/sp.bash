@@ -26,6 +26,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk describe") printf '%s\n' --help ;;
     "sp-disk eject") printf '%s\n' --help ;;
     "sp-disk retest") printf '%s\n' --help ;;
+    "sp-disk retrim") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --help '--keep=N' --yes ;;
     "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header --summary --version ;;
     "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' --show-config '--size=SIZE' --sparse --version ;;
@@ -100,7 +101,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-state diff") printf '%s\n' --help ;;
     "sp-state rebuild") printf '%s\n' '--from=PLACE' --help --outdated --overwrite '--plan=PLAN' '--sole-voter=N' ;;
     "sp-state apply") printf '%s\n' --help --yes ;;
-    "sp-status ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --quiet --show-config '--timeout=DURATION' --version '--wait=healthy' ;;
+    "sp-status ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --quiet --requests --show-config '--timeout=DURATION' --version '--wait=healthy' ;;
     "sp-template ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-template list") printf '%s\n' --help ;;
     "sp-template status") printf '%s\n' --help ;;
@@ -199,7 +200,7 @@ _sp_verbs() { # command: its verbs
   case "$1" in
     sp-balance) echo plan apply cancel status ;;
     sp-check) echo cluster node disk care sites monitor ;;
-    sp-disk) echo list show drain describe eject retest forget ;;
+    sp-disk) echo list show drain describe eject retest retrim forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-kv) echo list get set unset create delete ;;

@@ -23,6 +23,10 @@
 #include "io/host.h"
 #include "member/member.h"
 
+namespace sp::client {
+class Servers;
+}
+
 namespace sp::api {
 
 class Gate;
@@ -67,6 +71,7 @@ struct ApiOptions {
   std::chrono::milliseconds keep_deleted{0};
   SeriesPlaces series{};
   Access access{};
+  std::shared_ptr<client::Servers> servers{};  // null: no server can be asked
 };
 
 class Api {

@@ -7,6 +7,7 @@
 #include "api/calls_otherwise.h"
 #include "api/calls_page.h"
 #include "api/calls_planned.h"
+#include "api/calls_requests.h"
 #include "api/calls_shares.h"
 #include "api/calls_sites.h"
 #include "api/calls_targets.h"
@@ -136,9 +137,9 @@ constexpr Call table[] = {
     {"POST", "VolumeUpdateVag/{volume}", volume_update_vag},
     {"POST", "SnapshotUpdateVag/{snapshot}", snapshot_update_vag},
     {"POST", "DiskRetrim/{disk}", disk_retrim},
-    {"GET", "AllPeersActiveRequests", active_requests},
-    {"GET", "ClientActiveRequests/{client}", active_requests},
-    {"GET", "DiskActiveRequests/{disk}", active_requests},
+    {"GET", "AllPeersActiveRequests", all_active_requests},
+    {"GET", "ClientActiveRequests/{client}", client_active_requests},
+    {"GET", "DiskActiveRequests/{disk}", disk_active_requests},
     {"GET", "SpTargetGroups", target_groups},
     {"POST", "SpTargetGroupAdd", target_group_add},
     {"POST", "SpTargetGroupDelete/{group}", target_group_delete},

@@ -47,18 +47,4 @@ void snapshot_rebase(const ContextPtr& context) {
       [context](uint64_t) { context->reply_ok(); });
 }
 
-void disk_retrim(const ContextPtr& context) {
-  if (disk_argument(*context) == nullptr) return;
-  context->fail(names::not_supported,
-                "servers do not trim drives that are in use: they write free blocks again where "
-                "they are; sp-disk-init trims a drive when it formats it");
-}
-
-// An empty list would say that nothing waits.
-void active_requests(const ContextPtr& context) {
-  context->fail(names::not_supported,
-                "services do not report single requests: SpStatus ('sp-status') names the volumes "
-                "and disk sets whose requests wait, and DisksList has the latency of each disk");
-}
-
 }  // namespace sp::api

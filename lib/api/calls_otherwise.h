@@ -13,7 +13,5 @@ void snapshot_update_vag(const ContextPtr& context);
 // calls_otherwise.cc
 void volume_acquire(const ContextPtr& context);
 void snapshot_rebase(const ContextPtr& context);
-void disk_retrim(const ContextPtr& context);
-void active_requests(const ContextPtr& context);
 
 }  // namespace sp::api

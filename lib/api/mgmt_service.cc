@@ -25,11 +25,11 @@ MgmtService::MgmtService(io::Host& host, member::Options options, std::string to
                           .unreachable = servers->unreachable()};
   };
   member_ = member::Member::start(host, std::move(options), std::move(events));
-  std::shared_ptr<UsageCount> usage = UsageCount::make(host, *member_, std::move(servers));
+  std::shared_ptr<UsageCount> usage = UsageCount::make(host, *member_, servers);
   usage_ = usage;
   api_ = Api::make(host, *member_,
                    {self, std::move(token), start_id, std::move(usage), keep_deleted,
-                    std::move(series), std::move(access)});
+                    std::move(series), std::move(access), std::move(servers)});
 }
 
 void MgmtService::handle(Request request, Callback<void(Response)> done) {

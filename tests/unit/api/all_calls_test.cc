@@ -1,6 +1,7 @@
 // All 122 calls that clients of the control API know. Each answers in its shape, or names the
 // reason why this system cannot; a change that is answered with success was proposed.
 #include "api/fields.h"
+#include "base/client_id.h"
 #include "driver_bench.h"
 #include "schema.h"
 
@@ -21,13 +22,13 @@ constexpr KnownCall calls_of_this_site[] = {
     {"GET", "TasksList", "[Task]"},
     {"GET", "ServicesList", "ClusterStatus"},
     {"GET", "ServersListBlocked", "ClusterStatus"},
-    {"GET", "AllPeersActiveRequests", "notSupported"},
+    {"GET", "AllPeersActiveRequests", "AllPeersActiveRequests"},
     {"GET", "ServersList", "ClusterStatus"},
     {"GET", "ServerDisksList/1", "{0..4095:UpDiskSummary|DownDiskSummary}"},
     {"GET", "ServerDiskDescribe/1/100", "Disk"},
     {"GET", "ClientsConfigDump", "[ClientConfigStatus]"},
     {"GET", "ClientConfigWait/2", "[ClientConfigStatus]"},
-    {"GET", "ClientActiveRequests/2", "notSupported"},
+    {"GET", "ClientActiveRequests/2", "ClientActiveRequests"},
     {"GET", "DisksList", "{0..4095:UpDiskSummary|DownDiskSummary}"},
     {"GET", "DiskDescribe/100", "Disk"},
     {"POST", "DiskEject/100", "ApiOk"},
@@ -37,7 +38,7 @@ constexpr KnownCall calls_of_this_site[] = {
     {"POST", "DiskSoftEjectPause/100", "ApiOk"},
     {"POST", "DiskSoftEjectCancel/100", "ApiOk"},
     {"POST", "DiskSetDescription/100", "ApiOk", R"({"description":"top"})"},
-    {"GET", "DiskActiveRequests/100", "notSupported"},
+    {"GET", "DiskActiveRequests/100", "DiskActiveRequests"},
     {"POST", "DiskScrubStart/100", "ApiOk"},
     {"POST", "DiskScrubPause/100", "ApiOk"},
     {"POST", "DiskScrubContinue/100", "ApiOk"},
@@ -145,6 +146,23 @@ constexpr KnownCall calls_of_other_sites[] = {{"POST", "VolumeBackup"},
 
 static_assert(std::size(calls_of_this_site) + std::size(calls_of_other_sites) == 122);
 
+// A write of client 2 to "alpha" waits at the server of disk 100 for disk 300.
+void report_requests(Bench& bench) {
+  const map::Map& map = bench.member.row;
+  for (const auto& [id, service] : map.services) {
+    auto& news =
+        bench.member.report_list.emplace_back(member::ServiceReport{id}).report.news.requests;
+    news.is_told = true;
+    const bool is_client = id == service_of_client(2);
+    if (!is_client && id != map.disks.at(100).server) continue;
+    wire::OpenRequest& row = *news.add(is_client ? 3'000'000'000 : 2'000'000'000);
+    row.kind = wire::RequestKind::write;
+    row.client = 2, row.volume = bench.member.named("alpha"), row.offset = 8192, row.size = 4096;
+    row.disk = is_client ? 0 : 100;
+    row.peers.push_back(is_client ? 100 : 300);
+  }
+}
+
 // These succeed because what they ask for is so already.
 bool needs_no_change(std::string_view path) {
   return path.starts_with("VolumeAcquire") || path == "VolumeBalancerStatus";
@@ -157,6 +175,7 @@ TEST_CASE("every call that clients know acts, or says why not") {
     for (const KnownCall& call : calls_of_this_site) {
       DriverBench bench;
       bench.member.row.maintenance[3] = {3, "fan", 0, 1000};
+      if (call.path.find("ActiveRequests") != std::string_view::npos) report_requests(bench);
       const Value taken = bench.data("POST", "VolumeSnapshot/beta", R"({"name":"shot"})");
       std::string path = prefix + std::string(call.path);
       if (path.ends_with("/ID"))
@@ -173,6 +192,33 @@ TEST_CASE("every call that clients know acts, or says why not") {
       CHECK((bench.member.commands.size() > before) == changes);
     }
   }
+}
+
+TEST_CASE(
+    "a request that hangs is found at its client, its primary and the disk that it waits for") {
+  DriverBench bench;
+  report_requests(bench);
+  const auto only = [&](const std::string& call) {
+    const Value data = bench.data("GET", call);
+    REQUIRE(data["requests"].elements().size() == 1);
+    return Value(data["requests"].elements().front());
+  };
+  const Value of_client = only("ClientActiveRequests/2");
+  CHECK(of_client["volume"].text_or_empty() == "alpha");
+  CHECK(of_client["msecActive"].integer_or_zero() == 3000);
+  CHECK(of_client["address"].integer_or_zero() == 8192);
+  for (const std::string disk : {"100", "300"})
+    CHECK(only("DiskActiveRequests/" + disk)["requestId"].text_or_empty() ==
+          of_client["requestId"].text_or_empty());
+  CHECK(bench.data("GET", "DiskActiveRequests/200")["requests"].elements().empty());
+  const Value all = bench.data("GET", "AllPeersActiveRequests");
+  CHECK(all["requests"].elements().back()["usecActive"].integer_or_zero() == 2'000'000);
+  // An empty list would say that nothing waits.
+  for (auto& report : bench.member.report_list) report.report.news.requests = {};
+  CHECK(bench.error("GET", "ClientActiveRequests/2") == "operationRefused");
+  bench.member.report_list.clear();
+  CHECK(bench.error("GET", "DiskActiveRequests/100") == "tryAgain");
+  CHECK(bench.error("GET", "ClientActiveRequests/9") == "objectDoesNotExist");
 }
 
 TEST_CASE("without other sites their calls list nothing, and do nothing") {
