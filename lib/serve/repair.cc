@@ -271,13 +271,18 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
           Error(Code::transient, place_text(context.map(), set, object, first_block + index) +
                                      " is damaged here, and copies that may have it do "
                                      "not answer, or it keeps being written"));
-    ++context.counters.blocks_lost;
     const std::string what =
         place_text(context.map(), set, object, first_block + index) +
         (map::is_column(set) ? " is damaged, and cannot be computed: "
                              : " is damaged on every copy that can be reached: ") +
         text;
-    context.host.log.error("block damaged on every copy", {{"disk", disk.id}, {"what", what}});
+    if (unasked) {
+      context.host.log.warning("block is damaged, and copies that may have it are away",
+                               {{"disk", disk.id}, {"what", what}});
+    } else {
+      ++context.counters.blocks_lost;
+      context.host.log.error("block damaged on every copy", {{"disk", disk.id}, {"what", what}});
+    }
     if (disk.scrubber) disk.scrubber->found_lost(set, object, wanted.block);
     if (lost == nullptr && SP_PLANTED_BUG(serve_answers_lost_as_zeros)) {
       std::memset(slice().data(), 0, limits::block_bytes);

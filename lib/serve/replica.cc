@@ -363,8 +363,8 @@ void Replica::recover_object(const wire::RecoverObject& request, const Buffer& d
     state.blocks.push_back({block.block, block.version, block.crc});
   for (const uint16_t block : lost) {
     SP_PROBE(serve_block_comes_as_lost);
-    host_.log.error("block is lost on this copy as on all others",
-                    {{"disk", disk_}, {"block", block_text(request.object, block)}});
+    host_.log.warning("block comes without content, until a copy has it or it is written",
+                      {{"disk", disk_}, {"block", block_text(request.object, block)}});
   }
   store_.apply_recovered(state, carried, lost, data, std::move(finish));
 }

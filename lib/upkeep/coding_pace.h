@@ -4,19 +4,22 @@
 #pragma once
 #include <deque>
 #include <map>
+#include <set>
 
 #include "upkeep/serving.h"
+#include "wire/stripe_messages.h"
 
 namespace sp::upkeep {
 
 class CodingPace {
  public:
-  explicit CodingPace(Context& context) : context_(context), ticked_(context.now()) {}
+  explicit CodingPace(Context& context);
 
   void tick();
 
   // What has no newer version has not changed for Coding::after_ms. Each copy of a set remembers
-  // that, but in memory only: a server that starts waits so long anew.
+  // that in memory. A server that starts, or gets a copy, asks the others; only when all
+  // copies have stopped together the wait begins anew.
   Version quiet_to(SetId set, Version decided_to) const;
 
   // By Coding::bytes_per_second.
@@ -43,12 +46,18 @@ class CodingPace {
   };
   io::Duration after(GroupId group) const;
   void mark();
+  void ask_ages();
+  void ask_ages(ServiceId server, const std::vector<SetId>& sets);
+  wire::AgesReply ages(const wire::AskAges& request) const;
+  void learn(const wire::Age& age);
   uint64_t requests() const { return context_.counters.reads + context_.counters.writes; }
 
   Context& context_;
-  std::map<SetId, std::deque<Mark>> marks_;  // ascending
-  std::map<GroupId, double> owed_;           // bytes that were moved ahead of the rate
-  io::Instant ticked_, marked_;
+  std::map<SetId, std::deque<Mark>> marks_;      // ascending
+  std::map<GroupId, double> owed_;               // bytes that were moved ahead of the rate
+  std::set<std::pair<SetId, ServiceId>> asked_;  // for its marks
+  io::Instant ticked_, marked_, ask_next_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
   uint64_t requests_at_tick_ = 0, requests_before_ = 0;  // and at the tick before
 };
 

@@ -424,8 +424,8 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
     data = Buffer::copy_of(data.bytes().first(bytes));
   for (const store::BlockState& block : chunk->lost) {
     if (!is_current(block)) continue;
-    primary_.context_.host.log.error(
-        "block is lost: the copy gets it without content",
+    primary_.context_.host.log.warning(
+        "block is sent without content: no copy that could be asked has it whole",
         {{"disk", disk_}, {"block", block_text(request.object, block.block)}});
     request.carried.push_back(static_cast<uint16_t>(block.block | wire::carried_lost));
   }

@@ -31,6 +31,7 @@ class MemberSet : public Orders {
 
   // Something of it could not be read, or its note found no room: it is left alone for a while.
   void stick(ObjectId object);
+  void unstick(ObjectId object) { stuck_until_.erase(object); }
   bool is_stuck(ObjectId object) const;
 
   // Objects that are lent, or being thawed: one of the two at a time.

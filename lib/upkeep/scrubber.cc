@@ -28,7 +28,8 @@ constexpr int64_t rest_beside_others = 19, rest_alone = 1;
 // What the server itself reads and writes of an idle disk now and then.
 constexpr uint64_t upkeep_max = 2;
 constexpr io::Duration rest_max = seconds(10);
-constexpr size_t left_max = 1024;
+constexpr size_t left_max = 1024, changed_looked_max = 256;
+constexpr io::Duration changed_pause = std::chrono::milliseconds(500);
 constexpr io::Duration again_first = seconds(10), again_last = std::chrono::hours(1);
 constexpr io::Duration measured_least = seconds(10);
 
@@ -73,6 +74,7 @@ bool Scrubber::by_hand() const {
 }
 
 void Scrubber::tick() {
+  look_at_changed();
   if (reading_ || rest_.armed() || !context_.serves(disk_.id) || disk_.store->failure()) return;
   const auto found = context_.map().disk_care.find(disk_.id);
   const map::DiskCare* const care =
@@ -255,7 +257,7 @@ void Scrubber::leave(const Piece& piece, bool lost) {
   if (left_.size() >= left_max && !left_.contains(place)) return;
   SP_PROBE(serve_scrub_leaves_damage);
   if (left_.empty()) again_at_ = context_.now() + again_pause_;
-  left_[place] = {piece, lost};
+  left_[place] = {piece, lost, {}};
 }
 
 void Scrubber::found_lost(SetId set, ObjectId object, uint16_t block) {
@@ -294,6 +296,26 @@ bool Scrubber::look_again() {
   left_at_ = next->first;
   read(Piece(next->second.piece), true);
   return true;
+}
+
+// A damaged block that was written anew, discarded or dropped is no finding. Only this disk is
+// read.
+void Scrubber::look_at_changed() {
+  if (left_.empty() || context_.now() < changed_next_ || disk_.store->failure()) return;
+  changed_next_ = context_.now() + changed_pause;
+  size_t looked = 0;
+  for (auto& [place, left] : left_) {
+    const Version changed = disk_.store->changed(place.first);
+    if (!left.lost || (changed == left.changed && !changed.is_zero())) continue;
+    if (looked++ == changed_looked_max) return;
+    left.changed = changed;
+    const Buffer data = Buffer::allocate(limits::block_bytes);
+    disk_.store->read(place.first, place.second, 1, data.mutable_bytes(),
+                      [this, alive = alive_, data,
+                       at = place](const Result<std::vector<store::BlockRead>>& read) {
+                        if (*alive && read.ok()) left_.erase(at);
+                      });
+  }
 }
 
 uint64_t Scrubber::bytes_per_second() const {

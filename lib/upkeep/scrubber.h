@@ -41,6 +41,7 @@ class Scrubber final : public Scrubbing {
   struct Left {
     Piece piece;        // one block, where it is known which
     bool lost = false;  // no: those who may know do not answer
+    Version changed;    // of its object, when it was read last
   };
 
   bool runs() const;
@@ -51,6 +52,7 @@ class Scrubber final : public Scrubbing {
   void end(int64_t now_ms);
   void go_on(int64_t now_ms);
   bool look_again();
+  void look_at_changed();
   void find_objects();
   bool next_piece(Piece& piece);
   void parity_was_read(SetId set, ObjectId object);
@@ -76,7 +78,7 @@ class Scrubber final : public Scrubbing {
   uint64_t asked_last_ = 0;  // when it began to rest
   std::map<std::pair<ObjectId, uint16_t>, Left> left_;
   std::pair<ObjectId, uint16_t> left_at_;  // behind which the next one is tried again
-  io::Instant again_at_;
+  io::Instant again_at_, changed_next_;
   io::Duration again_pause_;
   io::Instant measured_from_;  // since then the pass has gone on without a pause
   uint64_t measured_bytes_ = 0;

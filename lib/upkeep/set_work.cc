@@ -81,7 +81,10 @@ void SetWork::peer_ready() {
   for (auto& joiner : joiners_) joiner->tick();
 }
 
-void SetWork::ordered(const wire::CopyRecord& record) { loans_.ordered(record); }
+void SetWork::ordered(const wire::CopyRecord& record) {
+  loans_.ordered(record);
+  thaw_.ordered(record);
+}
 
 void SetWork::progress() {
   for (auto& joiner : joiners_) joiner->progress();

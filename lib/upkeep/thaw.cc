@@ -9,6 +9,7 @@ namespace sp::upkeep {
 
 namespace {
 constexpr size_t objects_wanted_max = 64;
+constexpr size_t objects_with_lost_max = 1024;
 constexpr uint32_t blocks_thawed_max = 128;  // at a time
 }  // namespace
 
@@ -18,7 +19,31 @@ bool Thaw::want(ObjectId object, const BlockSet& blocks) {
   return true;
 }
 
+void Thaw::ordered(const wire::CopyRecord& record) {
+  const auto found = with_lost_.find(record.object);
+  if (found == with_lost_.end() || is_neutral(record)) return;
+  const stripe::Note* const note = set_.notes().shown(record.object);
+  const BlockSet blocks =
+      run_of(record.first_block, record.block_count) & ~set_.content().plain(record.object);
+  found->second |= note == nullptr || (note->blocks() & blocks).any();
+}
+
+// The stripe goes, and the finding with it, when no lost block of it counts any more.
+void Thaw::want_rewritten() {
+  for (auto next = with_lost_.begin(); next != with_lost_.end();) {
+    const auto [object, is_rewritten] = *next++;
+    if (set_.context().map().is_deleted(object.volume)) {
+      with_lost_.erase(object);
+    } else if (is_rewritten && !set_.is_open(object) && !set_.taken.contains(object) &&
+               want(object)) {
+      set_.unstick(object);
+      with_lost_.erase(object);
+    }
+  }
+}
+
 void Thaw::tick() {
+  want_rewritten();
   // They take three times the room that they had: not for speed alone, where that is scarce.
   const store::Space space = set_.disk().store->space();
   for (const auto& [object, blocks] : set_.content().take_wanted_plain()) {
@@ -86,6 +111,8 @@ void Thaw::read(Work& work, const BlockSet& blocks) {
                           } else if (std::exchange(at_->one_by_one, true)) {
                             at_->left &= ~blocks;
                             set_.stick(at_->object);
+                            if (with_lost_.size() < objects_with_lost_max)
+                              with_lost_.emplace(at_->object, false);
                           }
                           progress();
                         });
@@ -94,7 +121,10 @@ void Thaw::read(Work& work, const BlockSet& blocks) {
 // A block that is named still, and under nothing, has not changed since it was read: only a seal
 // could have named it anew, and nothing is lent meanwhile.
 Thaw::Next Thaw::write(Work& work) {
-  const Space::Answer room = set_.room_for(static_cast<uint32_t>(work.read.count()));
+  // Copies take more room than stripes, so this stops before clients have to.
+  const uint64_t left = std::min<uint64_t>(set_.disk().store->space().blocks_total / 256,
+                                           limits::space_under_way_blocks / 2);
+  const Space::Answer room = set_.room_for(static_cast<uint32_t>(work.read.count() + left));
   if (room == Space::Answer::full) return clear(work);
   if (room == Space::Answer::unknown || set_.room() == 0) return Next::wait;
   const BlockSet read = std::exchange(work.read, {});

@@ -19,6 +19,7 @@ class Thaw {
 
   // False: too many wait.
   bool want(ObjectId object, const BlockSet& blocks = ~BlockSet());
+  void ordered(const wire::CopyRecord& record);
   void tick();
   void progress();  // something may have been decided
   void stop();
@@ -37,6 +38,7 @@ class Thaw {
   };
   enum class Next : uint8_t { wait, over };
 
+  void want_rewritten();
   bool begin();
   Next step(Work& work);
   BlockSet only_coded(ObjectId object) const;
@@ -47,6 +49,8 @@ class Thaw {
 
   MemberSet& set_;
   std::map<ObjectId, BlockSet> wanted_;
+  // Objects with coded blocks that could not be read, and whether one was written since.
+  std::map<ObjectId, bool> with_lost_;
   std::optional<Work> at_;
   uint64_t round_ = 0;  // of at_
 };

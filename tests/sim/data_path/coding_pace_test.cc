@@ -36,5 +36,24 @@ TEST_CASE("coding: a stripe gives way to clients, to nobody else, and ends befor
   CHECK(time_of_stripe(1'000'000, true).has_value());
 }
 
+TEST_CASE("coding: objects keep their age while their servers restart one after the other") {
+  CodingRig rig(CodingRig::coded(4));
+  rig.agree(map::SetCoding{rig.group, 2, 20'000, map::coding_bytes_per_second});
+  rig.fill();
+  const io::Clock& clock = rig.clients[0].host->host().clock;
+  const io::Instant written = clock.now();
+  rig.world.run_for(seconds(8));
+  for (uint32_t part = 0; part < 4; ++part) {
+    rig.end_server(rig.server(part), Death::process);
+    rig.heal();
+    rig.world.run_for(milliseconds(1500));
+  }
+  REQUIRE(clock.now() - written < seconds(19));
+  CHECK_EQ(rig.plain(0), 8);
+  rig.until([&] { return rig.plain(0) + rig.plain(1) == 0; });
+  CHECK(clock.now() - written > seconds(19));
+  CHECK(clock.now() - written < seconds(24));
+}
+
 }  // namespace
 }  // namespace sp::sim

@@ -310,6 +310,35 @@ TEST_CASE("coding: with two columns lost, a damaged block is an error of that bl
   CHECK_EQ(rig.wrong_without_data(), "");
 }
 
+TEST_CASE("coding: a lost block that is written anew is reported no longer") {
+  ClusterOptions options = CodingRig::coded();
+  options.serve.coder_rest_max = serve::Tuning().coder_rest_max;
+  CodingRig rig(options);
+  rig.fill();
+  rig.code();
+  rig.go();
+  rig.world.run_for(seconds(1));
+  rig.rot(0, data_column(rig, 0), 3);
+  rig.kill(Part::p), rig.kill(Part::q);
+  rig.replace(Part::p), rig.replace(Part::q);
+  rig.heal();
+  REQUIRE_FALSE(rig.read(rig.at(0, 3)).ok());
+  const auto is_reported = [&] {
+    return std::ranges::any_of(rig.servers, [](const ServerProcess& process) {
+      const member::Report report = process.server->make_report();
+      return !report.news.lost.empty() ||
+             std::ranges::any_of(report.news.coding.columns,
+                                 [](const auto& column) { return column.stripes_lost > 0; });
+    });
+  };
+  rig.world.run_for(seconds(3));
+  REQUIRE(is_reported());
+  rig.put(0, 3, 1);
+  rig.world.run_for(seconds(3));
+  CHECK_FALSE(is_reported());
+  CHECK_EQ(rig.wrong(), "");
+}
+
 TEST_CASE("coding: a note that no copy can read makes errors, and no column drops anything") {
   CodingRig rig;
   rig.put(1, 0, 8);

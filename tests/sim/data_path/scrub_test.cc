@@ -142,6 +142,7 @@ TEST_CASE("what no copy can mend is counted, named, and mended once a copy is ba
   CHECK_EQ(lost[0].layer, rig.clients[0].volume_id);
   CHECK_EQ(lost[0].offset, 2 * limits::block_bytes);
   CHECK_EQ(lost[0].length, limits::block_bytes);
+  CHECK_EQ(rig.sum(&serve::Counters::blocks_lost), 0);  // the third copy is only away
   rig.heal();
   REQUIRE(rig.world.run_until([&] { return repaired(rig) == 2; }, std::chrono::minutes(5)));
   REQUIRE(rig.world.run_until([&] { return news(rig.servers[1]).blocks_lost == 0; }, 3 * period));
