@@ -295,6 +295,18 @@ void ClusterFaults::move_volume(const Draws& draws) {
   Cluster::ClientProcess& to = *free[draws->below(free.size())];
   const bool detach = draws->below(2) == 0;
   cluster_.move_volume(volume, to, detach);
+  if (draws->below(3) == 0) leave_one_server(draws);
+}
+
+// All servers end, and one is back long before the others: it has seen no fence, and cannot decide.
+void ClusterFaults::leave_one_server(const Draws& draws) {
+  for (auto& node : cluster_.nodes)
+    if (node.server) cluster_.end_server(node, Death::process, true);
+  after(draws, 50,
+        [this, id = any_storage_node(draws).id] { cluster_.start_node(cluster_.node(id)); });
+  after(draws, 4000, [this] {
+    for (auto& node : cluster_.nodes) cluster_.start_node(node);
+  });
 }
 
 void ClusterFaults::change_placement(const Draws& draws) {
@@ -318,6 +330,20 @@ void ClusterFaults::lose_segments(const Draws& draws) {
   bad.clog = draws->below(2) == 0 ? 0.002 : 0;
   cluster_.world.net().set_options(bad);
   after(draws, 3000, [this] { cluster_.world.net().set_options(cluster_.setup.world.net); });
+  if (draws->below(3) != 0) garble_links(draws);
+}
+
+// Among the nodes and clients of the cluster. Hosts of targets may speak without digests.
+void ClusterFaults::garble_links(const Draws& draws) {
+  std::vector<std::string> ips;
+  for (const auto& node : cluster_.nodes) ips.push_back(node.ip);
+  const auto set = [this, ips](double probability) {
+    for (const std::string& from : ips)
+      for (const std::string& to : ips)
+        if (from != to) cluster_.world.net().set_garbling(from, to, probability);
+  };
+  set(0.02 * static_cast<double>(1 + draws->below(10)));
+  after(draws, 3000, [set] { set(0); });
 }
 
 // Not within a node: there a connection breaks only with one of its processes, and beacons rely on

@@ -90,6 +90,8 @@ class ClusterFaults {
   void swap_now(const Draws& draws, Cluster::Node& leader,
                 const std::vector<Cluster::Node*>& others, size_t outside);
   void at(io::Duration delay, std::function<void()> work);  // unless all is healed by then
+  void leave_one_server(const Draws& draws);
+  void garble_links(const Draws& draws);
   void slow_links(const Draws& draws);
   // At times a client ends with it, so that nobody asks again for what was under way.
   void end_server(const Draws& draws, Cluster::Node& node, Death death);

@@ -237,8 +237,9 @@ class Run {
         heal_limit + patience);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
-      return "liveness: not healed after a minute: " + faults_.unsettled() + cluster_.unsettled() +
-             cluster_.unmended() + targets_.unsettled() +
+      return "liveness: not healed after " + std::to_string((heal_limit + patience).count()) +
+             " s: " + faults_.unsettled() + cluster_.unsettled() + cluster_.unmended() +
+             targets_.unsettled() +
              (administrators_.cleared()
                   ? ""
                   : "; an administrator waits for " + administrators_.waits_for()) +

@@ -69,6 +69,11 @@ void RoundBuilder::write_anyway() {
   may_be_capped_ = false;
 }
 
+void RoundBuilder::spill() {
+  add_page();
+  may_be_capped_ = false;
+}
+
 void RoundBuilder::add_page() {
   SP_ASSERT_OP(pages(), <, pages_max_);
   used_.push_back(0);

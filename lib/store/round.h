@@ -43,6 +43,7 @@ class RoundBuilder {
   // that pages_max suffices.
   uint64_t append(RecordKind kind, uint8_t flags, std::initializer_list<Bytes> parts);
   void write_anyway();  // also without new records
+  void spill();         // further records go into a new page
   void add_data(uint32_t slot, const std::byte* from);
 
   // The data of the round, for keeping; what is given takes their place.

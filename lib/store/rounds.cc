@@ -15,6 +15,15 @@
 namespace sp::store {
 
 namespace {
+// Of a point that fires a few times only, so that recoveries end.
+bool take_one(uint32_t fired, uint8_t& left) {
+  if (fired == 0 || left == 0) return false;
+  --left;
+  return true;
+}
+}  // namespace
+
+namespace {
 
 // What stands in the slot of a block that came as lost: nothing with the checksum that it should
 // have.
@@ -145,6 +154,10 @@ void StoreImpl::form_round() {
     }
     return;
   }
+  if (has_caps(superblock_) && (builder_.first_lsn() + builder_.pages()) % log_pages_ == 0 &&
+      builder_.pages() + 2 <= std::min<uint64_t>(limit, for_calls) &&
+      SP_BUGGIFY(store_round_spills, host_))
+    builder_.spill();
   submit_round();
 }
 
@@ -281,7 +294,8 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
   if (blocks > 0) {
     const uint32_t growth = State::growth_of(record, object);
     const bool ordered = is_complete_copy(record.set);
-    if (!ordered && !has_room(growth, share_for_users_percent)) {
+    if (!ordered && (!has_room(growth, share_for_users_percent) ||
+                     take_one(SP_BUGGIFY(store_seems_full_for_writes, host_), writes_to_refuse_))) {
       SP_PROBE(store_refuses_growth);
       operation.outcome =
           Error(Code::no_space, "the disk is full: delete volumes or snapshots, or add disks");
@@ -364,7 +378,9 @@ StoreImpl::Taken StoreImpl::take_recover(Operation& operation, uint32_t pages_li
       std::count_if(operation.entries.begin(), operation.entries.end(), [&](const auto& entry) {
         return object == nullptr || object->slot(entry.block) == no_slot;
       }));
-  if (growth > 0 && !has_room(growth, share_for_recovery_percent)) {
+  if (growth > 0 &&
+      (!has_room(growth, share_for_recovery_percent) ||
+       take_one(SP_BUGGIFY(store_seems_full_for_recovery, host_), recoveries_to_refuse_))) {
     SP_PROBE(store_refuses_recovery);
     operation.outcome = Error(Code::no_space,
                               "the disk is too full for what it has missed: delete volumes or "
