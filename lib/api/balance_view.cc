@@ -6,6 +6,7 @@
 #include "api/fields.h"
 #include "api/holdings.h"
 #include "api/planned_warnings.h"
+#include "map/band_rules.h"
 
 namespace sp::api {
 
@@ -82,7 +83,13 @@ void put_plan(Json& json, const map::Map& map, const map::BalancePlan& plan) {
   json.end_array().key("sets").begin_array();
   for (const map::SetTarget& set : plan.sets) {
     json.begin_object().put_number("group", set.set.group).put_number("set", set.set.index);
-    json.put_numbers("before", set.before).put_numbers("after", set.after).end_object();
+    json.put_numbers("before", set.before).put_numbers("after", set.after);
+    if (const map::Coding* const coding = map::coding_of(map, set.set.group);
+        coding != nullptr && map::is_column(set.set)) {
+      const map::Column column = map::column_stored_as(set.set, coding->data);
+      json.put_number("band", column.band.index).put_number("column", column.position);
+    }
+    json.end_object();
   }
   json.end_array().end_object();
 }

@@ -12,6 +12,7 @@
 #include "api/planned_warnings.h"
 #include "api/space_check.h"
 #include "base/units.h"
+#include "map/band_rules.h"
 
 namespace sp::api {
 
@@ -47,6 +48,9 @@ map::BalanceRequest request_of(const map::Map& map, const Usage& usage,
       request.disks[id] = fill;
   for (const auto& [id, bytes] : Forecast(map, reports, &usage).beside_copies())
     if (request.disks.contains(id)) request.disks[id].used += bytes;
+  for (const auto& [group, figures] : codings_of(map, reports))
+    if (figures.known)
+      request.columns[group] = (figures.coded + figures.wasted) / map.groups.at(group).set_count;
   request.template_name = template_name;
   request.fill_percent_max = fill_percent_planned;
   return request;
@@ -110,12 +114,34 @@ Sets sets_in(Fields& fields) {
   return sets;
 }
 
+// What makes no sense is left out here, and refused by the command.
+Rearrangement rearrangement_of(const map::Map& map, const Sets& sets) {
+  Rearrangement change;
+  for (const map::SetTarget& set : sets) {
+    if (!map::is_column(set.set)) {
+      change.sets[set.set] = set.after;
+      continue;
+    }
+    const map::Coding* const coding = map::coding_of(map, set.set.group);
+    if (coding == nullptr || set.after.size() != 1) continue;
+    const map::Column column = map::column_stored_as(set.set, coding->data);
+    const map::Band* const band = map::band_of(map, column.band);
+    if (band == nullptr) continue;
+    const DiskId to = set.after.front();
+    change.columns.try_emplace(band->id, band->wanted).first->second[column.position] = to;
+    if (column.position >= coding->data) continue;
+    const SetId led = map::set_of_band(band->id, coding->data, column.position);
+    std::vector<DiskId> target = map.sets.at(led).target;
+    if (std::ranges::count(target, to) == 0) target.front() = to;
+    change.sets[led] = std::move(target);
+  }
+  return change;
+}
+
 void apply_sets(const ContextPtr& context, const Sets& sets) {
   SpaceCheck check{.refusal = "this plan does not fit", .needs_all = true};
-  check.judge = [sets](Forecast& forecast, const map::Map&) -> Status {
-    Rearrangement change;
-    for (const map::SetTarget& set : sets) change.sets[set.set] = set.after;
-    const Status fits = forecast.check(change);
+  check.judge = [sets](Forecast& forecast, const map::Map& map) -> Status {
+    const Status fits = forecast.check(rearrangement_of(map, sets));
     if (fits.ok()) return {};
     return Error(Code::refused, fits.error().message() + "; make another plan");
   };

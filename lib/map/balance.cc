@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "base/planted.h"
 #include "map/band_rules.h"
@@ -45,6 +46,7 @@ class Balancer {
                     {},        false};
     }
     for (const auto& [id, set] : map.sets) enter(id, set);
+    for (const auto& [id, band] : map.bands) enter(band);
   }
 
   BalancePlan run() {
@@ -54,7 +56,10 @@ class Balancer {
       Disk* const from = fullest_that_can_give();
       if (from == nullptr) break;
       const auto move = best_move(*from);
-      if (move)
+      const auto of_column = best_column_move(*from, move ? move->worse : UINT64_MAX);
+      if (of_column)
+        carry_out(*from, *of_column, plan);
+      else if (move)
         carry_out(*from, *move, plan);
       else
         from->stuck = true;
@@ -75,6 +80,12 @@ class Balancer {
     std::vector<SetId> sets;  // that may leave it
     bool stuck = false;
     uint64_t comes = 0;
+    std::vector<Column> columns{};  // that may leave it
+  };
+  struct ColumnMove {
+    Column column;
+    DiskId to = 0;
+    uint64_t bytes = 0;
   };
   struct Move {
     SetId set;
@@ -114,6 +125,96 @@ class Balancer {
         at->second.sets.push_back(id);
   }
 
+  uint64_t column_bytes(GroupId group) const {
+    const auto found = request_.columns.find(group);
+    return found == request_.columns.end() ? 0 : found->second;
+  }
+
+  void enter(const Band& band) {
+    const uint64_t bytes = column_bytes(band.id.group);
+    const std::string& name = map_.groups.at(band.id.group).template_name;
+    const bool may_move = bytes > 0 && coding_of(map_, band.id.group)->ending == 0 &&
+                          (request_.template_name.empty() || name == request_.template_name) &&
+                          why_not_whole(map_, band).empty();
+    for (size_t position = 0; position < band.columns.size(); ++position) {
+      const auto from = disks_.find(band.columns[position]),
+                 to = disks_.find(band.wanted[position]);
+      if (may_move && from != disks_.end())
+        from->second.columns.push_back({band.id, static_cast<uint8_t>(position)});
+      if (band.columns[position] == band.wanted[position]) continue;
+      if (to != disks_.end())
+        to->second.before += bytes, to->second.after += bytes, to->second.most += bytes;
+      if (from == disks_.end()) continue;
+      const uint64_t less = std::min(bytes, from->second.after);
+      from->second.before -= less, from->second.after -= less;
+    }
+  }
+
+  // Null: the column is parity.
+  const DiskSet* set_of(Column column) const {
+    const uint32_t k = data_columns(map_.bands.at(column.band));
+    return column.position < k ? &map_.sets.at(set_of_band(column.band, k, column.position))
+                               : nullptr;
+  }
+
+  // One after which the fuller of the two disks is less full than `to_beat`.
+  std::optional<ColumnMove> best_column_move(const Disk& from, uint64_t to_beat) const {
+    if (from.columns.empty()) return std::nullopt;
+    const uint64_t now = part(from.after, from.capacity);
+    to_beat = std::min(to_beat, now);
+    for (const auto& [fill, to] : emptiest_first()) {
+      if (fill + difference_min >= now) break;
+      const Disk& disk = disks_.at(to);
+      for (const Column column : from.columns) {
+        const DiskSet* const set = set_of(column);
+        if (set != nullptr && (!is_settled(*set) || moved_.contains(set->id))) continue;
+        const bool with_copy = set != nullptr && !contains(set->target, to);
+        const uint64_t bytes =
+            column_bytes(column.band.group) + (with_copy ? bytes_of(set->id) : 0);
+        const uint64_t worse =
+            std::max(part(from.after - std::min(from.after, bytes), from.capacity),
+                     part(disk.after + bytes, disk.capacity));
+        if (worse < to_beat &&
+            disk.most + bytes <= disk.capacity / 100 * request_.fill_percent_max &&
+            check_column_target(map_, map_.bands.at(column.band), column.position, to).empty())
+          return ColumnMove{column, to, bytes};
+      }
+    }
+    return std::nullopt;
+  }
+
+  // A band moves one column, and the set of that column no copy.
+  void carry_out(Disk& from, const ColumnMove& move, BalancePlan& plan) {
+    const Band& band = map_.bands.at(move.column.band);
+    for (const DiskId disk : band.columns)
+      if (const auto at = disks_.find(disk); at != disks_.end())
+        std::erase_if(at->second.columns, [&](Column column) { return column.band == band.id; });
+    if (const DiskSet* const set = set_of(move.column)) leave_alone(*set);
+    count_move(from, move.to, move.bytes, plan);
+    plan.sets.push_back({stored_as(move.column, data_columns(band)), {from_}, {move.to}});
+  }
+
+  void leave_alone(const DiskSet& set) {
+    moved_.insert(set.id);
+    for (const DiskId disk : set.target)
+      if (const auto at = disks_.find(disk); at != disks_.end())
+        std::erase(at->second.sets, set.id);
+  }
+
+  void count_move(Disk& from, DiskId to_id, uint64_t bytes, BalancePlan& plan) {
+    from.after -= std::min(from.after, bytes);
+    Disk& to = disks_.at(to_id);
+    to.after += bytes, to.most += bytes, to.comes += bytes;
+    plan.bytes += bytes;
+  }
+
+  std::vector<std::pair<uint64_t, DiskId>> emptiest_first() const {
+    std::vector<std::pair<uint64_t, DiskId>> order;
+    for (const auto& [id, disk] : disks_) order.emplace_back(part(disk.after, disk.capacity), id);
+    std::sort(order.begin(), order.end());
+    return order;
+  }
+
   // Of those that could take part at all.
   uint32_t fullest() const {
     uint64_t most = 0;
@@ -124,7 +225,7 @@ class Balancer {
   Disk* fullest_that_can_give() {
     Disk* found = nullptr;
     for (auto& [id, disk] : disks_) {
-      if (disk.stuck || disk.sets.size() < 2) continue;
+      if (disk.stuck || (disk.sets.size() < 2 && disk.columns.empty())) continue;
       if (found == nullptr || part(disk.after, disk.capacity) > part(found->after, found->capacity))
         found = &disk, from_ = id;
     }
@@ -132,10 +233,8 @@ class Balancer {
   }
 
   std::optional<Move> best_move(const Disk& from) {
-    // The emptiest first.
-    std::vector<std::pair<uint64_t, DiskId>> order;
-    for (const auto& [id, disk] : disks_) order.emplace_back(part(disk.after, disk.capacity), id);
-    std::sort(order.begin(), order.end());
+    if (from.sets.size() < 2) return std::nullopt;
+    const auto order = emptiest_first();
     const uint64_t now = part(from.after, from.capacity);
     std::optional<Move> best;
     for (const SetId id : from.sets) {
@@ -182,14 +281,9 @@ class Balancer {
     const uint64_t bytes = bytes_of(move.set);
     SetTarget wanted{move.set, set.target, set.target};
     wanted.after[move.place] = move.to;
-    for (const DiskId disk : set.target)
-      if (const auto at = disks_.find(disk); at != disks_.end())
-        std::erase(at->second.sets, move.set);
+    leave_alone(set);
     --held_[{from_, move.set.group}], ++held_[{move.to, move.set.group}];
-    from.after -= std::min(from.after, bytes);
-    Disk& to = disks_.at(move.to);
-    to.after += bytes, to.most += bytes, to.comes += bytes;
-    plan.bytes += bytes;
+    count_move(from, move.to, bytes, plan);
     plan.sets.push_back(std::move(wanted));
   }
 
@@ -197,6 +291,7 @@ class Balancer {
   const BalanceRequest& request_;
   std::map<DiskId, Disk> disks_;
   std::map<std::pair<DiskId, GroupId>, uint32_t> held_;  // sets of a group on a disk
+  std::set<SetId> moved_;                                // by this plan, or with their column
   DiskId from_ = 0;
 };
 

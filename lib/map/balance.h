@@ -5,7 +5,8 @@
 // Each move takes one copy of one set from the fullest disk that it helps to the emptiest one that
 // may have it, so there are few, and each counts. Copies stay on different fault sets and where
 // their template places them. All that comes to a disk has room there before anything has left it.
-// The leader of a coded set stays with its column, and columns go by weight (map/bands.h).
+// Of a coded group one column of a band may move as well; one of data takes the leader of its set
+// with it.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -26,7 +27,8 @@ struct BalanceRequest {
   std::map<DiskId, DiskFill> disks;  // that serve
   std::string template_name;         // only its sets move; empty: all
   uint32_t fill_percent_max = 90;
-  size_t moves_max = 1024;  // then it is time to look again
+  size_t moves_max = 1024;                // then it is time to look again
+  std::map<GroupId, uint64_t> columns{};  // what each column of a coded group holds
 };
 
 struct BalancePlan {
@@ -34,7 +36,7 @@ struct BalancePlan {
     uint64_t before = 0, after = 0, capacity = 0;
     uint64_t comes = 0;  // that has to be written there
   };
-  std::vector<SetTarget> sets;
+  std::vector<SetTarget> sets;     // and columns, see map/group_placement.h
   std::map<DiskId, Change> disks;  // those that are in it
   uint64_t bytes = 0;              // to be copied
   // Of all disks that could take part, in per mille.

@@ -38,7 +38,8 @@ class ColumnPlacer {
         rows_[set / data_][set % data_].copies.push_back(spot_of(disk));
   }
 
-  Leads run(DiskId back) {
+  Leads run(DiskId back, DiskId only_to) {
+    only_to_ = only_to;
     if (is_new_) {
       for (Row& row : rows_) match_leaders(row);
       while (even_out(Pass::roles)) {
@@ -277,6 +278,7 @@ class ColumnPlacer {
       for (const auto& [filled, spot] : takers) {
         // A leader takes copies with it: that has to be worth a sixteenth.
         if (filled + (pass == Pass::leaders ? filled / 16 : 0) > left) break;
+        if (only_to_ != 0 && spots_[spot].id != only_to_) continue;
         const int to = spot;
         const auto found = movable(on[from], to, pass);
         if (!found) continue;
@@ -313,6 +315,7 @@ class ColumnPlacer {
   const Coding& coding_;
   const int data_, width_;
   const bool is_new_;
+  DiskId only_to_ = 0;
   std::vector<Spot> spots_;
   std::map<DiskId, int> index_;
   std::map<std::string, int> fault_sets_;
@@ -322,8 +325,8 @@ class ColumnPlacer {
 }  // namespace
 
 Leads lead(const Map& map, const Coding& coding, const std::vector<PlacementDisk>& disks,
-           const std::vector<std::vector<DiskId>>& sets, DiskId back) {
-  return ColumnPlacer(map, coding, disks, sets).run(back);
+           const std::vector<std::vector<DiskId>>& sets, DiskId back, DiskId only_to) {
+  return ColumnPlacer(map, coding, disks, sets).run(back, only_to);
 }
 
 }  // namespace sp::map

@@ -21,8 +21,9 @@ struct Leads {
 };
 
 // `sets`: the targets, by index. `back`: a disk whose draining was cancelled; it keeps the columns
-// that have not left it, as one does whose draining is paused.
+// that have not left it, as one does whose draining is paused. `only_to`, unless it is 0: no other
+// disk gets columns for the sake of weights.
 Leads lead(const Map& map, const Coding& coding, const std::vector<PlacementDisk>& disks,
-           const std::vector<std::vector<DiskId>>& sets, DiskId back = 0);
+           const std::vector<std::vector<DiskId>>& sets, DiskId back = 0, DiskId only_to = 0);
 
 }  // namespace sp::map

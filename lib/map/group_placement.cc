@@ -74,8 +74,9 @@ bool is_balanced(const Map& map, const PlacementRequest& now) {
 }
 
 // Columns first, then each set around its leader.
-PlacementResult place_coded(const Map& map, const Coding& coding, PlacementRequest& request) {
-  Leads leads = lead(map, coding, request.all, request.current, request.anew);
+PlacementResult place_coded(const Map& map, const Coding& coding, PlacementRequest& request,
+                            DiskId columns_to) {
+  Leads leads = lead(map, coding, request.all, request.current, request.anew, columns_to);
   for (const Disks& wanted : leads.wanted)
     request.primaries.insert(request.primaries.end(), wanted.begin(), wanted.begin() + coding.data);
   PlacementResult result = place(request);
@@ -118,6 +119,32 @@ std::string check_target(const Map& map, const AllocationGroup& group, const Dis
   return {};
 }
 
+std::string check_column_target(const Map& map, const Band& band, size_t position, DiskId to) {
+  if (map.cluster.feature_level < level_of_balanced_columns)
+    return "columns are balanced from feature level " + std::to_string(level_of_balanced_columns) +
+           " on; upgrade all nodes, then 'sp-node raise-level'";
+  if (std::string why = why_not_whole(map, band); !why.empty()) return why;
+  const AllocationGroup& group = map.groups.at(band.id.group);
+  const std::string who = "disk " + std::to_string(to);
+  if (!map.disk_serves(to)) return who + " is not up";
+  if (!may_hold(map, group, 0, to))
+    return who + " is not where template " + group.template_name + " places its columns";
+  if (drain_of(map, to) != Drain::off) return who + " is being drained";
+  Disks columns = band.columns;
+  columns[position] = to;
+  if (contains(band.columns, to) || is_crowded(map, columns))
+    return "two of its columns would be in one fault set";
+  if (position >= data_columns(band)) return {};
+  // The disk will lead the column's set.
+  const Disks& before =
+      map.sets.at(set_of_band(band.id, data_columns(band), static_cast<uint32_t>(position))).target;
+  if (before.front() != band.columns[position]) return "its disk set is getting another leader";
+  Disks after = before;
+  std::replace(after.begin(), after.end(), to, before.front());
+  after.front() = to;
+  return check_target(map, group, before, after);
+}
+
 std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
                                   const std::function<bool(DiskId)>& stays) {
   const AllocationGroup& group = map.groups.at(set.id.group);
@@ -137,7 +164,8 @@ std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
   return target;
 }
 
-PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_weight) {
+PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_weight,
+                            DiskId columns_to) {
   const AllocationGroup& group = map.groups.at(id);
   const Template& row = map.templates.at(group.template_name);
   PlacementRequest request;
@@ -161,7 +189,7 @@ PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_wei
   }
   request.keep_shares = !by_weight && is_balanced(map, request);
   const Coding* const coding = coding_of(map, id);
-  return coding == nullptr ? place(request) : place_coded(map, *coding, request);
+  return coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
 }
 
 }  // namespace sp::map

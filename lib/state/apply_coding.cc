@@ -3,9 +3,11 @@
 
 #include "base/planted.h"
 #include "map/band_rules.h"
+#include "map/group_placement.h"
 #include "map/set_rules.h"
 #include "state/apply.h"
 #include "state/coding.h"
+#include "state/place.h"
 
 namespace sp::state {
 
@@ -45,10 +47,14 @@ void hand_over(Draft& draft, const Band& band, uint32_t position) {
   draft.edit<DiskSet>(set.id) = std::move(next);
 }
 
-bool has_moves(const Map& map, GroupId group) {
+// `to`: of columns that come to this disk; 0: of any.
+bool has_moves(const Map& map, GroupId group, DiskId to = 0) {
   for (auto at = map.bands.lower_bound({group, 0});
        at != map.bands.end() && at->first.group == group; ++at)
-    if (at->second.columns != at->second.wanted) return true;
+    for (size_t position = 0; position < at->second.wanted.size(); ++position) {
+      const DiskId wanted = at->second.wanted[position];
+      if (wanted != at->second.columns[position] && (to == 0 || wanted == to)) return true;
+    }
   return false;
 }
 
@@ -198,7 +204,34 @@ Status apply_one(Draft& draft, const ColumnFilled& command) {
   hand_over(draft, *band, position);
   revise(draft, command.band).columns[position] = command.disk;
   // Columns that have left a fault set make room there for others.
-  if (!has_moves(draft.map(), command.band.group)) place_group(draft, command.band.group);
+  const GroupId group = command.band.group;
+  if (draft.map().cluster.feature_level < level_of_balanced_columns) {
+    if (!has_moves(draft.map(), group)) place_group(draft, group);
+  } else if (!has_moves(draft.map(), group, command.disk)) {
+    // No other disk gets more, or what a plan has taken from a full one would go back.
+    place_with(draft, group, 0, false, command.disk);
+  }
+  return {};
+}
+
+// Its set gets the new leader when the column is filled.
+Status retarget_column(Draft& draft, const SetTarget& wanted) {
+  const Coding* const coding = draft.find<Coding>(wanted.set.group);
+  if (coding == nullptr || coding->ending != 0)
+    return Error(Code::stale, "a column of the plan is of a template that is not coded");
+  const Column column = column_stored_as(wanted.set, coding->data);
+  const Band* const band = draft.find<Band>(column.band);
+  const std::string who =
+      "column " + std::to_string(column.position) + " of " + band_text(column.band);
+  if (band == nullptr) return Error(Code::not_found, who + " does not exist");
+  if (wanted.after.size() != 1) return Error(Code::invalid, who + " goes to one disk");
+  if (wanted.before != std::vector{band->wanted[column.position]})
+    return Error(Code::stale, who + " has another disk by now; make another plan");
+  const DiskId to = wanted.after.front();
+  if (const std::string why = check_column_target(draft.map(), *band, column.position, to);
+      !why.empty())
+    return Error(Code::refused, who + ": " + why);
+  revise(draft, column.band).wanted[column.position] = to;
   return {};
 }
 

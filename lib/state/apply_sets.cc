@@ -117,9 +117,9 @@ std::set<std::string> placement_groups_of(const Template& row) {
 
 void place_group(Draft& draft, GroupId id) { place_with(draft, id, 0); }
 
-void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight) {
+void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight, DiskId columns_to) {
   const AllocationGroup group = *draft.find<AllocationGroup>(id);
-  const PlacementResult result = map::place_group(draft.map(), id, back, by_weight);
+  const PlacementResult result = map::place_group(draft.map(), id, back, by_weight, columns_to);
   want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
   for (uint32_t index = 0; index < group.set_count; ++index) {
@@ -241,6 +241,10 @@ Status apply_one(Draft& draft, const SetEvict& command) {
 Status apply_one(Draft& draft, const RetargetSets& command) {
   const DiskUp up = up_in(draft);
   for (const SetTarget& wanted : command.sets) {
+    if (is_column(wanted.set) && draft.map().cluster.feature_level >= level_of_balanced_columns) {
+      if (Status status = retarget_column(draft, wanted); !status.ok()) return status;
+      continue;
+    }
     SP_TRY(const DiskSet* set, find_set(draft, wanted.set));
     if (set->target != wanted.before) return stale(*set);
     const AllocationGroup& group = *draft.find<AllocationGroup>(wanted.set.group);

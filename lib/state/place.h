@@ -19,8 +19,12 @@ void forget_idle_servers(Draft& draft);
 std::set<GroupId> groups_placed_in(const Draft& draft,
                                    const std::set<std::string>& placement_groups);
 
+// One entry of RetargetSets that names a column (map/group_placement.h).
+Status retarget_column(Draft& draft, const map::SetTarget& wanted);
+
 // place_group and place_groups_of; the rest as of map::place_group.
-void place_with(Draft& draft, GroupId group, DiskId back, bool by_weight = false);
+void place_with(Draft& draft, GroupId group, DiskId back, bool by_weight = false,
+                DiskId columns_to = 0);
 void place_groups_with(Draft& draft, const std::set<std::string>& placement_groups, DiskId back,
                        bool by_weight = false);
 

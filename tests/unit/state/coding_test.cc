@@ -449,6 +449,35 @@ TEST_CASE("coding: balancing leaves leaders with their columns") {
                   "its leader stays with its column");
 }
 
+TEST_CASE("coding: balancing moves columns from a full disk, and they do not come back") {
+  Banded cluster(6, 1, 32);
+  cluster.done(SetCoding{coded, 2});
+  cluster.settle();
+  BalanceRequest request;
+  for (const auto& [id, row] : cluster.map().disks)
+    request.disks[id] = {id == 10 ? 850u : 100u, 1000};
+  request.columns[coded] = 40;
+  CHECK(plan_balance(cluster.map(), request).sets.empty());
+  cluster.done(RaiseFeatureLevel{level_of_balanced_columns});
+  const size_t before = columns_on(cluster.map(), 10).size();
+  const BalancePlan plan = plan_balance(cluster.map(), request);
+  REQUIRE_GE(plan.sets.size(), before - 2);
+  CHECK_EQ(plan.disks.at(10).after, 850 - 40 * plan.sets.size());
+  SetTarget crowded = plan.sets.front();
+  const Column column = column_stored_as(crowded.set, 2);
+  crowded.after = {cluster.map().bands.at(column.band).columns[(column.position + 1) % 4]};
+  cluster.refused(RetargetSets{{crowded}}, "in one fault set");
+  cluster.done(RetargetSets{plan.sets});
+  cluster.refused(RetargetSets{plan.sets}, "make another plan", Code::stale);
+  CHECK_GE(cluster.settle(), plan.sets.size());
+  CHECK_EQ(columns_on(cluster.map(), 10).size(), before - plan.sets.size());
+  CHECK(cluster.hindrance().empty());
+  // A disk that is added gets its share all the same.
+  cluster.add_node(7, 1);
+  cluster.settle();
+  CHECK_GE(columns_on(cluster.map(), 70).size(), 16 * 4 / 7 - 1);
+}
+
 TEST_CASE("coding: after any commands each band is whole again, where the disks allow it") {
   const char* const asked = std::getenv("SP_BAND_WALKS");
   const uint64_t walks = asked != nullptr ? std::strtoull(asked, nullptr, 10) : 40;
