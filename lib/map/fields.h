@@ -1,6 +1,6 @@
 // The fields of every row type and command part, as one list each: the codec, the content hash and
-// the SQLite columns are made from it. A field list is part of the format: fields are only
-// appended, together with a new feature level.
+// the SQLite columns are made from it. A field list is part of the format. The codec is positional
+// and has no versions, so a released list cannot change: a new attribute needs a table of its own.
 //
 // A visitor is called as v("column", field) for each field and v.hex("column", field) for random
 // 64-bit numbers, which people read in hexadecimal.
