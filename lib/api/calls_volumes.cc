@@ -76,10 +76,10 @@ std::string_view volume_status(const SetStates::Summary& summary) {
 }
 
 // The disks that are being emptied, with the sets that they still have a copy of.
-using Draining = std::map<DiskId, std::vector<SetId>>;
+using DrainedSets = std::map<DiskId, std::vector<SetId>>;
 
-Draining draining_sets(const map::Map& map) {
-  Draining draining;
+DrainedSets draining_sets(const map::Map& map) {
+  DrainedSets draining;
   for (const auto& [id, set] : map.sets) {
     for (const DiskId disk : set.acting) {
       const auto care = map.disk_care.find(disk);
@@ -91,7 +91,7 @@ Draining draining_sets(const map::Map& map) {
 }
 
 std::vector<DiskId> draining_under(const map::Map& map, const map::Volume& volume,
-                                   const Draining& draining) {
+                                   const DrainedSets& draining) {
   const auto has_objects = [&](SetId set) {
     return set.group == volume.group &&
            objects_on(map, volume, map.groups.at(set.group).set_count, set.index) > 0;
@@ -106,7 +106,7 @@ std::vector<DiskId> draining_under(const map::Map& map, const map::Volume& volum
 void reply_status(const ContextPtr& context, const Usage* usage) {
   const map::Map& map = context->map();
   const SetStates states(map);
-  const Draining draining = draining_sets(map);
+  const DrainedSets draining = draining_sets(map);
   const Parents parents(map);
   std::optional<Holdings> holdings;
   if (usage != nullptr) holdings.emplace(map, *usage);
