@@ -26,8 +26,9 @@ const Row* last_protected_snapshot(const Estate& estate, const Row& volume) {
 
 // [template:*] says nothing of a volume that has only fallen out of its own section.
 bool is_unprotected_on_purpose(const Config& config, const Row& volume, const Row& snapshot) {
-  return volume.tags.contains(tag::policy) || (config.templates.contains(volume.template_name) &&
-                                               snapshot.template_name == volume.template_name);
+  return volume.tags.contains(tag::policy) ||
+         (config.templates.contains(volume.template_name) &&
+          snapshot.template_name == volume.template_name && !snapshot.tags.contains(tag::by_tag));
 }
 
 bool sends_to(const Policy* policy, const std::string& site) {

@@ -75,6 +75,7 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
            pair.first == tag::born || pair.first == tag::limits;
   });
   if (!entity.policy.empty()) tags[tag::policy] = entity.policy;
+  if (volume.tags.contains(tag::policy)) tags[tag::by_tag] = "1";
   tags[tag::entity] = entity_tag(entity.name);
   tags[tag::slot] = slot;
   tags[tag::time] = std::to_string(std::max<int64_t>(now_s, 0));

@@ -18,6 +18,9 @@ namespace tag {
 constexpr char reverting[] = "sp-revert";  // the slot of the point that they go back to
 constexpr char moving[] = "sp-dr";         // the plan by which they come or go
 }  // namespace tag
+namespace tag {
+constexpr char by_tag[] = "sp-by-tag";  // of a snapshot: its policy came from a tag of its volume
+}  // namespace tag
 
 struct Entity {
   std::string name;

@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "base/planted.h"
-#include "base/units.h"
 #include "care/sections.h"
 #include "care/times.h"
 
@@ -55,15 +54,6 @@ Error several_points(const std::string& what, std::vector<const Point*> points) 
   return {Code::invalid, text};
 }
 
-// A later term of a plan wins over any clock: the site that lost the plan may go on taking points.
-std::pair<uint64_t, int64_t> recency_of(const Point& point) {
-  uint64_t term = 0;
-  for (const Row& snapshot : point.snapshots)
-    if (const auto number = parse_number(snapshot.tag(tag::term), INT64_MAX); number.ok())
-      term = std::max(term, *number);
-  return {term, point.time_s};
-}
-
 // Within a series the order is that of serials, so only its first point competes by time.
 const Point* latest_among(const std::vector<const Point*>& points) {
   std::set<std::tuple<std::string, std::string, bool>> seen;
@@ -73,7 +63,7 @@ const Point* latest_among(const std::vector<const Point*>& points) {
         !seen.emplace(point->entity, point->site, point->has_tag(tag::fetched)).second)
       continue;
     if (latest != nullptr && SP_PLANTED_BUG(care_latest_prefers_own)) break;
-    if (latest == nullptr || recency_of(*point) > recency_of(*latest)) latest = point;
+    if (latest == nullptr || point->time_s > latest->time_s) latest = point;
   }
   return latest;
 }
@@ -129,7 +119,14 @@ class PointSearch {
     std::erase_if(points, [this](const Point* point) { return point->entity != entity_; });
     if (const Point* const own = latest_among(points)) found = own;
     if (found == nullptr) return none();
-    return found;
+    std::erase_if(points, [](const Point* point) { return !point->site.empty(); });
+    const Point* const taken_here = latest_among(points);
+    if (taken_here == nullptr || taken_here == found || follows_a_move(*found, *taken_here))
+      return found;
+    return several_points(fmt::format("site {} has sent a newer point of {}, though no plan has "
+                                      "moved it there: name one of",
+                                      found->site, shown_),
+                          {taken_here, found});
   }
 
   Result<const Point*> named() const {
@@ -156,6 +153,13 @@ class PointSearch {
   }
 
  private:
+  // Any sender can claim that its point is of a machine of this cluster.
+  bool follows_a_move(const Point& received, const Point& own) const {
+    if (alive_ == nullptr) return own.has_tag(tag::retired);
+    return std::ranges::all_of(alive_->volumes,
+                               [&](const Row& volume) { return volume.serial > received.serial; });
+  }
+
   void gather() {
     points_ = alive_ != nullptr && former_.empty() ? history_of(estate_, *alive_)
                                                    : all_points(estate_, entity_);

@@ -47,11 +47,14 @@ const Series* successor_of(const Estate& estate, const Series& series) {
   if (!counts(last) ||
       (last.site.empty() && !last.earlier && estate.entities.contains(last.entity)))
     return nullptr;
+  // A sender that has not said so would send the last point again and again.
+  if (!last.site.empty() && !last.has_tag(tag::ended)) return nullptr;
   const VolumeSet volumes = volumes_of(last);
   const Series* found = nullptr;
   for (const Series* const other : estate.series_with(mark_of_snapshot(last.snapshots[0]))) {
     const Point& newest = other->front();
     if (newest.site == last.site && newest.entity != last.entity &&
+        (last.site.empty() || newest.time_s > last.time_s) &&
         newest.serial > (found == nullptr ? last : found->front()).serial &&
         volumes_of(newest).covers(volumes))
       found = other;

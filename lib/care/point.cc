@@ -1,7 +1,9 @@
 #include "care/point.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
+#include <utility>
 
 #include "base/planted.h"
 #include "base/units.h"
@@ -212,21 +214,43 @@ std::vector<VolumeGroup> groups_by_volumes(const std::vector<const Point*>& poin
                                            const VolumeSet* seed) {
   std::vector<VolumeGroup> groups;
   if (seed != nullptr) groups.push_back({*seed});
+  std::vector<size_t> joined(groups.size());  // the group that each has become part of, or itself
+  const auto group_at = [&joined](size_t at) {
+    while (joined[at] != at) at = joined[at];
+    return at;
+  };
+  std::map<std::string_view, std::set<size_t>> by_key;
   for (size_t index = 0; index < points.size(); ++index) {
     const VolumeSet volumes = volumes_of(*points[index]);
-    const auto meets = [&](const VolumeGroup& group) { return group.volumes.overlaps(volumes); };
-    auto first = std::find_if(groups.begin(), groups.end(), meets);
-    if (first == groups.end()) first = groups.emplace(groups.end());
-    for (auto other = first + 1; (other = std::find_if(other, groups.end(), meets)) != groups.end();
-         other = groups.erase(other)) {
-      first->volumes.add(other->volumes);
-      first->indexes.insert(first->indexes.end(), other->indexes.begin(), other->indexes.end());
-      std::sort(first->indexes.begin(), first->indexes.end());
+    std::set<size_t> met;
+    if (seed != nullptr && seed->overlaps(volumes)) met.insert(0);
+    for (const Row& snapshot : points[index]->snapshots)
+      for (const size_t at : by_key[snapshot.tag(tag::volume)])
+        if (groups[group_at(at)].volumes.overlaps(volumes)) met.insert(group_at(at));
+    if (met.empty()) {
+      met.insert(joined.emplace_back(groups.size()));
+      groups.emplace_back();
     }
-    first->volumes.add(volumes);
-    first->indexes.push_back(index);
+    const size_t first = *met.begin();
+    VolumeGroup& group = groups[first];
+    for (const size_t other : met) {
+      if (other == first) continue;
+      const VolumeGroup taken = std::exchange(groups[other], {});
+      group.volumes.add(taken.volumes);
+      group.indexes.insert(group.indexes.end(), taken.indexes.begin(), taken.indexes.end());
+      joined[other] = first;
+    }
+    group.volumes.add(volumes);
+    group.indexes.push_back(index);
+    for (const Row& snapshot : points[index]->snapshots)
+      by_key[snapshot.tag(tag::volume)].insert(first);
   }
-  return groups;
+  std::vector<VolumeGroup> left;
+  for (size_t at = 0; at < groups.size(); ++at) {
+    std::sort(groups[at].indexes.begin(), groups[at].indexes.end());
+    if (joined[at] == at) left.push_back(std::move(groups[at]));
+  }
+  return left;
 }
 
 Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {

@@ -34,7 +34,7 @@ Members pinned_points(Site& site, const care::Estate& estate) {
 
 bool is_of_term(const care::Row& volume, const Ledger& ledger) {
   return volume.tag(sites::dr_tag::plan) == ledger.plan.name &&
-         volume.tag(sites::dr_tag::term) == std::to_string(ledger.term.number);
+         volume.tag(care::tag::term) == std::to_string(ledger.term.number);
 }
 
 // Pins the points, and writes the term that makes them this site's.
@@ -60,7 +60,7 @@ Status make_volumes(Site& site, const care::Estate& estate, const Member& member
     care::Tags tags = care::volume_tags_of(snapshot);
     tags.erase(final_tag);
     tags[sites::dr_tag::plan] = tags[care::tag::moving] = ledger.plan.name;
-    tags[sites::dr_tag::term] = std::to_string(ledger.term.number);
+    tags[care::tag::term] = std::to_string(ledger.term.number);
     SP_CHECK(
         site.cluster().change(keeper::clone_snapshot(snapshot, name_here(ledger, snapshot), tags)));
   }

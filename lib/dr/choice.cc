@@ -18,7 +18,7 @@ namespace {
 uint64_t term_of(const care::Point& point, const std::string& plan) {
   uint64_t term = 0;
   for (const care::Row& row : point.snapshots)
-    if (const auto number = parse_number(row.tag(sites::dr_tag::term), INT64_MAX);
+    if (const auto number = parse_number(row.tag(care::tag::term), INT64_MAX);
         number.ok() && row.tag(sites::dr_tag::plan) == plan)
       term = std::max(term, *number);
   return term;
@@ -94,6 +94,10 @@ Choice choose(const care::Estate& estate, const Ledger& ledger, const std::strin
       choice.gone.push_back(entity);
       continue;
     }
+    // What runs under its name is another machine, of which nothing has arrived yet.
+    if (running && running->contains(entity) && !with_gone && !point->site.empty() &&
+        point->has_tag(care::tag::gone))
+      continue;
     missing.erase(entity);
     for (const std::string& selector : selectors_of(ledger.plan, entity, point->snapshots))
       missing.erase(selector);

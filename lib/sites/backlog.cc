@@ -23,7 +23,8 @@ class Planner {
       // What the site has deleted since it was told that the machine is gone does not go again.
       const care::Policy* const policy = policy_for(in_.config, series, in_.site);
       const size_t before = backlog_.shipments.size();
-      if (policy != nullptr && !was_told_gone(series)) plan_series(series, *policy);
+      if (policy != nullptr && !was_told_gone(series))
+        plan_series(series, *policy, !is_overtaken(estate, series));
       if (backlog_.shipments.size() == before &&
           care::expected_by(estate, series, in_.site) == nullptr)
         plan_ending(series);
@@ -102,7 +103,7 @@ class Planner {
     on_their_way_.insert(api::identity_of(map_, snapshot));
   }
 
-  void plan_series(const care::Series& series, const care::Policy& policy) {
+  void plan_series(const care::Series& series, const care::Policy& policy, bool may_go) {
     const care::Point *common = nullptr, *next = nullptr;
     for (const care::Point& point : series) {
       if (!point.whole()) continue;
@@ -123,7 +124,7 @@ class Planner {
     if (common != nullptr && (next == nullptr || !SP_PLANTED_BUG(sites_lets_go_of_base_early)))
       for (const care::Row& row : common->snapshots)
         if (has_future(volume_of(row))) keep(volume_of(row));
-    if (next == nullptr) return;
+    if (next == nullptr || !may_go) return;
     Shipment shipment{.entity = next->entity,
                       .point = *next,
                       .label = next->slot,
@@ -131,6 +132,17 @@ class Planner {
                       .objective_s = policy.objective_s};
     for (const care::Row& row : next->snapshots) add_parcel(shipment, volume_of(row));
     backlog_.shipments.push_back(std::move(shipment));
+  }
+
+  // Its volumes have newer points under another name. The site thins the old ones out by those.
+  static bool is_overtaken(const care::Estate& estate, const care::Series& series) {
+    const care::Point& last = series[0];
+    if (!last.earlier && estate.entities.contains(last.entity)) return false;
+    return std::ranges::any_of(estate.series_with(care::mark_of_snapshot(last.snapshots[0])),
+                               [&](const care::Series* other) {
+                                 return other->front().serial > last.serial &&
+                                        volumes_of(other->front()).covers(volumes_of(last));
+                               });
   }
 
   bool was_told_gone(const care::Series& series) const {

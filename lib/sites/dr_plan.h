@@ -14,7 +14,7 @@ namespace sp::sites {
 
 // Of volumes that a plan has brought up, and so of their points.
 namespace dr_tag {
-constexpr char plan[] = "vc-plan", term[] = "vc-term";
+constexpr char plan[] = "vc-plan";  // beside care::tag::term
 }  // namespace dr_tag
 
 struct DrPlan {

@@ -57,26 +57,27 @@ void Quota::after_count(std::function<void(const Status&)> then) {
   if (waiting_.size() == 1) count_bytes();
 }
 
-void Quota::take_bytes(const std::shared_ptr<const replicate::Head>& head,
+void Quota::take_bytes(const std::shared_ptr<const Stream>& stream,
                        const std::string& template_name, uint64_t bytes, Done done) {
-  after_count([this, head, template_name, bytes, done = std::move(done)](const Status& counted) {
+  after_count([this, stream, template_name, bytes, done = std::move(done)](const Status& counted) {
     const Status booked = counted.ok() ? book(template_name, bytes) : counted;
     const map::Volume* const refused =
-        counted.ok() && !booked.ok() ? refused_to_drop(*head) : nullptr;
+        counted.ok() && !booked.ok() ? refused_to_drop(*stream) : nullptr;
     if (refused == nullptr) return done(booked);
-    home_.remove_volume(refused->id, life_.guard([this, head, template_name, bytes, done,
+    home_.remove_volume(refused->id, life_.guard([this, stream, template_name, bytes, done,
                                                   booked = Status(booked.error()),
                                                   id = refused->id](const Status&) {
       if (home_.row(id) != nullptr) return done(booked);
       counted_at_.reset();
-      take_bytes(head, template_name, bytes, done);
+      take_bytes(stream, template_name, bytes, done);
     }));
   });
 }
 
 // The one that has come furthest. A whole copy takes the place only of one that has brought more
 // than its own size, or two that cannot fit would take turns for ever.
-const map::Volume* Quota::refused_to_drop(const replicate::Head& head) {
+const map::Volume* Quota::refused_to_drop(const Stream& stream) {
+  const replicate::Head& head = stream.head;
   if (SP_PLANTED_BUG(sites_keeps_refused_stream)) return nullptr;
   const map::Volume* found = nullptr;
   uint64_t furthest = head.base.empty() ? head.size_bytes : 1;
@@ -86,15 +87,17 @@ const map::Volume* Quota::refused_to_drop(const replicate::Head& head) {
         home_.row(id) == nullptr || home_.holds(id))
       continue;
     const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
-    if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest) continue;
+    if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest ||
+        stream.companions.contains(token->snapshot))
+      continue;
     found = &row;
     furthest = token->offset;
   }
   return found;
 }
 
-void Quota::note_refusal(const replicate::Head& head, Done done) {
-  const map::Volume* const landing = home_.landing(head.snapshot, site_.name);
+void Quota::note_refusal(const std::string& identity, Done done) {
+  const map::Volume* const landing = home_.landing(identity, site_.name);
   if (landing == nullptr || landing->tags.contains(no_room_tag))
     return home_.until(
         "", [] { return true; }, std::move(done));

@@ -6,6 +6,7 @@
 //
 // It counts what is there now and then, and adds what arrives in between. Thread rule: one reactor.
 #pragma once
+#include <set>
 #include <vector>
 
 #include "replicate/stream_format.h"
@@ -19,17 +20,21 @@ class Quota {
   Quota(Home& home, const api::Site& site) : home_(home), site_(site) {}
   // For one more volume that becomes a snapshot. Code::no_space.
   Status take_row(const replicate::Head& head);
+  struct Stream {
+    replicate::Head head;
+    std::set<std::string> companions;  // of its point, by identity: they have arrived, and stay
+  };
   // Code::no_space. `done` may run inside the call.
-  void take_bytes(const std::shared_ptr<const replicate::Head>& head,
-                  const std::string& template_name, uint64_t bytes, Done done);
-  void note_refusal(const replicate::Head& head, Done done);
+  void take_bytes(const std::shared_ptr<const Stream>& stream, const std::string& template_name,
+                  uint64_t bytes, Done done);
+  void note_refusal(const std::string& identity, Done done);
 
  private:
   void count_rows();
   void count_bytes();
   void counted(const Status& status);
   void after_count(std::function<void(const Status&)> then);
-  const map::Volume* refused_to_drop(const replicate::Head& head);
+  const map::Volume* refused_to_drop(const Stream& stream);
   Status book(const std::string& template_name, uint64_t bytes);
 
   Home& home_;

@@ -53,7 +53,7 @@ class Server {
   Status abandon(const Question& question);
   Status expire(const Question& question);
   Status ended(const Question& question);
-  void mark_refused(const replicate::Head& refused, const Done& done);
+  void mark_refused(const Quota::Stream& refused, const Done& done);
   // server_lookup.cc
   Status list(const Question& question);
   Status kin(const Question& question);

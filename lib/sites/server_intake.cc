@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "api/premises.h"
 #include "base/planted.h"
@@ -23,6 +22,11 @@ bool is_of_point(const Pairs& tags) {
 std::string value_in(const Pairs& tags, const char* key) {
   const auto at = tags.find(key);
   return at == tags.end() ? "" : at->second;
+}
+
+bool are_of_one_point(const Pairs& a, const Pairs& b) {
+  return is_of_point(a) && value_in(a, care::tag::entity) == value_in(b, care::tag::entity) &&
+         value_in(a, care::tag::slot) == value_in(b, care::tag::slot);
 }
 
 }  // namespace
@@ -72,9 +76,11 @@ Status Server::receive(const Question& question) {
   auto source = link_.source(question.number);
   SP_CHECK(check_slot());
   Intake intake{.site = site_.name, .template_name = site_.template_name};
-  const auto taken = std::make_shared<replicate::Head>();
+  const auto taken = std::make_shared<Quota::Stream>();
   intake.admit = [this, taken](const replicate::Head& head, bool is_new) {
-    *taken = head;
+    taken->head = head;
+    for (const auto& [identity, other] : whole_)
+      if (are_of_one_point(head.tags, other.head.tags)) taken->companions.insert(identity);
     return admit(head, is_new);
   };
   intake.pay = [this, taken](const std::string& template_name, uint64_t bytes, Done done) {
@@ -94,19 +100,12 @@ Status Server::receive(const Question& question) {
 }
 
 // What has arrived of its point stays, to go on when there is room. But it gives way to others.
-void Server::mark_refused(const replicate::Head& refused, const Done& done) {
-  std::vector<const replicate::Head*> streams = {&refused};
-  const auto is_of_its_point = [&](const Landed& other) {
-    return std::ranges::all_of(
-        std::array{care::tag::entity, care::tag::slot}, [&](const char* key) {
-          return value_in(other.head.tags, key) == value_in(refused.tags, key);
-        });
-  };
-  for (const auto& [identity, other] : whole_)
-    if (is_of_point(other.head.tags) && is_of_its_point(other)) streams.push_back(&other.head);
-  const auto left = std::make_shared<size_t>(streams.size());
-  for (const replicate::Head* const stream : streams)
-    quota_.note_refusal(*stream, [left, done](const Status&) {
+void Server::mark_refused(const Quota::Stream& refused, const Done& done) {
+  std::set<std::string> identities = refused.companions;
+  identities.insert(refused.head.snapshot);
+  const auto left = std::make_shared<size_t>(identities.size());
+  for (const std::string& identity : identities)
+    quota_.note_refusal(identity, [left, done](const Status&) {
       if (--*left == 0) done({});
     });
 }

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "care/point.h"
+#include "care/estate.h"
 #include "stats/parts.h"
 
 namespace sp::stats {
@@ -80,7 +80,8 @@ bool is_tag_of_points(std::string_view key) {
   constexpr std::string_view tags[] = {
       care::tag::entity, care::tag::slot, care::tag::time,   care::tag::of,   care::tag::volume,
       care::tag::name,   care::tag::gone, care::tag::origin, care::tag::born, care::tag::limits};
-  return std::ranges::count(tags, key) > 0 || key.starts_with(care::tag::base);
+  return std::ranges::count(tags, key) > 0 || key.starts_with(care::tag::base) ||
+         key == care::tag::by_tag;
 }
 
 void add_space(Samples& out, const Labels& labels, const api::Value& volume) {

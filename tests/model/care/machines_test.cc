@@ -144,6 +144,23 @@ TEST_CASE("only what a newer point has replaced in full is deleted past the tras
   CHECK_FALSE(goes_for_good(epoch + 3 * hour));
 }
 
+TEST_CASE("a sender cannot pass its point off as the latest of a machine that runs here") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {{"cvm", "far"}});
+  shelf.run(epoch);
+  receive_of(shelf, "far", "v", 0, epoch + day)[tag::volume] = shelf.volumes[0].global_id;
+  CHECK(found_by(shelf, "v", "latest").find("no plan has moved it") != std::string::npos);
+}
+
+TEST_CASE("a receiver thins out the old name of a volume only when the sender has ended it") {
+  Shelf shelf(gold_for_all);
+  receive_of(shelf, "far", "v", epoch - day, epoch)[tag::entity] = "cvm:old";
+  for (int64_t n = 1; n <= 3; ++n) receive_of(shelf, "far", "v", epoch - day, epoch + n);
+  CHECK(shelf.run(epoch + day) == 0);
+  shelf.snapshots[0].tags[tag::ended] = "1";
+  CHECK(shelf.run(epoch + day) == 1);
+}
+
 TEST_CASE("a name that two senders use is asked about, and a site or an id chooses") {
   Shelf shelf(gold_for_all);
   for (const char* site : {"oslo", "rome"})
@@ -180,6 +197,11 @@ TEST_CASE("a volume that loses its policy has a finding, until somebody says tha
   CHECK(lapses_of(shelf.estate()).size() == 1);
   shelf.configure("[template:t]\npolicy = no\n");
   CHECK(lapses_of(shelf.estate()).empty());
+  shelf.configure(policy + "[template:t]\npolicy = no\n");
+  shelf.volumes[0].tags[tag::policy] = "p";
+  shelf.run(epoch + day);
+  shelf.volumes[0].tags.clear();
+  CHECK(lapses_of(shelf.estate()).size() == 1);
 }
 
 TEST_CASE("a machine that wants no more points is not late at its site") {
