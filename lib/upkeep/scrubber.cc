@@ -1,6 +1,7 @@
 #include "upkeep/scrubber.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/planted.h"
@@ -28,7 +29,7 @@ constexpr int64_t rest_beside_others = 19, rest_alone = 1;
 // What the server itself reads and writes of an idle disk now and then.
 constexpr uint64_t upkeep_max = 2;
 constexpr io::Duration rest_max = seconds(10);
-constexpr size_t left_max = 1024, changed_looked_max = 256;
+constexpr size_t left_max = 1024, changed_looked_max = 64;
 constexpr io::Duration changed_pause = std::chrono::milliseconds(500);
 constexpr io::Duration again_first = seconds(10), again_last = std::chrono::hours(1);
 constexpr io::Duration measured_least = seconds(10);
@@ -257,7 +258,7 @@ void Scrubber::leave(const Piece& piece, bool lost) {
   if (left_.size() >= left_max && !left_.contains(place)) return;
   SP_PROBE(serve_scrub_leaves_damage);
   if (left_.empty()) again_at_ = context_.now() + again_pause_;
-  left_[place] = {piece, lost, {}};
+  left_[place] = {piece, lost, disk_.store->changed(piece.object)};
 }
 
 void Scrubber::found_lost(SetId set, ObjectId object, uint16_t block) {
@@ -298,23 +299,29 @@ bool Scrubber::look_again() {
   return true;
 }
 
-// A damaged block that was written anew, discarded or dropped is no finding. Only this disk is
-// read.
+// A damaged block that was written anew, discarded or dropped is no finding. The block itself is
+// not read: a drive may take seconds over a bad sector.
 void Scrubber::look_at_changed() {
   if (left_.empty() || context_.now() < changed_next_ || disk_.store->failure()) return;
   changed_next_ = context_.now() + changed_pause;
-  size_t looked = 0;
-  for (auto& [place, left] : left_) {
-    const Version changed = disk_.store->changed(place.first);
-    if (!left.lost || (changed == left.changed && !changed.is_zero())) continue;
-    if (looked++ == changed_looked_max) return;
-    left.changed = changed;
-    const Buffer data = Buffer::allocate(limits::block_bytes);
-    disk_.store->read(place.first, place.second, 1, data.mutable_bytes(),
-                      [this, alive = alive_, data,
-                       at = place](const Result<std::vector<store::BlockRead>>& read) {
-                        if (*alive && read.ok()) left_.erase(at);
-                      });
+  std::set<ObjectId> objects;
+  for (const auto& [place, left] : left_)
+    if (left.lost && objects.size() < changed_looked_max &&
+        disk_.store->changed(place.first) != left.changed)
+      objects.insert(place.first);
+  for (const ObjectId object : objects) {
+    disk_.store->object_state(object, [this, alive = alive_,
+                                       object](const Result<store::ObjectState>& state) {
+      if (!*alive || !state.ok()) return;
+      auto at = left_.lower_bound({object, 0});
+      while (at != left_.end() && at->first.first == object) {
+        const auto block =
+            std::ranges::find(state->blocks, at->first.second, &store::BlockState::block);
+        const bool is_over = block == state->blocks.end() || block->version > at->second.changed;
+        at->second.changed = state->changed;
+        at = at->second.lost && is_over ? left_.erase(at) : std::next(at);
+      }
+    });
   }
 }
 

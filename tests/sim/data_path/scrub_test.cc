@@ -127,6 +127,23 @@ TEST_CASE("a scrub that is asked for begins at once, and is over soon") {
   CHECK_EQ(repaired(rig), 1);
 }
 
+TEST_CASE("a block that no copy could mend is named no longer once it is written") {
+  ClusterOptions options = quiet();
+  options.serve.scrub_period = {};
+  Rig rig(options);
+  for (uint64_t block = 1; block <= 2; ++block) REQUIRE(rig.write(block, 10 + block).ok());
+  rig.world.run_for(seconds(1));
+  for (const size_t server : {0, 1, 2}) rig.corrupt(server, 2);
+  REQUIRE_FALSE(rig.read(2).ok());
+  const auto named = [&] { return rig.servers[0].server->make_report().news.lost.size(); };
+  REQUIRE(rig.write(1, 21).ok());
+  rig.world.run_for(seconds(1));
+  CHECK_EQ(named(), 1);
+  REQUIRE(rig.write(2, 22).ok());
+  rig.world.run_for(seconds(1));
+  CHECK_EQ(named(), 0);
+}
+
 TEST_CASE("what no copy can mend is counted, named, and mended once a copy is back") {
   Rig rig(scrubbing());
   for (uint64_t block = 1; block <= 3; ++block) REQUIRE(rig.write(block, 10 + block).ok());

@@ -55,11 +55,22 @@ TEST_CASE("garbled: a write that changes in its caller's memory fails, and is no
 
 TEST_CASE("garbled: copies get writes again, in their order, and none is evicted") {
   Rig rig(quiet());
+  double probability = 0.15;
+  SUBCASE("among servers of this version") {}
+  SUBCASE("with copies of an older version") {
+    for (const size_t copy : {1, 2}) {
+      rig.servers[copy].versions.protocol_newest = 9;
+      rig.end_server(rig.servers[copy], Death::process);
+      rig.world.run_for(seconds(2));
+      rig.heal();
+    }
+    probability = 0.05;  // each costs a connection
+  }
   REQUIRE(rig.write(0, 1).ok());
   const uint32_t epoch = rig.control.map().sets.begin()->second.epoch;
   const uint64_t before = hits_of("serve_request_garbled");
   for (const size_t copy : {1, 2})
-    rig.world.net().set_garbling(rig.servers[0].ip, rig.servers[copy].ip, 0.15);
+    rig.world.net().set_garbling(rig.servers[0].ip, rig.servers[copy].ip, probability);
   constexpr uint64_t together = 8;
   for (uint64_t first = 0; first < 10 * together; first += together) {
     uint64_t open = together;
