@@ -610,7 +610,16 @@ void Sessions::ask_leases() {
     if (wants) asked.services[service] = {id, session.lease_sent_ns, session.lease_arrived};
     wire::NodeService& row = request.services.emplace_back(
         wire::NodeService{service, session.identity.start_id, wants, session.report});
-    bytes += encode(row.report).size();
+    // As it is sent: a report by itself is encoded without its news.
+    const auto size_of_row = [&row] {
+      return encode(wire::NodeLeaseRequest{.services = {row}}).size();
+    };
+    size_t size = size_of_row();
+    if (bytes + size > reports_bytes_max / 2 && !row.report.news.requests.oldest.empty()) {
+      row.report.news.requests.oldest.clear();  // their count stays
+      size = size_of_row();
+    }
+    bytes += size;
     if (bytes > reports_bytes_max)
       row.report = {.fenced_index = session.report.fenced_index,
                     .settled_index = session.report.settled_index,

@@ -68,6 +68,11 @@ void Links::received(Link& link, wire::Message message) {
 void Links::take_request(Link& link, wire::Message message) {
   if (!link.held.empty()) return hold(link, std::move(message));
   if (!wire::is_garbled(message)) return hand_on(link, std::move(message));
+  // An older server cannot say whose fault it is: the request goes on to be refused.
+  if (link.connection->protocol() < wire::protocol_of(wire::MessageType::send_again)) {
+    note_garbled(link.peer.link);
+    return hand_on(link, std::move(message));
+  }
   link.held_bytes = held_size(message);
   link.held.push_back(std::move(message));
   ask_again(link);
@@ -88,8 +93,7 @@ void Links::hold(Link& link, wire::Message message) {
 void Links::ask_again(Link& link) {
   SP_PROBE(serve_request_garbled);
   note_garbled(link.peer.link);
-  if (++link.tries > wire::garbled_tries_max ||
-      link.connection->protocol() < wire::protocol_of(wire::MessageType::send_again))
+  if (++link.tries > wire::garbled_tries_max)
     return drop(link.peer.link, Error(Code::transient, "blocks are garbled on their way"));
   link.connection->send(wire::ask_to_send_again(link.held.front()));
 }
@@ -117,7 +121,7 @@ void Links::note_garbled(uint64_t link) {
   const auto found = links_.find(link);
   if (found == links_.end() || host_.clock.now() < garbled_said_next_) return;
   garbled_said_next_ = host_.clock.now() + garbled_said_each;
-  host_.log.warning("bytes changed on their way and are sent again: check the network between",
+  host_.log.warning("bytes have changed on their way here: check the network",
                     {{"from", wire::service_text(found->second->peer.identity.service)},
                      {"messages_so_far", garbled_}});
 }

@@ -41,6 +41,15 @@ TEST_CASE("garbled: a client's writes and reads are sent again") {
 
 TEST_CASE("garbled: a write that changes in its caller's memory fails, and is not sent for ever") {
   Rig rig(quiet());
+  SUBCASE("by this version of the protocol") {}
+  SUBCASE("by an older one") {
+    for (ServerProcess& process : rig.servers) {
+      process.versions.protocol_newest = 9;
+      rig.end_server(process, Death::process);
+    }
+    rig.world.run_for(seconds(2));
+    rig.heal();
+  }
   const Buffer data = Buffer::zeroed(limits::block_bytes);
   data.data()[0] = std::byte{1};
   Status outcome;
@@ -55,22 +64,11 @@ TEST_CASE("garbled: a write that changes in its caller's memory fails, and is no
 
 TEST_CASE("garbled: copies get writes again, in their order, and none is evicted") {
   Rig rig(quiet());
-  double probability = 0.15;
-  SUBCASE("among servers of this version") {}
-  SUBCASE("with copies of an older version") {
-    for (const size_t copy : {1, 2}) {
-      rig.servers[copy].versions.protocol_newest = 9;
-      rig.end_server(rig.servers[copy], Death::process);
-      rig.world.run_for(seconds(2));
-      rig.heal();
-    }
-    probability = 0.05;  // each costs a connection
-  }
   REQUIRE(rig.write(0, 1).ok());
   const uint32_t epoch = rig.control.map().sets.begin()->second.epoch;
   const uint64_t before = hits_of("serve_request_garbled");
   for (const size_t copy : {1, 2})
-    rig.world.net().set_garbling(rig.servers[0].ip, rig.servers[copy].ip, probability);
+    rig.world.net().set_garbling(rig.servers[0].ip, rig.servers[copy].ip, 0.15);
   constexpr uint64_t together = 8;
   for (uint64_t first = 0; first < 10 * together; first += together) {
     uint64_t open = together;
