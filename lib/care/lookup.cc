@@ -173,6 +173,10 @@ class PointSearch {
           kept.insert(kept.end(), machine.points.begin(), machine.points.end());
       points_ = std::move(kept);
     }
+    // A copy in an archive is meant by its time, or when nothing else is left.
+    const auto is_copy = [](const Point* point) { return point->site == site_of_copies; };
+    if (!site_ && (word_ == "latest" || word_ == "all") && !std::ranges::all_of(points_, is_copy))
+      std::erase_if(points_, is_copy);
     if (site_) std::erase_if(points_, [this](const Point* point) { return point->site != *site_; });
   }
 

@@ -146,6 +146,11 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   const std::vector<Why> whys = judge(estate, series, now);
   if (std::find(whys.begin(), whys.end(), Why::none) == whys.end()) return;
   const bool outlived = has_outlived(estate, series, now);
+  // What is held beyond after-delete must not pass for the last point of its machine.
+  const auto stays =
+      std::find_if(whys.begin(), whys.end(), [](Why why) { return why != Why::none; });
+  if (outlived && stays != whys.end() && stays != whys.begin())
+    pruning.marks.push_back({&series[static_cast<size_t>(stays - whys.begin())].snapshots[0], "0"});
   const std::vector<Why> before = by_rules(estate, series, 1);
   // With each point that travels, a base is let go at one end and a delay ends at the other.
   const Policy* const policy = policy_for(estate, series, series[0]);

@@ -14,6 +14,7 @@ constexpr uint64_t landings_max = 2048;
 constexpr uint32_t rows_between_counts = 128;  // other sessions of the site bring some as well
 constexpr auto count_interval = std::chrono::seconds(20);
 constexpr uint64_t tag_bytes_of_row = 512;
+constexpr int64_t refused_kept_s = 3600;
 constexpr char no_room_tag[] = "sp-no-room";  // of a volume in which a stream arrives
 
 // Many tags take the room of several rows.
@@ -74,13 +75,13 @@ void Quota::take_bytes(const std::shared_ptr<const Stream>& stream,
   });
 }
 
-// The one that has come furthest. A whole copy takes the place only of one that has brought more
-// than its own size, or two that cannot fit would take turns for ever.
+// The one that has come furthest. Two whole copies that cannot fit would take turns without end. So
+// a whole copy takes the place only of one that has come further than its own size, or is old.
 const map::Volume* Quota::refused_to_drop(const Stream& stream) {
   const replicate::Head& head = stream.head;
   if (SP_PLANTED_BUG(sites_keeps_refused_stream)) return nullptr;
   const map::Volume* found = nullptr;
-  uint64_t furthest = head.base.empty() ? head.size_bytes : 1;
+  uint64_t furthest = 1;
   const std::string mark = no_room_tag;
   for (const auto& [id, row] : home_.map().volumes) {
     if (!row.tags.contains(mark) || api::tag_of(row, api::site_tag::from) != site_.name ||
@@ -89,6 +90,9 @@ const map::Volume* Quota::refused_to_drop(const Stream& stream) {
     const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
     if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest ||
         stream.companions.contains(token->snapshot))
+      continue;
+    if (head.base.empty() && token->offset < head.size_bytes &&
+        home_.now_s() - row.created_ms / 1000 < refused_kept_s)
       continue;
     found = &row;
     furthest = token->offset;

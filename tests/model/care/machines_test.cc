@@ -161,6 +161,18 @@ TEST_CASE("a receiver thins out the old name of a volume only when the sender ha
   CHECK(shelf.run(epoch + day) == 1);
 }
 
+TEST_CASE("a point that is held beyond after-delete is marked, and goes when it is released") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {});
+  run_hours(shelf, epoch, 3);
+  shelf.snapshots[0].tags[tag::hold] = "1";
+  shelf.volumes.clear();
+  CHECK(shelf.run(epoch + day) + shelf.run(epoch + 31 * day) == 2);
+  CHECK(shelf.snapshots.at(0).tag(tag::gone) == "0");
+  shelf.snapshots[0].tags.erase(tag::hold);
+  CHECK(shelf.run(epoch + 31 * day) == 1);
+}
+
 TEST_CASE("a name that two senders use is asked about, and a site or an id chooses") {
   Shelf shelf(gold_for_all);
   for (const char* site : {"oslo", "rome"})

@@ -1,7 +1,7 @@
 #include "model/year/model_cluster.h"
 
 #include <algorithm>
-#include <set>
+#include <bitset>
 
 #include "api/errors.h"
 #include "map/merges.h"
@@ -142,30 +142,49 @@ Content ModelCluster::content_of(VolumeId volume) const {
   return content;
 }
 
+Block ModelCluster::first_block_of(VolumeId volume) const {
+  for (VolumeId layer = map::layer_of(map(), volume); layer != 0;
+       layer = map::parent_of(map(), layer))
+    if (const auto at = layers_.find(layer); at != layers_.end() && at->second.contains(0))
+      return at->second.at(0);
+  return {};
+}
+
 void ModelCluster::write(VolumeId volume, uint32_t block, Block value) {
   layers_[map::layer_of(map(), volume)][block] = value;
 }
 
-std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> ModelCluster::readers() const {
-  std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> readers;
+std::map<VolumeId, std::vector<ModelCluster::Readers>> ModelCluster::readers() const {
+  std::map<VolumeId, std::vector<Readers>> readers;
+  for (const auto& [layer, content] : layers_) readers[layer].resize(content.size());
   for (const auto& [id, volume] : map().volumes) {
-    std::set<uint32_t> hidden;
-    for (const VolumeId layer : map::chain_of(map(), map::layer_of(map(), id)))
-      if (const auto at = layers_.find(layer); at != layers_.end())
-        for (const auto& [block, value] : at->second)
-          if (hidden.insert(block).second) readers[{layer, block}].push_back(id);
+    std::bitset<limits::blocks_per_object> hidden;
+    for (VolumeId layer = map::layer_of(map(), id); layer != 0;
+         layer = map::parent_of(map(), layer)) {
+      const auto content = layers_.find(layer);
+      if (content == layers_.end()) continue;
+      Readers* of_block = readers[layer].data();
+      for (const auto& [block, value] : content->second) {
+        if (!hidden[block]) *of_block = {of_block->count + 1, id};
+        hidden.set(block);
+        ++of_block;
+      }
+    }
   }
   return readers;
 }
 
 api::Usage ModelCluster::usage() const {
   api::Usage usage;
-  for (const auto& [place, volumes] : readers()) {
-    const Block& value = layers_.at(place.first).at(place.second);
-    if (value.stamp == 0) continue;
-    usage.held[place.first] += value.bytes;
-    usage.groups[map().volumes.at(volumes[0]).group] += value.bytes;
-    if (volumes.size() == 1) usage.alone[volumes[0]] += value.bytes;
+  for (const auto& [layer, of_blocks] : readers()) {
+    const Readers* read = of_blocks.data();
+    for (const auto& [block, value] : layers_.at(layer)) {
+      const Readers by = *read++;
+      if (value.stamp == 0 || by.count == 0) continue;
+      usage.held[layer] += value.bytes;
+      usage.groups[map().volumes.at(by.last).group] += value.bytes;
+      if (by.count == 1) usage.alone[by.last] += value.bytes;
+    }
   }
   for (const auto& [id, set] : map().sets)
     usage.sets[id] = usage.groups[id.group] / map().groups.at(id.group).set_count;
@@ -192,11 +211,12 @@ uint64_t ModelCluster::final_fill_percent() const {
 }
 
 void ModelCluster::sweep() {
-  const auto read = readers();
-  for (auto& pair : layers_)
-    std::erase_if(pair.second, [&](const auto& block) {
-      return !read.contains({pair.first, block.first});
-    });
+  for (const auto& [layer, of_blocks] : readers()) {
+    Content& content = layers_.at(layer);
+    auto block = content.begin();
+    for (const Readers& by : of_blocks)
+      block = by.count == 0 ? content.erase(block) : std::next(block);
+  }
   std::erase_if(layers_, [](const auto& pair) { return pair.second.empty(); });
   map::SpliceLayers splice;
   for (const map::Merge& merge : map::merges_of(map())) {

@@ -59,6 +59,7 @@ class ModelCluster final : public member::Member {
   Result<api::Value> post(const std::string& path, const std::string& json = "");
 
   Content content_of(VolumeId volume) const;
+  Block first_block_of(VolumeId volume) const;
   void write(VolumeId volume, uint32_t block, Block value);
   // Sweeps and merges. With `moves`, copies and volumes also get to where they are going.
   void settle(bool moves);
@@ -83,8 +84,12 @@ class ModelCluster final : public member::Member {
   void finish_move(VolumeId volume);
   void sweep();
   api::Usage usage() const;
-  // By layer and block: the volumes and snapshots that read it there.
-  std::map<std::pair<VolumeId, uint32_t>, std::vector<VolumeId>> readers() const;
+  struct Readers {
+    uint32_t count = 0;
+    VolumeId last = 0;
+  };
+  // By layer, and in the order of its blocks: the volumes and snapshots that read each there.
+  std::map<VolumeId, std::vector<Readers>> readers() const;
 
   Calendar& calendar_;
   std::unique_ptr<state::State> state_;

@@ -42,8 +42,7 @@ std::vector<Content> contents_of(const ModelSite& site, const std::vector<Volume
 }  // namespace
 
 MachineId machine_in(const ModelCluster& cluster, VolumeId volume) {
-  const Content content = cluster.content_of(volume);
-  return content.empty() ? 0 : machine_of(content.begin()->second);
+  return machine_of(cluster.first_block_of(volume));
 }
 
 std::string label_of(const ModelSite& site, const map::Volume& volume) {
@@ -92,6 +91,7 @@ std::map<MachineId, std::vector<const map::Volume*>> machines_at(const ModelSite
 void Oracle::note_loss(const ModelSite& site) {
   kept_.erase(site.name);
   before_.erase(site.name);
+  compared_.erase(site.name);
 }
 
 bool Oracle::may_expire(const SeenPoint& point, int64_t span_s) const {
@@ -104,6 +104,7 @@ bool Oracle::may_expire(const SeenPoint& point, int64_t span_s) const {
 std::string Oracle::check_content(const ModelSite& site, const SeenPoint& point) {
   const map::Map& map = site.cluster.map();
   for (const VolumeId id : point.snapshots) {
+    if (!compared_[site.name].insert(id).second) continue;
     const Content content = site.cluster.content_of(id);
     if (taken_.emplace(api::identity_of(map, map.volumes.at(id)), content).first->second != content)
       return fmt::format("{} at {} is not what was taken", map.volumes.at(id).name, site.name);
@@ -118,11 +119,13 @@ std::string Oracle::check_content(const ModelSite& site, const SeenPoint& point)
 std::string Oracle::check_points(const ModelSite& site, const Gold& gold) {
   for (const VolumeId id : kept_[site.name])
     if (!is_there(site, id)) return fmt::format("held or copied snapshot {} is gone", id);
+  if (std::exchange(judged_index_[site.name], site.cluster.map().index) == site.cluster.map().index)
+    return "";
   // All that were there before the step or have come since, the last to come first.
   std::vector<SeenPoint> all = points_at(site);
   for (const SeenPoint& point : all)
     if (std::string wrong = check_content(site, point); !wrong.empty()) return wrong;
-  for (const SeenPoint& point : before_[site.name])
+  for (const SeenPoint& point : std::exchange(before_[site.name], all))
     if (!is_there(site, point.snapshots[0])) all.push_back(point);
   std::ranges::sort(all, std::greater(), [](const SeenPoint& one) { return one.snapshots[0]; });
   std::map<std::pair<MachineId, bool>, std::pair<uint32_t, std::set<int>>> counts;
@@ -220,6 +223,7 @@ std::string Oracle::check_latest(const ModelSite& site, const std::string& label
                ? fmt::format("{} has a point of {}, and does not restore it", site.name, label)
                : "";
   const MachineId machine = machine_in(site.cluster, restored->at(0));
+  if (meant.empty()) return "";  // only a copy in an archive has the name
   if (meant != std::set{machine})
     return fmt::format("the latest point of {} at {} is of machine {}, and the name means {}",
                        label, site.name, machine, fmt::join(meant, " or "));

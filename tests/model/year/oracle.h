@@ -48,8 +48,7 @@ class Oracle {
   // Snapshots that stay until somebody lets them go: held ones, and copies.
   std::set<VolumeId>& kept(const ModelSite& site) { return kept_[site.name]; }
 
-  // To be called before and after each step that may delete points.
-  void remember(const ModelSite& site) { before_[site.name] = points_at(site); }
+  // To be called after each step that may delete points.
   std::string check_points(const ModelSite& site, const Gold& gold);
   std::string check_findings(ModelSite& site);
   static std::string check_usage(ModelSite& site);
@@ -65,6 +64,8 @@ class Oracle {
   std::multimap<MachineId, int64_t> deletions_;
   std::map<std::string, std::set<VolumeId>> kept_;        // by site
   std::map<std::string, std::vector<SeenPoint>> before_;  // by site
+  std::map<std::string, std::set<VolumeId>> compared_;    // by site
+  std::map<std::string, uint64_t> judged_index_;          // by site: of its map
   std::map<std::string, Content> taken_;                  // by identity of the snapshot
   // By machine, and by the site that has received it: the time of its newest point there.
   std::map<std::pair<MachineId, std::string>, int64_t> arrived_;

@@ -100,7 +100,8 @@ void Year::run_care(Place& place) {
         fmt::format("  {} deletes {} {}:{}", place.site->name, one.entity, one.site, one.slot));
 }
 
-// A stream may lose its room to another one, so a small one has three runs to arrive.
+// A stream may lose its room to another one, so a small one has three runs, an hour apart, to
+// arrive.
 void Year::run_replication(Place& place) {
   ModelSite& other = *other_than(place).site;
   std::string stuck;
@@ -116,6 +117,7 @@ void Year::run_replication(Place& place) {
         stuck = outcome.entity;
     }
     if (stuck.empty()) return;
+    calendar_.leapt_ms += 1000 * hour_s;
   }
   // Unless the snapshots that have arrived take the room.
   uint64_t blocks = 0;
@@ -133,10 +135,7 @@ void Year::run_timers() {
     if (place.timers_run && link_is_up_) run_replication(place);
 }
 
-void Year::judge(Place& place) {
-  fail(oracle_.check_points(*place.site, place.gold));
-  oracle_.remember(*place.site);
-}
+void Year::judge(Place& place) { fail(oracle_.check_points(*place.site, place.gold)); }
 
 void Year::step() {
   static constexpr std::pair<Action, uint32_t> actions[] = {
@@ -165,8 +164,8 @@ void Year::step() {
   calendar_.world.run_for(std::chrono::milliseconds(1500));  // dates come, the trash empties
   for (Place& place : places_) judge(place);
   run_timers();
+  for (Place& place : places_) judge(place);
   for (Place& place : places_) {
-    judge(place);
     place.site->cluster.settle(!one_in(3));
     fail(oracle_.check_findings(*place.site));
     fail(Oracle::check_usage(*place.site));
@@ -174,6 +173,7 @@ void Year::step() {
 }
 
 std::string Year::live() {
+  for (int n = 0; n < 4; ++n) create(places_[n / 3]);
   while (wrong_.empty() && calendar_.leapt_ms / 1000 < 365 * day_s) step();
   if (wrong_.empty()) return "";
   return fmt::format("{}\n{}", fmt::join(diary_, "\n"), wrong_);

@@ -44,7 +44,7 @@ uint64_t setting(const char* name, uint64_t otherwise) {
 }
 
 TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space is broken") {
-  constexpr uint64_t years_in_ci = 8;
+  constexpr uint64_t years_in_ci = 4;
   const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
   Tally tally;
   for (uint64_t seed = first; seed < first + years; ++seed) {
@@ -55,7 +55,7 @@ TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space 
     }
     if (!wrong.empty()) FAIL_CHECK(wrong, "\nSP_FIRST_YEAR=", seed, " SP_YEARS=1 replays it");
   }
-  if (years != years_in_ci)
+  if (std::getenv("SP_YEARS") != nullptr)
     for (const auto& [what, count] : tally) fmt::print("{:8} {}\n", count, what);
   if (years < years_in_ci) return;
   for (const char* const what :

@@ -1,7 +1,7 @@
 // Sectioned files and policies as people write them; entities and times as tags hold them.
 #include <doctest/doctest.h>
 
-#include "care/estate.h"
+#include "care/lookup.h"
 #include "care/sections.h"
 #include "care/times.h"
 
