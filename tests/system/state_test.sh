@@ -89,6 +89,28 @@ sp-status --wait healthy --timeout 60s >/dev/null
 same "after the loss of all beacons"
 sp-volume show young >/dev/null
 
+# A rebuild from disk 101 alone, which has missed a write. The second one takes the others in, and the write is back.
+kill "$(cat "$c/run/serve1.pid")"
+wait_for "sp-state show $c/disks/101 >/dev/null 2>&1"
+sp-attach raw --socket "$dir/nbd" >/dev/null 2>&1 &
+wait_for "qemu-io -f raw -c 'write -P 7 0 8M' 'nbd+unix:///raw?socket=$dir/nbd' >/dev/null 2>&1"
+kill $! && wait $!
+qemu-io -f raw -c 'write -P 7 0 8M' "$dir/raw.img" >/dev/null
+end_all TERM
+rm -rf "$c"/state[123] && mkdir "$c"/state{1,2,3}
+sp-state rebuild --from "$c/disks/101" --plan "$dir/plan" --overwrite >/dev/null
+sp-state apply "$dir/plan" --yes >/dev/null
+begin 1 2 3
+wait_for 'grep -q "disks 201, 301 are refused" <(sp-status --timeout 2s 2>&1)'
+end_all TERM
+rm -rf "$c"/state[23] && mkdir "$c"/state{2,3}
+sp-state rebuild --from "$c/state1" --from "$c/disks" --plan "$dir/plan" --overwrite >"$dir/rebuild.log"
+grep -q "^taken in *disk 201, 301" "$dir/rebuild.log" || fail "the second rebuild says: $(cat "$dir/rebuild.log")"
+sp-state apply "$dir/plan" --yes >/dev/null
+begin 1 2 3
+sp-status --wait healthy --timeout 60s >/dev/null
+same "after a second rebuild"
+
 # Only a disk of node 3 is left.
 end_all TERM
 mkdir "$dir/left"
