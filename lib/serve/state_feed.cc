@@ -37,10 +37,15 @@ void StateFeed::map_changed(const std::vector<map::Change>& changes) {
     drop_steps_to(first_ + 1);
 }
 
-// No position so far leads to this map.
+// No position so far leads to this map. Any volume may have grown or moved on the way.
 void StateFeed::begin_anew() {
   first_ = position() + 1;
   steps_.clear();
+  volumes_changed_.clear();
+  for (const auto& [id, volume] : map().volumes)
+    if (!map::is_snapshot(map(), id))
+      volumes_changed_.emplace_hint(volumes_changed_.end(), id, first_);
+  volume_changed_last_ = first_;
   encoder_.begin_at(map());
   for (Made& made : made_) made.image.reset();
 }

@@ -28,6 +28,7 @@ StateKeeper::StateKeeper(io::Host& host, StateFeed& feed, store::Store& store,
       writer_(store.device(), superblock, found ? found->sequence : 0) {
   if (!found) return;
   copy_ = static_cast<const disk::StateStamp&>(*found);
+  copy_.volume_last = 0;  // what has changed since is not known: see tick()
   copy_bytes_ = found->state.size();
   notes_ = found->notes;
 }
@@ -41,6 +42,8 @@ void StateKeeper::note(const disk::DiskNotes& notes) {
 void StateKeeper::tick(bool belongs) {
   belongs_ = belongs;
   advance();
+  // The feed may forget which volumes have changed. Then the copy vouches for none of them.
+  if (needed() == UINT64_MAX) copy_.volume_last = 0;
 }
 
 uint64_t StateKeeper::needed() const {
@@ -81,7 +84,7 @@ bool StateKeeper::hurry() {
   const bool has_journal =
       copy_.nonce != 0 && (position_ == 0 || can_append() || copy_bytes_ <= writer_.room() / 8 * 7);
   if (!can_write() || is_stuck() || (!has_journal && copy_bytes_ > small_copy_bytes)) return false;
-  if (position_ != 0 && !is_behind()) return false;
+  if (!is_behind()) return false;
   // Not inside the call: what is given up there lets writes go on.
   if (!std::exchange(hurried_, true))
     host_.reactor.post([this, alive = alive_] {

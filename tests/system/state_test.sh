@@ -110,6 +110,7 @@ sp-state apply "$dir/plan" --yes >/dev/null
 begin 1 2 3
 sp-status --wait healthy --timeout 60s >/dev/null
 same "after a second rebuild"
+sp-compare >/dev/null
 
 # Only a disk of node 3 is left.
 end_all TERM
@@ -117,7 +118,7 @@ mkdir "$dir/left"
 mv "$c/disks/301" "$dir/left/bay1"
 rm -rf "$c/sp.toml" "$c/key" "$c/token" "$c/disks" "$c"/state[123]
 export SP_NODE=3
-[ "$(sp-disk-scan "$dir/left" --format=tsv --no-header | cut -f2,5,10)" = "$(printf '301\t3\tyes')" ] || fail "scan: $(sp-disk-scan "$dir/left")"
+[ "$(sp-disk-scan "$dir/left" --format=tsv --no-header | cut -f2,5,10)" = "$(printf '301\t5\tyes')" ] || fail "scan: $(sp-disk-scan "$dir/left")"
 (umask 077 && openssl rand -hex 32 >"$c/key" && openssl rand -hex 16 >"$c/token")
 sp-disk-scan --toml "$dir/left" | sed "s,/etc/sp/,$c/,; s,/var/lib/sp,$c/state3,; s,/dev/storpool,$dir/dev," >"$c/sp.toml"
 mkdir "$c/state3"

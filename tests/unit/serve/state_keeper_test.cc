@@ -71,6 +71,12 @@ struct Kept {
     hashes[map.index] = crc64(map::encode(map, true));
     feed.map_changed(changes);
   }
+  // The map has changed, and the server is not told how.
+  void come_whole() {
+    ++map.index;
+    hashes[map.index] = crc64(map::encode(map, true));
+    feed.map_changed({});
+  }
   VolumeId create(size_t tag_bytes = 10) {
     map::Cluster cluster = map.cluster;
     const VolumeId id = ++cluster.volume_last;
@@ -115,8 +121,7 @@ uint64_t live_through_changes(Kept& kept) {
     kept.agree({round == 9 ? map::to_removal<map::KeyValueBucket>("b") : map::to_change(bucket)});
     if (round == 6) {  // changes were missed
       kept.map.volumes.erase(30);
-      kept.hashes[++kept.map.index] = crc64(map::encode(kept.map, true));
-      kept.feed.map_changed({});
+      kept.come_whole();
     }
     const VolumeId passing = kept.create(round % 2 == 0 ? 140'000 : 10);
     kept.agree({map::to_removal<map::Volume>(passing)});
@@ -191,6 +196,32 @@ TEST_CASE("only writes to a volume that has changed wait for the copy of the sta
   CHECK(kept.keeper->holds_back(2, 2));
   REQUIRE(kept.wait_for(2));
   CHECK(kept.checked_index(medium) == kept.map.index);
+}
+
+TEST_CASE("a write waits for the copy when it is not known what has changed") {
+  test::FakeMedium medium = medium_with_homes();
+  const auto waits = [&medium](Kept& kept) {
+    CHECK(kept.keeper->holds_back(2, 2));
+    REQUIRE(kept.wait_for(2));
+    CHECK(kept.checked_index(medium) == kept.map.index);
+  };
+  {
+    Kept kept(medium, 3);
+    kept.settle();
+    kept.tick();
+    // A volume has grown while the beacon was away.
+    kept.map.volumes.at(2).size_bytes = 1 << 30;
+    kept.come_whole();
+    waits(kept);
+    // The disk was out of service meanwhile.
+    kept.agree({map::to_change(Kept::volume(2, 1))});
+    kept.keeper->tick(false);
+    kept.feed.tick(kept.keeper->needed());
+    waits(kept);
+  }
+  Kept restarted(medium, 3, 50);
+  restarted.feed.tick(UINT64_MAX);  // before the disk was open
+  waits(restarted);
 }
 
 TEST_CASE("a state that has outgrown its room is told of, holds no write, and is kept again") {
