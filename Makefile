@@ -9,7 +9,7 @@ Q := $(if $(V),,@)
 NINJA := ninja -C $(BUILD) -j$(JOBS) $(if $(V),-v,--quiet)
 
 .DEFAULT_GOAL := build
-.PHONY: build configure programs deb install-compat demo test tidy format sanitize fuzz bench profile soak install deps help clean guest-test planted
+.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile soak install deps help clean guest-test planted
 
 help:
 	@echo "make            build everything into $(BUILD)/ (programs in $(BUILD)/bin)"
@@ -57,11 +57,13 @@ tidy: deps
 format:
 	$(Q)git ls-files '*.cc' '*.h' | xargs clang-format -i
 
-sanitize: deps
+sanitize-build: deps
 	$(Q)test -f $(BUILD)-sanitize/build.ninja || cmake -S . -B $(BUILD)-sanitize -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined -DSP_OPTIMISE_CONTROL=OFF >/dev/null
 	@echo "building with clang++ and sanitizers into $(BUILD)-sanitize/ ..."
 	$(Q)ninja -C $(BUILD)-sanitize -j$(JOBS) $(if $(V),-v,--quiet) sanitized_tests
+
+sanitize: sanitize-build
 	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|model|sim|fuzz' --no-tests=error
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 
