@@ -191,10 +191,11 @@ std::vector<const Point*> all_points(const Estate& estate, const std::string& en
 std::vector<const Point*> history_of(const Estate& estate, const Entity& entity) {
   std::vector<const Point*> all = all_points(estate, entity.name);
   const VolumeSet today = volumes_of(entity);
-  std::set<const Series*> seen;
+  std::set<uint64_t> seen;  // series, by the serial of their newest point
   for (const Row& volume : entity.volumes) {
     for (const Series* const series : estate.series_with(mark_of_volume(volume))) {
-      if (series->front().entity == entity.name || !seen.insert(series).second) continue;
+      if (series->front().entity == entity.name || !seen.insert(series->front().serial).second)
+        continue;
       for (const Point& point : *series)
         if (today.overlaps(volumes_of(point))) all.push_back(&point);
     }

@@ -35,10 +35,11 @@ std::map<std::string, Standing> standings_of(const Estate& estate, const Now& no
   for (const auto& [name, entity] : estate.entities)
     if (wanted(name)) all[name].alive = &entity;
   // The volumes of the chosen one may have had points under another name.
-  std::set<const Point*> former;
+  std::set<uint64_t> former;  // by serial
   if (const auto entity = estate.entities.find(chosen); entity != estate.entities.end())
-    for (const Point* const point : history_of(estate, entity->second)) former.insert(point);
-  const auto is_former = [&](const Point& point) { return former.contains(&point); };
+    for (const Point* const point : history_of(estate, entity->second))
+      former.insert(point->serial);
+  const auto is_former = [&](const Point& point) { return former.contains(point.serial); };
   for (const auto& [id, series] : estate.points) {
     if (!wanted(id.entity) && std::ranges::none_of(series, is_former)) continue;
     const auto whys =
