@@ -60,7 +60,7 @@ only_in 'tsl/' '^lib/base/flat_map\.h'
 
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
-seam='^lib/(io/(real|uring|memory_disk|fd_watch|signal|file_lock)|attach/(fuse|ublk|nbd_kernel|loop|device)|api/(http|client)|cli/|[a-z]+/[a-z_]+_linux)'
+seam='^lib/(io/(real|uring|memory_disk|fd_watch|signal|file_lock)|attach/(fuse|ublk|nbd_kernel|loop|device)|api/(http|gate|client)|cli/|[a-z]+/[a-z_]+_linux)'
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
     [[ $file =~ $seam ]] || fault "$file:$line: '$(xargs -0 <<<"$text" | cut -c1-60)': $2"

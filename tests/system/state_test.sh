@@ -94,16 +94,19 @@ kill "$(cat "$c/run/serve1.pid")"
 wait_for "sp-state show $c/disks/101 >/dev/null 2>&1"
 sp-attach raw --socket "$dir/nbd" >/dev/null 2>&1 &
 wait_for "qemu-io -f raw -c 'write -P 7 0 8M' 'nbd+unix:///raw?socket=$dir/nbd' >/dev/null 2>&1"
-kill $! && wait $!
+kill $!
+wait $!
 qemu-io -f raw -c 'write -P 7 0 8M' "$dir/raw.img" >/dev/null
 end_all TERM
-rm -rf "$c"/state[123] && mkdir "$c"/state{1,2,3}
+rm -rf "$c"/state[123]
+mkdir "$c"/state{1,2,3}
 sp-state rebuild --from "$c/disks/101" --plan "$dir/plan" --overwrite >/dev/null
 sp-state apply "$dir/plan" --yes >/dev/null
 begin 1 2 3
 wait_for 'grep -q "disks 201, 301 are refused" <(sp-status --timeout 2s 2>&1)'
 end_all TERM
-rm -rf "$c"/state[23] && mkdir "$c"/state{2,3}
+rm -rf "$c"/state[23]
+mkdir "$c"/state{2,3}
 sp-state rebuild --from "$c/state1" --from "$c/disks" --plan "$dir/plan" --overwrite >"$dir/rebuild.log"
 grep -q "^taken in *disk 201, 301" "$dir/rebuild.log" || fail "the second rebuild says: $(cat "$dir/rebuild.log")"
 sp-state apply "$dir/plan" --yes >/dev/null
