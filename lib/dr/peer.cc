@@ -22,7 +22,8 @@ class StationPeer final : public Peer {
     const auto talked = station_->wait<Result<sites::Superseded>>(
         [this](auto give) { sites::talk_of_terms(*caller_, give); });
     caller_->link().set_patience(sites::link_patience);
-    return sites::status_of(talked);
+    if (!talked.ok()) return talked.error();
+    return {};
   }
   sites::Report send(sites::RunOptions options) override {
     return station_->send(*caller_, std::move(options));

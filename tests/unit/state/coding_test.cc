@@ -3,6 +3,7 @@
 #include "map/balance.h"
 #include "map/band_rules.h"
 #include "map/fault_sets.h"
+#include "map/group_placement.h"
 #include "map/stop_check.h"
 #include "state/apply.h"
 #include "world.h"
