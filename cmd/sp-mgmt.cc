@@ -22,8 +22,11 @@ class GateKeeper {
   GateKeeper(io::Host& host, cli::Config config)
       : host_(host), config_(std::move(config)), timer_(host.reactor) {}
 
+  // A faulty second token does not keep the service from starting.
   Status start() {
-    SP_CHECK(read_tokens());
+    SP_TRY(const std::string first, cli::load_token(config_));
+    const auto second = cli::load_second_token(config_);
+    gate_->set_tokens(first, second.ok() ? *second : "");
     look();
     return {};
   }
@@ -31,17 +34,20 @@ class GateKeeper {
 
  private:
   static constexpr auto interval = std::chrono::milliseconds(250);
+  static constexpr int looks_until_taken = 4;
 
+  // What the files say counts once it has lasted: they are exchanged in several steps.
   Status read_tokens() {
-    SP_TRY(std::string first, cli::load_token(config_));
-    SP_TRY(std::string second, cli::load_second_token(config_));
-    const int count = second.empty() ? 1 : 2;
-    if (gate_->set_tokens(std::move(first), std::move(second)))
-      host_.log.info("tokens are read", {{"valid", count}});
+    const int looks = std::exchange(looks_, 0);
+    SP_TRY(const std::string first, cli::load_token(config_));
+    SP_TRY(const std::string second, cli::load_second_token(config_));
+    const std::string read = first + " " + second;
+    looks_ = std::exchange(read_, read) == read ? std::min(looks + 1, looks_until_taken) : 0;
+    if (looks_ == looks_until_taken && gate_->set_tokens(first, second))
+      host_.log.info("tokens have changed", {{"valid", second.empty() ? 1 : 2}});
     return {};
   }
 
-  // A file that is being written may be empty for a moment: the tokens stay as they are then.
   void look() {
     const Status read = read_tokens();
     const std::string trouble = read.ok() ? "" : read.error().message();
@@ -55,7 +61,8 @@ class GateKeeper {
   const cli::Config config_;
   io::Timer timer_;
   std::shared_ptr<api::Gate> gate_ = std::make_shared<api::Gate>();
-  std::string trouble_;
+  std::string read_, trouble_;
+  int looks_ = 0;  // that have found `read_` again
 };
 
 struct Running {

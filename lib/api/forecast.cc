@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "base/units.h"
 #include "map/balance.h"
@@ -30,6 +31,24 @@ uint64_t capacity_of(const member::DiskReport& disk) {
 }
 uint64_t planned_bytes(const member::DiskReport& disk) {
   return capacity_of(disk) / 100 * fill_percent_planned;
+}
+
+// What the group can take, of one copy, until the first of its disks is at the limit.
+uint64_t room_of_group(const map::Map& map, GroupId group, const DiskUsage& disks,
+                       const std::function<uint64_t(DiskId)>& promised) {
+  std::map<DiskId, uint64_t> copies;
+  uint64_t set_count = 0, room = UINT64_MAX;
+  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
+       ++at, ++set_count)
+    for (const DiskId disk : map::final_target(map, at->second)) ++copies[disk];
+  for (const auto& [id, count] : copies) {
+    const auto disk = disks.find(id);
+    if (disk == disks.end()) continue;
+    const uint64_t free =
+        less_by(planned_bytes(disk->second), used_on(disk->second) + promised(id));
+    room = std::min(room, free / count * set_count);
+  }
+  return room;
 }
 
 // The state refuses a change that leaves a template without disks.
@@ -156,16 +175,25 @@ void Forecast::add_moves(VolumeId before_copy) {
   std::map<VolumeId, const map::Move*> by_age;
   for (const auto& [id, move] : map_.moves)
     if (move.copy < before_copy && map_.volumes.contains(move.copy)) by_age[move.copy] = &move;
+  // Moves come by the thousand, to one group: its disks are looked at once for a run of them.
+  GroupId group = 0;
+  uint64_t room = 0, taken = 0;
+  const auto end_run = [&] {
+    moving_[group] += taken;
+    for (const auto& [disk, bytes] : spread(group, std::exchange(taken, 0))) moves_[disk] += bytes;
+  };
   for (const auto& [id, move] : by_age) {
     const map::Volume& copy = map_.volumes.at(id);
+    if (copy.group != group) {
+      end_run();
+      group = copy.group;
+      room = room_of_group(map_, group, disks_, [this](DiskId disk) { return under_way(disk); });
+    }
     const uint64_t left = left_of(*move);
-    const Shift shift{.comes = spread(copy.group, left)};
-    const bool goes_on =
-        usage_ == nullptr || copy.tags.contains(forced_move_tag) || judge(shift, false).ok();
-    if (!goes_on) continue;
-    moving_[copy.group] += left;
-    for (const auto& [disk, bytes] : shift.comes) moves_[disk] += bytes;
+    if (usage_ == nullptr || copy.tags.contains(forced_move_tag) || taken + left <= room)
+      taken += left;
   }
+  end_run();
 }
 
 // At most: a block that several of the layers have counts several times.
@@ -283,13 +311,9 @@ Result<uint64_t> Forecast::allowance(const map::Move& move) {
   const GroupId group = copy->second.group;
   const Status fits = judge({.comes = spread(group, left_of(move))}, false);
   if (fits.ok()) return UINT64_MAX;
-  const uint64_t set_count = map_.groups.at(group).set_count;
-  uint64_t room = UINT64_MAX;
-  for (const auto& [id, sets] : spread(group, set_count))
-    if (const auto disk = disks_.find(id); disk != disks_.end())
-      room = std::min(
-          room, less_by(planned_bytes(disk->second), used_on(disk->second)) / sets * set_count);
-  if (room > 0 && copy->second.tags.contains(forced_move_tag)) return room;
+  const uint64_t room = room_of_group(map_, group, disks_, [](DiskId) { return 0; });
+  // Two moves may run at a time.
+  if (room > 0 && copy->second.tags.contains(forced_move_tag)) return room - room / 2;
   const bool is_in_the_way =
       room == 0 && usage_ != nullptr && amount_at(usage_->held, map::layer_of(map_, move.copy)) > 0;
   return Error(is_in_the_way ? Code::no_space : Code::refused,

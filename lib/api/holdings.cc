@@ -76,9 +76,11 @@ Holdings::Holdings(const map::Map& map, const Usage& usage) : map_(map) {
   hand_upwards(map, layers);
   for (auto& [id, layer] : layers) {
     layer.part.stored = bytes_in(usage.held, id);
+    if (layer.part.stored == 0) continue;
     layer.part.coded = std::min(layer.part.stored, bytes_in(usage.coded, id));
-    parts_[layer.owner].stored += layer.part.stored;
-    parts_[layer.owner].coded += layer.part.coded;
+    Part& part = parts_[layer.owner];
+    part.stored += layer.part.stored;
+    part.coded += layer.part.coded;
   }
   for (const auto& [id, row] : map.trash) {
     Part& own = parts_[id];

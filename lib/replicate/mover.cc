@@ -26,7 +26,8 @@ constexpr uint64_t little_bytes = 16u << 20;
 constexpr io::Duration little_time = std::chrono::seconds(1);
 constexpr uint32_t halves_max = 4;
 constexpr uint32_t passes_before_saying = 5;
-constexpr auto room_interval = std::chrono::seconds(3);
+constexpr io::Duration room_interval_min = std::chrono::seconds(3);
+constexpr int copying_per_asking = 10;  // in time: a count of a large cluster takes seconds
 constexpr auto reported_within = std::chrono::seconds(1);  // what was written, by the servers
 
 }  // namespace
@@ -97,7 +98,7 @@ class Mover::Work {
   uint32_t held_in_vain_ = 0;
   io::Instant noted_;
   bool noting_ = false;
-  std::optional<io::Instant> room_told_;
+  std::optional<io::Instant> room_until_;  // when it is asked again at the latest
   bool waits_for_room_ = false;
   uint64_t room_bytes_ = 0;  // that may be copied before it is asked again
   std::shared_ptr<char> alive_ = std::make_shared<char>();
@@ -136,26 +137,28 @@ bool Mover::Work::knows_attachment() {
 bool Mover::Work::has_to_ask_for_room() const {
   const map::Move* const now = move();
   if (now == nullptr || now->phase == map::MovePhase::held) return false;
-  return !room_told_ || room_bytes_ == 0 || host_.clock.now() - *room_told_ >= room_interval;
+  return !room_until_ || room_bytes_ == 0 || host_.clock.now() >= *room_until_;
 }
 
 void Mover::Work::ask_for_room(void (Work::*then)()) {
   busy_ = true;
-  if (room_told_ && room_bytes_ == 0) {
-    room_told_.reset();
+  if (room_until_ && room_bytes_ == 0) {
+    room_until_.reset();
     return pause_.arm(reported_within, [this, then] { ask_for_room(then); });
   }
   mover_.service_.ask_room_for_move(
-      volume_, [this, then, alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>& room) {
+      volume_, [this, then, asked = host_.clock.now(),
+                alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>& room) {
         if (!alive.lock()) return;
         if (!room.ok()) {
-          room_told_.reset();
+          room_until_.reset();
           waits_for_room_ = true;
           if (room.error().code() == Code::no_space) mover_.begin_anew(volume_, copy_);
           return trouble(room.error());
         }
         if (std::exchange(waits_for_room_, false)) mover_.service_.api().move_waits(volume_, "");
-        room_told_ = host_.clock.now();
+        const io::Instant now = host_.clock.now();
+        room_until_ = now + std::max(room_interval_min, (now - asked) * copying_per_asking);
         room_bytes_ = *room;
         (this->*then)();
       });

@@ -2,7 +2,7 @@
 # drivers_test.sh: curl sends what the drivers of clouds send, to one address: that of a management service that is not the active one. A machine moves between
 # two hosts and writes at both, while the active service is killed; what is open stays attached; a volume without a name changes its template, goes back to a
 # snapshot of before, and is deleted while it moves; a volume and its snapshot go to a host by iSCSI. Needs root and a FUSE device.
-# shellcheck disable=SC1091,SC2034,SC2154 # what one_cluster.sh sets and reads
+# shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh sets and reads
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
 leave() { exec 7>&-; }
@@ -139,4 +139,17 @@ disconnect os--snapshot-1
 change VolumesReassign '[{"volume":"os--volume-1","detach":"all"}]'
 change VolumeDelete/os--volume-1 '{}'
 change SnapshotDelete/os--snapshot-1 '{}'
+
+# The token is changed while the services run, and the log tells who has done what.
+takes() { [[ $(token=$1 send VolumesList) == *'"data"'* ]]; }
+old=$token
+(umask 077 && echo the-new-token >"$dir/cluster/token.second")
+wait_for 'takes the-new-token'
+takes "$old" || fail "the first token is not valid beside the second"
+mv "$dir/cluster/token.second" "$dir/cluster/token"
+wait_for '! takes "$old"'
+takes the-new-token || fail "the new token is not valid alone"
+wait_for 'grep -q "wrong token from=127" "$dir"/cluster/log/mgmt*.log'
+grep -q 'change from=.*call=VolumeDelete/os--volume-1 outcome=ok' "$dir"/cluster/log/mgmt*.log || fail "a deletion is not logged"
+if grep -qE "the-new-token|$old" "$dir"/cluster/log/mgmt*.log; then fail "a token is in the log"; fi
 echo "drivers_test: ok"

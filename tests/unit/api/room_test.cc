@@ -193,7 +193,7 @@ TEST_CASE_FIXTURE(RoomBench, "a move that has ceased to fit waits, and gives bac
   CHECK_EQ(*allowance("a"), UINT64_MAX);
   fill("other", "small", 500);
   if (forced)
-    CHECK_LT(*allowance("a"), 300 * mib);
+    CHECK_LT(*allowance("a"), 150 * mib);
   else
     CHECK(allowance("a").error().code() == Code::refused);
   fill("more", "small", 300);

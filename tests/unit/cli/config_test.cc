@@ -352,6 +352,18 @@ TEST_CASE("a key that cannot be read is not to be made anew, and what is wrong i
   }
 }
 
+TEST_CASE("the default rules are the cluster's own, unless the file names one of the two") {
+  const auto with = [](const std::string& rules) {
+    std::string text(three_nodes);
+    return parse_config(
+        text.insert(text.find("port = 8100"), "default_rules = \"" + rules + "\"\n"), "sp.toml");
+  };
+  CHECK_FALSE(parse_config(three_nodes, "sp.toml")->careful_by_default.has_value());
+  CHECK(with("careful")->careful_by_default == true);
+  CHECK(parse_config(show_config(*with("driver")), "sp.toml")->careful_by_default == false);
+  CHECK(contains(with("drivers").error().message(), "\"careful\" or \"driver\""));
+}
+
 TEST_CASE("secrets that others may read are refused") {
   auto config = *parse_config(three_nodes, "sp.toml");
   const std::string hex(64, 'a');
