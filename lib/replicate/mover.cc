@@ -43,7 +43,8 @@ class Mover::Work {
         volume_(volume),
         copy_(copy),
         instances_(instances),
-        pause_(mover.host_.reactor) {}
+        pause_(mover.host_.reactor),
+        room_watch_(mover.host_.reactor) {}
 
   VolumeId copy() const { return copy_; }
   const Instances& instances() const { return instances_; }
@@ -58,6 +59,7 @@ class Mover::Work {
   bool knows_attachment();
   bool has_to_ask_for_room() const;
   void ask_for_room(void (Work::*then)());
+  void watch_room(io::Duration after);
   void attach(VolumeId volume, Device as);
   void begin_pass();
   void pass_begun();
@@ -79,7 +81,7 @@ class Mover::Work {
   client::StandaloneOptions attach_;
   VolumeId volume_, copy_;
   Instances instances_;
-  io::Timer pause_;
+  io::Timer pause_, room_watch_;
   bool busy_ = false;
   std::unique_ptr<client::Standalone::Attempt> attempt_;
   std::unique_ptr<client::Standalone> devices_[device_count];
@@ -152,6 +154,7 @@ void Mover::Work::ask_for_room(void (Work::*then)()) {
         if (!alive.lock()) return;
         if (!room.ok()) {
           room_until_.reset();
+          room_watch_.cancel();
           waits_for_room_ = true;
           if (room.error().code() == Code::no_space) mover_.begin_anew(volume_, copy_);
           return trouble(room.error());
@@ -160,8 +163,23 @@ void Mover::Work::ask_for_room(void (Work::*then)()) {
         const io::Instant now = host_.clock.now();
         room_until_ = now + std::max(room_interval_min, (now - asked) * copying_per_asking);
         room_bytes_ = *room;
+        watch_room(*room_until_ - now + reported_within);
         (this->*then)();
       });
+}
+
+// On a disk that clients have filled the writes of the copy wait, too: then the copying never
+// comes to ask.
+void Mover::Work::watch_room(io::Duration after) {
+  room_watch_.arm(after, [this, after] {
+    mover_.service_.ask_room_for_move(
+        volume_, [this, after, alive = std::weak_ptr<char>(alive_)](const Result<uint64_t>& room) {
+          if (!alive.lock()) return;
+          if (!room.ok() && room.error().code() == Code::no_space)
+            mover_.begin_anew(volume_, copy_);
+          watch_room(after);
+        });
+  });
 }
 
 void Mover::Work::attach(VolumeId volume, Device as) {
