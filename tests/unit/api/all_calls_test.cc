@@ -183,7 +183,7 @@ TEST_CASE("every call that clients know acts, or says why not") {
       CAPTURE(path);
       const std::string method(call.method), json(call.json);
       const size_t before = bench.member.commands.size();
-      const bool refused = call.answer == "notSupported";
+      const bool refused = call.answer == "notSupported" || call.answer == "operationRefused";
       if (refused)
         CHECK(bench.error(method, path, json) == call.answer);
       else

@@ -101,7 +101,7 @@ TEST_CASE("a disk is not drained when another one would overflow") {
   bench.member.report_list[0].report.disks.back().blocks_used = 60 * gib / 4096;  // of disk 301
   const size_t before = bench.member.commands.size();
   const Response refused = bench.call("POST", "DiskSoftEject/300");
-  CHECK(refused.body.find("disk 301 would be 9") != std::string::npos);
+  CHECK(refused.body.find("disk 301 would be 100 % full") != std::string::npos);
   CHECK_EQ(bench.member.commands.size(), before);
 }
 
