@@ -74,21 +74,29 @@ sleep 15 # for a whole copy that the filling has made due
 
 measure load create "$seconds"
 create_ms=$turn_ms
+# A whole copy that falls into these seconds would be counted twice. The next one is far off then.
+[ "$bytes" -lt $((state / 2)) ] || measure load create "$seconds"
 # A whole copy follows a journal as large as itself, unless the homes are nearly full.
 daily_mb=$((2 * bytes * 86400 / took_ms / 1000))
 # Changes as large as the state, twice over: whole copies are encoded and written meanwhile.
 measure load retag $((2 * state))
 ratio=$(awk -v bytes="$bytes" -v state="$state" 'BEGIN { printf "%.1f", bytes / (2 * state) }')
 
-head -c 1M /dev/urandom >"$work/newest"
-sp-volume import newest "$work/newest" --template demo >/dev/null
+# All processes die as soon as the first write to a new volume is acknowledged.
+head -c 1M /dev/zero | tr '\0' '\7' >"$work/newest"
+sp-volume create newest --size 1M --template demo >/dev/null
+launch sp-attach newest --socket "$work/nbd"
+for _ in $(seq 600); do
+  if qemu-io -f raw -c 'write -P 7 0 1M' "nbd+unix:///newest?socket=$work/nbd" >/dev/null 2>&1; then break; fi
+  sleep 0.1
+done
 kill -9 "${pids[@]}"
 wait 2>/dev/null
 found=no
 if sp-disk-read newest "$work"/disk* 2>"$work/read.log" | cmp -s - "$work/newest"; then found=yes; fi
 
-echo "| rows | state, MB | longest turn while volumes are created, ms | state for a disk at five volumes a second, MB a day | longest turn with whole copies, ms |" \
+echo "| rows | state, kB | longest turn while volumes are created, ms | state for a disk at five volumes a second, MB a day | longest turn with whole copies, ms |" \
   "bytes written for a byte changed | newest volume read after kill -9 |"
 echo "|---|---|---|---|---|---|---|"
-echo "| $rows | $((state / 1000000)) | $create_ms | $daily_mb | $turn_ms | $ratio | $found |"
+echo "| $rows | $((state / 1000)) | $create_ms | $daily_mb | $turn_ms | $ratio | $found |"
 [ "$found" = yes ] && [ "$daily_mb" -lt 1000 ] && awk -v ms="$create_ms" 'BEGIN { exit ms > 10 }'

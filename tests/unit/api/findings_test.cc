@@ -176,10 +176,10 @@ TEST_CASE(
   CHECK(keep(90'000, 90'001).lines.empty());
   CHECK(keep(0, 90'001).count("warning STATE-COPY disk 100 keeps no copy of the agreed state") ==
         1);
-  CHECK(keep(5, 90'001).count("disk 100 keeps only an old copy") == 1);
   const uint64_t index = std::exchange(bench.member.row.index, 200'000);
   CHECK(keep(90'000, 90'001).count("disks 100, 101 keep only an old copy") == 1);
   bench.member.row.index = index;
+  CHECK(keep(5, 90'001).count("disk 100 keeps only an old copy") == 1);
   auto other = report_of(ServiceKind::server, 2);
   other.report.news.disks = {{.disk = 200}, {.disk = 201}};
   for (auto& disk : other.report.news.disks) disk.state_index = 90'001;
