@@ -38,7 +38,7 @@ watch run merge
 if curl -fs -m 10 "$second/api/v1/admin/tsdb/delete_series" -d 'match[]=up'; then fail "anybody may delete series"; fi
 
 # Mail that is delivered, and mail that nobody takes.
-monitor() { watch run check --state "$dir/monitor" >"$dir/verdict"; }
+monitor() { watch run check --state "$dir/monitor" --mail admin@example.org --sendmail true >"$dir/verdict"; }
 watch trial
 grep -rq 'a trial of sp-watch' "$dir/cluster/mail/new" || fail "the trial is not in the mailbox"
 wait_for monitor
