@@ -13,7 +13,7 @@ namespace {
 
 struct StatPort {
   StatPort() {
-    const auto scrape = [](Parts, Dialect) { return std::string("sp_up 1\n"); };
+    const auto scrape = [](Parts, Dialect) { return std::string("sp_up{node=\"1\"} 1\n# EOF\n"); };
     for (port = static_cast<uint16_t>(10000 + getpid() % 2000); endpoint == nullptr; ++port) {
       auto started = Endpoint::start({"127.0.0.1", port}, scrape, [](const Error&) {});
       REQUIRE((started.ok() || started.error().code() == Code::exists));
