@@ -3,6 +3,7 @@
 
 #include <deque>
 
+#include "base/buffer.h"
 #include "io/sim_world.h"
 #include "sites/lanes.h"
 

@@ -87,8 +87,10 @@ check::CareFacts some_care() {
           .with_policy = 3,
           .late = {{"vm1", 900}},
           .problems = {{"vm2", "one"}, {"vm2", "another"}},
+          .lapses = {{"vm3", "it had a policy"}},
+          .unknown_sites = {"oslo"},
           .last_run = check::CareFacts::Run{100, true, ""},
-          .sites = {{"paris", true, 50, "no route"}, {"rome", true, 0, ""}},
+          .sites = {{"paris", true, 50, "no route", {"vm1 differs"}}, {"rome", true, 0, ""}},
           .lags = {{"paris", "vm1", false, 70, 60}, {"paris", "vm1", true, 5, 60}},
           .plans = {{"shop", true, 40, 86400, false, "paris", true, 1}}};
 }
@@ -224,6 +226,8 @@ TEST_CASE("a failed test of a plan is none, and a site that was never called is 
   CHECK_EQ(values_of(samples, "sp_dr_tested_timestamp_seconds"), Numbers{0});
   CHECK_EQ(values_of(samples, "sp_dr_two_owners"), Numbers{1});
   CHECK_EQ(values_of(samples, "sp_site_reachable"), Numbers{0});
+  for (const char* name : {"sp_care_ended", "sp_site_unknown", "sp_site_bad_copies"})
+    CHECK_EQ(values_of(samples, name), Numbers{1});
   CHECK_EQ(values_of(samples, "sp_care_entities"), Numbers{2, 1, 1, 2});
   facts.problems.push_back({"", "line 3"});
   CHECK_EQ(values_of(care_samples(berlin, facts), "sp_care_config_valid"), Numbers{0});
