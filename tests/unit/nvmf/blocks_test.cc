@@ -64,9 +64,10 @@ TEST_CASE("a command that has not begun after 20 s gets a path error, and takes 
   const uint16_t begun = host.io().begin(on_blocks(0x01, 0, 1), filled(512, 1));
   const uint16_t behind = host.io().begin(on_blocks(0x01, 0, 1), filled(512, 2));
   rig.world.run_for(19s);
-  CHECK(host.io().replies.empty());
+  CHECK_FALSE(host.io().replies.contains(behind));
   rig.world.run_for(3s);
-  REQUIRE(host.io().replies.size() == 1);
+  CHECK_FALSE(host.io().replies.contains(begun));
+  REQUIRE(host.io().replies.contains(behind));
   const Reply reply = host.io().await(behind);
   CHECK(reply.code == 0x300);
   CHECK(reply.retries);
