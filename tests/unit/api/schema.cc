@@ -20,6 +20,17 @@ constexpr std::string_view kinds[] = {
     "rights='rw'|'ro';snapshot=bool;tags={tag:str};volume=volume|snapshot",
     "Client;id=1..4095;nodeId?=0..63;startTime=null|int;status='running'|'down';"
     "target?=str;version=str",
+    "ActiveRequest;address=int;msecActive=int;op='read'|'write'|'system';requestId=str;"
+    "requestIdx=int;size=int;volume=volume|snapshot;kind=str;waitsFor=str;waitsForDisks=[int]",
+    "ClientActiveRequests;clientId=1..4095;requests=[ActiveRequest]",
+    "DiskActiveRequests;diskId=0..4095;requests=[ActiveRequest]",
+    "AllPeersActiveRequests;requests=[PeerState|PeerRequest]",
+    "PeerService;id=str;type='server'|'client'",
+    "PeerState;peerId=0..65535;service=PeerService;where=str;waitsFor=str;"
+    "status='peer_down'|'peerDone'|'timeout'|'streamOverfilled'|'invalidResponse'",
+    "PeerRequest;+ActiveRequest;status='request';peerId=0..65535;service=PeerService;where=str;"
+    "diskId=int;volumeId=int;usecActive=int;peers=[RequestPeer]",
+    "RequestPeer;diskId=0..4095;peerId=0..65535;service?=PeerService",
     "ClientConfigStatus;clientGeneration=int;configStatus='ok'|'updating'|'down';delay=int;"
     "generation=int;id=1..4095",
     "ClusterStatus;bridges={1..4095:null};clients={1..4095:Client};"
