@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "api/calls_page.h"
+#include "api/fields.h"
 #include "api/http_page.h"
 #include "api/series_fetch.h"
 #include "checks.h"
@@ -51,8 +52,8 @@ struct CareBench : Bench {
   map::Volume& take(const std::string& slot, int64_t age_s, const std::string& more = "") {
     data("POST", "VolumeSnapshot/alpha",
          fmt::format(R"({{"name":"alpha@{0}",{2}"tags":{{"vc-entity":"cvm:a","vc-slot":"{0}",)"
-                     R"("vc-time":"{1}","vc-of":"1","vc-volume":"x","vc-policy":"gold"}}}})",
-                     slot, now_s() - age_s, more));
+                     R"("vc-time":"{1}","vc-of":"1","vc-volume":"{3}","vc-policy":"gold"}}}})",
+                     slot, now_s() - age_s, more, global_id(member.row.cluster.id, 1)));
     return member.row.volumes.at(member.named("alpha@" + slot));
   }
 };
