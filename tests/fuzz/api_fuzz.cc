@@ -67,6 +67,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   api::test::use_rules_of_targets(bench.member);
   for (const auto protocol : {map::Protocol::iscsi, map::Protocol::nfs})
     for (const NodeId node : {1, 2}) api::test::start_target(bench.member.row, protocol, node);
+  for (const auto& [id, service] : bench.member.row.services)
+    bench.member.report_list.emplace_back(member::ServiceReport{id}).report.news.requests.is_told =
+        true;
   api::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
   options.keep_deleted = std::chrono::hours(1);
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));
