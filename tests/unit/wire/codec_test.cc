@@ -285,7 +285,8 @@ TEST_CASE("a node of protocol 9 gets the news of a report without the drives") {
   LeaseRequest lease{1, 2, a_report()}, without = lease;
   without.report.news.drives = {};
   CHECK(encode(lease, 9) == encode(without, 9));
-  CHECK_EQ(encode(without, 9).size() + 4, encode(without, 10).size());
+  constexpr size_t no_drives = 4, no_requests = 13;  // what protocol 10 adds, in bytes
+  CHECK_EQ(encode(without, 9).size() + no_drives + no_requests, encode(without, 10).size());
   CHECK(decode<LeaseRequest>(encode(lease, 9), 9)->report.news.drives.all.empty());
   const ReportsReply reply{.reports = {{{ServiceKind::server, 3, 1}, a_report()}}};
   CHECK(decode<ReportsReply>(encode(reply, 9), 9)->reports[0].report.news.drives.all.empty());
