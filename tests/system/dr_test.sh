@@ -69,7 +69,7 @@ alarms() { "$@" sp-check sites --json | jq -r '[.findings[] | select(.state != "
 same "$(alarms env), $(alarms there)" ", PlanUntested" "alarms before a test"
 expect 0 there sp-dr test shop
 same "$(alarms there)" "" "alarms in Rome after a test"
-same "$(alarms faketime -f +40m), $(alarms there faketime -f +3h)" "SiteLate SiteUnreachable, SiteFarBehind" "alarms when nothing is sent"
+same "$(alarms faketime -f +40m), $(alarms there faketime -f +3h)" "PlanAtRisk SiteLate SiteUnreachable, PlanAtRisk SiteFarBehind" "alarms when nothing is sent"
 same "$(hooks)" "start:test:db:db-drtest,log-drtest check:test:db:db-drtest,log-drtest start:test:web:web-drtest check:test:web:web-drtest \
 stop:test:web:web-drtest stop:test:db:db-drtest,log-drtest" "hooks of a test"
 expect 137 there env "LD_PRELOAD=$build/tests/system/libdie_at_change.so" SP_DIE_AT=3 sp-dr test shop
