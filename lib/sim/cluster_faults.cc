@@ -335,6 +335,7 @@ void ClusterFaults::lose_segments(const Draws& draws) {
 
 // Among the nodes and clients of the cluster. Hosts of targets may speak without digests.
 void ClusterFaults::garble_links(const Draws& draws) {
+  if (cluster_.setup.older != 0) return;  // below protocol 10 a garbled write is an error
   std::vector<std::string> ips;
   for (const auto& node : cluster_.nodes) ips.push_back(node.ip);
   const auto set = [this, ips](double probability) {
