@@ -193,8 +193,8 @@ case "${0##*/} $*" in
   "qm status 17") [ "$state" = on ] && echo "status: running" || echo "status: stopped" ;;
   "virsh start --domain web" | "qm start 17") [ "$state" = off ] && [ -e attached ] && echo on >power ;;
   "virsh shutdown --domain web" | "qm shutdown 17 "*) [ "$state" = on ] && echo off >power ;;
-  "sp-attach a b") touch attached ;;
-  "sp-attach a b --detach") [ "$state" = off ] && rm -f attached ;;
+  "sp-attach -- a b") touch attached ;;
+  "sp-attach --detach -- a b") [ "$state" = off ] && rm -f attached ;;
   "ipmitool "*" -H bmc1 "*" power off") echo off >power ;;
   "ipmitool "*" -H bmc1 "*" power status") echo "Chassis Power is $state" ;;
   *) exit 1 ;;
