@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "map/retarget.h"
 #include "state/draft.h"
 
 namespace sp::state {
