@@ -58,14 +58,15 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-beacon", "The service that keeps the cluster together.");
+  cli::Options options("sp-beacon",
+                       "Run this node's beacon, which keeps the cluster state and grants leases.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
   bool bootstrap = false;
   cluster.add(options);
   service.add(options);
   options.flag("--bootstrap", bootstrap,
-               "Make a new cluster, of which this node is the first voter. Once, on one node.");
+               "Create a new cluster with this node as first voter. Use it once, on one node.");
   options.run([&] {
     return cli::run_daemon("sp-beacon", service,
                            [&](cli::Daemon& daemon) { return start(daemon, cluster, bootstrap); });

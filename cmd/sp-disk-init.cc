@@ -93,7 +93,7 @@ Result<std::vector<disk::MadeDisk>> make_disks(const disk::InitRequest& request,
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-disk-init", "Make a device or a file a disk of a cluster.");
+  cli::Options options("sp-disk-init", "Format a device or a file as a disk of a cluster.");
   disk::InitRequest request;
   std::string cluster_text;
   std::optional<uint64_t> id, parts;
@@ -101,19 +101,20 @@ int main(int argc, char** argv) {
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   options.optional_argument("DEVICE", request.path, "Device or file to format.")
-      .number("--id", 1, limits::disks_max - 1, id, "Id of the disk in its cluster.")
+      .number("--id", 1, limits::disks_max - 1, id, "Id of the disk in its cluster, 1 to 4095.")
       .text("--cluster", "ID", cluster_text,
-            "Id of the cluster, 16 hexadecimal digits; otherwise that of sp.toml(5).")
-      .room("--size", request.create_bytes, "Make DEVICE as a file of this size.")
+            "Id of the cluster, 16 hexadecimal digits (default: the id in sp.toml).")
+      .room("--size", request.create_bytes,
+            "Create DEVICE as a new file of this size, such as 10G.")
       .number("--parts", 1, disk::parts_max, parts,
-              "Split DEVICE into so many equal partitions, each a disk, with ids in a row.")
+              "Split DEVICE into N equal disks (1 to 128), with consecutive ids from --id.")
       .flag("--sparse", sparse,
-            "Do not write all of a file: blocks are allocated on their first use.")
+            "Leave a file sparse. Its blocks are allocated when they are first written.")
       .flag("--dry-run", request.dry_run,
-            "Check everything and show what would be made, but write nothing.")
+            "Run all checks and show the disks that would be created. Write nothing.")
       .list("--force-overwrite", "NAME", request.overwrite,
-            "Lose what DEVICE holds, by the name that the refusal gives. May be repeated.")
-      .flag("--list", list, "List block devices and what they hold.");
+            "Destroy the content NAME on DEVICE. The refusal prints NAME. May be repeated.")
+      .flag("--list", list, "List the block devices, what uses them and what they contain.");
   cluster.add(options);
   output.add(options);
   options.check([&]() -> Status {

@@ -136,40 +136,43 @@ Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-drive", "The drives of this node, and their health.");
+  cli::Options options("sp-drive", "Show and manage the drives of this node.");
   v.cluster.add(options);
   v.output.add(options);
-  options.text("--sysfs", "PATH", v.health.sysfs, "Where sysfs is mounted (default /sys).")
-      .text("--smartctl", "PATH", v.health.smartctl, "The program that asks SATA and SAS drives.")
+  options.text("--sysfs", "PATH", v.health.sysfs, "Mount point of sysfs (default /sys).")
+      .text("--smartctl", "PATH", v.health.smartctl,
+            "Program that reads the health of SATA and SAS drives (default smartctl).")
       .duration("--timeout", v.health.pace.patience,
-                "How long a drive may take to tell its health (default 30s).")
+                "Time limit for reading the health of one drive (default 30s).")
       .check([&] { return check_duration("--timeout", v.health.pace.patience); })
       .check([&] { return check_sysfs(v.health.sysfs); });
-  options.verb("list", "All drives of this node.").run([&] { return print(list(v)); });
-  options.verb("show", "All that is known of one drive.")
-      .argument("SERIAL", v.serial, "Its serial number, or its device.")
+  options.verb("list", "List the drives of this node, with their health.").run([&] {
+    return print(list(v));
+  });
+  options.verb("show", "Show the details of one drive.")
+      .argument("SERIAL", v.serial, "Serial number of the drive, or its device, such as /dev/sda.")
       .run([&] { return print(show(v)); });
-  options.verb("advise", "Say what would make the drives faster. Changes nothing.").run([&] {
+  options.verb("advise", "Suggest settings that make the drives faster. Changes nothing.").run([&] {
     return print(advise(v));
   });
-  options.verb("serve", "Own the direct drives, and read the health of all.")
+  options.verb("serve", "Run the service that reads drive health and controls direct drives.")
       .flag("--verbose", v.daemon.verbose, "Log debug messages too.")
       .duration("--interval", v.health.pace.interval,
-                "How often drives are looked for, and NVMe drives asked (default 10s).")
+                "Time between scans for drives and between NVMe health readings (default 10s).")
       .duration("--smartctl-interval", v.health.pace.smartctl_interval,
-                "How often SATA and SAS drives are asked (default 10m).")
+                "Time between health readings of SATA and SAS drives (default 10m).")
       .check([&] { return check_duration("--interval", v.health.pace.interval); })
       .check([&] { return check_duration("--smartctl-interval", v.health.pace.smartctl_interval); })
       .run([&] {
         return cli::run_daemon("sp-drive", v.daemon,
                                [&](cli::Daemon& daemon) { return serve(daemon, v); });
       });
-  options.verb("release", "Give a direct drive back to the kernel. Its servers must be stopped.")
-      .argument("SERIAL", v.serial, "Its serial number.")
+  options.verb("release", "Return a direct drive to the kernel. Stop its servers first.")
+      .argument("SERIAL", v.serial, "Serial number of the drive.")
       .run([&] { return print(ask_service(v, nvme::Verb::release)); });
   options.verb("reset", "Reset the controller of a direct drive.")
-      .argument("SERIAL", v.serial, "Its serial number.")
-      .flag("--yes", v.yes, "It is meant: its disks stall, and may fail.")
+      .argument("SERIAL", v.serial, "Serial number of the drive.")
+      .flag("--yes", v.yes, "Confirm the reset. The disks on the drive stall, and may fail.")
       .check([&]() -> Status {
         if (v.yes) return {};
         return Error(Code::invalid,

@@ -124,7 +124,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
 
 int main(int argc, char** argv) {
   cli::Options options("sp-serve",
-                       "A server: it holds disks and keeps the copies of volumes on them.");
+                       "Run a storage server, which keeps copies of volumes on its disks.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
   std::optional<uint64_t> instance;
@@ -132,7 +132,7 @@ int main(int argc, char** argv) {
   service.spin = spin_not_given;
   service.add(options);
   options.number("--instance", 1, 12, instance,
-                 "Which server of this node, as numbered in sp.toml; 1 when not given.");
+                 "Number of the server to run, as in sp.toml, 1 to 12 (default 1).");
   options.run([&] {
     if (const Status taken = take_cpu(cluster, instance.value_or(1), service); !taken.ok())
       return cli::fail("sp-serve", taken.error());
