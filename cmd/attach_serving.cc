@@ -75,11 +75,16 @@ void tell(cli::Format format, const std::string& name, const std::string& url) {
 
 void Serving::add(cli::Options& options) {
   options.text("--socket", "PATH", socket,
-               "Serve the volumes over NBD on this unix socket, until stopped.");
-  options.text("--nvmf", "ADDRESS", nvmf, "Serve them over NVMe/TCP at IP[:PORT], to everybody.");
-  options.text("--iscsi", "ADDRESS", iscsi, "Serve them over iSCSI at IP[:PORT], to everybody.");
+               "Serve the volumes over NBD on this Unix socket until the command is stopped.");
+  options.text(
+      "--nvmf", "ADDRESS", nvmf,
+      "Serve the volumes over NVMe/TCP at IP[:PORT], without authentication (default port 4420).");
+  options.text(
+      "--iscsi", "ADDRESS", iscsi,
+      "Serve the volumes over iSCSI at IP[:PORT], without authentication (default port 3260).");
   options.text("--wait-for-room", "DURATION", wait_for_room,
-               "While it serves: how long writes wait when disks are full, or forever.");
+               "Time that writes wait when disks are full, or 'forever'. Needs --socket, --nvmf or "
+               "--iscsi (default: wait_for_room in sp.toml).");
   daemon.add(options);
   options.check([this] { return check(*this); });
 }

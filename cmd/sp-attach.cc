@@ -56,16 +56,19 @@ int run(cli::Remote& remote, Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-attach", "Attach volumes to clients, and detach them.");
+  cli::Options options("sp-attach", "Attach volumes and snapshots to clients, or detach them.");
   cli::Remote remote(options);
-  options.optional_arguments("NAME", v.asked.names, "Volumes, or snapshots: names, or ~ID.");
-  options.flag("--here", v.here, "To this node (the default).")
-      .number("--client", 1, servers_client - 1, v.client, "To this client, a node's number.");
-  options.flag("--read-only", v.read_only, "For reading only.")
-      .flag("--shared", v.shared, "Beside those that have it read-write.");
+  options.optional_arguments("NAME", v.asked.names, "Volumes or snapshots, by name or ~ID.");
+  options.flag("--here", v.here, "Use this node as the client (the default).")
+      .number("--client", 1, servers_client - 1, v.client,
+              "Use the client with this number. A node's client has the number of the node.");
+  options.flag("--read-only", v.read_only, "Attach read-only. Snapshots need this option.")
+      .flag("--shared", v.shared, "Attach read-write, and let the other writers keep the volume.");
   options.flag("--force", v.asked.force,
-               "Take it from whoever has it read-write; its unfinished writes never appear.");
-  options.flag("--detach", v.detach, "Detach instead.").flag("--list", v.list, "All attachments.");
+               "Fence the current writer: its unfinished writes never reach the volume. With "
+               "--detach, do not wait until the device is closed.");
+  options.flag("--detach", v.detach, "Detach the volumes from the client.")
+      .flag("--list", v.list, "List all attachments.");
   v.serving.add(options);
   options.check([&] { return check(v); }).run([&] { return run(remote, v); });
   return options.execute(argc, argv);

@@ -82,7 +82,8 @@ int main(int argc, char** argv) {
     const auto socket = parse_number(argv[3], INT32_MAX);
     return socket.ok() ? attach::run_fd_holder(static_cast<int>(*socket)) : int(cli::exit_usage);
   }
-  cli::Options options("sp-block", "Keeps the block devices of this host's attachments.");
+  cli::Options options("sp-block",
+                       "Provide block devices for the volumes that are attached to this host.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
   std::string way;
@@ -90,9 +91,10 @@ int main(int argc, char** argv) {
   cluster.add(options);
   service.add(options);
   options.choice("--way", {"ublk", "nbd", "fuse"}, way,
-                 "How devices are made (default: the best that works).");
+                 "Kernel interface for the block devices (default: the best one that works).");
   options.flag("--release", release,
-               "Take down what a stopped sp-block left; users of the devices get errors at once.");
+               "Remove the devices that a stopped sp-block left, and exit. Programs that use them "
+               "get errors immediately.");
   options.run([&] {
     service.once = release;
     std::vector<std::string> missing;

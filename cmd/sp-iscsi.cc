@@ -5,6 +5,6 @@
 #include "target_service.h"
 
 int main(int argc, char** argv) {
-  sp::cli::Options options("sp-iscsi", "Serves exported volumes to hosts over iSCSI.");
+  sp::cli::Options options("sp-iscsi", "Serve exported volumes to hosts over iSCSI.");
   return run_target_service(options, sp::map::Protocol::iscsi, sp::iscsi::make_server, argc, argv);
 }

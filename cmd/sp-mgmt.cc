@@ -118,14 +118,16 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-mgmt", "The management service: the control API over HTTP.");
+  cli::Options options("sp-mgmt",
+                       "Run the management service, which serves the control API over HTTP.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
   cluster.add(options);
   service.add(options);
   bool is_active = false;
   options.flag("--is-active", is_active,
-               "Start nothing: exit with 0 when this node's service is the active one.");
+               "Do not start the service. Exit with 0 if the management service of this node is "
+               "the active one.");
   options.run([&] {
     if (is_active) {
       const Status active = cli::check_active_mgmt(cluster);

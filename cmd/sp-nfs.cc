@@ -49,7 +49,7 @@ int main(int argc, char** argv) {
     const auto socket = parse_number(argv[3], INT32_MAX);
     return socket.ok() ? attach::run_fd_holder(static_cast<int>(*socket)) : int(cli::exit_usage);
   }
-  cli::Options options("sp-nfs", "Serves shares over NFS.");
+  cli::Options options("sp-nfs", "Serve shares over NFS.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
   std::string way;
@@ -57,8 +57,9 @@ int main(int argc, char** argv) {
   cluster.add(options);
   service.add(options);
   options.choice("--way", {"ublk", "nbd", "fuse"}, way,
-                 "How devices are made (default: the best that works).");
-  options.flag("--release", release, "Only take down what a killed sp-nfs left.");
+                 "Kernel interface for the block devices (default: the best one that works).");
+  options.flag("--release", release,
+               "Remove the mounts and devices that a killed sp-nfs left, and exit.");
   options.run([&] {
     service.once = release;
     std::vector<std::string> missing;

@@ -9,50 +9,67 @@ using namespace sp;
 int main(int argc, char** argv) {
   cli::ShareValues v;
   cli::Confirmation confirmation;
-  cli::Options options("sp-share", "Volumes as file systems that hosts mount over NFS.");
+  cli::Options options("sp-share", "Share volumes as file systems that hosts mount over NFS.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the share.");
   };
   const auto add_no_wait = [&](cli::Options& to) {
-    to.flag("--no-wait", v.no_wait, "Return before it is served.");
+    to.flag("--no-wait", v.no_wait, "Do not wait until the share is served.");
   };
   const auto add_switches = [&](cli::Options& to) {
-    to.flag("--read-only", v.read_only.on, "Clients cannot write.");
-    to.flag("--no-root-squash", v.no_root_squash.on, "Root of a client is root here, not nobody.");
-    to.flag("--any-port", v.any_port.on, "Take clients from ports above 1023 too.");
+    to.flag("--read-only", v.read_only.on, "Make the share read-only.");
+    to.flag("--no-root-squash", v.no_root_squash.on,
+            "Treat root of a client as root on the share (default: as the user nobody).");
+    to.flag("--any-port", v.any_port.on,
+            "Also accept clients that connect from a port above 1023.");
     add_no_wait(to);
   };
-  options.verb("list", "All shares, or one.")
+  options.verb("list", "List all shares, or one share.")
       .optional_argument("NAME", v.name, "Name of the share.")
       .run([&] { return remote.list_named("SpSharesList", cli::share_columns, v.name); });
 
   auto& create = verb("create", "Share a volume, and wait until it is served.");
-  create.text("--volume", "VOLUME", v.volume, "An empty one, or one with ext4 or XFS.").required();
-  create.text("--address", "ADDRESS", v.address, "IP[/PREFIX]: a free one, for this share alone.")
+  create
+      .text("--volume", "VOLUME", v.volume,
+            "Volume to share. It must be empty, or hold ext4 or XFS.")
       .required();
-  create.list("--client", "NET", v.clients, "A network or address that may mount it.").required();
+  create
+      .text("--address", "ADDRESS", v.address,
+            "Address of the share, as IP[/PREFIX]. Nothing else may use it.")
+      .required();
+  create
+      .list("--client", "NET", v.clients,
+            "Network or address that may mount the share. Can be repeated.")
+      .required();
   create.choice("--file-system", {"xfs", "ext4"}, v.file_system,
-                "What an empty volume gets (default: xfs, below 300 MiB ext4).");
-  create.text("--erase", "VOLUME", v.erase, "Destroy what the volume holds; repeat its name.");
-  create.flag("--force", v.force, "Take the volume from a client that has it read-write.");
+                "Type of a new file system (default: xfs, or ext4 for a volume below 300 MiB).");
+  create.text("--erase", "VOLUME", v.erase,
+              "Destroy all data on the volume and create a new file system. Repeat the name of the "
+              "volume to confirm.");
+  create.flag("--force", v.force, "Take the volume from a client that has it attached read-write.");
   add_switches(create);
   create.check([&] { return v.check_create(); }).run([&] { return create_share(remote, v); });
 
-  auto& update = verb("update", "Change who may use a share, and how.");
-  update.list("--client", "NET", v.clients, "These networks or addresses replace all others.");
+  auto& update = verb("update", "Change the clients of a share, or their rights.");
+  update.list(
+      "--client", "NET", v.clients,
+      "Network or address that may mount the share. Can be repeated. Replaces the whole list.");
   add_switches(update);
-  update.flag("--read-write", v.read_only.off, "Clients can write.");
-  update.flag("--root-squash", v.no_root_squash.off, "Root of a client is nobody here.");
-  update.flag("--privileged-port", v.any_port.off, "Take clients from ports below 1024 only.");
+  update.flag("--read-write", v.read_only.off, "Allow clients to write.");
+  update.flag("--root-squash", v.no_root_squash.off,
+              "Treat root of a client as the user nobody on the share.");
+  update.flag("--privileged-port", v.any_port.off,
+              "Accept only clients that connect from a port below 1024.");
   update.check([&] { return v.check_update(); }).run([&] { return update_share(remote, v); });
 
-  auto& move = verb("move", "Let another node serve a share.");
-  move.number("--to", 1, UINT16_MAX, v.to, "This node (default: the one with the fewest).");
+  auto& move = verb("move", "Move a share to another node.");
+  move.number("--to", 1, UINT16_MAX, v.to,
+              "Number of the new node (default: the node with the fewest shares).");
   add_no_wait(move);
   move.run([&] { return move_share(remote, v); });
 
-  auto& deleting = verb("delete", "End a share. Its volume and its files stay.");
+  auto& deleting = verb("delete", "Delete a share. Its volume and its files are kept.");
   confirmation.add(deleting, v.name);
   deleting.run([&] {
     return remote.destroy(confirmation, v.call("SpShareDescribe"), v.call("SpShareDelete"),

@@ -12,82 +12,110 @@ using namespace sp;
 
 int main(int argc, char** argv) {
   targetctl::Values v;
-  cli::Options options("sp-target", "Volumes for hosts that speak NVMe/TCP or iSCSI.");
+  cli::Options options("sp-target", "Export volumes to hosts over NVMe/TCP or iSCSI.");
   cli::Remote remote(options);
-  const char* const group = "Name of the group.";
-  const char* const host = "The NQN of the host, or its iSCSI name.";
+  const char* const group = "Name of the target group.";
+  const char* const host = "NQN or iSCSI name of the host.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] { return work(remote, v); });
   };
   const auto of_host = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return verb(name, help, work)
         .argument("NAME", v.name, host)
-        .list("--network", "NET", v.networks, "Where it may come from; none: anywhere.")
-        .text("--user", "USER", v.user, "Its name for CHAP.")
-        .text("--secret-file", "FILE", v.secret_file, "What it has to prove itself by.")
-        .text("--target-user", "USER", v.target_user, "The name of the target for CHAP.")
+        .list("--network", "NET", v.networks,
+              "Allow the host to connect from this network. A host without networks may connect "
+              "from anywhere.")
+        .text("--user", "USER", v.user, "CHAP user name of the host (iSCSI only).")
+        .text("--secret-file", "FILE", v.secret_file,
+              "File with the secret that authenticates the host.")
+        .text("--target-user", "USER", v.target_user, "CHAP user name of the target (iSCSI only).")
         .text("--target-secret-file", "FILE", v.target_secret_file,
-              "What the target proves itself by.")
+              "File with the secret that authenticates the target to the host.")
         .check([&] { return targetctl::check_host(v); });
   };
   const auto addresses = [&] { return targetctl::check_addresses(v); };
   const auto exporting = [&] { return targetctl::check_export(v); };
 
-  verb("add-group", "Make a group of portals that serve the same exports.", targetctl::add_group)
+  verb("add-group", "Create a target group: a set of portals that serve the same exports.",
+       targetctl::add_group)
       .argument("GROUP", v.group, group)
-      .choice("--protocol", {"nvmf", "iscsi"}, v.protocol, "What its hosts speak.")
+      .choice("--protocol", {"nvmf", "iscsi"}, v.protocol,
+              "Protocol of the group: NVMe/TCP or iSCSI.")
       .required()
-      .list("--address", "ADDRESS", v.addresses, "IP[/PREFIX][:PORT] that floats among its nodes.")
+      .list(
+          "--address", "ADDRESS", v.addresses,
+          "Floating address of the whole group, as IP[/PREFIX][:PORT]. Give one for each network.")
       .check(addresses);
-  verb("delete-group", "Delete a group with its portals.", targetctl::delete_group)
+  verb("delete-group", "Delete a target group and its portals.", targetctl::delete_group)
       .argument("GROUP", v.group, group);
-  verb("add-portal", "Give a group, or one of its nodes, an address.", targetctl::add_portal)
+  verb("add-portal", "Add a portal (an address where hosts connect) to a group.",
+       targetctl::add_portal)
       .argument("GROUP", v.group, group)
-      .argument("ADDRESS", v.address, "IP[/PREFIX][:PORT]; IPv6 as [IP]/PREFIX:PORT.")
-      .number("--node", 1, limits::nodes_max, v.node, "Its home; else it is of the whole group.")
+      .argument("ADDRESS", v.address,
+                "Address of the portal, as IP[/PREFIX][:PORT]. Write IPv6 as [IP]/PREFIX:PORT.")
+      .number("--node", 1, limits::nodes_max, v.node,
+              "Home node of the portal (default: none, the portal belongs to the whole group).")
       .number("--instance", 1, map::targets_per_node_max(map::Protocol::nvmf), v.instance,
-              "Which service of that node (default 1).")
-      .flag("--fixed", v.fixed, "The node has this IP for good: it does not float.")
+              "Number of the target service on the home node (default 1).")
+      .flag("--fixed", v.fixed,
+            "Never move the address to another node: the home node has this IP permanently.")
       .check(addresses);
-  verb("delete-portal", "Take an address away.", targetctl::delete_portal)
-      .argument("ADDRESS", v.address, "IP:PORT.")
+  verb("delete-portal", "Delete a portal.", targetctl::delete_portal)
+      .argument(
+          "ADDRESS", v.address,
+          "Address of the portal, as IP:PORT. PORT is optional if the IP has only one portal.")
       .check(addresses);
-  of_host("add-host", "Make a host known.", targetctl::add_host);
-  of_host("update-host", "Change its networks or secrets.", targetctl::update_host)
-      .list("--remove-network", "NET", v.networks_removed, "Take this network away.")
-      .flag("--no-secret", v.no_secret, "Neither side proves itself.")
-      .flag("--no-target-secret", v.no_target_secret, "The target does not prove itself.")
+  of_host("add-host", "Add a host (an initiator) that volumes can be exported to.",
+          targetctl::add_host);
+  of_host("update-host", "Change the networks, user names or secrets of a host.",
+          targetctl::update_host)
+      .list("--remove-network", "NET", v.networks_removed,
+            "Remove this network from the networks of the host.")
+      .flag("--no-secret", v.no_secret,
+            "Remove the secrets and user names of both the host and the target.")
+      .flag("--no-target-secret", v.no_target_secret,
+            "Remove the secret and the user name of the target.")
       .check([&] { return targetctl::check_host_change(v); });
-  verb("delete-host", "Forget a host.", targetctl::delete_host).argument("NAME", v.name, host);
-  verb("export", "Let hosts use volumes or snapshots.", targetctl::export_volumes)
+  verb("delete-host", "Delete a host.", targetctl::delete_host).argument("NAME", v.name, host);
+  verb("export", "Export volumes or snapshots, or add hosts to their exports.",
+       targetctl::export_volumes)
       .arguments("VOLUME", v.volumes, "Volumes or snapshots.")
-      .text("--group", "GROUP", v.group, "That serves them; needed where several could.")
-      .list("--host", "NAME", v.hosts, "A host that may use them.")
-      .flag("--all-hosts", v.all_hosts, "Every host that reaches a portal may.")
-      .flag("--read-only", v.read_only, "No host writes.")
-      .flag("--read-write", v.read_write, "Hosts write; so it is with a new export.")
+      .text("--group", "GROUP", v.group,
+            "Target group that serves the volumes. Required if several groups could serve them.")
+      .list("--host", "NAME", v.hosts, "Allow this host to use the volumes. Can be repeated.")
+      .flag("--all-hosts", v.all_hosts,
+            "Allow every host that can reach a portal to use the volumes.")
+      .flag("--read-only", v.read_only, "Make the exports read-only for all hosts.")
+      .flag("--read-write", v.read_write,
+            "Allow hosts to write (the default for a new export of a volume).")
       .choice("--physical-block", {"512", "4096"}, v.physical_block,
-              "The bytes of a physical block that hosts are told; 4096 with a new export.")
-      .flag("--force", v.force, "Take them from a client; change what hosts have already.")
+              "Physical block size that hosts see, in bytes (default 4096 for a new export).")
+      .flag("--force", v.force,
+            "Fence a client that has a volume read-write. Also allow a change of the rights or the "
+            "block size of an export that has hosts.")
       .check(exporting);
-  verb("unexport", "End exports, or take them from some hosts.", targetctl::unexport)
+  verb("unexport", "Delete exports, or remove hosts from them.", targetctl::unexport)
       .arguments("VOLUME", v.volumes, "Volumes or snapshots.")
-      .list("--host", "NAME", v.hosts, "Only from this host.")
-      .flag("--all-hosts", v.all_hosts, "Only from the hosts that export has not named.")
-      .flag("--force", v.force, "Also from hosts that are connected.");
-  verb("move", "Give an export to another service.", targetctl::move_export)
-      .argument("VOLUME", v.volume, "The volume or snapshot.")
-      .text("--to", "NODE[.K]", v.to, "To this one; else to the one with the fewest.")
+      .list("--host", "NAME", v.hosts,
+            "Remove only this host, and keep the exports. Can be repeated.")
+      .flag("--all-hosts", v.all_hosts,
+            "Undo 'export --all-hosts'. Hosts that were added with --host keep their access.")
+      .flag("--force", v.force, "Continue even if a host that loses access is connected.");
+  verb("move", "Move an export or a share to another service.", targetctl::move_export)
+      .argument("VOLUME", v.volume, "The exported volume or snapshot.")
+      .text("--to", "NODE[.K]", v.to,
+            "Move it to service K of this node (default: the service with the fewest exports).")
       .check(exporting);
-  verb("balance", "Spread exports evenly over the services.", targetctl::balance)
-      .flag("--dry-run", v.dry_run, "Only say what would move.");
-  verb("base-name", "Show or set what iSCSI targets begin with.", targetctl::base_name)
-      .optional_argument("IQN", v.name, "Like iqn.2026-01.com.example.");
-  verb("groups", "All groups.", targetctl::groups);
-  verb("portals", "All addresses, and who holds them.", targetctl::portals);
-  verb("hosts", "All hosts that are known.", targetctl::hosts);
-  verb("exports", "All exports, and who serves them.", targetctl::exports);
-  verb("sessions", "The hosts that are connected.", targetctl::sessions)
-      .flag("--refused", v.refused, "Only those of which commands were refused.");
+  verb("balance", "Spread exports and shares evenly over the services.", targetctl::balance)
+      .flag("--dry-run", v.dry_run, "List the moves, but do not carry them out.");
+  verb("base-name", "Show or set the prefix of the names of iSCSI targets.", targetctl::base_name)
+      .optional_argument("IQN", v.name, "New prefix, such as iqn.2026-01.com.example.");
+  verb("groups", "List the target groups.", targetctl::groups);
+  verb("portals", "List the portals and the services that hold them.", targetctl::portals);
+  verb("hosts", "List the hosts that were added.", targetctl::hosts);
+  verb("exports", "List the exports and the services that own them.", targetctl::exports);
+  verb("sessions", "List the sessions of the connected hosts.", targetctl::sessions)
+      .flag("--refused", v.refused,
+            "List only the sessions in which the target refused a command.");
   return options.execute(argc, argv);
 }

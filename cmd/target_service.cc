@@ -47,9 +47,10 @@ int run_target_service(cli::Options& options, map::Protocol protocol,
   cluster.add(options);
   daemon_options.add(options);
   options.number("--instance", 1, map::targets_per_node_max(protocol), number,
-                 "Which service of this node; 1 when not given.");
-  options.duration("--home-after", home_after,
-                   "How long it is up before it takes its own portals back (default 30s).");
+                 "Number of this service on its node, 1 to 6 (default 1).");
+  options.duration(
+      "--home-after", home_after,
+      "Time that the service must be up before it takes its own portals back (default 30s).");
   options.run([&] {
     service.home_after = home_after;
     return cli::run_daemon(options.program(), daemon_options, [&](cli::Daemon& daemon) {
