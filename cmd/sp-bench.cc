@@ -40,28 +40,35 @@ Status check(Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-bench", "Load a volume, and measure what each process spends on it.");
+  cli::Options options("sp-bench",
+                       "Benchmark a volume, and measure the cost for each process and disk.");
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   cli::DaemonOptions service;
   cluster.add(options);
   output.add(options);
   service.add(options);
-  options.argument("VOLUME", v.run.volume, "The volume: its name, or ~ID.");
+  options.argument("VOLUME", v.run.volume, "Name or ~ID of the volume.");
   options.choice("--pattern", {"random", "sequential"}, v.pattern,
-                 "Which places: random (default), or sequential.");
-  options.size("--block", v.block, "Bytes of an operation (default 4K).");
-  options.number("--depth", 1, 4096, v.depth, "Operations in flight of each job (default 32).");
-  options.number("--jobs", 1, 256, v.jobs, "Streams of operations (default 1).");
-  options.number("--reads", 0, 100, v.reads, "Percent of reads (default 100).");
-  options.size("--from", v.from, "Where to begin in the volume (default 0).");
-  options.size("--range", v.range, "How much of the volume (default: up to its end).");
-  options.number("--operations", 1, UINT64_MAX / 2, v.operations, "End after so many.");
-  options.duration("--time", v.time, "How long to count (default 10s).");
-  options.duration("--ramp", v.ramp, "How long to run before counting (default 1s).");
-  options.flag("--no-verify", v.no_verify, "Do not look at what is read.");
-  options.flag("--force", v.run.force, "Take the volume from whoever has it.");
-  options.flag("--yes", v.yes, "Writes may destroy what the volume holds.");
+                 "Access pattern: random (default) or sequential.");
+  options.size("--block", v.block, "Size of each operation, a multiple of 4K (default 4K).");
+  options.number("--depth", 1, 4096, v.depth,
+                 "Number of operations that each job keeps in flight (default 32).");
+  options.number("--jobs", 1, 256, v.jobs, "Number of parallel streams of operations (default 1).");
+  options.number("--reads", 0, 100, v.reads,
+                 "Percentage of reads; the other operations are writes (default 100).");
+  options.size("--from", v.from,
+               "Offset in the volume at which the tested range starts (default 0).");
+  options.size("--range", v.range,
+               "Size of the tested range (default: up to the end of the volume).");
+  options.number("--operations", 1, UINT64_MAX / 2, v.operations,
+                 "Stop after this number of operations (default: no limit).");
+  options.duration("--time", v.time, "How long to measure (default 10s).");
+  options.duration("--ramp", v.ramp, "Warm-up time before the measurement starts (default 1s).");
+  options.flag("--no-verify", v.no_verify, "Do not check the data that is read.");
+  options.flag("--force", v.run.force,
+               "Take the volume away from a client that has it attached for writing.");
+  options.flag("--yes", v.yes, "Confirm that writes may destroy the data in the volume.");
   options.duration("--timeout", v.run.timeout, "How long to wait for the volume (default 30s).");
   options.check([&] { return check(v); });
   options.run([&] {

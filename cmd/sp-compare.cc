@@ -92,7 +92,9 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-compare", "Compare the copies of every disk set, and parity with data.");
+  cli::Options options(
+      "sp-compare",
+      "Check that the copies of every disk set are equal, and that parity matches data.");
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   cli::DaemonOptions service;

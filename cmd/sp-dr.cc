@@ -9,7 +9,8 @@ using namespace sp;
 
 int main(int argc, char** argv) {
   dr::Values v;
-  cli::Options options("sp-dr", "Plans by which machines come up at another site.");
+  cli::Options options(
+      "sp-dr", "Manage disaster recovery plans, which start virtual machines at another site.");
   cli::Remote remote(options);
   vcctl::Cluster cluster(remote);
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
@@ -22,40 +23,61 @@ int main(int argc, char** argv) {
     return verb(name, help, work).argument("PLAN", v.plan, "Name of the plan.");
   };
   const auto change = [&](const char* name, const char* help, auto work) -> cli::Options& {
-    return of_plan(name, help, work).flag("--dry-run", v.dry_run, "Only say what would be done.");
+    return of_plan(name, help, work)
+        .flag("--dry-run", v.dry_run, "Print what would be done, and change nothing.");
   };
   const auto grave = [&](const char* name, const char* help, auto work) -> cli::Options& {
-    return change(name, help, work).flag("--yes", v.yes, "It is meant.").check([&]() -> Status {
-      if (v.yes || v.dry_run) return {};
-      return Error(Code::invalid, "give --yes when it is meant, or --dry-run to see what it does");
-    });
+    return change(name, help, work)
+        .flag("--yes", v.yes, "Confirm the operation.")
+        .check([&]() -> Status {
+          if (v.yes || v.dry_run) return {};
+          return Error(Code::invalid,
+                       "give --yes when it is meant, or --dry-run to see what it does");
+        });
   };
   const auto from_points = [&](cli::Options& of) -> cli::Options& {
-    return of.text("--point", "TIME", v.point, "The newest points that are not later than this.")
-        .flag("--partial", v.partial, "Go on without machines that have no point.")
-        .flag("--gone", v.gone, "Also machines that the other site has deleted.")
+    return of
+        .text("--point", "TIME", v.point,
+              "Use the newest recovery points up to this time, such as 2026-12-22T00:15:00Z.")
+        .flag("--partial", v.partial,
+              "Continue without the virtual machines that have no recovery point.")
+        .flag("--gone", v.gone, "Also start virtual machines that the other site has deleted.")
         .check([&] { return dr::check_time(v.point); });
   };
 
-  verb("list", "All plans, and where they run.", dr::list);
-  of_plan("show", "One plan, and its state.", dr::show);
-  change("set", "Store a plan; do so at both sites.", dr::set)
-      .argument("FILE", v.file, "Its section; - is standard input.");
-  grave("remove", "Forget a plan; its volumes and points stay.", dr::remove);
-  of_plan("check", "Whether the plan would work.", dr::check);
-  verb("rpo", "What a fail-over would lose, the worst first.", dr::rpo)
+  verb("list", "List all plans, and the site at which each one runs.", dr::list);
+  of_plan("show", "Show one plan and its state.", dr::show);
+  change("set", "Store a plan. Run this at both sites.", dr::set)
+      .argument("FILE", v.file, "The plan file; - means standard input.");
+  grave("remove", "Remove a plan, but keep its volumes and recovery points.", dr::remove);
+  of_plan("check", "Check whether a fail-over of the plan would work.", dr::check);
+  verb("rpo", "Show the age of the newest recovery points at the standby site, the worst first.",
+       dr::rpo)
       .optional_argument("PLAN", v.plan, "Name of the plan (default: all).");
-  from_points(change("test", "Start the machines on clones, and delete those.", dr::test))
-      .flag("--keep", v.keep, "Leave the machines running.")
-      .flag("--end", v.end, "Only stop and delete what a test has left.");
-  from_points(grave("failover", "Bring the machines up here.", dr::failover))
-      .text("--fenced", "WHO", v.fenced, "The other site is off, and who saw to that.");
-  grave("rejoin", "At the old site: give up its volumes, and stand by.", dr::rejoin);
-  grave("switch", "Move the machines without loss; give it at both sites.", dr::switch_site)
-      .text("--to", "SITE", v.to, "Where they go (default: the first site of the plan).")
-      .duration("--wait", v.wait, "At that site: how long to wait for the other one.")
-      .flag("--abort", v.abort, "Start them here again, after a switch that did not finish.");
-  of_plan("gate", "Succeed only where the machines may start.", dr::gate)
-      .flag("--alone", v.alone, "The other site does not answer, and has not taken over.");
+  from_points(change("test",
+                     "Start the virtual machines on clones, then stop them and delete the clones.",
+                     dr::test))
+      .flag("--keep", v.keep, "Leave the virtual machines running after the test.")
+      .flag("--end", v.end,
+            "Only stop the virtual machines of an earlier test, and delete their clones.");
+  from_points(grave("failover",
+                    "Fence the other site, and start the virtual machines at this site.",
+                    dr::failover))
+      .text("--fenced", "WHO", v.fenced,
+            "Skip the fence hook: WHO has made sure that the other site is off.");
+  grave("rejoin",
+        "At the old site after a fail-over: delete its volumes, and become the standby site.",
+        dr::rejoin);
+  grave("switch",
+        "Move the virtual machines to the other site without data loss. Run this at both sites.",
+        dr::switch_site)
+      .text("--to", "SITE", v.to, "The destination site (default: the first site of the plan).")
+      .duration("--wait", v.wait,
+                "At the destination site: how long to wait for the handover (default 0s).")
+      .flag("--abort", v.abort,
+            "Cancel an unfinished switch, and start the virtual machines here again.");
+  of_plan("gate", "Succeed only if the virtual machines may start at this site.", dr::gate)
+      .flag("--alone", v.alone,
+            "Confirm that the other site, which does not answer, has not taken over.");
   return options.execute(argc, argv);
 }

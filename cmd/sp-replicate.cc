@@ -10,12 +10,14 @@ using namespace sp;
 
 int main(int argc, char** argv) {
   station::Values v;
-  cli::Options options("sp-replicate", "Recovery points and backups at other sites.");
+  cli::Options options("sp-replicate", "Replicate recovery points and backups to other sites.");
   cli::Remote remote(options);
   const char* const site = "Name of the site.";
-  const char* const sites = "Name of the site (default: all that can be called).";
-  const char* const entity = "A machine, like cvm=UUID, or a volume.";
-  const char* const if_active = "Do nothing unless management is active on this node.";
+  const char* const sites =
+      "Name of the site (default: all sites that this cluster can connect to).";
+  const char* const entity = "A virtual machine, such as cvm=UUID, or a volume.";
+  const char* const if_active =
+      "Do nothing unless the management service of this node is the active one.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
       const Status status = work(remote, v);
@@ -23,51 +25,65 @@ int main(int argc, char** argv) {
     });
   };
   const auto change = [&](const char* name, const char* help, auto work) -> cli::Options& {
-    return verb(name, help, work).flag("--dry-run", v.dry_run, "Only say what would be done.");
+    return verb(name, help, work)
+        .flag("--dry-run", v.dry_run, "Print what would be done, and change nothing.");
   };
 
-  verb("key", "This cluster's section for other sites; makes its key once.", station::key)
-      .optional_argument("NAME", v.site, "How they call it (default: the cluster's name).")
-      .text("--host-key", "PATH", v.file, "Public key of sshd on this host.");
+  verb("key",
+       "Print the section that describes this cluster to other sites. The first call creates the "
+       "ssh key.",
+       station::key)
+      .optional_argument("NAME", v.site,
+                         "Name of this cluster at the other sites (default: the cluster's name).")
+      .text("--host-key", "PATH", v.file,
+            "File with the public host key of sshd (default /etc/ssh/ssh_host_ed25519_key.pub).");
   change("site", "List, show, set or remove sites.", station::site)
-      .argument("ACTION", v.action, "list, show, set or remove.")
+      .argument("ACTION", v.action, "One of list, show, set and remove.")
       .optional_argument("SITE", v.site, site)
-      .optional_argument("FILE", v.file, "For set: its section; - is standard input.")
-      .flag("--yes", v.yes, "It is meant to be removed.")
+      .optional_argument("FILE", v.file,
+                         "For set: the file with the section of the site; - means standard input.")
+      .flag("--yes", v.yes, "Confirm the removal of the site.")
       .check([&] { return station::check_site_words(v); });
-  change("run", "Send what a site lacks, the greatest lag first.", station::run)
+  change("run", "Send the recovery points and backups that a site does not have yet.", station::run)
       .optional_argument("SITE", v.site, sites)
-      .list("--entity", "ENTITY", v.entities, "Only this machine or volume; may be repeated.")
-      .flag("--full", v.full, "All content, not a difference; needs --entity.")
+      .list("--entity", "ENTITY", v.entities,
+            "Send only this virtual machine or volume; may be repeated.")
+      .flag("--full", v.full, "Send all data instead of only the changes; needs --entity.")
       .flag("--if-active", v.if_active, if_active)
       .check([&]() -> Status {
         if (!v.full || !v.entities.empty()) return {};
         return Error(Code::invalid, "--full: say with --entity what is to be sent in full");
       });
-  verb("status", "The lag of each entity, as the site tells it.", station::status)
+  verb("status", "Show the replication lag of each virtual machine or single volume.",
+       station::status)
       .optional_argument("SITE", v.site, sites);
-  verb("list", "The snapshots that a site has for this cluster.", station::list)
+  verb("list", "List the snapshots that a site stores for this cluster.", station::list)
       .argument("SITE", v.site, site)
       .optional_argument("ENTITY", v.entity, entity);
-  verb("verify", "Read the newest copies at both ends, and compare digests.", station::verify)
+  verb("verify", "Compare the newest copies at a site with their originals, by checksums.",
+       station::verify)
       .optional_argument("SITE", v.site, sites)
       .optional_argument("ENTITY", v.entity, entity)
       .flag("--if-active", v.if_active, if_active);
-  change("fetch", "Bring a point or a snapshot back.", station::fetch)
+  change("fetch", "Copy a recovery point or a snapshot from a site back to this cluster.",
+         station::fetch)
       .argument("SITE", v.site, site)
-      .argument("ENTITY", v.entity, "A machine, a volume, or the ~ID of a snapshot.")
-      .optional_argument("POINT", v.point, "As list prints it (default: latest).")
-      .text("--template", "NAME", v.template_name, "How it is kept, where it has no base here.");
-  change("expire", "Ask a site to delete a backup; it decides when.", station::expire)
+      .argument("ENTITY", v.entity, "A virtual machine, a volume, or the ~ID of a snapshot.")
+      .optional_argument("POINT", v.point,
+                         "The recovery point, as 'list' prints it (default: latest).")
+      .text("--template", "NAME", v.template_name,
+            "Template for a fetched snapshot that has no base snapshot in this cluster.");
+  change("expire", "Ask a site to delete a backup. That site decides the date.", station::expire)
       .argument("SITE", v.site, site)
-      .argument("ID", v.entity, "The ~ID of the snapshot, as list prints it.")
-      .duration("--after", v.after, "Not before so long from now.")
+      .argument("ID", v.entity, "The ~ID of the snapshot, as 'list' prints it.")
+      .duration("--after", v.after, "Keep the backup for at least this time (default 0s).")
       .check([&]() -> Status {
         if (v.entity.starts_with('~')) return {};
         return Error(Code::invalid, "give the ~ID that 'sp-replicate list' prints");
       });
-  verb("serve", "One session of a site that calls; for sshd.", station::serve)
+  verb("serve", "Serve one incoming session of a site. sshd runs this verb.", station::serve)
       .argument("SITE", v.site, site);
-  verb("authorized-keys", "The keys of all sites; for sshd.", station::print_authorized_keys);
+  verb("authorized-keys", "Print the public keys of all sites. sshd runs this verb.",
+       station::print_authorized_keys);
   return options.execute(argc, argv);
 }

@@ -42,7 +42,7 @@ int main(int argc, char** argv) {
   // pages.
   mallopt(M_MMAP_THRESHOLD, 1 << 30);
   mallopt(M_TRIM_THRESHOLD, 1 << 30);
-  cli::Options options("sp-sim", "Simulate clusters under faults and check what they promise.");
+  cli::Options options("sp-sim", "Simulate clusters under faults, and check their guarantees.");
   std::optional<uint64_t> seeds, first_seed, nodes, jobs;
   std::chrono::milliseconds time = std::chrono::seconds(15);
   std::string plant, without, watch;
@@ -50,29 +50,34 @@ int main(int argc, char** argv) {
   bool verbose = false, list_planted = false, list_knobs = false, probes = false, shrink = false,
        drawn = false;
   sim::BatchOptions batch;
-  options.number("--seeds", 1, UINT32_MAX, seeds, "Runs to make, one per seed (100).")
+  options
+      .number("--seeds", 1, UINT32_MAX, seeds, "Number of runs, one for each seed (default 100).")
       .number("--first-seed", 0, UINT64_MAX / 2, first_seed,
-              "Seed of the first run; the others follow (1).")
+              "Seed of the first run; each further run adds 1 (default 1).")
       .number("--nodes", 1, 63, nodes,
-              "Storage nodes of each cluster (3 to 7, drawn from the seed).")
-      .duration("--time", time, "Simulated time during which faults happen (15s).")
-      .number("--jobs", 1, 256, jobs, "Runs at a time, each in a process of its own (1).")
+              "Number of storage nodes in each cluster (default: 3 to 7, chosen by the seed).")
+      .duration("--time", time, "Simulated time during which faults happen (default 15s).")
+      .number("--jobs", 1, 256, jobs,
+              "Number of parallel runs, each in its own process (default 1).")
       .flag("--until-failure", batch.until_failure,
-            "Stop at the first seed that fails; say how many were needed and what found it.")
+            "Stop at the first failure, and print the number of seeds tried and the checker.")
       .flag("--drawn", drawn,
-            "Print what each run drew and how to make it again, not only failed ones.")
-      .flag("--probes", probes, "Print how often each mark on a rare path was passed.")
+            "Print the settings and the replay command of every run, not only of failed runs.")
+      .flag("--probes", probes,
+            "Print how often the runs reached each probe (a marker on a rare code path).")
       .flag("--require-probes", batch.require_probes,
-            "Fail when a mark on a rare path was never passed.")
-      .text("--plant", "NAME", plant, "Run with this planted bug (-DSP_PLANTED=ON builds).")
-      .flag("--list-planted", list_planted, "List the planted bugs and end.")
+            "Fail if no run reached a probe, although there were enough runs.")
+      .text("--plant", "NAME", plant,
+            "Turn on this planted bug (needs a build with -DSP_PLANTED=ON).")
+      .flag("--list-planted", list_planted, "List the planted bugs and exit.")
       .flag("-v,--verbose", verbose, "Print the log lines of all services with their virtual time.")
-      .flag("--shrink", shrink, "Make the first failing run as small as it still fails.")
-      .list("--set", "NAME=VALUE", set, "Pin a knob that is drawn otherwise; see --list-knobs.")
-      .text("--without-faults", "NUMBERS", without, "Leave out these faults, like 3,7-9.")
-      .text("--watch", "VOLUME:BLOCK", watch,
-            "Print what happened last to this block, such as 2:17.")
-      .flag("--list-knobs", list_knobs, "List the knobs with what they mean, and end.")
+      .flag("--shrink", shrink, "Reduce the first failed run to a smaller run that still fails.")
+      .list("--set", "NAME=VALUE", set,
+            "Set a knob (a setting that the seed normally chooses); see --list-knobs.")
+      .text("--without-faults", "NUMBERS", without,
+            "Omit the faults with these numbers, such as 3,7-9.")
+      .text("--watch", "VOLUME:BLOCK", watch, "Print the last events of this block, such as 2:17.")
+      .flag("--list-knobs", list_knobs, "List the knobs with their ranges and meanings, and exit.")
       .check([&] { return choose_bug(plant); })
       .check([&] { return sim::choose(batch.run, set, without, watch); });
   if (auto code = options.parse(argc, argv)) return *code;

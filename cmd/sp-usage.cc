@@ -49,13 +49,17 @@ Status print_report(const Values& v, usage::By by) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-usage", "Space and operations of a day or a month (UTC).");
+  cli::Options options("sp-usage",
+                       "Report the space and I/O operations used in a day or a month (UTC).");
   v.cluster.add(options);
   v.output.add(options);
   options.flag("--csv", v.csv, "Print CSV for spreadsheets.");
-  options.text("--day", "DAY", v.day, "Like 2026-12-24, today or yesterday.");
-  options.text("--month", "MONTH", v.month, "Like 2026-12, this (default) or last.");
-  options.duration("--timeout", v.timeout, "How long to wait for each answer of the series.");
+  options.text("--day", "DAY", v.day,
+               "The day to report: a date such as 2026-12-24, 'today' or 'yesterday'.");
+  options.text("--month", "MONTH", v.month,
+               "The month to report: a month such as 2026-12, 'this' (default) or 'last'.");
+  options.duration("--timeout", v.timeout,
+                   "How long to wait for each answer of the time series database (default 60s).");
   options.check([&] { return choose_period(v); });
   const auto report = [&v](usage::By by) {
     return [&v, by]() -> int {
@@ -63,12 +67,13 @@ int main(int argc, char** argv) {
       return done.ok() ? cli::exit_done : cli::fail("sp-usage", done.error());
     };
   };
-  options.verb("volumes", "A row for each volume with its snapshots (default).")
+  options.verb("volumes", "Print one row for each volume, including its snapshots (default).")
       .run(report(usage::By::volume));
-  options.verb("tag", "A row for each value of a tag, such as tenant.")
+  options.verb("tag", "Print one row for each value of a tag, such as tenant.")
       .argument("KEY", v.tag, "Name of the tag.")
       .run(report(usage::By::tag));
-  options.verb("templates", "A row for each template.").run(report(usage::By::template_name));
+  options.verb("templates", "Print one row for each template.")
+      .run(report(usage::By::template_name));
   options.verb_optional().run(report(usage::By::volume));
   return options.execute(argc, argv);
 }

@@ -11,10 +11,11 @@ using namespace sp;
 int main(int argc, char** argv) {
   vcctl::Values v;
   bool multicluster = false;
-  cli::Options options("sp-vcctl", "Recovery points of virtual machines, by policies.");
+  cli::Options options(
+      "sp-vcctl", "Take and delete recovery points of virtual machines according to policies.");
   cli::Remote remote(options);
   vcctl::Cluster cluster(remote);
-  const char* const entity = "A machine, like cvm=UUID, or a volume.";
+  const char* const entity = "A virtual machine, such as cvm=UUID, or a volume.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
       const Status status = work(cluster, v);
@@ -22,47 +23,61 @@ int main(int argc, char** argv) {
     });
   };
   const auto change = [&](const char* name, const char* help, auto work) -> cli::Options& {
-    return verb(name, help, work).flag("--dry-run", v.dry_run, "Only say what would be done.");
+    return verb(name, help, work)
+        .flag("--dry-run", v.dry_run, "Print what would be done, and change nothing.");
   };
   const auto of_point = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return change(name, help, work)
         .argument("ENTITY", v.entity, entity)
-        .argument("POINT", v.point, "Its time or slot, as status prints them, or latest.");
+        .argument("POINT", v.point,
+                  "The time or slot of the point, as 'status' prints it, or 'latest'.");
   };
 
   change("config", "Show, edit, check or set the policies.", vcctl::config)
-      .argument("ACTION", v.action, "show, edit, check or set.")
-      .optional_argument("FILE", v.file, "For check and set; - is standard input.")
+      .argument("ACTION", v.action, "One of show, edit, check and set.")
+      .optional_argument("FILE", v.file,
+                         "The policy file for check and set; - means standard input.")
       .number("--if-version", 0, INT64_MAX, v.if_version,
-              "Store only if the policies still have this version.")
-      .flag("--force", v.force, "Store policies that would exceed a limit.")
+              "Store the file only if the stored policies still have this version.")
+      .flag("--force", v.force,
+            "Store the policies even if they would exceed a limit of the cluster.")
       .check([&] { return vcctl::check_config_words(v); });
-  verb("status", "All entities, or the points of one.", vcctl::status)
+  verb("status", "List all virtual machines and single volumes, or the recovery points of one.",
+       vcctl::status)
       .optional_argument("ENTITY", v.entity, entity)
-      .flag("-M,--multicluster", multicluster, "Changes nothing; some scripts give it.");
-  verb("plan", "What the next run takes, keeps and deletes.", vcctl::plan)
+      .flag("-M,--multicluster", multicluster, "Has no effect; accepted for existing scripts.");
+  verb("plan", "Show which recovery points the next run will take, keep and delete.", vcctl::plan)
       .optional_argument("ENTITY", v.entity, entity)
-      .number("--days", 1, 36'500, v.days, "Count the snapshots after so many days.");
-  change("run", "Take the points that are due, and delete those that are over.", vcctl::run)
-      .flag("--yes", v.yes, "Delete also when far more would go than usual.")
-      .flag("--if-active", v.if_active, "Do nothing unless management is active on this node.");
-  change("take", "Take a point now.", vcctl::take)
+      .number("--days", 1, 36'500, v.days,
+              "Show how many snapshots will exist after this number of days.");
+  change("run", "Take the recovery points that are due, and delete those that no policy keeps.",
+         vcctl::run)
+      .flag("--yes", v.yes, "Delete points even if the run would delete far more than usual.")
+      .flag("--if-active", v.if_active,
+            "Do nothing unless the management service of this node is the active one.");
+  change("take", "Take a recovery point immediately.", vcctl::take)
       .argument("ENTITY", v.entity, entity)
-      .text("--hold", "REASON", v.reason, "Keep it until it is released.");
-  of_point("hold", "Keep a point until it is released.", vcctl::hold)
-      .optional_argument("REASON", v.reason, "Why.");
-  of_point("release", "Leave a point to its policy again.", vcctl::release);
-  of_point("revert", "Take all volumes back to a point.", vcctl::revert)
-      .flag("--yes", v.yes, "The volumes may lose what was written since.")
+      .text("--hold", "REASON", v.reason,
+            "Keep the new point until it is released, and record this reason.");
+  of_point("hold", "Protect a recovery point from deletion until it is released.", vcctl::hold)
+      .optional_argument("REASON", v.reason, "The reason for the hold; 'status' shows it.");
+  of_point("release", "Remove the hold from a recovery point, so that its policy applies again.",
+           vcctl::release);
+  of_point("revert", "Roll all volumes of a virtual machine back to a recovery point.",
+           vcctl::revert)
+      .flag("--yes", v.yes, "Confirm that the volumes lose the data written after the point.")
       .check([&]() -> Status {
         if (v.yes || v.dry_run) return {};
         return Error(Code::invalid, "the volumes lose what was written since: give --yes");
       });
-  of_point("clone", "Make volumes of a point, to look into.", vcctl::clone)
-      .text("--suffix", "TEXT", v.suffix, "What their names end with (default -clone).");
-  of_point("forget", "Delete a point, or with 'all' every point of a deleted machine.",
+  of_point("clone", "Create new volumes from a recovery point, for example to inspect it.",
+           vcctl::clone)
+      .text("--suffix", "TEXT", v.suffix,
+            "Suffix for the names of the new volumes (default -clone).");
+  of_point("forget",
+           "Delete a recovery point, or with 'all' every point of a deleted virtual machine.",
            vcctl::forget)
-      .flag("--yes", v.yes, "The points may be deleted.")
+      .flag("--yes", v.yes, "Confirm the deletion.")
       .check([&]() -> Status {
         if (v.yes || v.dry_run) return {};
         return Error(Code::invalid, "this deletes recovery points: give --yes");
