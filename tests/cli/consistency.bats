@@ -54,13 +54,24 @@ load helper
   assert_output "$(printf '@:=\n@mon @tue:1\n@tue:1\n1\nweb1@mon web1@tue:1 web2@mon\nweb1@mon web1@tue:1 web2@mon\n@mon\n@mon\ntable tsv')"
 }
 
+# The options that the entries of a page describe. The page is on standard input.
+options_with_entries() { grep '^\.It' | grep -oE 'Fl \\?-[a-z-]+' | sed -E 's/Fl \\?/-/' | sort -u; }
+
+# The options that a page names between "takes the common options" and its reference to sp(7).
+common_options() {
+  awk '/^\.(Xr sp 7|Pp|Sh|Ss)/ { on = 0 } on && /^\.Fl \\?-/ { sub(/^\\/, "", $2); print "-" $2 } /takes the common options?$/ { on = 1 }' "$1" | sort -u
+}
+
 @test "every option in --help is in the man page, and every option there is in --help" {
+  sed -n '/^\.Sh COMMON OPTIONS/,/^\.Sh/p' "$SP_SOURCE/man/sp.7" | options_with_entries >"$BATS_TEST_TMPDIR/described"
   for command in $(commands); do
     page=$(ls "$SP_SOURCE"/man/"$command".[18] 2>/dev/null) || fail "$command has no man page"
     { help_options "$command"; for verb in $(help_options --verbs "$command"); do help_options "$command" "$verb"; done; } | sed 's/=.*//' | sort -u |
       grep -vxE -- '--help|--version' >"$BATS_TEST_TMPDIR/help" || true
-    grep '^\.It' "$page" | grep -oE 'Fl \\?-[a-z-]+' | sed -E 's/Fl .?-/--/; s/---/--/' | sort -u | grep -vxE -- '--help|--version' >"$BATS_TEST_TMPDIR/page" || true
+    { common_options "$page"; options_with_entries <"$page"; } | sort -u | grep -vxE -- '--help|--version' >"$BATS_TEST_TMPDIR/page" || true
     diff "$BATS_TEST_TMPDIR/help" "$BATS_TEST_TMPDIR/page" || fail "$command: --help (<) and $(basename "$page") (>) differ"
+    missing=$(common_options "$page" | comm -23 - "$BATS_TEST_TMPDIR/described")
+    [ -z "$missing" ] || fail "$(basename "$page") calls options common that have no entry in sp(7): $missing"
   done
 }
 
