@@ -37,18 +37,18 @@ int print_location(const Result<store::Location>& found, const cli::OutputOption
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options(program, "Verify a disk offline.");
+  cli::Options options(program, "Verify a disk whose server is stopped.");
   std::string device, where;
   bool no_data = false, summary = false, digest = false;
   cli::OutputOptions output;
-  options.argument("DEVICE", device, "Device or file of the disk; its server must be stopped.")
+  options.argument("DEVICE", device, "Device or file of the disk. Its server must be stopped.")
       .flag("--no-data", no_data,
-            "Verify superblocks, log and tables only, not the content of blocks.")
-      .flag("--summary", summary, "Print the counts only, not the findings.")
+            "Verify only the superblocks, the log and the tables. Do not read data blocks.")
+      .flag("--summary", summary, "Print only the summary, not the findings.")
       .flag("--digest", digest,
-            "Print a digest of each set that the disk holds, to compare copies.")
+            "Print a digest of each disk set on the disk, for comparing copies.")
       .text("--locate", "VOLUME:OBJECT:BLOCK", where,
-            "Print where on the device a block lies, instead of checking.");
+            "Print the offset of this block on the device, instead of verifying the disk.");
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
 

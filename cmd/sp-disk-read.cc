@@ -14,21 +14,23 @@
 using namespace sp;
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-disk-read", "Read volumes and snapshots out of bare disks.");
+  cli::Options options("sp-disk-read",
+                       "Read volumes and snapshots from the disks of stopped servers.");
   bare::DiskReadValues v;
   options
       .arguments("NAME|DISK", v.words,
-                 "What to read, unless --list: name, ~ID, or numbers of layers, the newest first, "
-                 "with commas between them; then the disks: devices or files.")
-      .flag("--list", v.list, "Print what the disks have, instead of reading it.")
+                 "The volume or snapshot (name, ~ID, or layer numbers with commas, newest first), "
+                 "then the disks (devices or files). With --list, give only the disks.")
+      .flag("--list", v.list, "List the volumes and snapshots on the disks, and write no image.")
       .flag("--deleted", v.request.deleted,
-            "Look for blocks of deleted volumes, by what logs and tables still say of them.")
+            "Search the logs and slot tables of the disks for blocks of deleted volumes.")
       .flag("--outdated", v.request.outdated,
-            "Where no disk has an up-to-date copy, take an old one.")
+            "Use an old copy of the data if no disk has a current copy.")
       .flag("--skip-damaged", v.request.skip_damaged,
-            "Write zeros where something is lost, and go on.")
-      .text("--map", "PATH", v.map, "Note there what is lost, as ddrescue(1) does.")
-      .room("--size", v.request.size_bytes, "Size of the image (default: of the volume).")
+            "Write zeros in place of lost data, and continue.")
+      .text("--map", "PATH", v.map,
+            "Record the lost ranges in this ddrescue(1) map file. Needs --skip-damaged.")
+      .room("--size", v.request.size_bytes, "Size of the image (default: the size of the volume).")
       .check([&v] { return v.check(); });
   v.output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;

@@ -49,14 +49,15 @@ int scan(std::vector<std::string> paths, bool toml, const cli::OutputOptions& ou
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options(program, "What bare disks are, and the configuration that they had.");
+  cli::Options options(program, "Identify disks without a cluster, and recover sp.toml from them.");
   std::vector<std::string> paths;
   bool toml = false;
   cli::OutputOptions output;
   options
       .optional_arguments("DEVICE|FILE|FOLDER", paths,
-                          "Where to look; all block devices of this host otherwise.")
-      .flag("--toml", toml, "Print the sp.toml that the cluster had.");
+                          "Disks or directories to scan (default: all block devices of this host).")
+      .flag("--toml", toml,
+            "Print an sp.toml that is reconstructed from the disks, instead of the table.");
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
   return scan(std::move(paths), toml, output);

@@ -29,22 +29,26 @@ Status check_values(Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-stat", "The metrics of this node, for a scraper.");
+  cli::Options options("sp-stat", "Serve the metrics of this node over HTTP, for a scraper.");
   cli::Remote remote(options);
   const auto outcome = [&](const Status& s) { return s.ok() ? 0 : remote.failed(s.error()); };
   options.text("--listen", "ADDRESS", v.listen,
-               "Answer at IP:PORT (default: the node's address and stat_port).");
-  options.duration("--refresh", v.refresh, "How often space and care are read (default 1m).");
+               "Listen at this IP:PORT (default: the node's address and stat_port).");
+  options.duration("--refresh", v.refresh,
+                   "Interval for reading the parts space and care, 1s to 1h (default 1m).");
   options.verb_optional().check([&] { return check_values(v); }).run([&] {
     return cli::run_daemon("sp-stat", {}, [&](cli::Daemon& daemon) {
       return stats::start_service(daemon, remote, v.address, v.refresh);
     });
   });
-  options.verb("print", "Print the metrics once. The service need not run.")
-      .text("--parts", "LIST", v.parts, "Only these of local,cluster,space,care.")
+  options.verb("print", "Print the metrics once. This works without the sp-stat service.")
+      .text("--parts", "LIST", v.parts,
+            "Print only these parts, separated by commas: local, cluster, space, care (default: "
+            "all).")
       .check([&] { return cli::checked(stats::Parts::parse(v.parts)); })
       .run([&] { return outcome(stats::print(remote, *stats::Parts::parse(v.parts))); });
-  options.verb("targets", "Print where all nodes answer, as JSON for file_sd of a scraper.")
+  options
+      .verb("targets", "Print the metrics addresses of all nodes, as JSON for a scraper's file_sd.")
       .run([&] {
         const auto config = remote.config();
         return outcome(config.ok() ? stats::print_targets(*config) : config.error());

@@ -15,49 +15,51 @@ using namespace sp;
 
 int main(int argc, char** argv) {
   StateWork work;
-  cli::Options options("sp-state", "The agreed state of the cluster, saved and had back.");
+  cli::Options options("sp-state", "Save, inspect and rebuild the agreed state of the cluster.");
   cli::Remote remote(options);
   const auto from = [&work](cli::Options& verb) {
     verb.list("--from", "PLACE", work.from,
-              "A disk, a beacon's log or folder, or a saved state. May be repeated.");
+              "Read this disk, beacon log, beacon directory or saved state. May be repeated.");
   };
   const auto overwrite = [&work](cli::Options& verb) {
-    verb.flag("--overwrite", work.overwrite, "Replace a file that is there.");
+    verb.flag("--overwrite", work.overwrite, "Replace the output file if it exists.");
   };
   const auto place = [](cli::Options& verb, const std::string& name, std::string& into) {
-    verb.argument(name, into, "A disk, a beacon's log or folder, or a saved state.");
+    verb.argument(name, into, "A disk, a beacon log, a beacon directory or a saved state.");
   };
 
-  auto& saving =
-      options.verb("save", "Write the state of the cluster, or what --from has, to a file.");
-  saving.optional_argument("FILE", work.file, "Where to; standard output otherwise.");
+  auto& saving = options.verb(
+      "save", "Save the state of the running cluster, or of the --from places, to a file.");
+  saving.optional_argument("FILE", work.file, "File to write (default: standard output).");
   from(saving), overwrite(saving);
   saving.run([&] { return save_state(remote, work); });
 
-  auto& showing = options.verb("show", "Volumes, snapshots, nodes and disks of a state.");
+  auto& showing = options.verb("show", "List the volumes, snapshots, nodes and disks in a state.");
   place(showing, "PLACE", work.file);
   showing.run([&] { return show_state(remote, work); });
 
   auto& comparing =
-      options.verb("diff", "What is in one state and not, or not so, in another one.");
+      options.verb("diff", "List what was added, removed or changed between two states.");
   place(comparing, "BEFORE", work.file), place(comparing, "AFTER", work.second);
   comparing.run([&] { return compare_states(remote, work); });
 
-  auto& rebuilding =
-      options.verb("rebuild", "Plan how the cluster goes on from what is left. Writes PLAN only.");
+  auto& rebuilding = options.verb(
+      "rebuild", "Plan a new state from the remaining disks and logs. Writes only PLAN.");
   from(rebuilding);
   rebuilding.required();
-  rebuilding.text("--plan", "PLAN", work.plan, "File for the plan.").required();
+  rebuilding.text("--plan", "PLAN", work.plan, "File to write the plan to.").required();
   rebuilding.number("--sole-voter", 1, limits::nodes_max, work.voter,
-                    "The node that begins; the others join it.");
+                    "Node whose beacon starts first (default: chosen from the --from places).");
   rebuilding.flag("--outdated", work.outdated,
-                  "Go on although the disks have data that the state does not know.");
+                  "Continue even if disks hold data that the state does not know. Servers will "
+                  "delete that data.");
   overwrite(rebuilding);
   rebuilding.run([&] { return rebuild_state(remote, work); });
 
-  auto& applying = options.verb("apply", "Give this node's beacon the state of a plan.");
-  applying.argument("PLAN", work.file, "What 'rebuild' has written.")
-      .flag("--yes", work.yes, "Do it.");
+  auto& applying =
+      options.verb("apply", "Replace the state of this node's beacon with the state in a plan.");
+  applying.argument("PLAN", work.file, "The plan file that 'rebuild' wrote.")
+      .flag("--yes", work.yes, "Confirm that the state of the beacon is replaced.");
   applying.check([&]() -> Status {
     if (work.yes) return {};
     return Error(Code::invalid, "the beacon of this node gets another state: confirm with --yes");

@@ -29,17 +29,20 @@ int print_requests(cli::Remote& remote) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-status", "One screen of the cluster's health.");
+  cli::Options options("sp-status", "Show the health of the cluster on one screen.");
   cli::Remote remote(options);
   bool quiet = false, requests = false;
   std::string wait, code;
   std::chrono::milliseconds length{-1};
-  options.flag("-q,--quiet", quiet, "Print nothing; the exit code tells.");
+  options.flag("-q,--quiet", quiet, "Print nothing. Only the exit code reports the health.");
   options.choice("--wait", {"healthy"}, wait,
-                 "Wait until all is well, at most --timeout; then print.");
-  options.text("--acknowledge", "CODE", code, "The present warnings of this code count as notes.");
-  options.duration("--for", length, "How long they do (default 30d); 0 ends it.");
-  options.flag("--requests", requests, "List the requests that hang, and what they wait for.");
+                 "Wait until the cluster is healthy or --timeout has passed, then print.");
+  options.text("--acknowledge", "CODE", code,
+               "Treat the current warnings with this code as notes.");
+  options.duration(
+      "--for", length,
+      "Keep the acknowledgement this long (default 30d, 1d for DRIVE-FAILING). 0 cancels it.");
+  options.flag("--requests", requests, "List the requests that hang, and what each one waits for.");
   options.check([&]() -> Status {
     if (requests && (quiet || !wait.empty() || !code.empty()))
       return Error(Code::invalid, "--requests goes without --wait, --quiet and --acknowledge");

@@ -8,18 +8,20 @@
 using namespace sp;
 
 int main(int argc, char** argv) {
-  cli::Options options("sp-top", "The busiest volumes, disks, servers or nodes, live.");
+  cli::Options options("sp-top", "Show the busiest volumes, disks, servers or nodes, live.");
   cli::ClusterOptions cluster;
   stats::TopOptions top;
   std::optional<uint64_t> rows;
   cluster.add(options);
   top.output.add(options);
   options.choice("--sort", {"iops", "bytes", "latency"}, top.choice.sort,
-                 "What the busiest is (default: iops).");
-  options.number("-n,--rows", 1, 1'000'000, rows, "Show so many (default 20).");
-  options.duration("--interval", top.interval, "The time that each table is of (default 1s).");
-  options.flag("--batch", top.batch, "Print one table below the other, until a signal.");
-  options.number("--count", 1, UINT32_MAX, top.count, "End after so many tables.");
+                 "Sort the rows by this value, highest first (default: iops).");
+  options.number("-n,--rows", 1, 1'000'000, rows, "Show at most this many rows (default 20).");
+  options.duration("--interval", top.interval,
+                   "Time that each table covers, 100ms to 1h (default 1s).");
+  options.flag("--batch", top.batch,
+               "Print one table after another, without redrawing, until interrupted.");
+  options.number("--count", 1, UINT32_MAX, top.count, "Exit after this many tables.");
   options.check([&]() -> Status {
     if (top.interval >= std::chrono::milliseconds(100) && top.interval <= std::chrono::hours(1))
       return {};
@@ -32,10 +34,13 @@ int main(int argc, char** argv) {
     const Status status = config.ok() ? stats::show_top(*config, top) : config.error();
     return status.ok() ? int{cli::exit_done} : cli::fail("sp-top", status.error());
   };
-  options.verb("volumes", "Volumes, at each node that has them open (the default).").run(show);
-  options.verb("disks", "Disks, as their devices see it.").run(show);
-  options.verb("servers", "Servers: requests of clients, and what their disks do.").run(show);
-  options.verb("nodes", "Nodes: all volumes that each has open, and its CPU.").run(show);
+  options.verb("volumes", "Show each volume on each node that has it open. This is the default.")
+      .run(show);
+  options.verb("disks", "Show the I/O on the device of each disk.").run(show);
+  options.verb("servers", "Show the client requests of each server, and the I/O on its disks.")
+      .run(show);
+  options.verb("nodes", "Show the total I/O of the open volumes of each node, and its CPU use.")
+      .run(show);
   options.verb_optional().run(show);
   return options.execute(argc, argv);
 }

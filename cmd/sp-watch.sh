@@ -8,26 +8,26 @@ export no_proxy='*' NO_PROXY='*'
 
 usage() {
   cat <<'END'
-Turn metrics, series and alarms of this server on and off.
+Turn the metrics, time series and alarms of this node on and off.
 Usage: sp-watch enable|configure [OPTIONS] | disable | status [--json] | trial | run PART [ARGUMENT...]
 
 Verbs:
-  enable                      Configure, and start all, also at each boot.
-  configure                   Write the configuration of alarms, and start nothing.
-  disable                     Stop all. The series stay on the disk.
-  status                      Say what answers.
-  trial                       Send a trial alarm, and wait until it is delivered.
-  run                         Be one part: second, minute, vmalert, alertmanager, check, targets, merge.
+  enable                      Configure the alarms, and start all services now and at each boot.
+  configure                   Write the configuration of the alarms, but start nothing.
+  disable                     Stop and disable all services. The time series stay on disk.
+  status                      Show which services and nodes respond.
+  trial                       Send a test alarm, and wait until it is delivered.
+  run                         Run one part in the foreground: second, minute, vmalert, alertmanager, check, targets, merge.
 
 Options:
   -h,--help                   Print this help and exit.
   --mail ADDRESS              Send alarms to this address. May be repeated.
-  --smtp HOST:PORT            By this mail server.
-  --from ADDRESS              With this sender.
-  --slack-url-file FILE       Send alarms to the hook whose URL is in this file.
-  --watchdog-url URL          Call this URL as long as alarms work.
-  --no-delivery               Forget where alarms go.
-  --stat-only                 Start sp-stat alone: another server keeps the series.
+  --smtp HOST:PORT            Send the mail through this server.
+  --from ADDRESS              Sender of the mail (default: sp@ and the name of this host).
+  --slack-url-file FILE       Send alarms to the Slack or Mattermost webhook whose URL is in this file.
+  --watchdog-url URL          Call this URL every minute while alarms work.
+  --no-delivery               Remove all destinations for alarms.
+  --stat-only                 Start only sp-stat. Use this where another node stores the time series.
   --json                      Print the status as JSON.
   --version                   Print the version and exit.
 END

@@ -10,7 +10,8 @@ awk -F'"' '/^SP_METRIC\(/ {
   labels = $2
   gsub(" ", ",", labels)
   gsub("`", "", $4)
+  gsub(/\. /, ".\n", $4)
   printf ".It Li sp_%s%s%s\n%s%s\n", field[1], field[2] == "counter" ? "_total" : "", labels == "" ? "" : "{" labels "}",
-    field[2] == "histogram" ? "A histogram. " : "", $4
+    field[2] == "histogram" ? "A histogram.\n" : "", $4
 } END { print ".El" }' lib/stats/metrics.def
 sed -n '/^\.Sh EXIT STATUS/,$p' man/sp-stat.8
