@@ -28,11 +28,14 @@ int drain(Remote& remote, const DrainValues& v) {
 }  // namespace
 
 void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
-  auto& draining = options.verb("drain", "Move all copies off a disk while it serves.");
-  draining.optional_argument("DISK", v.disk, "Number of the disk; without it: how far those are.")
-      .flag("--pause", v.pause, "What has not moved stays for now.")
-      .flag("--cancel", v.cancel, "Use the disk again.")
-      .flag("--force", v.force, "Also when disks would become too full.");
+  auto& draining =
+      options.verb("drain", "Move all data off a disk. The disk stays in use meanwhile.");
+  draining
+      .optional_argument("DISK", v.disk,
+                         "Number of the disk. Without it, show the progress of all drains.")
+      .flag("--pause", v.pause, "Pause the drain. Data that has not moved stays on the disk.")
+      .flag("--cancel", v.cancel, "Cancel the drain, and use the disk again.")
+      .flag("--force", v.force, "Proceed even if disks would become too full.");
   draining.check([&v]() -> Status {
     if (v.pause && v.cancel) return Error(Code::invalid, "--pause or --cancel, not both");
     if (v.force && (v.pause || v.cancel))

@@ -7,12 +7,13 @@
 namespace sp::cli {
 
 void ErasureOptions::add(Options& verb) {
-  verb.choice("--erasure", {"2+2", "4+2", "8+2", "none"}, scheme,
-              "Code what is quiet by this scheme; none: bring it back to copies.");
+  verb.choice(
+      "--erasure", {"2+2", "4+2", "8+2", "none"}, scheme,
+      "Erasure-code cold data with this scheme. 'none' converts coded data back to copies.");
   verb.duration("--erasure-after", after,
-                "What has not changed for so long is quiet (default 1d).");
+                "Treat data as cold when it has not changed for this time (default 1d).");
   verb.size("--erasure-rate", rate,
-            "Bytes a second that each server codes (default 100M); 0 pauses.");
+            "Bytes per second that each server codes (default 100M). 0 pauses the coding.");
 }
 
 std::string ErasureOptions::json() const {

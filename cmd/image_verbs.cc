@@ -67,28 +67,30 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
 }  // namespace
 
 void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v) {
-  auto& out = options.verb("export", "Write what a volume or snapshot holds as a raw image.");
+  auto& out = options.verb("export", "Write the content of a volume or snapshot to a raw image.");
   out.argument("NAME", v.name, "Name of the volume or snapshot, or ~ID.");
-  out.optional_argument("FILE", v.file, "Where to; else, or with -, standard output.");
-  out.flag("--overwrite", v.overwrite, "Also over a file that exists.");
+  out.optional_argument("FILE", v.file, "File to write, or - for standard output (the default).");
+  out.flag("--overwrite", v.overwrite, "Replace the file if it exists.");
   out.flag("--skip-damaged", v.skip_damaged,
-           "Write zeros where no copy has the content whole, and go on.");
-  out.text("--map", "PATH", v.map, "Note there what is lost, as ddrescue(1) does.");
+           "Write zeros for blocks that have no intact copy, and continue.");
+  out.text("--map", "PATH", v.map,
+           "With --skip-damaged: list the lost ranges in this file, as a ddrescue(1) map.");
   out.check([&v]() -> Status {
     if (v.map.empty() || v.skip_damaged) return {};
     return Error(Code::invalid, "--map is for --skip-damaged");
   });
   out.run([&] { return export_image(remote, v); });
-  auto& in = options.verb("import", "Make a volume of a raw image.");
+  auto& in = options.verb("import", "Create a volume from a raw image.");
   in.argument("NAME", v.name, "Name of the new volume.");
-  in.optional_argument("FILE", v.file, "The image; else, or with -, standard input.");
-  in.text("--template", "NAME", v.template_name, "Template: how its data is kept.").required();
-  in.room("--size", v.size, "Size, like 10G (default: the image's).");
+  in.optional_argument("FILE", v.file, "Image to read, or - for standard input (the default).");
+  in.text("--template", "NAME", v.template_name, "Template that sets how the volume is stored.")
+      .required();
+  in.room("--size", v.size, "Size, such as 10G (default: the size of the image).");
   in.flag("--raw", v.raw,
-          "Take the image as it is, also when it looks like one of another format.");
+          "Import the bytes as they are, even if the file looks like another image format.");
   in.check([&v] { return cli::checked_name(api::NameKind::volume, v.name); });
   in.run([&] { return import_image(remote, v); });
-  options.verb("sparsify", "Give back the place of blocks that hold nothing but zeros.")
+  options.verb("sparsify", "Free the space of blocks that contain only zeros.")
       .argument("NAME", v.name, "Name of the volume, or ~ID.")
       .run([&] { return sparsify(remote, v.name); });
 }

@@ -46,29 +46,34 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   const auto verb = [&](const char* name, const char* help) -> Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
-  auto& resizing = verb("resize", "Change a volume's size.");
-  resizing.argument("SIZE", v.size_text, "New size, or +SIZE to grow by.");
+  auto& resizing = verb("resize", "Change the size of a volume.");
+  resizing.argument("SIZE", v.size_text, "New size, or +SIZE to grow the volume by that amount.");
   resizing.check([&v] { return checked(parse_size_change(v.size_text)); });
-  resizing.flag("--yes", v.shrink_ok, "Let it shrink: what is beyond the new end is lost.");
+  resizing.flag("--yes", v.shrink_ok,
+                "Allow the volume to shrink. Data beyond the new end is lost.");
   resizing.run([&] { return resize(remote, v); });
 
-  auto& moving = verb("move", "Move a volume to the disks of another template, while it is used.");
-  moving.text("--template", "NAME", v.template_name, "Where it goes.");
-  moving.flag("--cancel", v.cancel, "Let it stay where it is.");
-  moving.flag("--force", v.force, "Begin though the copy may not fit.");
-  v.pace.add(moving, "of copying");
+  auto& moving =
+      verb("move", "Move a volume to the disks of another template. The volume stays in use.");
+  moving.text("--template", "NAME", v.template_name, "Template to move the volume to.");
+  moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
+  moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
+  v.pace.add(moving, "of the copying");
   moving.check([&v]() -> Status {
     if (v.cancel != v.template_name.empty())
       return Error(Code::invalid, "give --template, or --cancel for a volume that is moving");
     return {};
   });
   moving.run([&] { return move(remote, v); });
-  auto& rebasing = verb("rebase", "Give a volume content of its own, away from its snapshots.");
-  rebasing.text("--snapshot", "NAME", v.snapshot, "Share what this one holds, an earlier one.");
-  rebasing.flag("--force", v.force, "Begin though the copy may not fit.");
-  v.pace.add(rebasing, "of copying");
+  auto& rebasing =
+      verb("rebase", "Copy the data of a volume, so that it does not depend on its snapshots.");
+  rebasing.text("--snapshot", "NAME", v.snapshot,
+                "Keep sharing data with this earlier snapshot, and copy only the rest.");
+  rebasing.flag("--force", v.force,
+                "Start even if the disks may lack the free space for the copy.");
+  v.pace.add(rebasing, "of the copying");
   rebasing.run([&] { return rebase(remote, v); });
-  options.verb("moving", "Volumes that are moving, and how far they are.").run([&] {
+  options.verb("moving", "List the moves and rebases in progress.").run([&] {
     return remote.list("SpVolumesMoving", columns::moves);
   });
 }

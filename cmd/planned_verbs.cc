@@ -56,15 +56,17 @@ int maintain(Remote& remote, const PlannedValues& v) {
 }  // namespace
 
 void add_planned_verbs(Options& options, Remote& remote, PlannedValues& v) {
-  auto& checking = options.verb("check-stop", "Whether a node may be stopped now, and why not.");
+  auto& checking = options.verb(
+      "check-stop", "Check whether a node can be stopped safely now. If not, print the reasons.");
   checking.argument("NODE", v.node, "Number or name of the node.");
   checking.run([&remote, &v] { return check_stop(remote, v); });
-  auto& working = options.verb("maintenance", "Say that a node will be away, or is back.");
+  auto& working = options.verb("maintenance", "Start or end the planned maintenance of a node.");
   working.argument("NODE", v.node, "Number or name of the node.")
-      .duration("--for", v.time, "How long at most, like 2h.")
-      .text("--description", "TEXT", v.description, "What is done there, for others to see.")
-      .flag("--end", v.end, "It is over.")
-      .flag("--force", v.force, "Even if volumes or the quorum are at risk.");
+      .duration("--for", v.time, "Start a maintenance that lasts at most this time, such as 2h.")
+      .text("--description", "TEXT", v.description,
+            "Reason for the maintenance, shown to other administrators.")
+      .flag("--end", v.end, "End the maintenance.")
+      .flag("--force", v.force, "Start the maintenance even if volumes or the quorum are at risk.");
   working.check([&v]() -> Status {
     if (v.end == (v.time.count() > 0))
       return Error(Code::invalid, "give --for with a time, or --end when it is over");

@@ -101,17 +101,20 @@ int show_status(cli::Remote& remote) {
 
 int main(int argc, char** argv) {
   std::string name, file;
-  cli::Options options("sp-balance", "Even out how full disks are.");
+  cli::Options options("sp-balance", "Move data from the fullest disks to the emptiest disks.");
   cli::Remote remote(options);
-  options.verb("plan", "What would move, how long it takes, and what it wins.")
-      .optional_argument("TEMPLATE", name, "Only volumes of this one.")
+  options
+      .verb("plan",
+            "Show what would move, how long it would take, and how full the disks would be.")
+      .optional_argument("TEMPLATE", name, "Consider only the volumes of this template.")
       .run([&] { return show_plan(remote, name); });
-  options.verb("apply", "Move it, while everything is in use.")
-      .optional_argument("PLAN", file, "File with the output of plan --json; else a new plan.")
+  options.verb("apply", "Start the moves of a plan. All volumes stay in use.")
+      .optional_argument("PLAN", file,
+                         "File with the output of 'plan --json' (default: compute a new plan).")
       .run([&] { return apply_plan(remote, file); });
-  options.verb("cancel", "Let stay what has not moved yet.")
-      .optional_argument("TEMPLATE", name, "Only volumes of this one.")
+  options.verb("cancel", "Cancel the moves that have not finished.")
+      .optional_argument("TEMPLATE", name, "Consider only the volumes of this template.")
       .run([&] { return cancel_moves(remote, name); });
-  options.verb("status", "What is on its way.").run([&] { return show_status(remote); });
+  options.verb("status", "Show the moves in progress.").run([&] { return show_status(remote); });
   return options.execute(argc, argv);
 }

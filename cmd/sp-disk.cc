@@ -44,7 +44,7 @@ int forget(cli::Remote& remote, const Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-disk", "The disks of the cluster.");
+  cli::Options options("sp-disk", "List, drain, eject and forget the disks of the cluster.");
   cli::Remote remote(options);
   cli::DrainValues drained;
   cli::add_drain_verb(options, remote, drained);
@@ -55,38 +55,40 @@ int main(int argc, char** argv) {
       return number.ok() ? Status() : std::move(number).error().with("DISK");
     });
   };
-  options.verb("list", "All disks.").run([&] {
+  options.verb("list", "List all disks.").run([&] {
     return remote.list("DisksList", cli::columns::disks);
   });
-  verb("show", "One disk that is up.").run([&] {
+  verb("show", "Show one disk that is up.").run([&] {
     return remote.show(v.call("DiskDescribe"), cli::columns::disks);
   });
-  auto& describing =
-      verb("describe", "Note something about a disk.")
-          .argument("TEXT", v.description, "At most 30 letters, digits, '_', '-', spaces.");
+  auto& describing = verb("describe", "Set the description of a disk.")
+                         .argument("TEXT", v.description,
+                                   "Description: at most 30 letters, digits, '_', '-' and spaces.");
   describing.run([&] {
     return remote.change_text(v.call("DiskSetDescription"), "description", v.description,
                               fmt::format("disk {} described", v.disk));
   });
-  verb("eject", "Take a disk out of use now.").run([&] {
+  verb("eject", "Take a disk out of use at once.").run([&] {
     return remote.change(v.call("DiskEject"), "", fmt::format("disk {} is out of use", v.disk));
   });
-  verb("retest", "Test a disk that is out of use, and have it back.").run([&] {
+  verb("retest", "Test a disk that is out of use, and return it to use if it passes.").run([&] {
     return remote.change(v.call("SpDiskRetest"), "",
                          fmt::format("disk {} is being tested", v.disk));
   });
-  verb("retrim", "Tell the drive of all free space now.").run([&] {
+  verb("retrim", "Discard (TRIM) all free space of a disk now.").run([&] {
     return remote.change(v.call("DiskRetrim"), "",
                          fmt::format("the free space of disk {} is being discarded", v.disk));
   });
-  auto& forgetting = verb("forget", "Strike a disk that will not come back off the list.");
+  auto& forgetting = verb("forget", "Remove a disk from the cluster permanently.");
   v.confirmation.add(forgetting, v.disk);
   forgetting
-      .flag("--accept-loss", v.accept_loss,
-            "Also when it has the only copy of something: that reads as errors then.")
-      .flag("--force", v.force, "Also when disks would become too full.")
+      .flag(
+          "--accept-loss", v.accept_loss,
+          "Proceed even if the disk has the only copy of some data. Reads of that data then fail.")
+      .flag("--force", v.force, "Proceed even if disks would become too full.")
       .number("--keep", 1, limits::disks_max - 1, v.keep,
-              "With --accept-loss: serve the old copies that this disk has of it.")
+              "With --accept-loss: serve the possibly outdated copies on disk N in place of the "
+              "lost data.")
       .check([&v]() -> Status {
         if (!v.keep || v.accept_loss) return {};
         return Error(Code::invalid, "--keep is for --accept-loss");

@@ -55,29 +55,31 @@ int set(cli::Remote& remote, const Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-kv", "The cluster's key-value store.");
+  cli::Options options("sp-kv", "Read and change the key-value store of the cluster.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("BUCKET", v.bucket, "Name of the bucket.");
   };
-  auto& listing = options.verb("list", "All buckets, or all pairs of one.")
+  auto& listing = options.verb("list", "List all buckets, or all keys and values of one bucket.")
                       .optional_argument("BUCKET", v.bucket, "Name of the bucket.");
   listing.run([&] { return v.bucket.empty() ? list_buckets(remote) : list_pairs(remote, v); });
-  verb("get", "One value.").argument("KEY", v.key, "Key.").run([&] { return get(remote, v); });
-  auto& setting = verb("set", "Set a value.")
-                      .argument("KEY", v.key, "Key.")
-                      .argument("VALUE", v.value, "Value.");
+  verb("get", "Print the value of a key.").argument("KEY", v.key, "Name of the key.").run([&] {
+    return get(remote, v);
+  });
+  auto& setting = verb("set", "Set the value of a key.")
+                      .argument("KEY", v.key, "Name of the key.")
+                      .argument("VALUE", v.value, "New value.");
   setting.number("--if-version", 0, INT64_MAX, v.if_version,
-                 "Only if the bucket still has this version.");
+                 "Make the change only if the bucket still has this version.");
   setting.run([&] { return set(remote, v); });
-  auto& unsetting = verb("unset", "Remove a key.").argument("KEY", v.key, "Key.");
+  auto& unsetting = verb("unset", "Remove a key.").argument("KEY", v.key, "Name of the key.");
   unsetting.number("--if-version", 0, INT64_MAX, v.if_version,
-                   "Only if the bucket still has this version.");
+                   "Make the change only if the bucket still has this version.");
   unsetting.run([&] { return set(remote, v); });
-  verb("create", "Make an empty bucket.").run([&] {
+  verb("create", "Create an empty bucket.").run([&] {
     return remote.change(v.call("KV/Create"), "", fmt::format("bucket {} created", v.bucket));
   });
-  auto& deleting = verb("delete", "Delete a bucket and all that is in it.");
+  auto& deleting = verb("delete", "Delete a bucket with all its keys.");
   v.confirmation.add(deleting, v.bucket);
   deleting.run([&] {
     return remote.destroy(v.confirmation, v.call("KV/List"), v.call("KV/Delete"),

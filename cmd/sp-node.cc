@@ -55,28 +55,29 @@ Status is_number(const char* what, const std::string& text, uint64_t most) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-node", "The nodes of the cluster.");
+  cli::Options options("sp-node", "List, add, remove and maintain the nodes of the cluster.");
   cli::Remote remote(options);
   cli::PlannedValues planned;
-  options.verb("list", "All nodes, those that were removed too.").run([&] {
+  options.verb("list", "List all nodes, including removed nodes.").run([&] {
     return remote.list("SpNodesList", cli::columns::nodes);
   });
-  auto& adding = options.verb("add", "Take a node into the cluster, or take it in again.");
+  auto& adding = options.verb("add", "Add a new node, or a node that was removed, to the cluster.");
   adding.argument("NODE", v.node, "Number of the node.")
       .argument("NAME", v.name, "Name of the node.")
-      .argument("ADDRESS", v.address, "Where its beacon listens: ADDRESS:PORT.")
-      .text("--fault-set", "NAME", v.fault_set, "Nodes of one fault set may fail together.")
-      .flag("--no-vote", v.no_vote, "Its beacon does not vote.");
+      .argument("ADDRESS", v.address, "Address of the node's beacon, as ADDRESS:PORT.")
+      .text("--fault-set", "NAME", v.fault_set,
+            "Fault set of the node: a name for nodes that may fail together, such as a rack.")
+      .flag("--no-vote", v.no_vote, "Add the node without a vote in the quorum.");
   adding.check([&] { return is_number("NODE", v.node, limits::nodes_max); });
   adding.run([&] { return add_node(remote, v); });
-  auto& removing = options.verb("remove", "Take a node out of the cluster for good.");
+  auto& removing = options.verb("remove", "Remove a node from the cluster permanently.");
   removing.argument("NODE", v.node, "Number or name of the node.");
   v.confirmation.add(removing, v.node);
   removing.run([&] {
     return remote.destroy(v.confirmation, "SpNodesList", v.call("SpNodeRemove"),
                           fmt::format("node {} removed", v.node));
   });
-  auto& voting = options.verb("voting", "Whether the beacon of a node votes.");
+  auto& voting = options.verb("voting", "Set whether a node has a vote in the quorum.");
   voting.argument("NODE", v.node, "Number or name of the node.")
       .argument("VOTING", v.voting, "yes or no.");
   voting.check([&]() -> Status {
@@ -84,8 +85,9 @@ int main(int argc, char** argv) {
     return Error(Code::invalid, "VOTING: '" + v.voting + "' is neither yes nor no");
   });
   voting.run([&] { return set_voting(remote, v); });
-  auto& raising = options.verb("raise-level", "Let the cluster use what its upgraded nodes know.");
-  raising.argument("LEVEL", v.level, "The new feature level; it is never lowered.");
+  auto& raising =
+      options.verb("raise-level", "Raise the feature level, after all nodes have been upgraded.");
+  raising.argument("LEVEL", v.level, "New feature level. The level cannot be lowered again.");
   raising.check([&] { return is_number("LEVEL", v.level, UINT32_MAX); });
   raising.run([&] { return raise_level(remote, v); });
   cli::add_planned_verbs(options, remote, planned);

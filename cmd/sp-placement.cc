@@ -46,31 +46,30 @@ int change_disks(cli::Remote& remote, const Values& v, const char* member) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-placement", "Placement groups: named sets of disks.");
+  cli::Options options("sp-placement", "Manage placement groups, which are named sets of disks.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("GROUP", v.group, "Name of the placement group.");
   };
-  options.verb("list", "All placement groups.").run([&] {
+  options.verb("list", "List all placement groups.").run([&] {
     return remote.list("PlacementGroupsList", cli::columns::placement_groups);
   });
-  verb("show", "One placement group.").run([&] {
+  verb("show", "Show the disks of one placement group.").run([&] {
     return remote.show(v.call("PlacementGroupDescribe"), cli::columns::placement_groups);
   });
-  auto& adding = verb("add", "Add disks; makes the group when there is none.")
-                     .arguments("DISK", v.disks, "Numbers of disks.")
-                     .flag("--force", v.force, "Also when disks would become too full.");
+  auto& adding = verb("add", "Add disks to a group. Creates the group if it does not exist.")
+                     .arguments("DISK", v.disks, "Disk numbers.")
+                     .flag("--force", v.force, "Proceed even if disks would become too full.");
   adding.check([&] { return check_disks(v); }).run([&] {
     return change_disks(remote, v, "addDisks");
   });
-  auto& removing = verb("remove", "Take disks out; their data moves to the others.")
-                       .arguments("DISK", v.disks, "Numbers of disks.")
-                       .flag("--force", v.force, "Also when disks would become too full.");
+  auto& removing = verb("remove", "Remove disks from a group. Their data moves to the other disks.")
+                       .arguments("DISK", v.disks, "Disk numbers.")
+                       .flag("--force", v.force, "Proceed even if disks would become too full.");
   removing.check([&] { return check_disks(v); }).run([&] {
     return change_disks(remote, v, "rmDisks");
   });
-  auto& renaming =
-      verb("rename", "Give a group another name.").argument("NEW", v.rename, "New name.");
+  auto& renaming = verb("rename", "Rename a group.").argument("NEW", v.rename, "New name.");
   renaming.run([&] {
     return remote.change_text(v.call("PlacementGroupUpdate"), "rename", v.rename,
                               fmt::format("placement group {} is now {}", v.group, v.rename));

@@ -7,14 +7,14 @@ unset SP_CONFIG SP_NODE
 
 usage() {
   cat <<'END'
-Make a cluster of bare servers. Run it as root on one of them.
+Create a cluster from freshly installed servers. Run this command as root on one of them.
 Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[,DISK...]...
 
 Options:
   -h,--help                   Print this help and exit.
-  --direct                    Let the servers drive NVMe drives themselves: sp-direct(7).
+  --direct                    Access NVMe drives directly, without the kernel driver. See sp-direct(7).
   --dry-run                   Check all servers, print sp.toml, and change nothing.
-  --json                      Print the cluster's status as JSON at the end.
+  --json                      Print the final status of the cluster as JSON.
   --version                   Print the version and exit.
 END
 }

@@ -34,8 +34,8 @@ struct Values {
 };
 
 void add_confirmation(cli::Options& verb, cli::Confirmation& given) {
-  verb.flag("--yes", given.yes, "It is meant.");
-  verb.flag("--dry-run", given.dry_run, "Only say what would be done.");
+  verb.flag("--yes", given.yes, "Confirm that the data written since the snapshot may be lost.");
+  verb.flag("--dry-run", given.dry_run, "Print what would be done, and change nothing.");
   verb.check([&given]() -> Status {
     if (given.yes || given.dry_run) return {};
     return Error(Code::invalid, "what was written since is lost: give --yes, or --dry-run to look");
@@ -68,49 +68,53 @@ int clone(cli::Remote& remote, const Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-snap", "Snapshots of volumes.");
+  cli::Options options("sp-snap", "Create, list, clone, send and delete snapshots of volumes.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("SNAPSHOT", v.name, "Name of the snapshot, or ~ID.");
   };
-  auto& creating = options.verb("create", "Take snapshots, all at one moment.");
-  creating.arguments("VOLUME[@NAME]", v.names,
-                     "Volumes; with @NAME the snapshot is called so, else a name is made.");
+  auto& creating =
+      options.verb("create", "Take snapshots of one or more volumes, all at the same moment.");
+  creating.arguments(
+      "VOLUME[@NAME]", v.names,
+      "Volumes. The snapshot is named VOLUME@NAME (default NAME: the date and time).");
   v.taken.add(creating);
-  creating.text("--freeze", "COMMAND", v.freeze,
-                "Run 'COMMAND freeze VOLUME...' before, 'COMMAND thaw VOLUME...' after.");
+  creating.text(
+      "--freeze", "COMMAND", v.freeze,
+      "Run 'COMMAND freeze VOLUME...' before the snapshot and 'COMMAND thaw VOLUME...' after it.");
   creating.check([&] { return cli::check_targets(v.names); });
   creating.run([&] {
     return cli::while_frozen("sp-snap", v.freeze, cli::volumes_of(v.names),
                              [&] { return cli::take_snapshots(remote, v.names, v.taken); });
   });
-  options.verb("list", "All snapshots, or those of one volume.")
+  options.verb("list", "List all snapshots, or the snapshots of one volume.")
       .optional_argument("VOLUME", v.volume, "Name of the volume, or ~ID.")
       .run([&] { return list(remote, v); });
   cli::SpaceValues space;
   cli::add_snapshot_space(options, remote, space);
-  verb("show", "One snapshot.").run([&] {
+  verb("show", "Show the properties of one snapshot.").run([&] {
     return remote.show(v.call("Snapshot"), cli::columns::snapshot);
   });
   cli::add_snapshot_trash(options, remote, v.trash);
-  verb("rename", "Give a snapshot another name.").argument("NEW", v.name_new, "New name.").run([&] {
+  verb("rename", "Rename a snapshot.").argument("NEW", v.name_new, "New name.").run([&] {
     return remote.change_text(v.call("SnapshotUpdate"), "rename", v.name_new,
                               fmt::format("snapshot {} is now {}", v.name, v.name_new));
   });
-  auto& tagging = verb("tag", "Change tags.");
-  tagging.arguments("NAME=VALUE", v.tags, "Tags; an empty value removes one.");
+  auto& tagging = verb("tag", "Change the tags of a snapshot.");
+  tagging.arguments("NAME=VALUE", v.tags, "Tags to set. An empty value removes the tag.");
   tagging.check([&] { return cli::check_tags(v.tags); }).run([&] { return tag(remote, v); });
-  auto& keeping = verb("keep", "Keep a snapshot for good, or until a later time.");
+  auto& keeping = verb("keep", "Change how long a snapshot is kept (default: permanently).");
   v.taken.stay.add(keeping);
   keeping.run([&] { return cli::keep_snapshot(remote, v.name, v.taken.stay); });
-  auto& rolling = options.verb("rollback", "Take a detached volume back to a snapshot.");
+  auto& rolling = options.verb("rollback", "Roll a detached volume back to a snapshot.");
   rolling.argument("VOLUME", v.volume, "Name of the volume, or ~ID.");
   rolling.argument("SNAPSHOT", v.name, "Name of the snapshot, or ~ID.");
   add_confirmation(rolling, v.confirmation);
   rolling.run([&] { return cli::roll_back(remote, v.volume, v.name, v.confirmation.dry_run); });
-  auto& cloning =
-      verb("clone", "Make a volume of a snapshot.").argument("VOLUME", v.name_new, "Its name.");
-  cloning.room("--size", v.size, "Size, like 10G, not below the snapshot's, which is the default.");
+  auto& cloning = verb("clone", "Create a volume from a snapshot.")
+                      .argument("VOLUME", v.name_new, "Name of the new volume.");
+  cloning.room("--size", v.size,
+               "Size, such as 10G (default and minimum: the size of the snapshot).");
   v.options.add(cloning);
   cloning.run([&] { return clone(remote, v); });
   replicate::StreamValues streams;

@@ -27,12 +27,13 @@ struct Values {
 
 void add_policy(cli::Options& verb, Values& v) {
   verb.text("--place-tail", "GROUP", v.place_tail,
-            "Placement group of the copy that serves reads (default: --place-all).");
-  verb.text("--place-head", "GROUP", v.place_head,
-            "Placement group of the first copy (default: --place-all).");
+            "Placement group for the copy that serves reads (default: --place-all).");
+  verb.text(
+      "--place-head", "GROUP", v.place_head,
+      "Placement group for the head copy, which normally serves no reads (default: --place-all).");
   verb.number("--min-copies", 1, 3, v.min_copies,
-              "Fewer copies in sync than this: writes wait (default 2).");
-  verb.room("--size", v.size, "Size of volumes made without one.");
+              "Writes wait while fewer than this many copies are in sync (default 2).");
+  verb.room("--size", v.size, "Default size of new volumes.");
   v.limits.add(verb, "of each volume");
   v.limits.add_kinds(verb);
   v.erasure.add(verb);
@@ -89,33 +90,39 @@ int delete_template(cli::Remote& remote, const Values& v) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-template", "Templates: how volumes are kept.");
+  cli::Options options("sp-template", "Manage templates, which set how volumes are stored.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the template.");
   };
-  options.verb("list", "All templates.").run([&] {
+  options.verb("list", "List all templates.").run([&] {
     return remote.list("VolumeTemplatesList", cli::columns::templates);
   });
-  options.verb("status", "Volumes and space by template.").run([&] {
+  options.verb("status", "Show the number of volumes and the space of each template.").run([&] {
     return remote.list("VolumeTemplatesStatus", cli::columns::template_status);
   });
-  verb("show", "One template.").run([&] {
+  verb("show", "Show the settings of one template.").run([&] {
     return remote.show(v.call("VolumeTemplateDescribe"), cli::columns::templates);
   });
 
   auto& creating = verb("create", "Create a template.");
-  creating.text("--place-all", "GROUP", v.place_all, "Placement group of the copies.").required();
-  creating.number("--copies", 1, 3, v.copies, "Copies of each block (default 3).");
+  creating.text("--place-all", "GROUP", v.place_all, "Placement group whose disks hold the copies.")
+      .required();
+  creating.number("--copies", 1, 3, v.copies,
+                  "Number of copies of each block, 1 to 3 (default 3).");
   add_policy(creating, v);
-  creating.flag("--exist-ok", v.exist_ok, "Also well when it is there already, as asked for.");
+  creating.flag("--exist-ok", v.exist_ok,
+                "Succeed if the template already exists with these settings.");
   creating.run([&] { return create(remote, v); });
-  auto& updating = verb("update", "Change a template; placement of its volumes follows.");
-  updating.text("--place-all", "GROUP", v.place_all, "Placement group of the copies.");
+  auto& updating =
+      verb("update", "Change a template. If the placement changes, the data of its volumes moves.");
+  updating.text("--place-all", "GROUP", v.place_all,
+                "Placement group whose disks hold the copies.");
   updating.text("--rename", "NEW", v.rename, "New name.");
   add_policy(updating, v);
-  updating.flag("--propagate", v.propagate, "Its limits replace those of the volumes it has, too.");
-  updating.flag("--force", v.erasure.force, "Also when disks would become too full.");
+  updating.flag("--propagate", v.propagate,
+                "Apply the new limits to the existing volumes of the template as well.");
+  updating.flag("--force", v.erasure.force, "Proceed even if disks would become too full.");
   updating.check([&v]() -> Status {
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");

@@ -59,45 +59,50 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
-  options.verb("list", "All volumes.").run([&] {
+  options.verb("list", "List all volumes.").run([&] {
     return remote.list("VolumesList", cli::columns::volumes);
   });
-  verb("show", "One volume.").run([&] {
+  verb("show", "Show the properties of one volume.").run([&] {
     return remote.show(v.call("Volume"), cli::columns::volume);
   });
-  auto& status = options.verb("status", "Whether volumes can be used, and are whole.");
-  status.optional_argument("NAME", v.name, "Only this one.");
+  auto& status =
+      options.verb("status", "Show whether volumes are available and have all their copies.");
+  status.optional_argument("NAME", v.name, "Show only this volume.");
   status.run([&] {
     return remote.list_named("VolumesGetStatusQuick", cli::columns::volume_status, v.name);
   });
   cli::add_volume_space(options, remote, v.space);
-  auto& info = verb("info", "Which disks hold a volume.");
+  auto& info = verb("info", "Show which disks hold a volume.");
   info.run([&] {
     return remote.list_inside(v.call("VolumeGetInfo"), "objectsPerChain", cli::columns::chains);
   });
   auto& creating = verb("create", "Create a volume.");
-  creating.text("--template", "NAME", v.template_name, "Template: how its data is kept.");
-  creating.text("--snapshot", "NAME", v.snapshot, "Make it of this snapshot, and as that is kept.");
-  creating.room("--size", v.size, "Size, like 10G (default: the template's or snapshot's).");
+  creating.text("--template", "NAME", v.template_name,
+                "Template that sets how the volume is stored.");
+  creating.text("--snapshot", "NAME", v.snapshot,
+                "Create the volume as a clone of this snapshot, stored like the snapshot.");
+  creating.room("--size", v.size,
+                "Size, such as 10G (default: the size of the template or snapshot).");
   v.options.add(creating);
-  creating.flag("--exist-ok", v.exist_ok, "Also well when it is there already, as asked for.");
+  creating.flag("--exist-ok", v.exist_ok,
+                "Succeed if the volume already exists with these settings.");
   creating.check([&]() -> Status {
     if (!v.template_name.empty() || !v.snapshot.empty()) return {};
     return Error(Code::invalid, "give --template, or --snapshot to make it of one");
   });
   creating.run([&] { return create(remote, v); });
   cli::add_place_verbs(options, remote, v.place);
-  auto& renaming =
-      verb("rename", "Give a volume another name.").argument("NEW", v.name_new, "New name.");
+  auto& renaming = verb("rename", "Rename a volume.").argument("NEW", v.name_new, "New name.");
   renaming.run([&] {
     return remote.change_text(v.call("VolumeUpdate"), "rename", v.name_new,
                               fmt::format("volume {} is now {}", v.name, v.name_new));
   });
-  auto& updating = verb("update", "Change limits and tags.");
+  auto& updating = verb("update", "Change the I/O limits and tags of a volume.");
   v.options.add(updating);
   updating.run([&] { return update(remote, v); });
-  auto& freezing = verb("freeze", "Make a detached volume a snapshot, with its name.");
-  freezing.duration("--delete-after", v.delete_after, "Delete it by itself after so long.");
+  auto& freezing = verb("freeze", "Turn a detached volume into a snapshot of the same name.");
+  freezing.duration("--delete-after", v.delete_after,
+                    "Delete the snapshot automatically after this time (default: never).");
   freezing.run([&] { return cli::freeze_volume(remote, v.name, v.delete_after); });
   cli::add_volume_trash(options, remote, v.trash);
   replicate::ImageValues images;

@@ -5,10 +5,11 @@
 namespace sp::cli {
 
 void add_volume_space(Options& options, Remote& remote, SpaceValues& v) {
-  auto& space = options.verb("space", "What volumes hold, and what deleting them would free.");
-  space.optional_argument("NAME", v.name, "Only this one.");
+  auto& space = options.verb(
+      "space", "Show how much each volume stores, and how much deleting it would free.");
+  space.optional_argument("NAME", v.name, "Show only this volume.");
   space.flag("--total", v.total,
-             "All volumes and snapshots together, and what that takes on disks.");
+             "Show the totals of all volumes and snapshots, and the disk space that they use.");
   space.check([&v]() -> Status {
     if (!v.total || v.name.empty()) return {};
     return Error(Code::invalid, "--total is of all volumes: leave out the name");
@@ -20,8 +21,10 @@ void add_volume_space(Options& options, Remote& remote, SpaceValues& v) {
 }
 
 void add_snapshot_space(Options& options, Remote& remote, SpaceValues& v) {
-  auto& space = options.verb("space", "What snapshots hold, and what deleting them would free.");
-  space.optional_argument("VOLUME", v.name, "Only those of this volume, by name.");
+  auto& space = options.verb(
+      "space", "Show how much each snapshot stores, and how much deleting it would free.");
+  space.optional_argument("VOLUME", v.name,
+                          "Show only the snapshots of the volume with this name.");
   space.run([&remote, &v] {
     bool found = false;
     const int code = remote.list("SnapshotsSpace", columns::snapshot_space, [&](const auto& row) {

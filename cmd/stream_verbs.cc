@@ -66,31 +66,37 @@ Result<Snapshot> find_snapshot(cli::Remote& remote, const std::string& name, boo
 }
 
 void add_stream_verbs(cli::Options& options, cli::Remote& remote, StreamValues& v) {
-  auto& comparing = options.verb("diff", "Which ranges a snapshot holds, or differ between two.");
+  auto& comparing = options.verb(
+      "diff", "List the ranges that hold data in a snapshot, or that changed since it.");
   comparing.argument("SNAPSHOT", v.snapshot, "Name of a snapshot, or ~ID.");
-  comparing.optional_argument("LATER", v.other, "Another one, or a volume: what it has changed.");
-  comparing.flag("--total", v.total, "Only how much it is in all.");
+  comparing.optional_argument("LATER", v.other, "Snapshot or volume to compare with SNAPSHOT.");
+  comparing.flag("--total", v.total, "Print only the totals.");
   comparing.run([&] { return diff(remote, v); });
 
-  auto& sending = options.verb("send", "Write a snapshot to standard output.");
+  auto& sending = options.verb("send", "Write a snapshot to standard output as a stream.");
   sending.optional_argument("SNAPSHOT", v.snapshot, "Name of the snapshot, or ~ID.");
-  sending.text("--from", "SNAPSHOT", v.other, "Only what differs from this one.");
-  sending.text("--resume", "TOKEN", v.token, "Go on where a receiver says that it broke off.");
+  sending.text("--from", "SNAPSHOT", v.other, "Send only the differences from this snapshot.");
+  sending.text("--resume", "TOKEN", v.token,
+               "Resume an interrupted stream, with the token that the receiver printed.");
   sending.check([&] { return check_send(v); }).run([&] { return send(remote, v); });
 
-  auto& receiving = options.verb("receive", "Make a snapshot of what 'send' has written.");
-  receiving.argument("NEW", v.snapshot, "Its name here.");
+  auto& receiving =
+      options.verb("receive", "Create a snapshot from a stream of 'send' on standard input.");
+  receiving.argument("NEW", v.snapshot, "Name of the new snapshot.");
   receiving.text("--template", "NAME", v.template_name,
-                 "How it is kept (default: the template of the same name as where it is from).");
-  receiving.list("--tag", "NAME=VALUE", v.tags, "Tag; may be repeated.");
-  receiving.duration("--delete-after", v.delete_after, "Delete it by itself after so long.");
-  receiving.flag("--token", v.show_token, "Only print where a stream that broke off has to go on.");
+                 "Template of the new snapshot (default: the template name in the stream).");
+  receiving.list("--tag", "NAME=VALUE", v.tags, "Add a tag. May be repeated.");
+  receiving.duration("--delete-after", v.delete_after,
+                     "Delete the snapshot automatically after this time (default: never).");
+  receiving.flag("--token", v.show_token,
+                 "Print the token that resumes an interrupted stream, and receive nothing.");
   receiving.check([&] { return cli::check_tags(v.tags); });
   receiving.check([&] { return cli::checked_name(api::NameKind::snapshot, v.snapshot); });
   receiving.run([&] { return receive(remote, v); });
 
-  auto& verifying = options.verb("verify", "Whether a stream is whole; needs no cluster.");
-  verifying.argument("FILE", v.file, "The file with it, or - for standard input.");
+  auto& verifying =
+      options.verb("verify", "Check that a stream is complete and intact. Needs no cluster.");
+  verifying.argument("FILE", v.file, "File with the stream, or - for standard input.");
   verifying.run([&] { return verify(remote, v); });
 }
 

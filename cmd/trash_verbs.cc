@@ -19,8 +19,9 @@ int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
 }
 
 void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) {
-  verb.argument("NAME", v.name, "Name that it had, or ~ID.");
-  verb.text("--as", "NAME", v.name_new, "Give it this name, where the old one is taken.");
+  verb.argument("NAME", v.name, "Name before the deletion, or ~ID.");
+  verb.text("--as", "NAME", v.name_new,
+            "Restore under this name, for example if the old name is in use.");
   verb.run([&remote, &v, snapshot] { return undelete(remote, v, snapshot); });
 }
 
@@ -34,28 +35,33 @@ int list(Remote& remote, bool snapshots) {
 }  // namespace
 
 void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
-  auto& deleting = options.verb("delete", "Delete a volume; it can be had back for a while.");
+  auto& deleting = options.verb(
+      "delete", "Move a volume to the trash, from which it can be restored for a limited time.");
   deleting.argument("NAME", v.name, "Name of the volume, or ~ID.");
-  deleting.flag("--now", v.confirmation.now, "For good, also what was deleted before.");
+  deleting.flag("--now", v.confirmation.now,
+                "Delete permanently. This also works on an entry of the trash.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] {
     const std::string name = api::path_part(v.name);
     return remote.destroy(v.confirmation, "Volume/" + name, "VolumeDelete/" + name,
                           fmt::format("volume {} deleted", v.name));
   });
-  options.verb("deleted", "Deleted volumes that can be had back.").run([&] {
+  options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {
     return list(remote, false);
   });
-  add_undelete(options.verb("undelete", "Have a deleted volume back, as it was."), remote, v,
+  add_undelete(options.verb("undelete", "Restore a deleted volume from the trash."), remote, v,
                false);
 }
 
 void add_snapshot_trash(Options& options, Remote& remote, TrashValues& v) {
-  auto& deleting = options.verb("delete", "Delete snapshots; they can be had back for a while.");
+  auto& deleting = options.verb(
+      "delete", "Move snapshots to the trash, from which they can be restored for a limited time.");
   deleting.arguments("SNAPSHOT", v.names, "Names of snapshots, or ~ID.");
-  deleting.flag("--now", v.confirmation.now, "For good, also what was deleted before.");
-  deleting.flag("--yes", v.confirmation.yes, "It is meant.");
-  deleting.flag("--dry-run", v.confirmation.dry_run, "Only say what would be done.");
+  deleting.flag("--now", v.confirmation.now,
+                "Delete permanently. This also works on an entry of the trash.");
+  deleting.flag("--yes", v.confirmation.yes, "Confirm the deletion.");
+  deleting.flag("--dry-run", v.confirmation.dry_run,
+                "Print what would be done, and change nothing.");
   deleting.check([&v]() -> Status {
     if (v.confirmation.yes || v.confirmation.dry_run) return {};
     return Error(Code::invalid,
@@ -63,10 +69,10 @@ void add_snapshot_trash(Options& options, Remote& remote, TrashValues& v) {
                  "to look first");
   });
   deleting.run([&] { return delete_snapshots(remote, v.names, v.confirmation); });
-  options.verb("deleted", "Deleted snapshots that can be had back.").run([&] {
+  options.verb("deleted", "List the deleted snapshots that can be restored.").run([&] {
     return list(remote, true);
   });
-  add_undelete(options.verb("undelete", "Have a deleted snapshot back, as it was."), remote, v,
+  add_undelete(options.verb("undelete", "Restore a deleted snapshot from the trash."), remote, v,
                true);
 }
 

@@ -40,8 +40,10 @@ void log_with_time(LogLevel level, std::string_view line) {
 }  // namespace
 
 void DaemonOptions::add(Options& options) {
-  options.flag("--verbose", verbose, "Log debug messages too.");
-  options.duration("--spin", spin, "Poll for so long before sleeping: lower latency for more CPU.");
+  options.flag("--verbose", verbose, "Also log debug messages.");
+  options.duration(
+      "--spin", spin,
+      "Poll for this time (at most 10ms) before sleeping. Lowers latency, and uses more CPU.");
   options.check([this]() -> Status {
     if (spin > std::chrono::milliseconds(10)) return Error(Code::invalid, "--spin: at most 10ms");
     return {};

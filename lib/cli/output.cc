@@ -63,8 +63,8 @@ std::string cell_text(const Cell& cell, bool exact) { return plain(cell, exact);
 void OutputOptions::add(Options& options) {
   options.flag("--json", json_, "Print JSON (the same as --format=json).");
   options.choice("--format", {"table", "tsv", "json"}, format_,
-                 "How to print: table (default), tsv or json.");
-  options.flag("--no-header", no_header, "Leave out the line with the names of the columns.");
+                 "Output format: table (default), tsv or json.");
+  options.flag("--no-header", no_header, "Do not print the line with the column names.");
   options.flag("--exact", exact, "Print sizes in bytes.");
   options.check([this]() -> Status {
     if (json_ && !format_.empty() && format_ != "json")

@@ -136,9 +136,9 @@ Status check_same(const api::Value& asked, const api::Value& there) {
 }
 
 void Confirmation::add(Options& verb, const std::string& name) {
-  verb.optional_argument("AGAIN", repeated, "The same again, as confirmation.");
-  verb.flag("--yes", yes, "Do not ask for the name again.");
-  verb.flag("--dry-run", dry_run, "Only look it up, and say what would be done.");
+  verb.optional_argument("AGAIN", repeated, "The same name or number again, as confirmation.");
+  verb.flag("--yes", yes, "Confirm without repeating the name or number.");
+  verb.flag("--dry-run", dry_run, "Print what would be done, and change nothing.");
   verb.check([this, &name]() -> Status {
     if (!repeated.empty() && repeated != name)
       return Error(Code::invalid,
@@ -152,7 +152,7 @@ void Confirmation::add(Options& verb, const std::string& name) {
 Remote::Remote(Options& options) : options_(options) {
   cluster_.add(options);
   options.duration("--timeout", given_timeout_,
-                   "How long to try, and to wait for the outcome (default 60s).");
+                   "How long to retry a request and wait for its result (default 60s).");
   options.check([this]() -> Status {
     if (given_timeout_.count() >= 0) timeout = given_timeout_;
     return {};

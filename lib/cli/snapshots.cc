@@ -26,8 +26,10 @@ void put_target(api::Json& json, const std::string& target) {
 }  // namespace
 
 void Stay::add(Options& verb) {
-  verb.duration("--delete-after", delete_after, "Delete it by itself after so long.");
-  verb.flag("--bind", bind, "Delete it with the last volume that stands on it.");
+  verb.duration("--delete-after", delete_after,
+                "Delete the snapshot automatically after this time.");
+  verb.flag("--bind", bind,
+            "Delete the snapshot automatically with the last volume that is based on it.");
   verb.check([this]() -> Status {
     if (!bind || delete_after.count() == 0) return {};
     return Error(Code::invalid, "--bind and --delete-after exclude each other");
@@ -42,7 +44,7 @@ void Stay::put(api::Json& json) const {
 }
 
 void SnapshotOptions::add(Options& verb) {
-  verb.list("--tag", "NAME=VALUE", tags, "Tag; may be repeated.");
+  verb.list("--tag", "NAME=VALUE", tags, "Add a tag. May be repeated.");
   stay.add(verb);
   verb.check([this] { return check_tags(tags); });
 }

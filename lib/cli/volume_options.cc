@@ -6,20 +6,23 @@ namespace sp::cli {
 
 void LimitOptions::add(Options& verb, const char* of) {
   verb.number("--iops", 0, UINT32_MAX, iops,
-              std::string("Limit of operations a second, ") + of + "; 0: none.");
-  verb.size("--bandwidth", bandwidth, std::string("Limit of bytes a second, ") + of + "; 0: none.");
+              std::string("Limit the operations per second ") + of + " (0: no limit).");
+  verb.size("--bandwidth", bandwidth,
+            std::string("Limit the bytes per second ") + of + " (0: no limit).");
 }
 
 void LimitOptions::add_kinds(Options& verb) {
-  verb.choice("--limits", {"total", "per-gib"}, type,
-              "Whether limits are for a volume, or for each GiB of it.");
+  verb.choice(
+      "--limits", {"total", "per-gib"}, type,
+      "Apply the limits to the whole volume (total), or to each GiB of its size (per-gib).");
   verb.check([this]() -> Status {
     if (type.empty() || iops || bandwidth) return {};
     return Error(Code::invalid,
                  "--limits: give --iops or --bandwidth as well, those that hold are of one kind");
   });
-  verb.number("--guaranteed-iops", 0, map::guaranteed_iops_max, guaranteed,
-              "Operations a second of a volume that do not wait for those of others.");
+  verb.number(
+      "--guaranteed-iops", 0, map::guaranteed_iops_max, guaranteed,
+      "Operations per second of a volume that servers handle without waiting for other volumes.");
 }
 
 void LimitOptions::put(api::Json& json) const {
@@ -32,7 +35,8 @@ void LimitOptions::put(api::Json& json) const {
 void VolumeOptions::add(Options& verb) {
   limits.add(verb, "of the volume");
   limits.add_kinds(verb);
-  verb.list("--tag", "NAME=VALUE", tags, "Tag; may be repeated. An empty value removes it.");
+  verb.list("--tag", "NAME=VALUE", tags,
+            "Set a tag. An empty value removes the tag. May be repeated.");
   verb.check([this] { return check_tags(tags); });
 }
 
