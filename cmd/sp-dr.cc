@@ -50,7 +50,7 @@ int main(int argc, char** argv) {
   change("set", "Store a plan. Run this at both sites.", dr::set)
       .argument("FILE", v.file, "The plan file; - means standard input.");
   grave("remove", "Remove a plan, but keep its volumes and recovery points.", dr::remove);
-  of_plan("check", "Check whether a fail-over of the plan would work.", dr::check);
+  of_plan("check", "Check whether a failover of the plan would work.", dr::check);
   verb("rpo", "Show the age of the newest recovery points at the standby site, the worst first.",
        dr::rpo)
       .optional_argument("PLAN", v.plan, "Name of the plan (default: all).");
@@ -66,7 +66,7 @@ int main(int argc, char** argv) {
       .text("--fenced", "WHO", v.fenced,
             "Skip the fence hook: WHO has made sure that the other site is off.");
   grave("rejoin",
-        "At the old site after a fail-over: delete its volumes, and become the standby site.",
+        "At the old site after a failover: delete its volumes, and become the standby site.",
         dr::rejoin);
   grave("switch",
         "Move the virtual machines to the other site without data loss. Run this at both sites.",
