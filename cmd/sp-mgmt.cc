@@ -2,9 +2,12 @@
 // active.
 //   sp-mgmt [--node N] [--config PATH] [--is-active]
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
+#include <malloc.h>
+
 #include "api/gate.h"
 #include "api/http_server.h"
 #include "api/mgmt_service.h"
+#include "base/buffer_source.h"
 #include "cli/active_mgmt.h"
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
@@ -65,10 +68,37 @@ class GateKeeper {
   int looks_ = 0;  // that have found `read_` again
 };
 
+// Gives the memory that moves have copied through back to the system. Otherwise the service keeps
+// as many buffers of each size as any move ever had at once, with the gaps between them.
+class MemoryKeeper {
+ public:
+  MemoryKeeper(io::Host& host, const member::Member& member)
+      : member_(member), timer_(host.reactor) {
+    look();
+  }
+
+ private:
+  static constexpr auto interval = std::chrono::seconds(2);
+
+  // A move may begin and end between two looks, but not without a change of the map.
+  void look() {
+    timer_.arm(interval, [this] { look(); });
+    const map::Map& map = member_.map();
+    if (!map.moves.empty() || std::exchange(index_, map.index) == map.index) return;
+    set_buffer_source(buffer_source());  // frees those that are kept for reuse
+    malloc_trim(0);
+  }
+
+  const member::Member& member_;
+  io::Timer timer_;
+  uint64_t index_ = 0;  // of the map, when memory was last given back
+};
+
 struct Running {
   std::unique_ptr<GateKeeper> keeper;
   std::unique_ptr<api::MgmtService> service;
   std::unique_ptr<replicate::Mover> mover;
+  std::unique_ptr<MemoryKeeper> memory;
   std::unique_ptr<api::HttpServer> http;  // destroyed first: it hands requests to the service
   std::unique_ptr<api::HttpServer> floating;
 };
@@ -93,6 +123,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   running->mover = std::make_unique<replicate::Mover>(
       daemon.host(), *running->service, options,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
+  running->memory = std::make_unique<MemoryKeeper>(daemon.host(), running->service->member());
   auto post = [&real = daemon.real()](Callback<void()> work) {
     real.post_from_other_thread(std::move(work));
   };
