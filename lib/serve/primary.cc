@@ -202,6 +202,8 @@ void Primary::pass_tombstones() {
       now >= tombstones_next_ || SP_BUGGIFY(serve_passes_tombstones_soon, context_.host);
   if (phase_ != Phase::active || !due) return;
   tombstones_next_ = now + context_.tuning.tombstone_interval;
+  // As seldom: or each set would keep the records of its longest queue for ever.
+  if (writes_.in_use() == 0) writes_ = {};
   const auto acts = [&](DiskId id) {
     return std::find(row_.acting.begin(), row_.acting.end(), id) != row_.acting.end();
   };

@@ -254,6 +254,12 @@ std::string Replica::open_work() const {
 void Replica::decided(const wire::Decided& request) {
   if (!is_current(request.epoch)) return;
   note_decided(request.decided_to);
+  // Said seldom, and once more after the last write. Otherwise each copy would keep the records of
+  // its longest queue for ever.
+  if (!request.tombstones_passed.is_zero() && calls_.in_use() == 0) {
+    calls_ = {};
+    in_flight_.shrink_to_fit();
+  }
   forget_discards_to(std::min(request.tombstones_passed, store_.decided_to(set_)), [] {});
 }
 

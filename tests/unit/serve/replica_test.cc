@@ -2,6 +2,7 @@
 #include "serve/replica.h"
 
 #include <doctest/doctest.h>
+#include <malloc.h>
 
 #include <optional>
 
@@ -184,6 +185,34 @@ TEST_CASE("a copy takes nothing of a primary whose epoch is over") {
   CHECK_EQ(shown, false);
   CHECK_EQ(told.text, "disk 3 is in epoch 6, not 5");
   CHECK_EQ(rig.finished, false);
+}
+
+TEST_CASE("a copy at rest gives back the records of its longest queue") {
+  constexpr uint32_t queued = 200;
+  test::FakeMedium medium = test::StoreRig::formatted(test::small_layout());
+  ReplicaRig rig(medium);
+  rig.begin(5, 9);
+  rig.settle();
+  wire::Prepare discard;
+  discard.disk = disk;
+  discard.epoch = 5;
+  discard.record = {.discard = true, .set = set, .object = {1, 0}, .block_count = 1};
+  uint32_t taken = 0;
+  for (uint32_t sequence = 1; sequence <= queued; ++sequence) {
+    discard.record.version = Version(5, sequence);
+    rig.replica->prepare(discard, {}, true,
+                         [&](const wire::PrepareReply& reply) { taken += reply.ok ? 1 : 0; });
+  }
+  // The copy is being filled, so it forgets no discards, and the store frees nothing.
+  wire::Decided told{.set = set, .disk = disk, .epoch = 5, .tombstones_passed = Version(5, 1)};
+  rig.replica->decided(told);  // all records are in use
+  rig.settle();
+  REQUIRE_EQ(taken, queued);
+  CHECK_EQ(rig.replica->open_work(), "");
+  const size_t before = mallinfo2().uordblks;
+  rig.replica->decided(told);
+  if (before > 0)  // a sanitizer has an allocator of its own
+    CHECK_LT(mallinfo2().uordblks + queued * sizeof(wire::PrepareReply), before);
 }
 
 }  // namespace
