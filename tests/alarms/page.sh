@@ -21,10 +21,10 @@ awk -f rules.awk ../../cmd/share/rules/sp.yml | awk -F'\t' '
     gsub(/\. /, ".\n", when)
     print when
     if ($9 != "") {
-      gsub(/ /, ", ", $9)
-      printf "Cure: %s.\n", $9
+      gsub(/ /, " and ", $9)
+      printf "See %s in\n.Xr sp-recovery 7 .\n", $9
     }
-    printf ".Dl # %s\n", plain($8)
+    printf "Begin with:\n.Dl # %s\n", plain($8)
   }
   END { print ".El" }'
 sed '1,/^@ALARMS@$/d' page.in

@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical, sc: "yes"}
         annotations:
           summary: 'no quorum: all reads and writes stand still'
-          when: 'No beacon is part of a quorum: one says so, or most nodes answer and have none.'
+          when: 'No beacon is part of a quorum. Either a beacon reports that it has no quorum, or most nodes answer and none of them reports a quorum.'
           fix: 'sp-status'
           see: 'NO-QUORUM STATE-LOST'
       - alert: NotServing
@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} disk sets do not serve: their users wait'
-          when: 'A disk set neither reads nor writes.'
+          when: 'At least one disk set serves neither reads nor writes.'
           fix: 'sp-status'
           see: 'SETS-DOWN'
       - alert: BandsDown
@@ -48,7 +48,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} bands have too few columns: reads of coded data wait'
-          when: 'A band lacks more than two columns.'
+          when: 'At least one erasure coding band has more than two missing columns.'
           fix: 'sp-status'
           see: 'BANDS-DOWN'
       - alert: RequestsStuck
@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: node}
         annotations:
           summary: 'a request of {{ $labels.service }} on node {{ $labels.node }} has waited for {{ $value | printf "%.0f" }} s'
-          when: 'A request to a volume is older than 10 s.'
+          when: 'A request to a volume has been waiting for more than 10 seconds.'
           fix: 'sp-status'
           see: 'REQUESTS-WAIT'
       - alert: RequestsWait
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'requests wait for longer than they should'
-          when: 'sp-status finds requests that wait, and RequestsStuck does not.'
+          when: 'sp-status reports waiting requests that the alarm RequestsStuck does not cover.'
           fix: 'sp-status'
           see: 'REQUESTS-WAIT'
       - alert: SlowWrites
@@ -80,7 +80,7 @@ groups:
         labels: {severity: critical, sc: "yes"}
         annotations:
           summary: 'writes take {{ $value | printf "%.0f" }} ms on average'
-          when: 'The mean of all writes of the cluster is over 100 ms.'
+          when: 'The mean latency of all writes in the cluster is above 100 ms.'
           fix: 'sp-top disks'
       - alert: ClientDown
         expr: |
@@ -89,7 +89,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'sp-block is down on a node with attached volumes: their users wait'
-          when: 'A node is up and has block devices, and their service is down.'
+          when: 'A node is up and has attached block devices, but sp-block, which serves them, is down.'
           fix: 'sp-status'
           see: 'CLIENT-DOWN'
       - alert: ExportUnserved
@@ -99,7 +99,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'an export or a share has no owner: its hosts wait'
-          when: 'No target service that could serve an export or a share is up.'
+          when: 'No target service that could serve a certain export or share is up.'
           fix: 'sp-status'
           see: 'EXPORT-UNSERVED'
       - alert: StateOld
@@ -109,7 +109,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'disks know a newer state than the beacons, and serve nothing'
-          when: 'The beacons run with the state of an older day.'
+          when: 'The beacons run with an agreed state that is older than the state that the disks know.'
           fix: 'sp-status'
           see: 'STATE-OLD'
       - alert: ReadOnlySets
@@ -119,7 +119,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} disk sets have fewer than min_copies: writes wait'
-          when: 'A disk set has too few copies to take writes.'
+          when: 'At least one disk set has too few copies in service to accept writes.'
           fix: 'sp-status'
           see: 'WRITES-WAIT'
       - alert: BlocksLost
@@ -129,7 +129,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'blocks are damaged in every copy: reads of them are errors'
-          when: 'No copy has a range whole.'
+          when: 'A range of data has no intact copy.'
           fix: 'sp-status'
           see: 'DATA-LOST'
       - alert: StripesLost
@@ -138,7 +138,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'more is gone of {{ $value | printf "%.0f" }} stripes than can be computed'
-          when: 'A stripe lacks a block in more than two columns.'
+          when: 'In an erasure-coded stripe, the block at the same position is lost in more than two columns.'
           fix: 'sp-status'
           see: 'STRIPES-LOST'
       # A standby that lives would take over: so beside one, the active service is on a silent node.
@@ -157,7 +157,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'no management service is active: nothing can be changed'
-          when: 'On the nodes that answer, all management services are dead, or none is active in spite of a quorum.'
+          when: 'On the nodes that answer, either all management services are down, or none is active although the cluster has a quorum.'
           fix: 'systemctl start sp-mgmt'
           see: 'SERVICE-DOWN'
       - alert: ManagementStuck
@@ -167,7 +167,7 @@ groups:
         labels: {severity: critical, source: node}
         annotations:
           summary: 'a request to the control API on node {{ $labels.node }} has waited for {{ $value | printf "%.0f" }} s'
-          when: 'A request to the control API has had no answer for a minute.'
+          when: 'A request to the control API has had no answer for more than a minute.'
           fix: 'journalctl -u sp-mgmt'
 
   - name: hardware
@@ -183,7 +183,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'nodes, servers or disks are down in {{ $value | printf "%.0f" }} fault sets'
-          when: 'Disks of two fault sets do not serve, beside those of nodes in maintenance.'
+          when: 'Disks are out of service in two or more fault sets. Disks on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'NODE-DOWN DISK-DOWN'
       - alert: BandsWithoutSpare
@@ -194,7 +194,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} bands stand no more loss: stop nothing'
-          when: 'Bands lack columns, beside those on nodes in maintenance, and one more node or disk would be too much.'
+          when: 'Erasure coding bands have missing columns, and cannot survive the loss of one more node or disk. The alarm does not fire if only columns on nodes in maintenance are missing.'
           fix: 'sp-status'
           see: 'COLUMNS-MISSING'
       - alert: NodeDown
@@ -205,7 +205,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'node {{ $labels.node }} ({{ $labels.name }}) is down'
-          when: 'A node is down, and is not in maintenance, or the time for that is over.'
+          when: 'A node is down. Either it is not in maintenance, or its maintenance time has passed.'
           fix: 'sp-check node {{ $labels.node }}'
           see: 'NODE-DOWN MAINTENANCE'
       - alert: ServerDown
@@ -217,7 +217,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $labels.service }} on node {{ $labels.node }} is down, with its disks'
-          when: 'A server is down on a node that is up and not in maintenance.'
+          when: 'A server is down, although its node is up and not in maintenance.'
           fix: 'sp-check node {{ $labels.node }}'
           see: 'SERVICE-DOWN'
       # With the finding: a target service that has lost its portals is not missed.
@@ -233,7 +233,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $labels.service }} on node {{ $labels.node }} is down'
-          when: 'A management or target service is down on a node that is up and not in maintenance.'
+          when: 'A management service or a target service is down, although its node is up and not in maintenance.'
           fix: 'sp-check node {{ $labels.node }}'
           see: 'SERVICE-DOWN'
       # One that is being tested is down as well. What is retired meanwhile goes on as DiskRetired.
@@ -248,7 +248,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is down'
-          when: 'A disk is missing, or out to be tested. Its node is up with all servers, and not in maintenance.'
+          when: 'A disk is missing, or was taken out of service for a test. Its node is up and not in maintenance, and all servers of the node are running.'
           fix: 'sp-check disk {{ $labels.disk }}'
           see: 'DISK-DOWN DISK-TESTED'
       - alert: DiskRetired
@@ -258,7 +258,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} has failed for good: replace it'
-          when: 'A disk is retired, and its node is not in maintenance.'
+          when: 'A disk has failed permanently and was retired. Its node is not in maintenance.'
           fix: 'sp-check disk {{ $labels.disk }}'
           see: 'DISK-RETIRED'
       - alert: DiskRefused
@@ -268,7 +268,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a device is not taken for the disk that it says it is'
-          when: 'A server has a copy of a disk, or one of another cluster.'
+          when: 'A server refuses a device, because the device is a clone of a disk or belongs to another cluster.'
           fix: 'sp-status'
           see: 'DISK-REFUSED'
       - alert: LinkDown
@@ -279,7 +279,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'node {{ $labels.node }} cannot reach {{ $value | printf "%.0f" }} services that are up'
-          when: 'A service cannot reach another one, and its node is not in maintenance.'
+          when: 'A service on a node that is not in maintenance cannot reach another service.'
           fix: 'sp-status'
           see: 'NETWORK'
       - alert: QuorumThin
@@ -302,7 +302,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'one more voting node that is lost stops the cluster: reboot none'
-          when: 'A voting node is down without maintenance, and the quorum needs all the others.'
+          when: 'A voting node is down and not in maintenance. The quorum needs all remaining voting nodes.'
           fix: 'sp-node list'
           see: 'NODE-DOWN'
       - alert: NodeTwice
@@ -312,7 +312,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'two hosts or processes have one number'
-          when: 'A second process with the number of one that lives is refused.'
+          when: 'A second process uses the node or service number of a running process. The cluster refuses the second process.'
           fix: 'sp-status'
           see: 'NODE-TWICE'
       - alert: ClockOff
@@ -323,7 +323,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the clock of node {{ $labels.node }} is {{ $value | printf "%.0f" }} s off'
-          when: 'A clock is more than 1 s from the time of the cluster, and its node is not in maintenance.'
+          when: 'The clock of a node differs from the cluster time by more than 1 second, and the node is not in maintenance.'
           fix: 'timedatectl set-ntp true'
           see: 'CLOCK-WRONG'
       - alert: ClocksLeapt
@@ -334,7 +334,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the clocks of most nodes have leapt: snapshots do not end by their dates'
-          when: 'The clocks agree with each other, and not with the last time that the cluster knew.'
+          when: 'The clocks of the nodes agree with each other, but they have jumped away from the last time that the cluster recorded.'
           fix: 'sp-status'
           see: 'CLOCK-WRONG'
       - alert: PortalDown
@@ -344,7 +344,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'nobody answers at the address of a portal'
-          when: 'No service holds an address of a target group that is in use.'
+          when: 'No target service listens at a portal address of a target group that is in use.'
           fix: 'sp-target portals'
           see: 'PORTAL-DOWN'
       - alert: TargetAlone
@@ -354,7 +354,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'one service is left for a target group, or for the shares'
-          when: 'The other services are down, and not in maintenance.'
+          when: 'Only one target service is up for a target group or for the shares. The other services are down, and their nodes are not in maintenance.'
           fix: 'sp-status'
           see: 'TARGET-ALONE'
       - alert: TargetTrouble
@@ -364,7 +364,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a target service cannot do a part of its work'
-          when: 'It cannot raise an address, listen at a portal, or mount a share.'
+          when: 'A target service cannot configure an IP address, listen at a portal, or mount a share.'
           fix: 'sp-status'
           see: 'TARGET-TROUBLE'
 
@@ -384,7 +384,7 @@ groups:
         labels: {severity: unknown}
         annotations:
           summary: 'nothing is heard of sp-stat on node {{ $labels.node }}'
-          when: 'A node does not answer, or is not asked. It is not known to be down or in maintenance.'
+          when: 'The sp-stat service of a node does not answer, or it is not scraped. The node is not known to be down or in maintenance.'
           fix: 'systemctl status sp-stat'
       # These two fire before any other window is over, so that Alertmanager holds back what only
       # seems to be resolved. It waits for two minutes before it tells of them.
@@ -395,7 +395,7 @@ groups:
         labels: {severity: unknown}
         annotations:
           summary: 'no node tells how the cluster is'
-          when: 'The figures of the cluster do not come. It is delivered after 2 minutes.'
+          when: 'No node delivers the cluster-wide metrics. Alertmanager waits 2 minutes before it sends this alarm.'
           fix: 'sp-status'
       - alert: NoSeries
         expr: |
@@ -403,7 +403,7 @@ groups:
         labels: {severity: unknown}
         annotations:
           summary: 'the series ask no node: no alarm can be raised'
-          when: 'Nothing is scraped. It is delivered after 2 minutes.'
+          when: 'The time series database scrapes no node at all. Alertmanager waits 2 minutes before it sends this alarm.'
           fix: 'sp-stat targets'
       - alert: Watchdog
         expr: |
@@ -411,7 +411,7 @@ groups:
         labels: {severity: none}
         annotations:
           summary: 'alarms work'
-          when: 'It fires as long as a node answers, and goes only to a receiver that complains when it stops.'
+          when: 'This alarm fires all the time, as long as at least one node answers. It goes only to the watchdog URL, an external service that notifies you when the alarm stops.'
           fix: 'sp-check monitor'
 
   - name: disks
@@ -425,7 +425,7 @@ groups:
         labels: {severity: critical, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full, and takes no writes'
-          when: '93 % of the space of a disk is taken.'
+          when: 'At least 93 % of the space of a disk is used.'
           fix: 'sp-snap space'
           see: 'DISK-FULL'
       - alert: ObjectsFull
@@ -436,7 +436,7 @@ groups:
         labels: {severity: critical, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects, and takes no writes'
-          when: 'A disk holds 93 % of the objects that it can.'
+          when: 'A disk holds at least 93 % of the maximum number of objects (4 MiB pieces of volumes).'
           fix: 'sp-snap space'
           see: 'DISK-FULL'
       - alert: DiskNearlyFull
@@ -448,7 +448,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full'
-          when: '85 % of the space of a disk is taken.'
+          when: 'At least 85 % of the space of a disk is used.'
           fix: 'sp-volume space'
           see: 'DISK-FULL'
       - alert: ObjectsNearlyFull
@@ -460,7 +460,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects'
-          when: 'A disk holds 85 % of the objects that it can.'
+          when: 'A disk holds at least 85 % of the maximum number of objects (4 MiB pieces of volumes).'
           fix: 'sp-volume space'
           see: 'DISK-FULL'
       # Today and three times the growth of a day. Two samples, where a regression would read 86400.
@@ -478,7 +478,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is full within 3 days, if it fills as in the last one'
-          when: 'At the pace of the last day, space or objects of a disk reach 93 % within 3 days.'
+          when: 'At the growth rate of the last day, the used space or the object count of a disk will reach 93 % within 3 days.'
           fix: 'sp-volume space'
           see: 'DISK-FULL'
       - alert: DiskSlow
@@ -501,7 +501,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk {{ $labels.disk }} takes {{ $value | printf "%.0f" }} ms, far longer than the others of its group'
-          when: 'The latency of a disk is over 2 ms, and over 5 times the median of a placement group that it is in.'
+          when: 'The latency of a disk is above 2 ms. It is also more than 5 times the median latency of a placement group that contains the disk.'
           fix: 'sp-top disks'
           see: 'DISK-ERRORS'
       - alert: BlocksRepaired
@@ -512,7 +512,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} had {{ $value | printf "%.0f" }} damaged blocks within an hour; they are mended'
-          when: 'More than 10 blocks of one disk were mended within an hour.'
+          when: 'More than 10 damaged blocks of one disk were repaired within an hour.'
           fix: 'sp-check disk {{ $labels.disk }}'
           see: 'DISK-ERRORS'
       - alert: DiskAiling
@@ -522,7 +522,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a disk serves, and is slow or has needed many repairs: replace it before it fails'
-          when: 'A server complains of one of its disks.'
+          when: 'A server reports that one of its disks is slow or has needed many repairs.'
           fix: 'sp-status'
           see: 'DISK-ERRORS'
       - alert: DrainStuck
@@ -532,7 +532,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a disk is being drained, and its copies have nowhere to go'
-          when: 'No other disk may take the copies.'
+          when: 'A disk is being drained, but no other disk is allowed to take its copies.'
           fix: 'sp-status'
           see: 'DISK-DRAINED'
       - alert: ScrubLate
@@ -542,7 +542,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disks have not been verified in full for too long'
-          when: 'Scrubbing is paused, or does not get through.'
+          when: 'The scrub of a disk is paused, or it does not finish.'
           fix: 'sp-scrub status'
           see: 'SCRUB-LATE'
       - alert: StateCopyMissing
@@ -552,7 +552,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'too few disks keep a copy of the agreed state'
-          when: 'Half of the disks have no copy, or an old one.'
+          when: 'At least half of the disks have no copy of the agreed state, or only an old copy.'
           fix: 'sp-status'
           see: 'STATE-COPY'
 
@@ -566,7 +566,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk sets have had fewer copies than they should for half an hour'
-          when: 'Copies are missing, beside those on nodes in maintenance.'
+          when: 'Disk sets have missing copies. Copies on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'COPIES-MISSING'
       - alert: RecoveryStalled
@@ -582,7 +582,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'recovery stands still with {{ $value | printf "%.0f" }} objects left'
-          when: 'Recovery has objects left, and copies nothing.'
+          when: 'Recovery still has objects to copy, but it makes no progress.'
           fix: 'sp-status'
           see: 'COPIES-MISSING'
       - alert: CopiesCrowded
@@ -592,7 +592,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk sets have two copies in one node or fault set'
-          when: 'A drive has moved, and the copies have not moved apart yet.'
+          when: 'A drive was moved to another node, so two copies of some data are in one node or fault set. The cluster has not moved the copies apart yet.'
           fix: 'sp-status'
           see: 'COPIES-CROWDED'
       - alert: ColumnsMissing
@@ -602,7 +602,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'bands have lacked columns for half an hour'
-          when: 'Columns are missing, beside those on nodes in maintenance.'
+          when: 'Erasure coding bands have missing columns. Columns on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'COLUMNS-MISSING'
       - alert: ColumnsCrowded
@@ -612,7 +612,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'bands have two columns in one node or fault set'
-          when: 'A scheme has too few fault sets, or the columns have not moved apart yet.'
+          when: 'Two columns of an erasure coding band are in one node or fault set. Either there are too few fault sets for the scheme, or the cluster has not moved the columns apart yet.'
           fix: 'sp-template status'
           see: 'COLUMNS-CROWDED'
       - alert: StripesWrong
@@ -621,7 +621,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the parity of {{ $value | printf "%.0f" }} stripes is not that of their data'
-          when: 'A scrub has computed the parity of a stripe again, and got another one.'
+          when: 'A scrub computed the parity of an erasure-coded stripe again, and the result differs from the stored parity.'
           fix: 'sp-compare'
           see: 'STRIPES-WRONG'
       - alert: OneCopyAllowed
@@ -631,7 +631,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a template takes writes with one copy, though it keeps more'
-          when: 'min_copies was lowered to 1, and not raised again.'
+          when: 'The setting min_copies of a template was lowered to 1, and has not been raised again.'
           fix: 'sp-template list'
           see: 'MIN-COPIES'
       - alert: PlacementPoor
@@ -641,7 +641,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a template cannot place its copies as it should'
-          when: 'Its placement group has too few disks or fault sets.'
+          when: 'The placement group of a template has too few disks or fault sets.'
           fix: 'sp-placement list'
           see: 'PLACEMENT'
       - alert: UpgradeUnfinished
@@ -651,7 +651,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'something waits for nodes to be upgraded'
-          when: 'Nodes of an older version hold back a part of the work.'
+          when: 'A function of the cluster is waiting, because some nodes run an older version.'
           fix: 'sp-status'
           see: 'UPGRADE'
       - alert: SnapshotsNearLimit
@@ -661,7 +661,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the cluster has {{ $value | printf "%.0f" }} % of the volumes and snapshots that it can have'
-          when: '80 % of the layers are taken.'
+          when: 'The cluster uses at least 80 % of the maximum number of layers. Volumes and snapshots are stored in layers.'
           fix: 'sp-vcctl plan'
       # Idle minutes have no mean, and are left out.
       - record: sp:write_seconds:mean5m
@@ -680,7 +680,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'writes take {{ $value | printf "%.1f" }} ms, over ten times as long as usual'
-          when: 'The mean of all writes is over 10 times its median of the week, which needs 45 minutes with writes.'
+          when: 'The mean latency of all writes is more than 10 times its median over the last week. The alarm can fire only if that week had at least 45 minutes with writes.'
           fix: 'sp-top disks'
 
   # Of sp-drive. A serial number is text from outside: it stands in no command.
@@ -693,7 +693,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is failing: drain its disks'
-          when: 'A drive warns, fails its own health check, has counted media errors within a day, or was reset three times within an hour.'
+          when: 'A drive reports a critical warning, fails its own health check, has counted new media errors within the last day, or was reset three times within an hour.'
           fix: 'sp-drive list'
           see: 'DRIVE-FAILING'
       - alert: DriveWornOut
@@ -702,7 +702,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is worn: order a new one'
-          when: 'A drive has used 90 % of its life, or its spare is below its threshold.'
+          when: 'A drive has used 90 % of its rated life, or its spare blocks are below its own threshold.'
           fix: 'sp-drive list'
           see: 'DRIVE-WORN'
       - alert: DriveHot
@@ -712,7 +712,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.serial }} of node {{ $labels.node }} is too hot'
-          when: 'A drive has reached the temperature that it is made for.'
+          when: 'A drive has reached its rated maximum temperature.'
           fix: 'sp-drive list'
           see: 'DRIVE-HOT'
       - alert: DriveUnseen
@@ -724,7 +724,7 @@ groups:
         labels: {severity: unknown, source: node}
         annotations:
           summary: 'the health of drive {{ $labels.serial }} of node {{ $labels.node }} is not known'
-          when: 'A drive with disks has told its health before. It does not answer, or sp-drive does not run.'
+          when: 'A drive that holds disks reported its health earlier, but its current health is unknown. Either the drive does not answer, or sp-drive is not running.'
           fix: 'journalctl -u sp-drive'
       - alert: DriveByKernel
         expr: |
@@ -733,7 +733,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the kernel drives a drive for which sp.toml asks for the direct way'
-          when: 'A disk is named by its serial number, and vfio cannot be had for its drive.'
+          when: 'sp.toml names a disk by its serial number, which selects the direct driver. That driver needs vfio, which is not available for the drive.'
           fix: 'sp-status'
           see: 'DRIVE-BY-KERNEL'
 
@@ -770,7 +770,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.device }} of node {{ $labels.node }} has used {{ $value | printf "%.0f" }} % of its life'
-          when: 'A solid-state drive tells the node exporter that 90 % of its life is used, and DriveWornOut does not fire for it.'
+          when: 'The node exporter reports that a solid-state drive has used 90 % of its rated life. This alarm does not fire if DriveWornOut fires for the same drive.'
           fix: 'smartctl -a /dev/{{ $labels.device }}'
       - alert: DriveErrors
         expr: |
@@ -791,7 +791,7 @@ groups:
         labels: {severity: warning, source: node}
         annotations:
           summary: 'drive {{ $labels.device }} of node {{ $labels.node }} reports errors'
-          when: 'A drive tells the node exporter that it has counted media errors within a day, warns, or fails its own health check. No alarm of sp-drive says the same.'
+          when: 'The node exporter reports that a drive has counted new media errors within the last day, has a critical warning, or fails its own health check. This alarm does not fire if an alarm based on sp-drive reports the same problem.'
           fix: 'smartctl -a /dev/{{ $labels.device }}'
 
   # Entities are counted, not named: one cause makes thousands of them late.
@@ -804,7 +804,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'the other site has taken plan {{ $labels.plan }} over, and its volumes are attached here'
-          when: 'The other site has the newer term of a plan, and volumes of the plan are attached here.'
+          when: 'The other site has taken over a fail-over plan more recently than this site, but volumes of the plan are still attached here.'
           fix: 'sp-dr rejoin {{ $labels.plan }} --dry-run'
       - alert: CareBrake
         expr: |
@@ -812,7 +812,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'far more recovery points would be deleted than usual, so none is'
-          when: 'The brake of sp-vcctl holds.'
+          when: 'The brake of sp-vcctl is active. This safety stop blocks the deletion of recovery points when a run would delete far more than usual.'
           fix: 'sp-vcctl plan'
       - alert: SiteCopyBad
         expr: |
@@ -820,7 +820,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'copies at site {{ $labels.site }} are not what was sent'
-          when: 'The last sp-replicate verify of a machine or backup found a copy that differs, or is damaged.'
+          when: 'The last sp-replicate verify of a virtual machine or backup found that the copy at another site differs or is damaged.'
           fix: 'sp-check sites'
       - alert: SiteFarBehind
         expr: |
@@ -831,7 +831,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'site {{ $labels.site }} is over four times the objective behind, for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest point at another site is older than 4 times the objective, or a backup has waited for a day.'
+          when: 'The newest recovery point at another site is older than 4 times the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited one day to be sent.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteLate
         expr: |
@@ -842,7 +842,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'site {{ $labels.site }} misses the objective for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest point at another site is older than the objective, or a backup has waited for 6 hours.'
+          when: 'The newest recovery point at another site is older than the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited 6 hours to be sent.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteUnreachable
         expr: |
@@ -851,7 +851,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'site {{ $labels.site }} does not answer'
-          when: 'No run of sp-replicate reaches a site.'
+          when: 'The runs of sp-replicate cannot reach another site.'
           fix: 'sp-replicate site list'
       - alert: SiteUnknown
         expr: |
@@ -860,7 +860,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'nothing can go to site {{ $labels.site }}, which is not set'
-          when: 'A policy, a waiting backup or a plan names a site that this cluster does not have.'
+          when: 'A policy, a waiting backup or a fail-over plan names a site that is not configured in this cluster.'
           fix: 'sp-replicate site list'
       - alert: PlanAtRisk
         expr: |
@@ -869,7 +869,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a fail-over of plan {{ $labels.plan }} would be refused, or lose too much'
-          when: 'A machine of a plan has no point within the objective at the site that stands by, or its names are taken there.'
+          when: 'For a virtual machine of a fail-over plan, the standby site has no recovery point within the objective. The alarm also fires if the names of its volumes are already in use at the standby site.'
           fix: 'sp-dr check {{ $labels.plan }}'
       - alert: PlanUntested
         expr: |
@@ -879,7 +879,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'plan {{ $labels.plan }} has passed no test within its test-every'
-          when: 'At the site that stands by, the last test of a plan is too old or has failed, or there was none.'
+          when: 'At the standby site, the last test of a fail-over plan is too old or has failed, or the plan was never tested.'
           fix: 'sp-dr test {{ $labels.plan }}'
       - alert: CareLate
         expr: |
@@ -888,7 +888,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} machines or volumes get no recovery points'
-          when: 'The newest point is older than 3 times the interval of its policy.'
+          when: 'The newest recovery point of a virtual machine or volume is older than 3 times the interval of its policy.'
           fix: 'sp-check care'
       - alert: CareMisconfigured
         expr: |
@@ -898,7 +898,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'machines or volumes get no recovery points by mistake'
-          when: 'Volumes of one machine disagree or name an unknown policy, or the policies have faults.'
+          when: 'The volumes of one virtual machine have different policies, a volume names an unknown policy, or the stored policies contain errors.'
           fix: 'sp-check care'
       - alert: CareEnded
         expr: |
@@ -907,7 +907,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} machines or volumes have lost their policy'
-          when: 'A volume had recovery points and has no policy any more, as after a template was renamed or the volume moved.'
+          when: 'A volume had recovery points, but it has lost its policy. This can happen after a template was renamed or the volume was moved.'
           fix: 'sp-check care'
       - alert: CareStopped
         expr: |
@@ -920,7 +920,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the runs of sp-vcctl fail, or there are none'
-          when: 'The last run has failed, or is older than 5 minutes while something has a policy.'
+          when: 'The last run of sp-vcctl failed. The alarm also fires if the last run is more than 5 minutes old while a volume has a policy.'
           fix: 'journalctl -u sp-vcctl'
       - alert: CareUnseen
         expr: |
@@ -930,5 +930,5 @@ groups:
         labels: {severity: unknown, source: management}
         annotations:
           summary: 'nothing is heard of recovery points and sites'
-          when: 'The figures of the cluster come, and those of care do not.'
+          when: 'The cluster-wide metrics arrive, but the metrics about recovery points and sites do not.'
           fix: 'sp-check care'
