@@ -80,6 +80,10 @@ sp_command(sp-bench USES bench)
 target_sources(sp-bench PRIVATE bench_run.cc bench_tables.cc bench_processes.cc standalone_options.cc)
 sp_command(sp-sim USES sim)
 
+# The front of all commands is a script. Through the link it finds the pages and the other scripts.
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/sp.sh ${CMAKE_BINARY_DIR}/bin/sp SYMBOLIC)
+
 # The package sp-compat.
 foreach(name storpool storpool_req storpool_confget storpool_mkconf storpool_vcctl)
   sp_command(${name} USES compat)

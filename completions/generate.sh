@@ -110,6 +110,29 @@ _sp_offer() {
   fi
 }
 
+# sp itself: a command or a topic, and after a command whatever completes that command.
+_sp_front() { # sp, the part of the word that readline replaces, the word before
+  local command=sp-${COMP_WORDS[1]} offers='' how
+  COMPREPLY=()
+  if ((COMP_CWORD == 1)); then
+    if [[ $2 == -* ]]; then offers='--commands --help --topics --version'; else offers="help $("${COMP_WORDS[0]}" --commands 2>/dev/null)"; fi
+  elif [ "$command" = sp-help ]; then
+    ((COMP_CWORD > 2)) || offers=$("${COMP_WORDS[0]}" --topics 2>/dev/null)
+  else
+    if ! complete -p "$command" &>/dev/null && declare -F _completion_loader >/dev/null; then _completion_loader "$command"; fi
+    how=$(complete -p "$command" 2>/dev/null)
+    if [[ $how =~ -F\ ([^ ]+) ]]; then
+      local line=${COMP_LINE#*"${COMP_WORDS[0]}"} at=$((COMP_CWORD - 1)) rest=("${COMP_WORDS[@]:2}")
+      local COMP_LINE=sp-${line#"${line%%[![:space:]]*}"} COMP_CWORD=$at COMP_WORDS=("$command" "${rest[@]}")
+      "${BASH_REMATCH[1]}" "$command" "$2" "${COMP_WORDS[at - 1]}"
+      return
+    fi
+    [[ $how =~ -W\ \'(.*)\' ]] && offers=${BASH_REMATCH[1]}
+  fi
+  mapfile -t COMPREPLY < <(compgen -W "$offers" -- "$2")
+}
+
+complete -F _sp_front sp
 END
   printf 'complete -F _sp_complete'
   awk -F'\t' '!/^#/ { print $1 }' commands.tsv | sort -u | while read -r command; do printf ' %s' "$command"; done

@@ -5,7 +5,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--wait-for-room=DURATION' ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
-    "sp-balance apply") printf '%s\n' --help ;;
+    "sp-balance apply") printf '%s\n' --help --wait ;;
     "sp-balance cancel") printf '%s\n' --help ;;
     "sp-balance status") printf '%s\n' --help ;;
     "sp-beacon ") printf '%s\n' --bootstrap '--config=PATH' --help '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
@@ -22,7 +22,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-disk list") printf '%s\n' --help ;;
     "sp-disk show") printf '%s\n' --help ;;
-    "sp-disk drain") printf '%s\n' --cancel --force --help --pause ;;
+    "sp-disk drain") printf '%s\n' --cancel --force --help --pause --wait ;;
     "sp-disk describe") printf '%s\n' --help ;;
     "sp-disk eject") printf '%s\n' --help ;;
     "sp-disk retest") printf '%s\n' --help ;;
@@ -66,7 +66,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-placement rename") printf '%s\n' --help ;;
     "sp-placement delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-scrub ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-scrub start") printf '%s\n' --help ;;
+    "sp-scrub start") printf '%s\n' --help --wait ;;
     "sp-scrub pause") printf '%s\n' --help ;;
     "sp-scrub continue") printf '%s\n' --help ;;
     "sp-scrub status") printf '%s\n' --help ;;
@@ -121,8 +121,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-volume info") printf '%s\n' --help ;;
     "sp-volume create") printf '%s\n' '--bandwidth=SIZE' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--size=SIZE' '--snapshot=NAME' '--tag=NAME=VALUE' '--template=NAME' ;;
     "sp-volume resize") printf '%s\n' --help --yes ;;
-    "sp-volume move") printf '%s\n' '--bandwidth=SIZE' --cancel --force --help '--iops=N' '--template=NAME' ;;
-    "sp-volume rebase") printf '%s\n' '--bandwidth=SIZE' --force --help '--iops=N' '--snapshot=NAME' ;;
+    "sp-volume move") printf '%s\n' '--bandwidth=SIZE' --cancel --force --help '--iops=N' '--template=NAME' --wait ;;
+    "sp-volume rebase") printf '%s\n' '--bandwidth=SIZE' --force --help '--iops=N' '--snapshot=NAME' --wait ;;
     "sp-volume moving") printf '%s\n' --help ;;
     "sp-volume rename") printf '%s\n' --help ;;
     "sp-volume update") printf '%s\n' '--bandwidth=SIZE' '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--tag=NAME=VALUE' ;;
@@ -307,4 +307,27 @@ _sp_offer() {
   fi
 }
 
+# sp itself: a command or a topic, and after a command whatever completes that command.
+_sp_front() { # sp, the part of the word that readline replaces, the word before
+  local command=sp-${COMP_WORDS[1]} offers='' how
+  COMPREPLY=()
+  if ((COMP_CWORD == 1)); then
+    if [[ $2 == -* ]]; then offers='--commands --help --topics --version'; else offers="help $("${COMP_WORDS[0]}" --commands 2>/dev/null)"; fi
+  elif [ "$command" = sp-help ]; then
+    ((COMP_CWORD > 2)) || offers=$("${COMP_WORDS[0]}" --topics 2>/dev/null)
+  else
+    if ! complete -p "$command" &>/dev/null && declare -F _completion_loader >/dev/null; then _completion_loader "$command"; fi
+    how=$(complete -p "$command" 2>/dev/null)
+    if [[ $how =~ -F\ ([^ ]+) ]]; then
+      local line=${COMP_LINE#*"${COMP_WORDS[0]}"} at=$((COMP_CWORD - 1)) rest=("${COMP_WORDS[@]:2}")
+      local COMP_LINE=sp-${line#"${line%%[![:space:]]*}"} COMP_CWORD=$at COMP_WORDS=("$command" "${rest[@]}")
+      "${BASH_REMATCH[1]}" "$command" "$2" "${COMP_WORDS[at - 1]}"
+      return
+    fi
+    [[ $how =~ -W\ \'(.*)\' ]] && offers=${BASH_REMATCH[1]}
+  fi
+  mapfile -t COMPREPLY < <(compgen -W "$offers" -- "$2")
+}
+
+complete -F _sp_front sp
 complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume

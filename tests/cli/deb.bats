@@ -8,7 +8,7 @@ setup_file() {
 setup() { cd "$BATS_FILE_TMPDIR" || return; }
 
 @test "each program runs from its package, and has its page and its completion there" {
-  for command in $(commands) sp-setup sp-watch; do [ -x "sp/usr/sbin/$command" ] || fail "$command is not in sp"; done
+  for command in $(commands) sp sp-setup sp-watch; do [ -x "sp/usr/sbin/$command" ] || fail "$command is not in sp"; done
   for program in sp/usr/sbin/* sp-compat/usr/sbin/*; do
     "$program" --version
     compgen -G "${program%%/*}/usr/share/man/man[18]/${program##*/}.[18].gz" || fail "$program has no page"

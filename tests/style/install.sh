@@ -31,6 +31,8 @@ done
 for program in "$build"/bin/sp-*; do
   install -m 644 completions/sp.bash "$root/share/bash-completion/completions/$(basename "$program")"
 done
+install -m 755 cmd/sp.sh "$root/sbin/sp"
+install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"
 install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
