@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "bench_tables.h"
+#include "cli/progress.h"
 #include "client/servers.h"
 #include "standalone_options.h"
 
@@ -37,7 +38,7 @@ class Run {
     events.attached = [this](const map::Map& map) {
       measured_.processes = find_processes(listeners_of(map));
       measured_.processes.push_back({"client", getpid()});
-      if (isatty(STDERR_FILENO) != 0) show_progress(0);
+      if (cli::progress_wanted()) show_progress(0);
       const wire::Identity& self = session_->client()->servers().self();
       daemon_.show(self.cluster, self.service, [this](meter::Snapshot& snapshot) {
         if (client::Standalone* const client = session_->client())
@@ -63,15 +64,16 @@ class Run {
     progress_.arm(std::chrono::seconds(1), [this, operations_before] {
       const LoadResult* now = session_->now();
       const uint64_t operations = now == nullptr ? 0 : now->operations();
-      std::fprintf(stderr, "\r\033[K%5.0f s  %lu operations/s", now == nullptr ? 0 : now->seconds,
-                   operations - operations_before);
+      cli::show_progress(fmt::format("{:5.0f} s  {} operations/s",
+                                     now == nullptr ? 0 : now->seconds,
+                                     operations - operations_before));
       show_progress(operations);
     });
   }
 
   Status ended(Result<SessionResult> result) {
     progress_.cancel();
-    if (isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\033[K");
+    cli::clear_progress();
     if (!result.ok()) return std::move(result).error();
     static_cast<SessionResult&>(measured_) = std::move(result).value();
     print(measured_, output_);

@@ -1,7 +1,6 @@
 #include "disk_read.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <cstdio>
 #include <filesystem>
@@ -9,6 +8,7 @@
 
 #include "cli/daemon.h"
 #include "cli/exit_code.h"
+#include "cli/progress.h"
 #include "damage_report.h"
 #include "disk_read_notes.h"
 #include "io/real_host.h"
@@ -112,18 +112,18 @@ int read_bare_disks(const DiskReadValues& v) {
         auto run = std::make_shared<ReadRun>(daemon);
         ReadRun* const raw = run.get();
         const auto open = [&daemon, raw]() -> Result<std::unique_ptr<replicate::ByteSink>> {
+          cli::clear_progress();
           print_notes(raw->reading->disks());
           return replicate::open_sink(daemon.host(), daemon.real().watcher(), "-", true);
         };
         run->reading = std::make_unique<Reading>(daemon.host(), v.request, open,
                                                  [&daemon, raw, &damage](Status done) {
-                                                   if (raw->progress.armed())
-                                                     fmt::print(stderr, "\r\033[K");
+                                                   if (raw->progress.armed()) cli::clear_progress();
                                                    raw->progress.cancel();
                                                    damage = raw->reading->damage();
                                                    daemon.finish(std::move(done));
                                                  });
-        if (isatty(STDERR_FILENO) != 0) print_progress(*run->reading, run->progress);
+        if (cli::progress_wanted()) print_progress(*run->reading, run->progress);
         return std::shared_ptr<void>(std::move(run));
       });
   if (code != cli::exit_done) return write_map(v, damage, code);

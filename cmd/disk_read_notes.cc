@@ -10,6 +10,7 @@
 #include <cstdio>
 
 #include "base/units.h"
+#include "cli/progress.h"
 #include "replicate/fd_stream_linux.h"
 
 namespace sp::bare {
@@ -55,12 +56,10 @@ Status check_output(const std::vector<std::string>& disks) {
 }
 
 void print_progress(const Reading& reading, io::Timer& timer) {
-  timer.arm(std::chrono::seconds(1), [&reading, &timer] {
-    if (reading.size_bytes() > 0)
-      fmt::print(stderr, "\r\033[K{} of {}", format_size(reading.position()),
-                 format_size(reading.size_bytes()));
-    print_progress(reading, timer);
-  });
+  cli::show_progress(reading.size_bytes() == 0
+                         ? "reading the tables of the disks"
+                         : cli::progress_text(reading.position(), reading.size_bytes()));
+  timer.arm(std::chrono::seconds(1), [&reading, &timer] { print_progress(reading, timer); });
 }
 
 }  // namespace sp::bare

@@ -4,6 +4,8 @@
 
 #include "base/limits.h"
 #include "base/units.h"
+#include "cli/background_work.h"
+#include "cli/exit_code.h"
 
 namespace sp::cli {
 
@@ -36,17 +38,23 @@ void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
       .flag("--pause", v.pause, "Pause the drain. Data that has not moved stays on the disk.")
       .flag("--cancel", v.cancel, "Cancel the drain, and use the disk again.")
       .flag("--force", v.force, "Proceed even if disks would become too full.");
-  draining.check([&v]() -> Status {
+  const auto wait = add_wait_flag(draining, "the disk is empty");
+  draining.check([&v, wait]() -> Status {
+    if (*wait && (v.pause || v.cancel))
+      return Error(Code::invalid, "--wait excludes --pause and --cancel");
     if (v.pause && v.cancel) return Error(Code::invalid, "--pause or --cancel, not both");
     if (v.force && (v.pause || v.cancel))
       return Error(Code::invalid, "--force is for the beginning of a drain");
     if (v.disk.empty())
-      return v.pause || v.cancel || v.force ? Status(Error(Code::invalid, "name the DISK"))
-                                            : Status();
+      return v.pause || v.cancel || v.force || *wait ? Status(Error(Code::invalid, "name the DISK"))
+                                                     : Status();
     auto number = parse_number(v.disk, limits::disks_max - 1);
     return number.ok() ? Status() : std::move(number).error().with("DISK");
   });
-  draining.run([&remote, &v] { return drain(remote, v); });
+  draining.run([&remote, &v, wait] {
+    const int code = drain(remote, v);
+    return *wait && code == exit_done ? await_drain(remote, v.disk) : code;
+  });
 }
 
 }  // namespace sp::cli

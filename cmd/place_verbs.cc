@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "cli/background_work.h"
+
 namespace sp::cli {
 
 namespace {
@@ -36,6 +38,16 @@ int rebase(Remote& remote, const PlaceValues& v) {
                        fmt::format("volume {} is being copied; see sp-volume moving", v.name));
 }
 
+int rebase_and_wait(Remote& remote, const PlaceValues& v) {
+  MoveGoal goal{"parentName", ""};
+  if (!v.snapshot.empty()) {  // it may be given as ~ID
+    const auto parent = remote.get("Snapshot/" + api::path_part(v.snapshot));
+    if (!parent.ok()) return remote.failed(parent.error());
+    for (const api::Value& row : parent->elements()) goal.value = row["name"].text_or_empty();
+  }
+  return await_move(remote, v.name, goal, [&] { return rebase(remote, v); });
+}
+
 }  // namespace
 
 std::string PlaceValues::call(const char* name_of_call) const {
@@ -59,12 +71,17 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
   moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
   v.pace.add(moving, "of the copying");
-  moving.check([&v]() -> Status {
+  const auto wait = add_wait_flag(moving, "the volume has moved");
+  moving.check([&v, wait]() -> Status {
+    if (v.cancel && *wait) return Error(Code::invalid, "--cancel excludes --wait");
     if (v.cancel != v.template_name.empty())
       return Error(Code::invalid, "give --template, or --cancel for a volume that is moving");
     return {};
   });
-  moving.run([&] { return move(remote, v); });
+  moving.run([&, wait] {
+    const auto start = [&] { return move(remote, v); };
+    return *wait ? await_move(remote, v.name, {"templateName", v.template_name}, start) : start();
+  });
   auto& rebasing =
       verb("rebase", "Copy the data of a volume, so that it does not depend on its snapshots.");
   rebasing.text("--snapshot", "NAME", v.snapshot,
@@ -72,7 +89,9 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   rebasing.flag("--force", v.force,
                 "Start even if the disks may lack the free space for the copy.");
   v.pace.add(rebasing, "of the copying");
-  rebasing.run([&] { return rebase(remote, v); });
+  rebasing.run([&, wait = add_wait_flag(rebasing, "the volume is copied")] {
+    return *wait ? rebase_and_wait(remote, v) : rebase(remote, v);
+  });
   options.verb("moving", "List the moves and rebases in progress.").run([&] {
     return remote.list("SpVolumesMoving", columns::moves);
   });

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/exit_code.h"
+#include "cli/progress.h"
 #include "replicate/scan.h"
 #include "stream_verbs.h"
 #include "volume_work.h"
@@ -43,6 +44,7 @@ class Printer {
   void end() {
     if (!total_ && output_.format == cli::Format::json) print("\n]\n");
     if (!total_) return;
+    cli::clear_progress();
     cli::Table table({{"ranges", "RANGES"}, {"data", "DATA"}, {"zero", "ZERO"}});
     table.add({ranges_, cli::Bytes64{data_}, cli::Bytes64{zeros_}});
     table.print(output_);
@@ -87,7 +89,9 @@ int diff(cli::Remote& remote, const StreamValues& v) {
   return run_work("sp-snap", [&](cli::Daemon& daemon) -> Result<std::shared_ptr<void>> {
     auto running = std::make_shared<Running>(remote.output, v.total);
     Running* const raw = running.get();
-    const WorkOptions options{.volume = "~" + std::to_string(later->id), .program = "sp-snap diff"};
+    const WorkOptions options{.volume = "~" + std::to_string(later->id),
+                              .program = "sp-snap diff",
+                              .size_bytes = v.total ? later->size_bytes : 0};
     auto begin = [raw, since](client::Standalone& attached) {
       raw->scan = std::make_unique<Scan>(raw->work->host(), attached.volume(), attached.volume(),
                                          ScanOptions{.since = since, .with_data = false});

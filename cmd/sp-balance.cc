@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/units.h"
+#include "cli/background_work.h"
 #include "cli/exit_code.h"
 #include "cli/remote.h"
 #include "cli/text_file.h"
@@ -108,10 +109,14 @@ int main(int argc, char** argv) {
             "Show what would move, how long it would take, and how full the disks would be.")
       .optional_argument("TEMPLATE", name, "Consider only the volumes of this template.")
       .run([&] { return show_plan(remote, name); });
-  options.verb("apply", "Start the moves of a plan. All volumes stay in use.")
+  auto& applying = options.verb("apply", "Start the moves of a plan. All volumes stay in use.");
+  applying
       .optional_argument("PLAN", file,
                          "File with the output of 'plan --json' (default: compute a new plan).")
-      .run([&] { return apply_plan(remote, file); });
+      .run([&, wait = cli::add_wait_flag(applying, "no data moves")] {
+        const int code = apply_plan(remote, file);
+        return *wait && code == cli::exit_done ? cli::await_balance(remote) : code;
+      });
   options.verb("cancel", "Cancel the moves that have not finished.")
       .optional_argument("TEMPLATE", name, "Consider only the volumes of this template.")
       .run([&] { return cancel_moves(remote, name); });

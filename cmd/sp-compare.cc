@@ -8,6 +8,7 @@
 #include "cli/exit_code.h"
 #include "cli/identity.h"
 #include "cli/output.h"
+#include "cli/progress.h"
 #include "client/compare.h"
 
 using namespace sp;
@@ -18,8 +19,23 @@ struct Running {
   std::unique_ptr<member::Member> member;
   std::shared_ptr<client::Servers> servers;
   std::unique_ptr<client::Comparing> comparing;
-  std::unique_ptr<io::Timer> deadline;
+  std::unique_ptr<io::Timer> deadline, redraw;
+  uint64_t sets = 0;
+  uint64_t steps = 0;  // one for each disk set, then one for each piece of parity
 };
+
+void show(Running& running) {
+  cli::show_progress(running.steps <= running.sets
+                         ? fmt::format("compared {} of {} disk sets", running.steps, running.sets)
+                         : fmt::format("compared all disk sets, and {} pieces of parity",
+                                       running.steps - running.sets));
+  running.redraw->arm(std::chrono::seconds(1), [&running] { show(running); });
+}
+
+void end_progress(Running& running) {
+  running.redraw->cancel();
+  cli::clear_progress();
+}
 
 Status print(const client::Comparison& result, const cli::OutputOptions& output) {
   cli::Table table({{"sets", "SETS"},
@@ -61,8 +77,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   Running* const raw = running.get();
   raw->servers = client::make_servers(daemon.host(), options.key, options.self);
   raw->deadline = std::make_unique<io::Timer>(daemon.host().reactor);
+  raw->redraw = std::make_unique<io::Timer>(daemon.host().reactor);
   const auto wait_anew = [raw, &daemon, timeout] {
-    raw->deadline->arm(timeout, [&daemon] {
+    raw->deadline->arm(timeout, [raw, &daemon] {
+      end_progress(*raw);
       daemon.finish(Error(Code::timed_out,
                           "compare copies: no answer in time; is there quorum? see sp-status"));
     });
@@ -70,10 +88,18 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   member::Member::Events events;
   events.map_changed = [raw, &daemon, &output, wait_anew](const std::vector<map::Change>&) {
     if (raw->comparing || raw->member->map().index == 0) return;
+    raw->sets = raw->member->map().sets.size();
+    if (cli::progress_wanted()) show(*raw);
     raw->comparing = client::Comparing::start(
         daemon.host(), *raw->member, raw->servers,
-        [&daemon, &output](client::Comparison result) { daemon.finish(print(result, output)); },
-        wait_anew);
+        [raw, &daemon, &output](client::Comparison result) {
+          end_progress(*raw);
+          daemon.finish(print(result, output));
+        },
+        [raw, wait_anew] {
+          ++raw->steps;
+          wait_anew();
+        });
   };
   events.make_report = [raw] {
     member::Report report;

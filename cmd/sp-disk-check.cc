@@ -7,13 +7,10 @@
 // Exit codes: 0 clean; 3 no such device, no such block; 5 a server holds the device; 9 something is
 // damaged; others as in sp(7).
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <cstdio>
-
-#include "base/units.h"
 #include "cli/exit_code.h"
 #include "cli/output.h"
+#include "cli/progress.h"
 #include "disk_check_tables.h"
 #include "io/real_host.h"
 #include "nvme/offline_linux.h"
@@ -75,16 +72,18 @@ int main(int argc, char** argv) {
   store::CheckOptions how;
   how.read_data = !no_data;
   how.digests = digest;
-  if (isatty(STDERR_FILENO) == 1)
-    how.progress = [](uint64_t done, uint64_t total) {
-      std::fprintf(stderr, "\r%s of %s verified ", format_size(done).c_str(),
-                   format_size(total).c_str());
+  cli::show_progress("reading the log and the tables");
+  if (cli::progress_wanted())
+    how.progress = [&host, next = io::Instant{}](uint64_t done, uint64_t total) mutable {
+      if (host.clock.now() < next) return;  // it is called for each read
+      next = host.clock.now() + std::chrono::milliseconds(250);
+      cli::show_progress("verified " + cli::progress_text(done, total));
     };
   std::optional<Result<store::Report>> report;
   store::check(host, std::move(*disk), how,
                [&report](Result<store::Report> result) { report = std::move(result); });
   (*real)->run_until([&report] { return report.has_value(); }, long_enough);
-  if (how.progress) std::fputs("\n", stderr);
+  cli::clear_progress();
   if (!report->ok()) return cli::fail(program, report->error());
   if (digest)
     print_digests(**report, output);

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "cli/acknowledge.h"
+#include "cli/background_work.h"
 #include "cli/exit_code.h"
 #include "cli/health.h"
 #include "cli/remote.h"
@@ -55,7 +56,9 @@ int main(int argc, char** argv) {
   options.run([&] {
     if (requests) return print_requests(remote);
     if (!code.empty()) return cli::acknowledge(remote, code, length);
-    const auto status = wait.empty() ? remote.get("SpStatus") : cli::await_health(remote);
+    const auto status = wait.empty() ? remote.get("SpStatus")
+                        : quiet      ? cli::await_health(remote)
+                                     : cli::await_health_with_progress(remote);
     if (!status.ok()) return remote.failed(status.error());
     const std::string text = cli::health_text(*status, remote.output);
     if (!quiet) std::fwrite(text.data(), 1, text.size(), stdout);

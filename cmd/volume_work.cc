@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/units.h"
+#include "cli/progress.h"
 #include "standalone_options.h"
 
 namespace sp::replicate {
@@ -14,6 +15,12 @@ namespace sp::replicate {
 namespace {
 constexpr auto warn_after = std::chrono::seconds(10);
 constexpr auto give_back_max = std::chrono::seconds(5);
+
+// Reading without a known size is a listing, whose rows a line of progress would overwrite.
+bool lists_on_terminal(const WorkOptions& options) {
+  return options.rights == map::Rights::read_only && options.size_bytes == 0 &&
+         isatty(STDOUT_FILENO) != 0;
+}
 }  // namespace
 
 VolumeWork::VolumeWork(cli::Daemon& daemon, WorkOptions options, std::function<uint64_t()> position,
@@ -50,7 +57,7 @@ Result<std::unique_ptr<VolumeWork>> VolumeWork::start(cli::Daemon& daemon,
         raw->attached_->on_fenced([raw] {
           raw->end(Error(Code::closed, fmt::format("'{}' was taken away", raw->options_.volume)));
         });
-        if (isatty(STDERR_FILENO) != 0) raw->show(0);
+        if (cli::progress_wanted() && !lists_on_terminal(raw->options_)) raw->show(0);
         raw->watch();
         (*begin)(*raw->attached_);
       });
@@ -58,18 +65,11 @@ Result<std::unique_ptr<VolumeWork>> VolumeWork::start(cli::Daemon& daemon,
 }
 
 void VolumeWork::show(uint64_t before) {
-  progress_.arm(std::chrono::seconds(1), [this, before] {
-    const uint64_t now = position_();
-    const std::string all = options_.size_bytes == 0
-                                ? ""
-                                : fmt::format(" of {}, {} %", format_size(options_.size_bytes),
-                                              now * 100 / options_.size_bytes);
-    // The first second after a resumption says nothing of its speed.
-    const std::string speed =
-        before == 0 ? "" : fmt::format(", {}/s", format_size(now - std::min(now, before)));
-    fmt::print(stderr, "\r\033[K{}{}{}", format_size(now), all, speed);
-    show(now);
-  });
+  const uint64_t now = position_();
+  // The first second after a resumption says nothing of its speed.
+  const uint64_t speed = before == 0 ? 0 : now - std::min(now, before);
+  cli::show_progress(cli::progress_text(now, options_.size_bytes, speed));
+  progress_.arm(std::chrono::seconds(1), [this, now] { show(now); });
 }
 
 // What waits for the other end of a pipe, or for its turn under a limit, is no standstill.
@@ -91,8 +91,10 @@ void VolumeWork::watch() {
   if (still >= patience_)
     return end(Error(Code::timed_out, fmt::format("nothing has moved for {}: {}",
                                                   format_duration(patience_), waits())));
-  if (still >= warn_after && !std::exchange(warned_, true))
+  if (still >= warn_after && !std::exchange(warned_, true)) {
+    if (progress_.armed()) cli::clear_progress();
     fmt::print(stderr, "{}: waits: {}\n", options_.program, waits());
+  }
   watch_.arm(std::clamp<io::Duration>(patience_ / 8, std::chrono::milliseconds(10),
                                       std::chrono::seconds(1)),
              [this] { watch(); });
@@ -101,7 +103,7 @@ void VolumeWork::watch() {
 void VolumeWork::end(Status outcome) {
   if (std::exchange(over_, true)) return;
   watch_.cancel();
-  if (progress_.armed()) fmt::print(stderr, "\r\033[K");
+  if (progress_.armed()) cli::clear_progress();
   progress_.cancel();
   outcome_ = std::move(outcome);
   if (!attached_) return daemon_.finish(std::move(outcome_));

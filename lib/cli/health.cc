@@ -8,7 +8,9 @@
 
 #include "base/units.h"
 #include "cli/acknowledge.h"
+#include "cli/background_work.h"
 #include "cli/exit_code.h"
+#include "cli/progress.h"
 
 namespace sp::cli {
 
@@ -103,6 +105,20 @@ std::string as_tsv(const api::Value& status) {
   return table.format(output);
 }
 
+Result<api::Value> poll_health(Remote& remote, bool with_progress) {
+  const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
+  while (true) {
+    auto status = remote.get("SpStatus");
+    const bool healthy = status.ok() && is_settled(remote, *status);
+    if (healthy || std::chrono::steady_clock::now() >= deadline) return status;
+    if (with_progress && status.ok())
+      show_progress(fmt::format("{}; tasks: {}; disk sets: {}",
+                                (*status)["severity"].text_or_empty(),
+                                tasks_text((*status)["tasks"]), sets_text((*status)["sets"])));
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  }
+}
+
 }  // namespace
 
 int health_exit_code(const api::Value& status) {
@@ -111,14 +127,12 @@ int health_exit_code(const api::Value& status) {
   return severity == "ok" ? exit_done : severity == "warning" ? exit_transient : exit_failed;
 }
 
-Result<api::Value> await_health(Remote& remote) {
-  const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
-  while (true) {
-    auto status = remote.get("SpStatus");
-    const bool healthy = status.ok() && is_settled(remote, *status);
-    if (healthy || std::chrono::steady_clock::now() >= deadline) return status;
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
-  }
+Result<api::Value> await_health(Remote& remote) { return poll_health(remote, false); }
+
+Result<api::Value> await_health_with_progress(Remote& remote) {
+  auto status = poll_health(remote, true);
+  clear_progress();
+  return status;
 }
 
 std::string health_text(const api::Value& status, const OutputOptions& output) {

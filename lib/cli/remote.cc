@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "cli/exit_code.h"
+#include "cli/progress.h"
 
 namespace sp::cli {
 
@@ -122,6 +123,16 @@ std::vector<const api::Value*> objects_in(const api::Value& data) {
 
 void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
 
+// The API begins a fault in a list with "element 0 (NAME): ". The user has written names, no list.
+Error without_element_number(const Error& error) {
+  const std::string& text = error.message();
+  const size_t open = text.find(" ("), close = text.find("): ");
+  if (!text.starts_with("element ") || close == std::string::npos || open > close) return error;
+  const std::string name = text.substr(open + 2, close - open - 2), rest = text.substr(close + 3);
+  const bool is_named = name.empty() || rest.find("'" + name + "'") != std::string::npos;
+  return Error(error.code(), is_named ? rest : name + ": " + rest);
+}
+
 }  // namespace
 
 Status check_same(const api::Value& asked, const api::Value& there) {
@@ -176,6 +187,7 @@ Result<api::Client*> Remote::client() {
     }
     options.token_file = config.token_file;
     options.notice = [program = options_.program()](const std::string& text) {
+      clear_progress();
       std::fputs(fmt::format("{}: {}\n", program, text).c_str(), stderr);
     };
     client_.emplace(std::move(options));
@@ -190,7 +202,9 @@ Result<api::Value> Remote::get(const std::string& call, const std::vector<std::s
 
 Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
   SP_TRY(api::Client * client, this->client());
-  return client->post(call, json);
+  auto answer = client->post(call, json);
+  if (!answer.ok()) return without_element_number(answer.error());
+  return answer;
 }
 
 int Remote::print(const api::Value& data, const char* columns_text, bool upright,

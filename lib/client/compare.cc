@@ -74,7 +74,7 @@ class Work final : public Comparing {
 
   void ask(const Task& task) {
     const auto row = member_.map().sets.find(task.set);
-    if (row == member_.map().sets.end()) return;  // deleted meanwhile
+    if (row == member_.map().sets.end()) return progress_();  // deleted meanwhile
     ++in_flight_;
     auto asked = std::make_shared<Asked>();
     asked->task = task;
@@ -122,10 +122,12 @@ class Work final : public Comparing {
     if (all && same) {
       result_.copies += asked.disks.size();
       result_.blocks += first->blocks;
+      progress_();
     } else if (asked.task.tries + 1 < tries_max) {
       later_.push_back({asked.task.set, asked.task.tries + 1});
     } else {
       result_.differences.push_back({asked.task.set, std::move(what), same});
+      progress_();
     }
     more();
   }
