@@ -9,7 +9,9 @@
 #include "base/limits.h"
 #include "base/units.h"
 #include "cli/exit_code.h"
+#include "cli/nearest_word.h"
 #include "cli/text_file.h"
+#include "cli/unknown_words.h"
 
 namespace sp::cli {
 
@@ -19,6 +21,27 @@ namespace {
 std::string without_carriage_return(std::string word) {
   if (word.ends_with('\r')) word.pop_back();
   return word;
+}
+
+std::vector<std::string> long_options_of(const CLI::App& app) {
+  std::vector<std::string> names;
+  for (const CLI::Option* option : app.get_options())
+    for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
+  return names;
+}
+
+// CLI11 names words that are left over in reverse order, and only when nothing else is wrong.
+std::vector<std::string> faults_of_line(const CLI::App& app, const CLI::ParseError& error) {
+  Vocabulary vocabulary{.options = long_options_of(app)};
+  std::string chosen;
+  for (const CLI::App* verb : app.get_subcommands({})) {
+    vocabulary.verbs.push_back({verb->get_name(), long_options_of(*verb)});
+    if (verb->parsed()) chosen = verb->get_name();
+  }
+  std::vector<std::string> faults = explain_unknown_words(vocabulary, chosen, app.remaining(true));
+  const bool only_extras = dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr;
+  if (faults.empty() || !only_extras) faults.emplace_back(error.what());
+  return faults;
 }
 
 }  // namespace
@@ -162,8 +185,8 @@ Options& Options::choice(const std::string& names, const std::vector<std::string
   level_->checks.push_back([option = level_->last, words, &into]() -> Status {
     if (option->count() == 0 || std::find(words.begin(), words.end(), into) != words.end())
       return {};
-    return Error(Code::invalid, fmt::format("{}: '{}' is not one of {}", option->get_name(), into,
-                                            fmt::join(words, ", ")));
+    return Error(Code::invalid, fmt::format("{}: '{}' is not one of {}{}", option->get_name(), into,
+                                            fmt::join(words, ", "), did_you_mean(into, words)));
   });
   return *this;
 }
@@ -275,7 +298,8 @@ std::optional<int> Options::parse(int argc, const char* const* argv) {
     std::fputs((std::string(version.what()) + "\n").c_str(), stdout);
     return exit_done;
   } catch (const CLI::ParseError& error) {
-    faults = fmt::format("{}: {}\n", tree.program, error.what());
+    for (const std::string& fault : faults_of_line(tree.app, error))
+      faults += fmt::format("{}: {}\n", tree.program, fault);
   }
   for (Level& level : tree.levels) {
     if (&level != &tree.levels.front() && level.app->parsed()) verb = &level;
@@ -309,10 +333,11 @@ std::optional<int> Options::parse(int argc, const char* const* argv) {
 
 void ClusterOptions::add(Options& options) {
   options.text("--config", "PATH", config,
-               "The cluster's configuration (else $SP_CONFIG, else /etc/sp/sp.toml).");
+               "Read this configuration file. Default: $SP_CONFIG, or else /etc/sp/sp.toml.");
   const auto word = std::make_shared<std::string>();
   options.text("--node", "N", *word,
-               "Act as this node (else $SP_NODE, else the node named as this host).");
+               "Act as the node with this number or name. Default: $SP_NODE, or else the node that "
+               "has the name of this host.");
   options.check([this, word]() -> Status {
     if (word->empty()) return {};
     if (word->find_first_not_of("-0123456789") != std::string::npos) {

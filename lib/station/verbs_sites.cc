@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "care/times.h"
+#include "cli/nearest_word.h"
 #include "cli/text_file.h"
 #include "sites/home.h"
 #include "station/ssh.h"
@@ -142,7 +143,11 @@ Status check_site_words(const Values& v) {
                     : v.action == "set"
                         ? has_file
                         : (v.action == "show" || v.action == "remove") && has_site && !has_file;
-  if (!good) return Error(Code::invalid, "give list, show SITE, set SITE FILE, or remove SITE");
+  const std::vector<std::string> actions{"list", "show", "set", "remove"};
+  const bool is_known = std::ranges::count(actions, v.action) > 0;
+  if (!good)
+    return Error(Code::invalid, "give list, show SITE, set SITE FILE, or remove SITE" +
+                                    (is_known ? "" : cli::did_you_mean(v.action, actions)));
   if (v.action == "remove" && !v.yes && !v.dry_run)
     return Error(Code::invalid,
                  "nothing goes to that site or comes from it afterwards: give --yes");

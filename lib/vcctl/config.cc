@@ -6,6 +6,7 @@
 #include "care/coverage.h"
 #include "care/forecast.h"
 #include "care/sections.h"
+#include "cli/nearest_word.h"
 #include "vcctl/files.h"
 #include "vcctl/verbs.h"
 
@@ -170,8 +171,9 @@ Status edit_config(Cluster& cluster, const Values& v, const Bucket& stored) {
 Status check_config_words(const Values& v) {
   const bool stores = v.action == "set" || v.action == "edit";
   if (!stores && v.action != "show" && v.action != "check")
-    return Error(Code::invalid,
-                 care::in_quotes(v.action) + " is not one of show, edit, check, set");
+    return Error(Code::invalid, care::in_quotes(v.action) +
+                                    " is not one of show, edit, check, set" +
+                                    cli::did_you_mean(v.action, {"show", "edit", "check", "set"}));
   if (v.action == "set" && v.file.empty())
     return Error(Code::invalid, "set needs a FILE; - is standard input");
   if ((v.action == "show" || v.action == "edit") && !v.file.empty())

@@ -1,0 +1,57 @@
+# A mistyped verb, option or choice is wrong usage, and the message names the nearest right one.
+load helper
+
+says() { # the line, its first message
+  # shellcheck disable=SC2086
+  run $1
+  assert_failure 2
+  assert_line --index 0 "${1%% *}: $2"
+  refute_output --partial "not expected"
+}
+
+@test "a mistyped verb gets the nearest one, and the rest of the line is not blamed" {
+  says "sp-volume creat x --size 1G" "unknown verb 'creat' (did you mean 'create'?)"
+  assert_equal "${#lines[@]}" 2
+  says "sp-volume --json lsit" "unknown verb 'lsit' (did you mean 'list'?)"
+  says "sp-volume spars x" "unknown verb 'spars' (did you mean 'sparsify'?)"
+  says "sp-scrub frobnicate" "unknown verb 'frobnicate' (there are: start, pause, continue, status)"
+}
+
+@test "a mistyped option gets the nearest one of the verb or the command" {
+  says "sp-volume create x --sise 1G" "unknown option '--sise' (did you mean '--size'?)"
+  assert_line --index 1 "Try: sp-volume create --help"
+  says "sp-volume create x --templ=a" "unknown option '--templ' (did you mean '--template'?)"
+  says "sp-volume create x -size 1G" "unknown option '-size' (did you mean '--size'?)"
+  says "sp-volume list --jsno" "unknown option '--jsno' (did you mean '--json'?)"
+  says "sp-status --wiat healthy" "unknown option '--wiat' (did you mean '--wait'?)"
+  says "sp-status --frobnicate" "unknown option '--frobnicate'"
+}
+
+@test "a mistyped option is named when an argument is missing too" {
+  says "sp-volume create --sise" "unknown option '--sise' (did you mean '--size'?)"
+  assert_line --index 1 "sp-volume: NAME is required"
+}
+
+@test "an option in the wrong place is told where it belongs" {
+  says "sp-volume list --size 1G" "'list' has no option --size (it is an option of: create, import)"
+  says "sp-volume --size 1G create x" "write --size after the verb 'create'"
+  says "sp-volume --size 1G" "--size needs one of these verbs: create, import"
+}
+
+@test "arguments that are too many are named in their order" {
+  says "sp-volume moving a b" "unexpected arguments 'a', 'b'"
+  says "sp-status a" "unexpected argument 'a'"
+}
+
+@test "a mistyped choice gets the nearest one" {
+  says "sp-volume list --format jsno" "--format: 'jsno' is not one of table, tsv, json (did you mean 'json'?)"
+  says "sp-volume list --format xml" "--format: 'xml' is not one of table, tsv, json"
+  says "sp-vcctl config edti" "'edti' is not one of show, edit, check, set (did you mean 'edit'?)"
+  says "sp-replicate site lsit" "give list, show SITE, set SITE FILE, or remove SITE (did you mean 'list'?)"
+}
+
+@test "--wait is refused where no work is started" {
+  says "sp-volume move v --cancel --wait" "--cancel excludes --wait"
+  says "sp-disk drain 1 --pause --wait" "--wait excludes --pause and --cancel"
+  says "sp-disk drain --wait" "name the DISK"
+}
