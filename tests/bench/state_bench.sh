@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # state_bench.sh [ROWS]: what the copy of the agreed state costs a server with DISKS (4) disks, in a cluster with ROWS (100000) volumes and snapshots that have the names
 # and tags of a cloud. Prints rows for RESULTS.md, and ends with 1 when a figure misses its bound.
-# A turn is the time between two entries into io_uring, as strace sees them: other load on the machine makes it longer.
+# A turn is the time between two calls of io_uring (longest_turn.py). The bound is on the server's CPU time: other load on the machine makes the wall clock's longer.
 # shellcheck disable=SC1091,SC2034,SC2154 # what three_servers.sh has
 set -euo pipefail
 place=${place:-${TMPDIR:-/var/tmp}} # not in memory: there the kernel counts no written bytes
@@ -49,12 +49,11 @@ sp-status --wait healthy --timeout 120s >/dev/null
 
 load() { python3 "$root/tests/bench/state_load.py" "$((port + 1))" "$work/cluster/token" "$@"; }
 written() { awk '$1 == "write_bytes:" { print $2 }' "/proc/$server/io"; }
-# Sets turn_ms, bytes (written to one disk) and took_ms.
+# Sets cpu_ms and wall_ms (of the longest turns), bytes (written to one disk) and took_ms.
 measure() { # command...
   local from tracer
-  launch strace -qq -ttt -T -e trace=io_uring_enter -o "$work/turns" -p "$server"
-  tracer=${pids[-1]}
-  unset 'pids[-1]'
+  python3 "$root/tests/bench/longest_turn.py" "$server" >"$work/turn" &
+  tracer=$!
   sleep 2
   bytes=$(written) from=$(now_us)
   "$@"
@@ -62,9 +61,8 @@ measure() { # command...
   sleep 3
   bytes=$((($(written) - bytes) / disks))
   kill "$tracer"
-  wait "$tracer" || true
-  turn_ms=$(awk '$NF ~ /^<[0-9.]+>$/ { if (left && $1 - left > most) most = $1 - left; left = $1 + substr($NF, 2) }
-    END { if (!left) exit 1; printf "%.1f", most * 1000 }' "$work/turns")
+  wait "$tracer"
+  read -r cpu_ms wall_ms <"$work/turn"
 }
 
 load fill "$rows"
@@ -73,7 +71,7 @@ state=$(stat -c %s "$work/saved")
 sleep 15 # for a whole copy that the filling has made due
 
 measure load create "$seconds"
-create_ms=$turn_ms
+create_cpu_ms=$cpu_ms create_wall_ms=$wall_ms
 # A whole copy that falls into these seconds would be counted twice. The next one is far off then.
 [ "$bytes" -lt $((state / 2)) ] || measure load create "$seconds"
 # A whole copy follows a journal as large as itself, unless the homes are nearly full.
@@ -95,8 +93,8 @@ wait 2>/dev/null
 found=no
 if sp-disk-read newest "$work"/disk* 2>"$work/read.log" | cmp -s - "$work/newest"; then found=yes; fi
 
-echo "| rows | state, kB | longest turn while volumes are created, ms | state for a disk at five volumes a second, MB a day | longest turn with whole copies, ms |" \
-  "bytes written for a byte changed | newest volume read after kill -9 |"
+echo "| rows | state, kB | longest turn while volumes are created: CPU / wall clock, ms | state for a disk at five volumes a second, MB a day |" \
+  "longest turn with whole copies: CPU / wall clock, ms | bytes written for a byte changed | newest volume read after kill -9 |"
 echo "|---|---|---|---|---|---|---|"
-echo "| $rows | $((state / 1000)) | $create_ms | $daily_mb | $turn_ms | $ratio | $found |"
-[ "$found" = yes ] && [ "$daily_mb" -lt 1000 ] && awk -v ms="$create_ms" 'BEGIN { exit ms > 10 }'
+echo "| $rows | $((state / 1000)) | $create_cpu_ms / $create_wall_ms | $daily_mb | $cpu_ms / $wall_ms | $ratio | $found |"
+[ "$found" = yes ] && [ "$daily_mb" -lt 1000 ] && awk -v ms="$create_cpu_ms" 'BEGIN { exit ms > 10 }'
