@@ -7,9 +7,7 @@ endif()
 # sp_command(NAME USES module...)
 function(sp_command name)
   cmake_parse_arguments(C "" "" "USES" ${ARGN})
-  if(NOT EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.cc)
-    return()
-  endif()
+  sp_require_files(sp_command ${CMAKE_CURRENT_SOURCE_DIR} ${name}.cc)
   add_executable(${name} ${name}.cc)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
   target_link_libraries(${name} PRIVATE sp_cli)
@@ -81,6 +79,7 @@ target_sources(sp-bench PRIVATE bench_run.cc bench_tables.cc bench_processes.cc 
 sp_command(sp-sim USES sim)
 
 # The front of all commands is a script. Through the link it finds the pages and the other scripts.
+sp_require_files(sp ${CMAKE_CURRENT_SOURCE_DIR} sp.sh)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/sp.sh ${CMAKE_BINARY_DIR}/bin/sp SYMBOLIC)
 

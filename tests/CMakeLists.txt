@@ -9,10 +9,8 @@ add_custom_target(sanitized_tests DEPENDS sp-sim)
 # sp_test(KIND NAME USES module... [ARGUMENTS ...] [APART file...]): a program of all KIND/NAME/*.cc.
 function(sp_test kind name)
   cmake_parse_arguments(T "" "" "USES;ARGUMENTS;APART" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/${name}/*.cc)
-  if(NOT sources)
-    return()
-  endif()
+  sp_folder_sources(sources ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/${name})
+  sp_require_files(APART ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/${name} ${T_APART})
   add_executable(${kind}_${name} ${sources})
   sp_together(${kind}_${name} APART ${T_APART})
   # The time of most unit tests goes into compiling their checks, not into running them.
@@ -83,16 +81,14 @@ sp_test(sim cluster USES sim)
 sp_test(sim data_path USES sim bare APART coding_test.cc)
 sp_test(sim sites USES sim sites)
 
-foreach(directory fuzz bench cli system style)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${directory}/CMakeLists.txt)
-    add_subdirectory(${directory})
-  endif()
+foreach(directory fuzz bench cli system)
+  add_subdirectory(${directory})
 endforeach()
 
 # As in lib/CMakeLists.txt: false alarms of g++ 12 at -O2.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  set_source_files_properties(
-    ${CMAKE_CURRENT_SOURCE_DIR}/unit/map/codec_test.cc ${CMAKE_CURRENT_SOURCE_DIR}/unit/wire/connection_test.cc
-    ${CMAKE_CURRENT_SOURCE_DIR}/crash/store/crash_test.cc
+  set(falsely_warned unit/map/codec_test.cc unit/wire/connection_test.cc crash/store/crash_test.cc)
+  sp_require_files("The list of false warnings" ${CMAKE_CURRENT_SOURCE_DIR} ${falsely_warned})
+  set_source_files_properties(${falsely_warned}
     PROPERTIES COMPILE_OPTIONS "-Wno-maybe-uninitialized;-Wno-restrict;-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread")
 endif()

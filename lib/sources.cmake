@@ -1,0 +1,50 @@
+# Checks that make cmake fail when the tree and the build disagree, so that moving a file cannot switch a module or a test off.
+
+# sp_require_files(WHO FOLDER file...): each of these files is in FOLDER.
+function(sp_require_files who folder)
+  foreach(file ${ARGN})
+    if(NOT EXISTS ${folder}/${file})
+      message(FATAL_ERROR "${who} names ${file}, which is not in ${folder}")
+    endif()
+  endforeach()
+endfunction()
+
+# sp_folder_sources(RESULT FOLDER): FOLDER/*.cc, of which there is at least one.
+function(sp_folder_sources result folder)
+  file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
+  if(NOT sources)
+    message(FATAL_ERROR "${folder}/*.cc matches no file")
+  endif()
+  set(${result} ${sources} PARENT_SCOPE)
+endfunction()
+
+# The sources of all targets in a folder and below it, as absolute paths.
+function(sp_built_sources result folder)
+  set(built)
+  get_property(targets DIRECTORY ${folder} PROPERTY BUILDSYSTEM_TARGETS)
+  foreach(target ${targets})
+    get_property(sources TARGET ${target} PROPERTY SOURCES)
+    get_property(included TARGET ${target} PROPERTY SP_SOURCES_IN_UNITS)
+    foreach(source ${sources} ${included})
+      cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${folder} NORMALIZE)
+      list(APPEND built ${source})
+    endforeach()
+  endforeach()
+  get_property(folders DIRECTORY ${folder} PROPERTY SUBDIRECTORIES)
+  foreach(below ${folders})
+    sp_built_sources(more ${below})
+    list(APPEND built ${more})
+  endforeach()
+  set(${result} ${built} PARENT_SCOPE)
+endfunction()
+
+# sp_require_all_built(FOLDER): a target of that folder compiles each *.cc in it and below it.
+function(sp_require_all_built folder)
+  file(GLOB_RECURSE unbuilt CONFIGURE_DEPENDS ${folder}/*.cc)
+  sp_built_sources(built ${folder})
+  list(REMOVE_ITEM unbuilt ${built})
+  if(unbuilt)
+    list(JOIN unbuilt "\n  " names)
+    message(FATAL_ERROR "Nothing builds these sources. Name them, or their folder, in a CMakeLists.txt of ${folder}:\n  ${names}")
+  endif()
+endfunction()
