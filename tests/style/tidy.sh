@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # make tidy: the rules of STYLE.md that a program can check. Prints each fault with what to do instead; exit 1 when there is one.
-# clang-tidy runs over the newer sources (tidy_newer.sh); ALL=1 also runs it in depth over all of lib and cmd (minutes).
+# Linters run over the newer sources (tidy_newer.sh, tidy_scripts.sh); ALL=1 also runs clang-tidy in depth over all of lib and cmd (minutes).
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 build=${BUILD:-build}
@@ -11,7 +11,23 @@ fault() {
   faults=$((faults + 1))
 }
 
-sources() { git ls-files --cached --others --exclude-standard "$@"; }
+# A rule whose path matches nothing checks nothing. Subshells find such paths too, so they go through a file.
+unmatched=$(mktemp)
+trap 'rm -f "$unmatched"' EXIT
+listed() { git ls-files --cached --others --exclude-standard "$@"; }
+all_files=$(listed)
+
+sources() { # pathspec...
+  local pattern
+  for pattern in "$@"; do [ -n "$(listed "$pattern")" ] || echo "$pattern" >>"$unmatched"; done
+  listed "$@"
+}
+
+any_of() { # regular expressions of paths: prints one that matches what any of them does
+  local pattern IFS='|'
+  for pattern in "$@"; do grep -qE "$pattern" <<<"$all_files" || echo "$pattern" >>"$unmatched"; done
+  echo "${*:-^$}"
+}
 
 # --- include direction: what lib/CMakeLists.txt allows is what may be included ---------------------
 declare -A uses
@@ -19,6 +35,7 @@ while read -r module list; do
   uses[$module]=" $module $list "
 done < <(sed -nE 's/^sp_module\(([a-z]+)( USES ([a-z ]+))?.*/\1 \3/p' lib/CMakeLists.txt |
   sed -E 's/ LIBRARIES.*//')
+[ -n "${uses[*]:-}" ] || fault "lib/CMakeLists.txt: no line begins with sp_module("
 # What a used module includes in its headers comes along, so the allowance is transitive.
 for _ in 1 2 3 4 5 6 7 8; do
   for module in "${!uses[@]}"; do
@@ -40,27 +57,30 @@ while IFS=: read -r file line text; do
 done < <(sources 'lib/*.h' 'lib/*.cc' | xargs grep -nE '^#include "[a-z_]+/' /dev/null)
 
 # --- third-party headers stay where they belong -----------------------------------------------------
-only_in() { # header pattern, path pattern
+only_in() { # header pattern, path patterns
+  local places
+  places=$(any_of "${@:2}")
   while IFS=: read -r file line text; do
-    [[ $file =~ $2 ]] || fault "$file:$line: $text belongs into $2 only"
+    [[ $file =~ $places ]] || fault "$file:$line: $text belongs into $places only"
   done < <(sources 'lib/*' 'cmd/*.cc' | grep -E '\.(h|cc)$' | xargs grep -nE "^#include <($1)" /dev/null)
 }
-only_in 'liburing' '^lib/io/.*uring|^lib/attach/ublk'
+only_in 'liburing' '^lib/io/.*uring' '^lib/attach/ublk'
 only_in 'sqlite3' '^lib/state/'
 only_in 'openssl' '^lib/wire/.*\.cc'
-only_in 'httplib' '^lib/api/(.*\.cc|http_front\.h)|^lib/usage/form_post\.cc|^lib/stats/http_linux\.cc'
-only_in 'nlohmann' '^lib/(api|cli)/'
+only_in 'httplib' '^lib/api/.*\.cc' '^lib/api/http_front\.h' '^lib/usage/form_post\.cc' '^lib/stats/http_linux\.cc'
+only_in 'nlohmann' ^lib/{api,cli}/
 only_in 'CLI/' '^lib/cli/.*\.cc'
 only_in 'toml' '^lib/cli/.*\.cc'
-only_in 'fuse' '^$' # nobody: FUSE is spoken by its kernel interface
-only_in 'blkid|libnvme' '^lib/(disk|health|nvme)/.*\.cc'
+only_in 'fuse' # nobody: FUSE is spoken by its kernel interface
+only_in 'blkid|libnvme' ^lib/{disk,health,nvme}/'.*\.cc'
 only_in 'libfdisk' '^lib/disk/.*\.cc'
 only_in 'isa-l' '^lib/base/.*\.cc'
 only_in 'tsl/' '^lib/base/flat_map\.h'
 
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
-seam='^lib/(io/(real|uring|memory_disk|fd_watch|signal|file_lock)|attach/(fuse|ublk|nbd_kernel|loop|device)|api/(http|gate|client)|cli/|[a-z]+/[a-z_]+_linux)'
+seam=$(any_of ^lib/io/{real,uring,memory_disk,fd_watch,file_lock} ^lib/attach/{fuse,ublk,nbd_kernel,loop,device} \
+  ^lib/api/{http,gate,client} ^lib/cli/ '^lib/[a-z]+/[a-z_]+_linux')
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
     [[ $file =~ $seam ]] || fault "$file:$line: '$(xargs -0 <<<"$text" | cut -c1-60)': $2"
@@ -143,8 +163,8 @@ done < <(sources '*.md' | xargs grep -niP "$diary" /dev/null)
 
 # --- planted bugs, probes, points of buggify: the tables and the code name the same --------------------
 named_alike() { # table, macro in the table, macro in the code
-  diff <(sed -nE "s/^$2\(([a-z_0-9]+),.*/\1/p" "$1" | sort) \
-    <(sources 'lib/*.cc' 'lib/*.h' | grep -vE '^lib/(base/p|io/buggify)' | xargs grep -ohE "$3\([a-z_0-9]+[,)]" | sed -E 's/.*\((.*)[,)]/\1/' | sort -u) |
+  diff <(sed -nE "s/^$2\(([a-z_0-9]+),.*/\1/p" "$(sources "$1")" | sort) \
+    <(sources 'lib/*.cc' 'lib/*.h' | grep -vE "$(any_of ^lib/base/p ^lib/io/buggify)" | xargs grep -ohE "$3\([a-z_0-9]+[,)]" | sed -E 's/.*\((.*)[,)]/\1/' | sort -u) |
     sed -nE 's/^< /in the table, not in the code: /p; s/^> /in the code, not in the table: /p'
 }
 while read -r difference; do fault "lib/base/planted_bugs.def: $difference"; done < <(named_alike lib/base/planted_bugs.def SP_BUG SP_PLANTED_BUG)
@@ -160,16 +180,24 @@ while read -r place; do
 done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs awk -f tests/style/idle_checks.awk)
 
 # --- headers compile on their own: those that no source of the same name includes before anything else --------
-if [ "$faults" -eq 0 ]; then
+compile_alone() { # header: prints the compiler's first error
+  local said
+  said=$(LC_ALL=C g++ -std=c++20 -w -fsyntax-only -DSP_VERSION='"x"' -Ilib "$1" 2>&1) && return
+  echo "$1: does not compile on its own: $(grep -m1 'error' <<<"$said" || head -1 <<<"$said")"
+}
+export -f compile_alone
+while read -r text; do fault "$text"; done < <(
   while read -r header; do
     own=${header%.h}.cc
     [ -f "$own" ] && [[ $(grep -m1 '^#include' "$own") == "#include \"${header#lib/}\"" ]] || echo "$header"
-  done < <(sources 'lib/*.h') | xargs -P "$(nproc)" -I{} sh -c \
-    'g++ -std=c++20 -Wall -Wextra -Wno-pragma-once-outside-header -fsyntax-only -DSP_VERSION=\"x\" -Ilib "{}" 2>/dev/null || echo "{}"' \
-    >"${TMPDIR:-/tmp}/tidy-headers.$$"
-  while read -r header; do fault "$header: does not compile on its own"; done <"${TMPDIR:-/tmp}/tidy-headers.$$"
-  rm -f "${TMPDIR:-/tmp}/tidy-headers.$$"
-fi
+  done < <(sources 'lib/*.h') | xargs -r -P "$(nproc)" -n 1 bash -c 'compile_alone "$1"' bash
+)
+
+# --- linters of newer files -------------------------------------------------------------------------
+while read -r file; do
+  [ -e "$file" ] || fault "tests/style/older_sources.txt: $file does not exist: remove the line, or write the path that the file was moved to"
+done < <(grep -v '^#' tests/style/older_sources.txt)
+tests/style/tidy_scripts.sh || fault "eslint, flake8 or mypy: see above"
 
 # --- clang-tidy -------------------------------------------------------------------------------------
 tests/style/tidy_newer.sh || fault "clang-tidy: see above"
@@ -178,6 +206,10 @@ if [ -n "${ALL:-}" ]; then
   sources 'lib/*.cc' 'cmd/*.cc' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build-tidy" 2>/dev/null ||
     fault "clang-tidy: see above"
 fi
+
+while read -r pattern; do
+  fault "tests/style/tidy.sh: the path pattern '$pattern' matches no file: correct it, or remove it"
+done < <(sort -u "$unmatched")
 
 if [ "$faults" -gt 0 ]; then
   echo "tidy: $faults faults"
