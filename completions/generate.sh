@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# generate.sh: writes completions/sp.bash from completions/commands.tsv, the one table of commands, verbs and options. Run it after a change of the table;
+# generate.sh: writes completions/sp.bash from completions/commands.tsv, the one table of commands, verbs and options. `make completions` writes both;
 # tests/cli holds table, --help and man pages to each other.
 set -euo pipefail
 cd "$(dirname "$0")"
 {
   cat <<'END'
-# Completion of the sp-* commands for bash. Made by completions/generate.sh from commands.tsv: change those.
+# Completion of the sp-* commands for bash. Made by completions/generate.sh from commands.tsv: run make completions.
 
 _sp_options() { # command, verb: its options, one a line
   case "$1 $2" in

@@ -29,6 +29,7 @@ cleanup() {
     echo "stop it with: umount $mnt; PATH=$build/bin:\$PATH $here/local-cluster.sh down --dir $dir/cluster && rm -r $dir"
     cat <<END
 After that export, see it as sp-monitoring(7) says:
+  make -C ${here%/*} deps-watch    # installs Debian's packages for series and alarms
   $here/local-cluster.sh watch    # series and alarms; prints the address of the page
   sp-volume update demo --tag tenant=acme
   dd if=$device of=/dev/null bs=64k count=30000 iflag=direct &    # for the curves

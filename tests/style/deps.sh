@@ -1,24 +1,51 @@
 #!/usr/bin/env bash
-# Installs what building and testing need from Debian's packages; says what it does, and does nothing when all is there.
+# deps.sh [--for GROUP] [PACKAGE...]: installs a group of Debian's packages (default: test), and what one long test needs beside. Says what it does, and
+# does nothing when all is there.
 set -euo pipefail
 
-packages=(
-  g++ cmake ninja-build make git pkg-config ccache mold
+build=(
+  g++ cmake ninja-build make pkg-config ccache mold
   libfmt-dev libisal-dev liburing-dev libblkid-dev libfdisk-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
-  libtcmalloc-minimal4 robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev
-  clang libclang-rt-14-dev clang-tidy clang-format
-  bats bats-assert bats-support bats-file shellcheck mandoc systemd
+  libtcmalloc-minimal4 robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
+)
+demo=(e2fsprogs mount util-linux mandoc)
+# examples/local-cluster.sh watch
+watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
+deb=(dpkg-dev)
+format=(git clang-format)
+tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy)
+test=(
+  git clang libclang-rt-14-dev
+  bats bats-assert bats-support bats-file shellcheck systemd
   faketime strace
   openssh-client openssh-server
-  fio qemu-utils libnbd-bin zstd jq curl sqlite3 e2fsprogs fdisk util-linux procps psmisc iproute2
-  dpkg-dev confget keepalived
+  fio qemu-utils libnbd-bin zstd sqlite3 fdisk procps psmisc iproute2
+  confget keepalived
   libiscsi-bin libmonitoring-plugin-perl
-  bird2 libiscsi-dev qemu-block-extra
+  bird2 qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
-  victoria-metrics prometheus-alertmanager prometheus prometheus-node-exporter python3-aiosmtpd libjs-dygraphs
+  prometheus prometheus-node-exporter
   chromium chromium-driver
-  "$@" # what one long test needs beside
+  "${demo[@]}" "${watch[@]}" "${deb[@]}"
 )
+
+group='test'
+if [ "${1:-}" = --for ]; then
+  group=${2:?name a group}
+  shift 2
+fi
+case $group in
+  build) packages=("${build[@]}") ;;
+  demo) packages=("${build[@]}" "${demo[@]}") ;;
+  deb) packages=("${build[@]}" "${deb[@]}") ;;
+  watch) packages=("${watch[@]}") ;;
+  format) packages=("${format[@]}") ;;
+  tidy) packages=("${build[@]}" "${tidy[@]}") ;;
+  test) packages=("${build[@]}" "${test[@]}") ;;
+  all) packages=("${build[@]}" "${test[@]}" "${tidy[@]}" "${format[@]}") ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test or all" >&2; exit 2 ;;
+esac
+mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 
 # One query for all. A package that dpkg never heard of prints nothing and makes the query fail: on a
 # fresh machine that is the ordinary case.
