@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "base/units.h"
+#include "care/gone_mark.h"
 #include "care/times.h"
 
 namespace sp::care {
@@ -74,13 +74,17 @@ const Policy* policy_for(const Estate& estate, const Series& series, const Point
 
 const Row& marked_snapshot(const Series& series) { return series[0].snapshots[0]; }
 
+std::optional<GoneMark> gone_mark_of(const Series& series) {
+  return GoneMark::parse(marked_snapshot(series).tag(tag::gone));
+}
+
 bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
-  const auto since = parse_number(marked_snapshot(series).tag(tag::gone), INT64_MAX / 2);
+  const std::optional<GoneMark> mark = gone_mark_of(series);
   const Policy* const policy = policy_for(estate, series, series[0]);
-  if (!since.ok() || policy == nullptr || !is_gone(estate, series)) return false;
+  if (!mark || policy == nullptr || !is_gone(estate, series)) return false;
   const auto span_s =
       series[0].site.empty() ? policy->after_delete_s : policy->remote_after_delete_s;
-  return span_s && has_passed(now, static_cast<int64_t>(*since), *span_s);
+  return span_s && has_passed(now, mark->since_s, *span_s);
 }
 
 // What the rules say, as if the newest `skipped` points had not been taken.
@@ -150,7 +154,8 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   const auto stays =
       std::find_if(whys.begin(), whys.end(), [](Why why) { return why != Why::none; });
   if (outlived && stays != whys.end() && stays != whys.begin())
-    pruning.marks.push_back({&series[static_cast<size_t>(stays - whys.begin())].snapshots[0], "0"});
+    pruning.marks.push_back({&series[static_cast<size_t>(stays - whys.begin())].snapshots[0],
+                             GoneMark{gone_mark_of(series)->since_s, true}.text()});
   const std::vector<Why> before = by_rules(estate, series, 1);
   // With each point that travels, a base is let go at one end and a delay ends at the other.
   const Policy* const policy = policy_for(estate, series, series[0]);

@@ -6,6 +6,7 @@
 #include "api/views.h"
 #include "base/planted.h"
 #include "care/coverage.h"
+#include "care/gone_mark.h"
 
 namespace sp::sites {
 
@@ -146,8 +147,8 @@ class Planner {
   }
 
   bool was_told_gone(const care::Series& series) const {
-    // Gone since ever: retention has deleted its newer points, and left one that is held.
-    if (series[0].snapshots[0].tag(care::tag::gone) == "0") return true;
+    const auto mark = care::GoneMark::parse(series[0].snapshots[0].tag(care::tag::gone));
+    if (mark && mark->is_leftover) return true;
     return series[0].has_tag(care::tag::gone) &&
            series[0].snapshots[0].tag(Ending::told_tag(in_.site)) == "gone";
   }

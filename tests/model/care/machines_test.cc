@@ -168,9 +168,14 @@ TEST_CASE("a point that is held beyond after-delete is marked, and goes when it 
   shelf.snapshots[0].tags[tag::hold] = "1";
   shelf.volumes.clear();
   CHECK(shelf.run(epoch + day) + shelf.run(epoch + 31 * day) == 2);
-  CHECK(shelf.snapshots.at(0).tag(tag::gone) == "0");
+  CHECK(shelf.snapshots.at(0).tag(tag::gone) == std::to_string(epoch + day) + ".leftover");
   shelf.snapshots[0].tags.erase(tag::hold);
-  CHECK(shelf.run(epoch + 31 * day) == 1);
+  SUBCASE("at once") { CHECK(shelf.run(epoch + 31 * day) == 1); }
+  SUBCASE("later, when after-delete was raised meanwhile") {
+    shelf.config.policies.at("p").after_delete_s = 60 * day;
+    CHECK(shelf.run(epoch + 60 * day) == 0);
+    CHECK(shelf.run(epoch + 62 * day) == 1);
+  }
 }
 
 TEST_CASE("a name that two senders use is asked about, and a site or an id chooses") {
@@ -214,6 +219,14 @@ TEST_CASE("a volume that loses its policy has a finding, until somebody says tha
   shelf.run(epoch + day);
   shelf.volumes[0].tags.clear();
   CHECK(lapses_of(shelf.estate()).size() == 1);
+}
+
+TEST_CASE("a point that is not sent does not hide how late the copy of a machine is") {
+  Shelf shelf(std::string("[volumecare]\nmode = primary\nremote = far\n") + gold_for_all);
+  shelf.add_volume("v", {});
+  run_hours(shelf, epoch, 3);
+  shelf.snapshots.at(1).tags[tag::policy] = "no";
+  CHECK(lags_at(shelf.estate(), "far", epoch + day).at(0).lag_s == day);
 }
 
 TEST_CASE("a machine that wants no more points is not late at its site") {
