@@ -86,7 +86,8 @@ std::vector<SiteLag> lags_at(const Estate& estate, const std::string& site, int6
     if (policy == nullptr) continue;
     int64_t since_s = 0;
     for (const Point& point : series) {
-      if (!sends_to(estate.config.find(point.policy), site)) break;
+      // A point that was never meant to go, such as the one before a revert, hides no older one.
+      if (!sends_to(estate.config.find(point.policy), site)) continue;
       since_s = point.time_s;
       if (point.is_at(site)) break;
     }
