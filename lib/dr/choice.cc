@@ -24,10 +24,17 @@ uint64_t term_of(const care::Point& point, const std::string& plan) {
   return term;
 }
 
-// Away from home a machine of this cluster may have the name of one of the plan.
-bool may_come_up(const care::Point& point, const Ledger& ledger) {
+bool has_left_by_plan(const care::Series& series, const Ledger& ledger) {
+  return std::ranges::any_of(series, [&](const care::Point& point) {
+    return point.snapshots[0].tag(care::tag::retired) == ledger.plan.name;
+  });
+}
+
+// Away from home a machine of this cluster may have the name of one of the plan. It belongs to the
+// plan if the plan has brought it up here, or has moved it away from here.
+bool may_come_up(const care::Point& point, bool has_left, const Ledger& ledger) {
   const bool ours =
-      point.site.empty() && (ledger.is_home() || term_of(point, ledger.plan.name) != 0);
+      point.site.empty() && (ledger.is_home() || has_left || term_of(point, ledger.plan.name) != 0);
   return (ours || point.site == ledger.peer()) && point.whole() &&
          !point.has_tag(care::tag::fetched) && point.snapshots[0].delete_at_s == 0;
 }
@@ -42,10 +49,13 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
     return std::pair(blind ? 0 : term_of(point, ledger.plan.name), point.serial);
   };
   std::map<std::string, std::vector<const care::Point*>> usable;
-  for (const auto& [id, series] : estate.points)
+  for (const auto& [id, series] : estate.points) {
+    const bool has_left = has_left_by_plan(series, ledger);
     for (const care::Point& point : series)
-      if (may_come_up(point, ledger) && (until.empty() || care::time_text(point.time_s) <= until))
+      if (may_come_up(point, has_left, ledger) &&
+          (until.empty() || care::time_text(point.time_s) <= until))
         usable[id.entity].push_back(&point);
+  }
   // A machine that was made under the name of a deleted one has none of that one's terms.
   std::map<std::string, const care::Point*> newest;
   for (const auto& [entity, points] : usable) {

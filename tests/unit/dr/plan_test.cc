@@ -54,6 +54,15 @@ TEST_CASE("a machine that has the name of a deleted one comes up, whatever term 
   CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
 }
 
+TEST_CASE("a machine that was made away from home comes up there again after it has left") {
+  Rows rows;
+  rows.point("2", "");
+  CHECK(rows.chosen(ledger_at("b")) == "missing cvm=2");
+  rows.point("2", "", {{care::tag::retired, "p"}});
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 ");
+  CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
+}
+
 TEST_CASE("a deleted machine does not come up for the one that runs under its name") {
   Rows rows;
   rows.point("2", "a", {{care::tag::gone, "1"}});
