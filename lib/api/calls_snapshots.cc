@@ -4,16 +4,17 @@
 
 #include <algorithm>
 
-#include <algorithm>
-
 #include "api/calls.h"
 #include "api/fields.h"
 #include "api/in_use.h"
 #include "api/moving.h"
 #include "api/policy.h"
+#include "api/sites.h"
 #include "api/snapshot_names.h"
 #include "api/take_snapshots.h"
 #include "api/trash.h"
+#include "api/views.h"
+#include "care/point.h"
 
 namespace sp::api {
 
@@ -179,15 +180,22 @@ void freeze(const ContextPtr& context) {
   freeze_volume(*context, *command, [](Context& over) { over.reply_ok(); });
 }
 
+// Also true for a recovery point that was fetched, or is of the volume that this one has replaced.
+bool is_snapshot_of(const map::Map& map, const map::Volume& snapshot, const map::Volume& volume) {
+  if (map.lineages.at(snapshot.id).source == volume.id) return true;
+  const std::string_view inherited = tag_of(volume, care::tag::id);
+  return tag_of(snapshot, care::tag::volume) ==
+         (inherited.empty() ? global_id(map.cluster.id, volume.id) : std::string(inherited));
+}
+
 // A person who names a snapshot of quite another volume has made a mistake.
 map::Command revert_command(Context& context, const map::Volume& volume,
                             const map::Volume& snapshot) {
   const map::Map& map = context.map();
   const bool apart = volume.root != snapshot.root || volume.group != snapshot.group;
   const bool moves = map.moves.contains(volume.id);
-  const bool across = context.careful()
-                          ? apart && !moves && map.lineages.at(snapshot.id).source == volume.id
-                          : apart || moves;
+  const bool across =
+      context.careful() ? apart && !moves && is_snapshot_of(map, snapshot, volume) : apart || moves;
   if (across && map.cluster.feature_level >= map::level_of_clouds)
     return map::RevertAcross{volume.id, snapshot.id, context.time_ms()};
   return map::RevertVolume{volume.id, snapshot.id};

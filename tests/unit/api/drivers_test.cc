@@ -253,6 +253,15 @@ TEST_CASE("a volume goes back to a snapshot with its size, or with that of the s
   last_command<map::RevertVolume>(bench);
 }
 
+TEST_CASE("a volume goes back to a recovery point of the volume that it has replaced") {
+  DriverBench bench;
+  bench.data("POST", "VolumeSnapshot/alpha", R"({"name":"point","tags":{"vc-volume":"old"}})");
+  bench.data("POST", "VolumeUpdate/beta", R"({"tags":{"vc-id":"old"}})");
+  bench.careful = true;
+  bench.data("POST", "VolumeRevert/beta", R"({"toSnapshot":"point","now":true})");
+  last_command<map::RevertAcross>(bench);
+}
+
 TEST_CASE("names of errors, and propagate alone, are as drivers know them") {
   DriverBench bench;
   const char* const stale = R"({"set":{"a":"2"},"runIfVersionIs":3})";
