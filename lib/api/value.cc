@@ -250,9 +250,10 @@ Json& Json::text(std::string_view value) {
   comma();
   out_ += '"';
   while (!value.empty()) {
-    const auto plain_end = std::find_if_not(value.begin(), value.end(), is_plain);
-    out_.append(value.begin(), plain_end);
-    value.remove_prefix(static_cast<size_t>(plain_end - value.begin()));
+    size_t plain = 0;
+    while (plain < value.size() && is_plain(value[plain])) ++plain;
+    out_.append(value.data(), plain);
+    value.remove_prefix(plain);
     if (value.empty()) break;
     const size_t length = utf8_length(value);
     const char c = value.front();
