@@ -4,6 +4,7 @@
 #include <set>
 
 #include "api/views.h"
+#include "base/planted.h"
 
 namespace sp::api {
 
@@ -73,7 +74,7 @@ uint64_t hand_over(OwnedLayer& layer, uint64_t bytes, Holdings::Part& from, Hold
 
 Holdings::Holdings(const map::Map& map, const Usage& usage) : map_(map) {
   OwnedLayers layers = layers_with_holders(map);
-  hand_upwards(map, layers);
+  if (!SP_PLANTED_BUG(bill_counts_own_layer)) hand_upwards(map, layers);
   for (auto& [id, layer] : layers) {
     layer.part.stored = bytes_in(usage.held, id);
     if (layer.part.stored == 0) continue;

@@ -4,6 +4,8 @@
 
 #include <memory>
 
+#include "base/planted.h"
+
 namespace sp::api {
 
 namespace {
@@ -74,7 +76,8 @@ void count_and_conclude(const CheckingPtr& checking) {
 }  // namespace
 
 void check_space(const ContextPtr& context, SpaceCheck check, std::function<void()> then) {
-  if (check.force || context->map().volumes.empty()) return with_turn(*context, std::move(then));
+  if (check.force || context->map().volumes.empty() || SP_PLANTED_BUG(space_is_not_checked))
+    return with_turn(*context, std::move(then));
   const auto checking =
       std::make_shared<Checking>(Checking{context, std::move(check), std::move(then), {}, {}});
   if (!checking->check.sizes_may_do) return count_and_conclude(checking);
