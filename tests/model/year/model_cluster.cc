@@ -33,7 +33,7 @@ class ModelCluster::Counter final : public api::UsageCount {
  public:
   explicit Counter(ModelCluster& cluster) : cluster_(cluster) {}
   void ask(Done done) override {
-    cluster_.later([this, done = std::move(done)] { done(cluster_.usage()); });
+    cluster_.later([this, done = std::move(done)] { done(api::Usage(cluster_.usage())); });
   }
   void map_changed() override {}
 
@@ -91,6 +91,7 @@ Result<api::Value> ModelCluster::post(const std::string& path, const std::string
 
 Status ModelCluster::apply(const map::Command& command) {
   Status status = state_->apply(state_->applied_index() + 1, command).status;
+  usage_.reset();
   if (api_) api_->map_changed();
   return status;
 }
@@ -152,6 +153,7 @@ Block ModelCluster::first_block_of(VolumeId volume) const {
 
 void ModelCluster::write(VolumeId volume, uint32_t block, Block value) {
   layers_[map::layer_of(map(), volume)][block] = value;
+  usage_.reset();
 }
 
 std::map<VolumeId, std::vector<ModelCluster::Readers>> ModelCluster::readers() const {
@@ -174,8 +176,9 @@ std::map<VolumeId, std::vector<ModelCluster::Readers>> ModelCluster::readers() c
   return readers;
 }
 
-api::Usage ModelCluster::usage() const {
-  api::Usage usage;
+const api::Usage& ModelCluster::usage() const {
+  if (usage_) return *usage_;
+  api::Usage& usage = usage_.emplace();
   for (const auto& [layer, of_blocks] : readers()) {
     const Readers* read = of_blocks.data();
     for (const auto& [block, value] : layers_.at(layer)) {
@@ -224,6 +227,7 @@ void ModelCluster::sweep() {
     layers_.erase(merge.from);
     splice.layers.push_back(merge.from);
   }
+  usage_.reset();
   if (!splice.layers.empty()) (void)apply(splice);
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "api/api.h"
@@ -83,7 +84,7 @@ class ModelCluster final : public member::Member {
   void serve();
   void finish_move(VolumeId volume);
   void sweep();
-  api::Usage usage() const;
+  const api::Usage& usage() const;
   struct Readers {
     uint32_t count = 0;
     VolumeId last = 0;
@@ -94,6 +95,7 @@ class ModelCluster final : public member::Member {
   Calendar& calendar_;
   std::unique_ptr<state::State> state_;
   std::map<VolumeId, Content> layers_;
+  mutable std::optional<api::Usage> usage_;  // until the map or a layer changes
   std::unique_ptr<api::Api> api_;
   sites::Life life_;
 };

@@ -19,6 +19,12 @@ Status store_pair(ModelSite& site, const std::string& bucket, const care::Tags& 
   return site.write(bucket, seen, pairs);
 }
 
+// A template that the receiver has filled with its own data is no matter of the site's quota.
+bool lacks_room_of_site(const Status& status) {
+  return !status.ok() && status.error().code() == Code::no_space &&
+         status.error().message().find("the last tenth of template") == std::string::npos;
+}
+
 }  // namespace
 
 Year::Year(uint64_t seed, Tally& tally) : random_(seed), tally_(tally), calendar_(seed) {
@@ -112,8 +118,7 @@ void Year::run_replication(Place& place) {
     stuck.clear();
     for (const sites::Outcome& outcome : (*peer)->send({}).outcomes) {
       ++tally_[outcome.status.ok() ? "sent " + outcome.how : "not sent"];
-      if (!outcome.status.ok() && outcome.status.error().code() == Code::no_space &&
-          outcome.entity != "vmid=huge")
+      if (lacks_room_of_site(outcome.status) && outcome.entity != "vmid=huge")
         stuck = outcome.entity;
     }
     if (stuck.empty()) return;
