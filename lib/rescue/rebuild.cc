@@ -20,10 +20,16 @@ namespace sp::rescue {
 
 namespace {
 
+// A rebuild leaves every disk down and no set activated.
+bool has_served(const map::Map& rebuilt) {
+  return std::ranges::any_of(rebuilt.disks, [](const auto& disk) { return disk.second.up; }) ||
+         std::ranges::any_of(rebuilt.sets, [](const auto& set) { return set.second.activated; });
+}
+
 // If the newest state is that of a rebuild which these disks have all refused, theirs becomes the
 // state of the evidence. Returns the one that it replaces.
 std::optional<map::Map> undo_rebuild(Evidence& evidence) {
-  if (!evidence.state || !evidence.earlier ||
+  if (!evidence.state || !evidence.earlier || has_served(*evidence.state) ||
       kinship(*evidence.state, mark_of(*evidence.earlier)) == map::Kinship::past)
     return std::nullopt;
   bool has_disks = false;
@@ -100,6 +106,14 @@ class Work {
     remark("undone", fmt::format("the rebuild to incarnation {}, under which none of these disks "
                                  "has served: what was agreed since then is dropped",
                                  undone.cluster.incarnation));
+    std::vector<std::string> away;
+    for (const auto& [id, disk] : undone.disks)
+      if (!disks_.contains(id)) away.push_back(std::to_string(id));
+    if (!away.empty())
+      outdated_ = fmt::format(
+          "disk {} is not given, and may have served since the earlier rebuild, which this one "
+          "would undo",
+          listed(away));
     map::Cluster& cluster = map_.cluster;
     cluster.incarnation = undone.cluster.incarnation;
     cluster.volume_last = std::max(cluster.volume_last, undone.cluster.volume_last);
@@ -214,7 +228,7 @@ class Work {
           if (disks_.count(disk) != 0) copies.try_emplace(disk);
       const auto group = map_.groups.find(id.group);
       const uint32_t min_copies = group == map_.groups.end() ? 1 : group->second.min_copies;
-      const auto reunion = reunite(row, copies, late_);
+      const auto reunion = reunite(row, without_given_up(id, copies), late_);
       if (!reunion)
         return Error(Code::refused,
                      fmt::format("disks that an earlier rebuild left out have a copy of disk set "
@@ -246,6 +260,18 @@ class Work {
                                        "{}; give that one, too, if you have it",
                                        listed(sets), disks));
     return {};
+  }
+
+  // A copy from before an accepted loss may be old. It cannot win, unless it is the one that was
+  // given up or the one that the administrator has kept (map/loss.h).
+  Copies without_given_up(SetId set, Copies copies) const {
+    const auto found = old_.losses.find(set);
+    if (found == old_.losses.end() || found->second.last == 0) return copies;
+    const map::Loss& loss = found->second;
+    for (auto& [disk, copy] : copies)
+      if (late_.contains(disk) && copy.epoch < loss.epoch && disk != loss.disk && disk != loss.kept)
+        copy.recovering = true;
+    return copies;
   }
 
   void drop_other_side(const map::DiskSet& row, const Reunion& reunion) {

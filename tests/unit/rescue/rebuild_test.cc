@@ -248,6 +248,37 @@ TEST_CASE("a rebuild from an old file, which all disks refuse, is undone by one 
   for (const auto& [id, set] : map.sets) CHECK(set.epoch > first.sets.at(id).epoch);
 }
 
+TEST_CASE("a rebuild that other disks have served is not undone by a disk that it left out") {
+  Founded world;
+  map::Map first = *rebuild(saved(world.map()), {1, 98, 2500})->plan.evidence.state;
+  for (auto& [id, row] : first.sets) row.acting = row.base = {20};
+  world.done(state::test::create_volume("newer"));
+  const Evidence late = disk_of(world.map(), 10, {{{1, 0}, 4, false, Version(4, 9)}});
+  // Nothing shows whether the others have served.
+  const auto unsure = rebuilt(all_of({saved(first), late}));
+  REQUIRE(unsure.ok());
+  CHECK(unsure->outdated.find("may have served") != std::string::npos);
+  first.sets.at({1, 0}).activated = true;
+  const auto sure = rebuilt(all_of({saved(first), late}));
+  REQUIRE_FALSE(sure.ok());
+  CHECK(sure.error().message().find("on disk 20: give that one") != std::string::npos);
+}
+
+TEST_CASE("an old copy on a disk that was left out does not replace an accepted loss") {
+  Founded world;
+  map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
+  for (auto& [id, row] : first.sets) row.acting = row.base = {10};
+  const SetId set{1, 0};
+  const uint32_t epoch = first.sets.at(set).epoch;
+  first.losses[set] = {set, first.cluster.volume_last, 30, 2550, epoch};
+  world.done(map::BeginEra{13, 2600});
+  const auto second = rebuilt(all_of({disk_of(first, 10, {{set, epoch, false, Version()}}),
+                                      disk_of(world.map(), 20, {{set, 4, false, Version(4, 9)}})}));
+  REQUIRE(second.ok());
+  CHECK(second->plan.evidence.state->sets.at(set).base == std::vector<DiskId>{10});
+  CHECK(second->plan.evidence.state->losses.at(set).kept == 0);
+}
+
 TEST_CASE("a second rebuild takes in a disk that the first left out, and one side of each set") {
   Founded world;
   map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
