@@ -180,6 +180,8 @@ io::DiskDone StateKeeper::then_keep(const disk::StateStamp& stamp, uint64_t posi
       SP_PROBE(serve_state_copied);
       copy_ = *kept;
       position_ = position;
+      // The feed may have forgotten changes while the write was under way: see tick().
+      if (!feed_.bytes_since(position)) copy_.volume_last = 0;
     }
     if (std::exchange(hurried_, false) && on_caught_up) on_caught_up();
     if (*alive) advance();

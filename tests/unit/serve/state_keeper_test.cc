@@ -224,6 +224,25 @@ TEST_CASE("a write waits for the copy when it is not known what has changed") {
   waits(restarted);
 }
 
+TEST_CASE("a copy that arrives late does not vouch for changes that were forgotten meanwhile") {
+  test::FakeMedium medium = medium_with_homes();
+  Kept kept(medium, 3);
+  kept.settle();
+  kept.create();
+  bool arrived = false;
+  kept.keeper->on_caught_up = [&] {
+    if (!std::exchange(arrived, true)) CHECK(kept.keeper->holds_back(2, 2));
+  };
+  REQUIRE(kept.keeper->holds_back(4, 4));
+  kept.tick();  // the record is on its way
+  kept.agree({map::to_change(Kept::volume(2, 1))});
+  kept.keeper->tick(false);
+  kept.feed.tick(kept.keeper->needed());
+  REQUIRE(kept.rig.machine().reactor.run_until([&] { return arrived; }));
+  REQUIRE(kept.wait_for(2));
+  CHECK(kept.checked_index(medium) == kept.map.index);
+}
+
 TEST_CASE("a state that has outgrown its room is told of, holds no write, and is kept again") {
   test::FakeMedium medium = medium_with_homes();
   Kept kept(medium, 3);
