@@ -71,8 +71,12 @@ std::set<std::string> wanted_sites(const Estate& estate) {
 const Policy* expected_by(const Estate& estate, const Series& series, const std::string& site) {
   const Point& newest = series[0];
   const auto entity = estate.entities.find(newest.entity);
+  // The newest point may be the one before a revert, taken while the machine had no policy.
+  const auto was_to_go = [&](const Point& point) {
+    return sends_to(estate.config.find(point.policy), site);
+  };
   if (!newest.site.empty() || newest.earlier || entity == estate.entities.end() ||
-      newest.has_tag(tag::retired) || !sends_to(estate.config.find(newest.policy), site))
+      newest.has_tag(tag::retired) || std::ranges::none_of(series, was_to_go))
     return nullptr;
   const std::string& today = entity->second.policy;
   const Policy* const policy = estate.config.find(today.empty() ? newest.policy : today);

@@ -225,8 +225,10 @@ TEST_CASE("a point that is not sent does not hide how late the copy of a machine
   Shelf shelf(std::string("[volumecare]\nmode = primary\nremote = far\n") + gold_for_all);
   shelf.add_volume("v", {});
   run_hours(shelf, epoch, 3);
-  shelf.snapshots.at(1).tags[tag::policy] = "no";
-  CHECK(lags_at(shelf.estate(), "far", epoch + day).at(0).lag_s == day);
+  for (const size_t point : {1, 2}) {
+    shelf.snapshots.at(point).tags[tag::policy] = "no";
+    CHECK(lags_at(shelf.estate(), "far", epoch + day).at(0).lag_s == day);
+  }
 }
 
 TEST_CASE("a machine that wants no more points is not late at its site") {
