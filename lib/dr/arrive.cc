@@ -10,6 +10,7 @@
 #include "care/sections.h"
 #include "care/times.h"
 #include "dr/verbs.h"
+#include "vcctl/restored_limits.h"
 
 namespace sp::dr {
 
@@ -61,8 +62,10 @@ Status make_volumes(Site& site, const care::Estate& estate, const Member& member
     tags.erase(final_tag);
     tags[sites::dr_tag::plan] = tags[care::tag::moving] = ledger.plan.name;
     tags[care::tag::term] = std::to_string(ledger.term.number);
-    SP_CHECK(
-        site.cluster().change(keeper::clone_snapshot(snapshot, name_here(ledger, snapshot), tags)));
+    const auto clone = [&](const care::Row& row) {
+      return site.cluster().change(keeper::clone_snapshot(row, name_here(ledger, row), tags));
+    };
+    SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
   }
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include "dr/verbs.h"
 #include "replicate/catalogue.h"
+#include "vcctl/restored_limits.h"
 
 namespace sp::dr {
 
@@ -54,8 +55,11 @@ Status begin_test(Site& site, const Members& members) {
     for (const care::Row& snapshot : member.point->snapshots) {
       std::string name = name_here(site.ledger(), snapshot);
       if (name.empty()) name = snapshot.tag(care::tag::volume);
-      SP_CHECK(site.cluster().change(
-          keeper::clone_snapshot(snapshot, replicate::name_beside(name, "-drtest"), tags)));
+      const auto clone = [&](const care::Row& row) {
+        return site.cluster().change(
+            keeper::clone_snapshot(row, replicate::name_beside(name, "-drtest"), tags));
+      };
+      SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
     }
   }
   SP_TRY(const std::vector<Machine> machines, test_machines(site));

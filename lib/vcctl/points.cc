@@ -8,6 +8,7 @@
 #include "care/sections.h"
 #include "care/standing.h"
 #include "care/times.h"
+#include "vcctl/restored_limits.h"
 #include "vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -175,8 +176,10 @@ class Reverting {
       tags[care::tag::reverting] = chosen_.point->slot;
       // Its policy may have come from the template, and has to be that of the others.
       if (!volumes_.empty()) tags[care::tag::policy] = volumes_[0].tag(care::tag::policy);
-      SP_TRY(const api::Value made,
-             cluster_.call(keeper::clone_snapshot(snapshot, care::volume_name_of(snapshot), tags)));
+      const auto clone = [&](const care::Row& row) {
+        return cluster_.call(keeper::clone_snapshot(row, care::volume_name_of(row), tags));
+      };
+      SP_TRY(const api::Value made, clone_with_limits_if_possible(snapshot, clone));
       made_.push_back(made["globalId"].text_or_empty());
     }
     return {};
@@ -321,7 +324,9 @@ Status clone(Cluster& cluster, const Values& v) {
   }
   const care::Tags tags = {{care::tag::policy, care::no_policy}, {"vc-clone-of", point.slot}};
   for (size_t i = 0; i < told.names.size() && !v.dry_run; ++i) {
-    Status made = cluster.change(keeper::clone_snapshot(point.snapshots[i], told.names[i], tags));
+    Status made = clone_with_limits_if_possible(point.snapshots[i], [&](const care::Row& row) {
+      return cluster.change(keeper::clone_snapshot(row, told.names[i], tags));
+    });
     if (made.ok()) continue;
     while (i-- > 0)
       if (const Status gone = cluster.remote().remove_leftover(told.names[i]); !gone.ok())
