@@ -63,6 +63,7 @@ bool has_disks(const map::Map& map, const std::string& placement_group) {
 Rearrangement placed_after(const map::Map& map, const std::set<std::string>& placement_groups,
                            const std::function<void(map::Map&)>& edit) {
   map::Map then;
+  then.cluster = map.cluster;  // placement depends on the feature level
   then.nodes = map.nodes;
   then.disks = map.disks;
   then.placement_groups = map.placement_groups;

@@ -3,6 +3,7 @@
 
 #include "api/forecast.h"
 #include "api/holdings.h"
+#include "map/group_placement.h"
 #include "state_bench.h"
 
 namespace sp::api::test {
@@ -200,6 +201,23 @@ TEST_CASE_FIXTURE(RoomBench, "a move that has ceased to fit waits, and gives bac
   CHECK(allowance("a").error().code() == Code::refused);
   stored->usage.held[member.row.moves.begin()->second.copy] = 100 * mib;
   CHECK(allowance("a").error().code() == Code::no_space);
+}
+
+TEST_CASE("the forecast keeps the shares that balancing has chosen, as placement does") {
+  const RoomBench bench;
+  map::Map map = bench.member.row;
+  map.cluster.feature_level = 8;
+  const map::Template& row = map.templates.at("t");
+  for (auto& [id, set] : map.sets)
+    if (id.group == row.group && id.index % 4 != 0)
+      std::ranges::replace(set.target, DiskId{11}, DiskId{10});
+  const Rearrangement forecast = placed_after(map, {row.place_all}, [](map::Map&) {});
+  const map::PlacementResult placed = map::place_group(map, row.group);
+  size_t different = 0;
+  for (size_t i = 0; i < placed.sets.size(); ++i)
+    different += forecast.sets.at({row.group, static_cast<uint16_t>(i)}) != placed.sets[i] ? 1 : 0;
+  CHECK(placed.sets.size() == map.groups.at(row.group).set_count);
+  CHECK(different == 0);
 }
 
 }  // namespace sp::api::test
