@@ -26,8 +26,9 @@ class Planner {
       const size_t before = backlog_.shipments.size();
       if (policy != nullptr && !was_told_gone(series))
         plan_series(series, *policy, !is_overtaken(estate, series));
-      if (backlog_.shipments.size() == before &&
-          care::expected_by(estate, series, in_.site) == nullptr)
+      if ((backlog_.shipments.size() == before &&
+           care::expected_by(estate, series, in_.site) == nullptr) ||
+          is_undeleted(series))
         plan_ending(series);
     }
     plan_backups();
@@ -153,10 +154,21 @@ class Planner {
            series[0].snapshots[0].tag(Ending::told_tag(in_.site)) == "gone";
   }
 
-  void plan_ending(const care::Series& series) {
-    const auto last = std::ranges::find_if(series, [this](const care::Point& point) {
+  care::Series::const_iterator last_common(const care::Series& series) const {
+    return std::ranges::find_if(series, [this](const care::Point& point) {
       return common_.contains(volume_of(point.snapshots[0]).id);
     });
+  }
+
+  // The site takes the volumes for deleted, and lets their points expire until it hears otherwise.
+  bool is_undeleted(const care::Series& series) const {
+    const auto last = last_common(series);
+    return last != series.end() && !series[0].has_tag(care::tag::gone) &&
+           last->snapshots[0].tag(Ending::told_tag(in_.site)) == "gone";
+  }
+
+  void plan_ending(const care::Series& series) {
+    const auto last = last_common(series);
     if (last == series.end() || series[0].has_tag(care::tag::retired)) return;
     const map::Volume& snapshot = volume_of(last->snapshots[0]);
     const Ending ending{snapshot.id, api::identity_of(map_, snapshot),

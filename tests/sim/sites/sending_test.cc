@@ -154,6 +154,32 @@ TEST_CASE("a difference that broke off is begun anew when its base is gone") {
   rig.check_arrived();
 }
 
+TEST_CASE("a site hears that a machine is not deleted after all") {
+  Rig rig;
+  rig.create("a", 100);
+  rig.write("a", 0, 10, 1);
+  const std::string update = "SnapshotUpdate/a@" + rig.take("vm=1", {"a"});
+  const auto is_gone_there = [&rig] {
+    REQUIRE(rig.run().status().ok());
+    rig.settle();
+    return std::ranges::any_of(rig.map().volumes, [](const auto& pair) {
+      return pair.second.tags.contains(care::tag::from) &&
+             pair.second.tags.contains(care::tag::gone);
+    });
+  };
+  CHECK_FALSE(is_gone_there());
+  REQUIRE(rig.call(update, R"({"tags":{"sp-gone":"1"}})").ok());
+  CHECK(is_gone_there());
+  // It is restored from the trash, and its next point finds no room.
+  REQUIRE(rig.call(update, R"({"tags":{"sp-gone":""}})").ok());
+  rig.write("a", 0, 100, 2);
+  rig.take("vm=1", {"a"});
+  rig.set_site("berlin", "accept = *\nroom = 40k");
+  CHECK_FALSE(rig.run().status().ok());
+  rig.settle();
+  for (const auto& [id, row] : rig.map().volumes) CHECK_FALSE(row.tags.contains(care::tag::gone));
+}
+
 TEST_CASE("a site without room takes nothing more, and goes on when it has some") {
   Rig rig;
   rig.create("a", 1000);
