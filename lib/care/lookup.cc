@@ -172,6 +172,10 @@ class PointSearch {
         if (machine.volumes.overlaps(named))
           kept.insert(kept.end(), machine.points.begin(), machine.points.end());
       points_ = std::move(kept);
+      // The machine may have newer points that lack the deleted volume.
+      if (word_ == "latest")
+        std::erase_if(points_,
+                      [&](const Point* point) { return !volumes_of(*point).overlaps(named); });
     }
     // A copy in an archive is meant by its time, or when nothing else is left.
     const auto is_copy = [](const Point* point) { return point->site == site_of_copies; };

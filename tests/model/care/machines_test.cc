@@ -178,6 +178,18 @@ TEST_CASE("a point that is held beyond after-delete is marked, and goes when it 
   }
 }
 
+TEST_CASE("the latest point of a deleted volume is the last one that has it") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("data", {{"vmid", "100"}});
+  shelf.add_volume("root", {{"vmid", "100"}});
+  shelf.run(epoch);
+  const std::string with_data = shelf.snapshots.at(0).name;
+  shelf.volumes.erase(shelf.volumes.begin());
+  shelf.run(epoch + hour);
+  CHECK(found_by(shelf, "data", "latest") == with_data);
+  CHECK(found_by(shelf, "root", "latest") == shelf.snapshots.back().name);
+}
+
 TEST_CASE("a name that two senders use is asked about, and a site or an id chooses") {
   Shelf shelf(gold_for_all);
   for (const char* site : {"oslo", "rome"})
