@@ -89,6 +89,16 @@ Status check_name_free(const care::Estate& estate, const std::string& name, cons
   return {};
 }
 
+// The volume that the snapshot was taken of, whichever entity has it today; null: it is deleted.
+const care::Row* living_volume_of(const care::Estate& estate, const care::Row& snapshot) {
+  const care::VolumeMark mark = care::mark_of_snapshot(snapshot);
+  for (const auto& [key, entity] : estate.entities)
+    for (const care::Row& volume : entity.volumes)
+      if (care::key_of(volume) == mark.key && care::is_same(care::mark_of_volume(volume), mark))
+        return &volume;
+  return nullptr;
+}
+
 // All volumes of an entity go back to a point, or none. Each has a tag meanwhile, so that no point
 // is taken of a machine that is half way, and a command that was killed is known to be unfinished.
 class Reverting {
@@ -121,10 +131,17 @@ class Reverting {
       if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
         warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
     }
-    for (const care::Row* const snapshot : snapshots_)
-      if (volume_of(*snapshot) == nullptr)
-        SP_CHECK(check_name_free(chosen_.view.estate, care::volume_name_of(*snapshot),
-                                 "it is not the one that the point has; rename it"));
+    for (const care::Row* const snapshot : snapshots_) {
+      if (volume_of(*snapshot) != nullptr) continue;
+      // A second volume with its identity would have its recovery points taken for the first one's.
+      if (const care::Row* const left = living_volume_of(chosen_.view.estate, *snapshot))
+        return Error(Code::exists,
+                     fmt::format("volume {} of that point has left {}: give it the tags of that "
+                                 "machine again, or use 'sp-vcctl clone'",
+                                 care::shown_volume(*left), chosen_.shown));
+      SP_CHECK(check_name_free(chosen_.view.estate, care::volume_name_of(*snapshot),
+                               "it is not the one that the point has; rename it"));
+    }
     return {};
   }
 
@@ -236,6 +253,18 @@ Status check_forgettable(const Chosen& chosen, const care::Point& point) {
   return {};
 }
 
+// The volumes of a machine may live on under other tags.
+Status check_all_deleted(const Chosen& chosen, const std::vector<const care::Point*>& points) {
+  for (const care::Point* const point : points)
+    for (const care::Row& snapshot : point->snapshots)
+      if (const care::Row* const volume = living_volume_of(chosen.view.estate, snapshot))
+        return Error(
+            Code::refused,
+            fmt::format("{} has points of volume {}, which still exists: name points one by one",
+                        chosen.shown, care::shown_volume(*volume)));
+  return {};
+}
+
 Status forget_points(Cluster& cluster, const Values& v) {
   SP_TRY(const Chosen chosen, choose(cluster, v, false));
   SP_TRY(const auto points,
@@ -246,6 +275,7 @@ Status forget_points(Cluster& cluster, const Values& v) {
     return Error(Code::refused, chosen.shown +
                                     " has volumes here: name points one by one, or change its "
                                     "policy; the ~ID of a volume names an earlier machine");
+  if (all) SP_CHECK(check_all_deleted(chosen, points));
   for (const care::Point* const point : points) SP_CHECK(check_forgettable(chosen, *point));
   Told told{all ? "and all its others went to the trash" : "went to the trash", points[0]->time_s,
             points[0]->slot};

@@ -173,4 +173,15 @@ for hour in 17 9000; do at $hour run >/dev/null; done
 same "$(rows sp-vcctl status | grep cvm=2 | cut -f4,7 | xargs)" "1 gone" "a deleted machine, when one clock leaps"
 policies 'last = 1\nafter-delete = 1s' | expect 0 sp-vcctl config set -
 wait_for 'at 9000 run >/dev/null && ! sp-vcctl status cvm=2 >/dev/null 2>&1'
+
+# --- a volume that has left its machine gets no twin, and keeps its points ---
+policies 'last = 3' | expect 0 sp-vcctl config set -
+for disk in m n; do sp-volume create $disk --template demo --size 4M --tag vmid=6 --tag vc-policy=p >/dev/null; done
+sp-vcctl take vmid=6 >/dev/null
+sp-volume update n --tag vmid=7 >/dev/null
+expect 1 sp-vcctl revert vmid=6 latest --yes
+says "volume n of that point has left vmid=6"
+sp-volume update m --tag vmid=7 >/dev/null
+expect 5 sp-vcctl forget vmid=6 all --yes
+says "which still exists"
 echo "care_test: ok"
