@@ -74,11 +74,15 @@ class MemoryKeeper {
  public:
   MemoryKeeper(io::Host& host, const member::Member& member)
       : member_(member), timer_(host.reactor) {
+    // glibc would raise it when the first buffer is freed. Then the next ones spread the heap, and
+    // each small thing that stays between them keeps a page.
+    mallopt(M_MMAP_THRESHOLD, mapped_bytes_least);
     look();
   }
 
  private:
   static constexpr auto interval = std::chrono::seconds(2);
+  static constexpr int mapped_bytes_least = 128 << 10;  // what glibc begins with
 
   // A move may begin and end between two looks, but not without a change of the map.
   void look() {
