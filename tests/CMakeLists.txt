@@ -33,6 +33,10 @@ function(sp_test kind name)
   # Paths that ccache has made relative are so to the build folder.
   add_test(NAME ${kind}_${name} COMMAND ${kind}_${name} ${T_ARGUMENTS} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${kind}_${name} PROPERTIES LABELS ${kind} TIMEOUT 600)
+  # The limit only ends a hang. With sanitizers the same work takes several times as long.
+  if(SP_SANITIZE)
+    set_tests_properties(${kind}_${name} PROPERTIES TIMEOUT 1800)
+  endif()
 endfunction()
 
 sp_test(unit base USES base)
