@@ -18,7 +18,7 @@ DEPS := $(addprefix deps-,build demo deb watch format tidy test)
 help:
 	@echo "make            build everything into $(BUILD)/ (programs in $(BUILD)/bin)"
 	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (root; KEEP=1 leaves it)"
-	@echo "make test       all tests, under 15 minutes on 2 cores"
+	@echo "make test       all tests"
 	@echo "make tidy       style: include direction, lengths, banned words, pages and completions, linters on newer C++, JavaScript and Python (ALL=1: clang-tidy on all)"
 	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
