@@ -15,8 +15,8 @@ constexpr ServiceId the_server{ServiceKind::server, 1, 1}, the_mgmt{ServiceKind:
 constexpr uint64_t model_start_id = 7;
 
 Result<api::Value> value_of(const api::Response& response) {
-  SP_TRY(const api::Value body, api::parse_json(response.body, response.body.size()));
-  if (response.status == 200) return body["data"];
+  SP_TRY(api::Value body, api::parse_json(response.body, response.body.size()));
+  if (response.status == 200) return body.take("data");
   const api::ErrorKind* const kind = api::error_kind(body["error"]["name"].text_or_empty());
   return Error(kind == nullptr ? Code::failed : kind->code, body["error"]["descr"].text_or_empty());
 }
