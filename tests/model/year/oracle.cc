@@ -109,6 +109,7 @@ std::string Oracle::check_content(const ModelSite& site, const SeenPoint& point)
     if (taken_.emplace(api::identity_of(map, map.volumes.at(id)), content).first->second != content)
       return fmt::format("{} at {} is not what was taken", map.volumes.at(id).name, site.name);
   }
+  if (point.dated && !point.received) undo_slots_.emplace(point.machine, point.slot);
   if (point.received) {
     int64_t& time_s = arrived_[{point.machine, site.name}];
     time_s = std::max(time_s, point.time_s);
@@ -201,10 +202,32 @@ std::string Oracle::check_usage(ModelSite& site) {
                      site.cluster.bytes_held(), billed);
 }
 
+// A received point counts only if own points show that a plan moved the machine. After the machine
+// was deleted they expire, and a held one that stays may be too old to show that.
+bool Oracle::may_ask_for_a_choice(const ModelSite& site, const std::vector<SeenPoint>& points,
+                                  const SeenPoint& newest) const {
+  const auto own = std::ranges::find_if(
+      points, [&](const SeenPoint& one) { return one.machine == newest.machine && !one.received; });
+  return newest.received && own != points.end() && deletions_.contains(newest.machine) &&
+         !machines_at(site).contains(newest.machine) &&
+         site.cluster.map().volumes.at(own->snapshots[0]).tags.contains("sp-hold");
+}
+
+// When the point that undoes a revert has expired, its site sends the point that it calls the
+// latest, which is older. `points`: the last to come first.
+void Oracle::drop_overtaken_undo_points(std::vector<SeenPoint>& points) const {
+  std::set<MachineId> came_later;
+  std::erase_if(points, [&](const SeenPoint& one) {
+    return one.received && !came_later.insert(one.machine).second &&
+           undo_slots_.contains({one.machine, one.slot});
+  });
+}
+
 std::string Oracle::check_latest(const ModelSite& site, const std::string& label,
-                                 const std::optional<std::vector<VolumeId>>& restored) const {
+                                 const Result<std::vector<VolumeId>>& restored) const {
   std::vector<SeenPoint> points = points_at(site);
   std::erase_if(points, [&](const SeenPoint& one) { return one.label != label || one.dated; });
+  drop_overtaken_undo_points(points);
   std::ranges::stable_sort(points, std::greater(), &SeenPoint::time_s);
   // The machine that has the name here; else the last one of each site that had it.
   std::set<MachineId> meant;
@@ -218,10 +241,13 @@ std::string Oracle::check_latest(const ModelSite& site, const std::string& label
   }
   const auto newest = std::ranges::find_if(
       points, [&](const SeenPoint& one) { return meant.contains(one.machine); });
-  if (!restored)
-    return meant.size() == 1 && newest != points.end()
-               ? fmt::format("{} has a point of {}, and does not restore it", site.name, label)
-               : "";
+  if (!restored.ok()) {
+    if (meant.size() != 1 || newest == points.end()) return "";
+    if (restored.error().message().find(newest->slot) != std::string::npos &&
+        may_ask_for_a_choice(site, points, *newest))
+      return "";
+    return fmt::format("{} has a point of {}, and does not restore it", site.name, label);
+  }
   const MachineId machine = machine_in(site.cluster, restored->at(0));
   if (meant.empty()) return "";  // only a copy in an archive has the name
   if (meant != std::set{machine})

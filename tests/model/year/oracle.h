@@ -52,21 +52,25 @@ class Oracle {
   std::string check_points(const ModelSite& site, const Gold& gold);
   std::string check_findings(ModelSite& site);
   static std::string check_usage(ModelSite& site);
-  // `restored`: the volumes that 'clone LABEL latest' has made; nothing: it has failed.
+  // `restored`: the volumes that 'clone LABEL latest' has made, or why it has failed.
   std::string check_latest(const ModelSite& site, const std::string& label,
-                           const std::optional<std::vector<VolumeId>>& restored) const;
+                           const Result<std::vector<VolumeId>>& restored) const;
 
  private:
   bool may_expire(const SeenPoint& point, int64_t span_s) const;
+  bool may_ask_for_a_choice(const ModelSite& site, const std::vector<SeenPoint>& points,
+                            const SeenPoint& newest) const;
+  void drop_overtaken_undo_points(std::vector<SeenPoint>& points) const;
   std::string check_content(const ModelSite& site, const SeenPoint& point);
 
   const Calendar& calendar_;
   std::multimap<MachineId, int64_t> deletions_;
-  std::map<std::string, std::set<VolumeId>> kept_;        // by site
-  std::map<std::string, std::vector<SeenPoint>> before_;  // by site
-  std::map<std::string, std::set<VolumeId>> compared_;    // by site
-  std::map<std::string, uint64_t> judged_index_;          // by site: of its map
-  std::map<std::string, Content> taken_;                  // by identity of the snapshot
+  std::map<std::string, std::set<VolumeId>> kept_;          // by site
+  std::map<std::string, std::vector<SeenPoint>> before_;    // by site
+  std::map<std::string, std::set<VolumeId>> compared_;      // by site
+  std::map<std::string, uint64_t> judged_index_;            // by site: of its map
+  std::map<std::string, Content> taken_;                    // by identity of the snapshot
+  std::set<std::pair<MachineId, std::string>> undo_slots_;  // of the points that reverts took
   // By machine, and by the site that has received it: the time of its newest point there.
   std::map<std::pair<MachineId, std::string>, int64_t> arrived_;
 };

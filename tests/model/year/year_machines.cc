@@ -242,12 +242,13 @@ void Year::restore(Place& place) {
       "vmid=" + (one_in(3) ? std::string(plan_number) : std::to_string(100 + random_.below(3)));
   ModelCluster& cluster = place.site->cluster;
   const VolumeId before = cluster.map().cluster.volume_last;
-  const bool done = note(place, "restore",
-                         vcctl::clone(*place.site, {.entity = label, .point = "latest"}), label);
+  const Status cloned = vcctl::clone(*place.site, {.entity = label, .point = "latest"});
+  note(place, "restore", cloned, label);
   std::vector<VolumeId> clones;
   for (const auto& [id, row] : cluster.map().volumes)
     if (id > before) clones.push_back(id);
-  fail(oracle_.check_latest(*place.site, label, done ? std::optional(clones) : std::nullopt));
+  fail(oracle_.check_latest(*place.site, label,
+                            cloned.ok() ? Result<std::vector<VolumeId>>(clones) : cloned.error()));
   for (const VolumeId id : clones)
     must(place.site->change(keeper::delete_volume(path_of(*place.site, id).substr(1), true)),
          "delete a clone");
