@@ -67,6 +67,7 @@ std::vector<SeenPoint> points_at(const ModelSite& site) {
     point.slot = row.tags.at("vc-slot");
     point.received = received;
     point.dated = map.lineages.at(id).delete_at_s != 0;
+    point.has_policy = api::tag_of(row, "vc-policy") == "gold";
     point.time_s = std::stoll(row.tags.at("vc-time"));
     point.snapshots.push_back(id);
   }
@@ -169,10 +170,11 @@ std::string Oracle::check_findings(ModelSite& site) {
     if (newest == points.end() || mentions(care, shown)) continue;
     if (now_s - std::max(newest->time_s, first.created_ms / 1000) > 3 * every_s + 1)
       return fmt::format("{} at {} gets no points, and nothing says so", shown, site.name);
-    // Its lag counts from its first point under this name.
-    int64_t safe_s = newest->time_s;
+    // Its lag counts from the first point under this name that its policy covers.
+    int64_t safe_s = now_s;
     for (const SeenPoint& point : points)
-      if (point.machine == pair.first && !point.received && point.label == newest->label)
+      if (point.machine == pair.first && !point.received && point.label == newest->label &&
+          point.has_policy)
         safe_s = std::min(safe_s, point.time_s);
     for (const auto& [key, time_s] : arrived_)
       if (key.first == pair.first) safe_s = std::max(safe_s, time_s);

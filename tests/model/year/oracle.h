@@ -29,7 +29,7 @@ struct Gold {
 struct SeenPoint {
   MachineId machine = 0;
   std::string label, slot;  // as sp-vcctl takes them
-  bool received = false, dated = false;
+  bool received = false, dated = false, has_policy = false;
   int64_t time_s = 0;
   std::vector<VolumeId> snapshots;
 };
