@@ -130,14 +130,6 @@ Result<map::RedateSnapshot> read_redate(Context& context) {
 
 }  // namespace
 
-Json& put_seen(Json& json, const care::Row& row, bool snapshot) {
-  json.begin_object().put("globalId", row.global_id).put("name", row.name);
-  json.put_boolean("snapshot", snapshot).key("targetDeleteDate").number(row.delete_at_s);
-  json.key("tags").begin_object();
-  for (const auto& [key, value] : row.tags) json.put(key, value);
-  return json.end_object().end_object();
-}
-
 void volumes_purge(const ContextPtr& context) {
   auto purge = read_purge(*context);
   if (!purge.ok()) return context->fail(purge.error());

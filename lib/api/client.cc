@@ -9,8 +9,8 @@
 #include <mutex>
 #include <thread>
 
-#include "api/api.h"
 #include "api/errors.h"
+#include "api/request.h"
 
 namespace sp::api {
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "api/api.h"
+#include "api/request.h"
 
 namespace sp::api {
 

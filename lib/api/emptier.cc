@@ -20,7 +20,6 @@ constexpr auto disks_interval = 3s;
 // Servers give back what a volume held within a moment, and what a snapshot did by and by.
 constexpr auto room_interval = 6s;
 constexpr auto slow_room_interval = 30s;
-constexpr uint64_t percent_full = 85;  // from here on sp-status warns
 constexpr size_t going_max = 64;
 constexpr size_t round_first = 8;
 
@@ -84,9 +83,9 @@ void Emptier::ask_disks() {
       for (const member::DiskReport& disk : service.report.disks) {
         used += disk.blocks_used;
         const uint64_t percent = fill_percent(disk);
-        if (percent < percent_full) continue;
-        critical = critical || percent >= fill_percent_critical;
-        const uint64_t enough = disk.blocks_total / 100 * (percent_full - 1);
+        if (percent < limits::fill_percent_warning) continue;
+        critical = critical || percent >= limits::fill_percent_critical;
+        const uint64_t enough = disk.blocks_total / 100 * (limits::fill_percent_warning - 1);
         const uint64_t beyond = disk.blocks_used - std::min(disk.blocks_used, enough);
         excess[disk.disk] =
             static_cast<double>(std::max<uint64_t>(beyond, 1)) * limits::block_bytes;

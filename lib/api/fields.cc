@@ -340,4 +340,9 @@ std::string shown_name(const map::Map& map, const map::Volume& volume) {
   return volume.name.empty() ? "~" + global_id(map.cluster.id, volume.id) : volume.name;
 }
 
+bool is_shown(const map::Map& map, VolumeId volume) {
+  if (map::is_in_trash(map, volume)) return false;
+  return !map::is_snapshot(map, volume) || !map::in_open_cut(map, volume);
+}
+
 }  // namespace sp::api

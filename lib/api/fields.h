@@ -77,5 +77,7 @@ Result<const map::Volume*> find_snapshot(const map::Map& map, VolumeNames& names
                                          std::string_view name);
 // The name that clients use: its name, or "~GLOBALID" when it has none.
 std::string shown_name(const map::Map& map, const map::Volume& volume);
+// Whether clients are told of it: a volume, or a snapshot that was taken.
+bool is_shown(const map::Map& map, VolumeId volume);
 
 }  // namespace sp::api

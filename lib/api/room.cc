@@ -10,12 +10,13 @@ namespace {
 
 Room room_on(const map::Disk& disk, const DiskUsage& usage) {
   Room room;
-  room.capacity = disk.capacity_bytes / 100 * fill_percent_critical;
+  room.capacity = disk.capacity_bytes / 100 * limits::fill_percent_critical;
   const auto report = usage.find(disk.id);
   if (report == usage.end()) return {room.capacity, room.capacity};
   const member::DiskReport& now = report->second;
   room.free = room.capacity - std::min(room.capacity, now.blocks_used * limits::block_bytes);
-  if (now.objects_used * 100 >= now.objects_total * fill_percent_critical && now.objects_total > 0)
+  if (now.objects_used * 100 >= now.objects_total * limits::fill_percent_critical &&
+      now.objects_total > 0)
     room.free = 0;
   return room;
 }

@@ -13,10 +13,6 @@
 
 namespace sp::api {
 
-// A disk that is filled so far, of blocks or of objects, refuses writes, also over what is there
-// (store::share_for_users_percent, less what is kept for those that are under way).
-constexpr uint64_t fill_percent_critical = 93;
-
 struct Room {
   uint64_t capacity = 0, free = 0;
 };

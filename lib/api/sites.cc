@@ -6,7 +6,6 @@
 #include <cctype>
 
 #include "api/fields.h"
-#include "api/views.h"
 #include "base/units.h"
 
 namespace sp::api {

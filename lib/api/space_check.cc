@@ -4,13 +4,12 @@
 
 #include <memory>
 
+#include "base/limits.h"
 #include "base/planted.h"
 
 namespace sp::api {
 
 namespace {
-
-constexpr uint64_t percent_that_empties_trash = 85;  // api/emptier.h
 
 struct Checking {
   ContextPtr context;
@@ -34,7 +33,7 @@ bool conclude(const Checking& checking) {
   Forecast forecast(map, checking.reports, usage);
   const Status fits = checking.check.judge(forecast, map);
   const bool empties_trash =
-      forecast.highest_percent() >= percent_that_empties_trash && !map.trash.empty();
+      forecast.highest_percent() >= limits::fill_percent_warning && !map.trash.empty();
   if (usage == nullptr && (!fits.ok() || empties_trash)) return false;
   if (!fits.ok() && fits.error().code() != Code::refused) {
     context.fail(fits.error());
@@ -49,7 +48,7 @@ bool conclude(const Checking& checking) {
       context.note(
           fmt::format("a disk will be {} % full; from {} % on, the trash is emptied to "
                       "make room",
-                      forecast.highest_percent(), percent_that_empties_trash));
+                      forecast.highest_percent(), limits::fill_percent_warning));
     checking.then();
   }
   return true;

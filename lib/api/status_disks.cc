@@ -6,12 +6,11 @@
 #include "api/down_reasons.h"
 #include "api/room.h"
 #include "api/status_parts.h"
+#include "base/limits.h"
 
 namespace sp::api {
 
 namespace {
-
-constexpr uint64_t fill_percent_warning = 85;
 
 struct Filling {
   uint64_t percent = 0;
@@ -52,7 +51,7 @@ void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
     uint64_t percent = 0;
     bool of_objects = true;
     for (const auto& [id, disk] : filling) {
-      if ((disk.percent >= fill_percent_critical) != full) continue;
+      if ((disk.percent >= limits::fill_percent_critical) != full) continue;
       names.push_back(std::to_string(id));
       percent = std::max(percent, disk.percent);
       of_objects = of_objects && disk.of_objects;
@@ -103,7 +102,7 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
     if (report == usage.end()) continue;
     used += report->second->blocks_used * limits::block_bytes;
     const Filling of_disk = filling_of(*report->second);
-    if (of_disk.percent >= fill_percent_warning) filling[id] = of_disk;
+    if (of_disk.percent >= limits::fill_percent_warning) filling[id] = of_disk;
   }
   find_full(filling, findings);
   put_counts(json, "disks", up, map.disks.size());

@@ -197,11 +197,6 @@ uint64_t freed_without(const Usage& usage, VolumeId volume) {
   return found == usage.alone.end() ? 0 : found->second;
 }
 
-bool is_shown(const map::Map& map, VolumeId volume) {
-  if (map::is_in_trash(map, volume)) return false;
-  return !map::is_snapshot(map, volume) || !map::in_open_cut(map, volume);
-}
-
 namespace {
 
 // Why a snapshot could not be deleted now, or, when it is bound, is not.

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "api/fields.h"
 #include "api/usage.h"
 #include "api/value.h"
 #include "map/map.h"
@@ -84,8 +85,6 @@ uint64_t freed_without(const Usage& usage, VolumeId volume);
 // Members that all descriptions of a volume share (those of VolumeSummary), into an open object; of
 // a snapshot those of SnapshotSummary.
 void put_volume(Json& json, const map::Map& map, const Parents& parents, const map::Volume& volume);
-// Whether clients are told of it: a volume, or a snapshot that was taken.
-bool is_shown(const map::Map& map, VolumeId volume);
 // How many objects of the volume are on the set of this index, of `set_count` in its group.
 uint64_t objects_on(const map::Map& map, const map::Volume& volume, uint64_t set_count,
                     uint64_t index);

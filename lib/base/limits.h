@@ -170,4 +170,10 @@ static_assert(lease_length.count() * (1 + clock_drift_max) <
 static_assert(lease_length.count() * (1 + clock_drift_max) <
               node_silent_after.count() * (1 - clock_drift_max));
 
+// From this fill of a disk on, sp-status warns and the trash is emptied early.
+constexpr uint64_t fill_percent_warning = 85;
+// A disk that is filled so far, of blocks or of objects, refuses writes, also over what is there
+// (store::share_for_users_percent, less what is kept for those that are under way).
+constexpr uint64_t fill_percent_critical = 93;
+
 }  // namespace sp::limits

@@ -4,15 +4,15 @@
 #include <algorithm>
 #include <set>
 
-#include "api/room.h"
+#include "base/limits.h"
 #include "check/judge.h"
 
 namespace sp::check {
 
 namespace {
 
-constexpr int64_t fill_percent_warning = 85;
-constexpr auto fill_percent_critical = static_cast<int64_t>(api::fill_percent_critical);
+constexpr auto fill_percent_warning = static_cast<int64_t>(limits::fill_percent_warning);
+constexpr auto fill_percent_critical = static_cast<int64_t>(limits::fill_percent_critical);
 
 Level level_of(const api::Value& finding) {
   const std::string severity = finding["severity"].text_or_empty();

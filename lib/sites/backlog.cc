@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "api/views.h"
 #include "base/planted.h"
 #include "care/coverage.h"
 #include "care/gone_mark.h"

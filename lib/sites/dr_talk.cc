@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "api/views.h"
+#include "api/fields.h"
 #include "care/estate.h"
 #include "sites/dr_ledger.h"
 

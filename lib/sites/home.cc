@@ -7,7 +7,6 @@
 #include "api/client.h"
 #include "api/fields.h"
 #include "api/premises.h"
-#include "api/views.h"
 #include "replicate/catalogue.h"
 
 namespace sp::sites {

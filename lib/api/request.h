@@ -1,0 +1,32 @@
+// A request to the control API and its response, without HTTP. Plain values.
+#pragma once
+#include <string>
+#include <string_view>
+
+namespace sp::api {
+
+struct Request {
+  std::string method;  // GET or POST
+  std::string path;    // decoded, from the first '/': "/ctrl/1.0/VolumesList"
+  std::string json;    // the body of a POST, the `json` argument of a GET; may be empty
+  std::string token;   // of the header "Authorization: Storpool v1:TOKEN"
+  std::string from;    // address of who asks; empty: this process itself
+  // Of a command that a person types: what a driver of a cloud may do, and would be unsafe for a
+  // person, is refused (sp-api(7), "Two sets of rules").
+  bool careful = false;
+  bool by_default = false;  // it names no rules: those of the cluster decide (settings.h)
+};
+
+struct Response {
+  int status = 200;      // of HTTP
+  std::string body;      // JSON
+  std::string active{};  // with `notActive`: where the active service listens
+  bool careful = false;  // the request was taken by the careful rules
+};
+
+inline constexpr std::string_view path_prefix = "/ctrl/1.0/";
+// The header that says whether a request is careful, and its values.
+inline constexpr char rules_header[] = "Sp-Rules", careful_rules[] = "careful",
+                      driver_rules[] = "driver";
+
+}  // namespace sp::api
