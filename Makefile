@@ -36,10 +36,10 @@ help:
 	@echo "make format     clang-format on all sources"
 
 deps:
-	$(Q)tests/style/deps.sh --for all
+	$(Q)packaging/deps.sh --for all
 
 $(DEPS): deps-%:
-	$(Q)tests/style/deps.sh --for $*
+	$(Q)packaging/deps.sh --for $*
 
 configure: deps-build
 	$(Q)test -f $(BUILD)/build.ninja || cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD_TYPE=Release >/dev/null
@@ -103,7 +103,7 @@ guest-test: deps-test build
 	$(Q)BUILD=$(BUILD) GUEST=$(GUEST) tests/system/guest.sh
 
 install: programs
-	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) tests/style/install.sh
+	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) packaging/install.sh
 
 install-compat: programs
 	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) packaging/install-compat.sh

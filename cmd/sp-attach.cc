@@ -2,11 +2,11 @@
 //   sp-attach NAME... [--client N] [--read-only | --shared] [--force]
 //             [--socket PATH | --nvmf ADDRESS | --iscsi ADDRESS | --detach]
 // Exit code 6: the client is not there with its device in --timeout (the request stays in force).
-#include "attach_serving.h"
-#include "attachment_list.h"
-#include "base/client_id.h"
-#include "base/limits.h"
-#include "cli/attachments.h"
+#include "platform/base/client_id.h"
+#include "platform/base/limits.h"
+#include "tools/cli/attachments.h"
+#include "tools/exports/attach_serving.h"
+#include "tools/exports/attachment_list.h"
 
 using namespace sp;
 

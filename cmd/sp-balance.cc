@@ -3,11 +3,11 @@
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
-#include "base/units.h"
-#include "cli/background_work.h"
-#include "cli/exit_code.h"
-#include "cli/remote.h"
-#include "cli/text_file.h"
+#include "platform/base/units.h"
+#include "tools/cli/background_work.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/remote.h"
+#include "tools/cli/text_file.h"
 
 using namespace sp;
 

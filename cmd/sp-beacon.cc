@@ -4,10 +4,10 @@
 // Exit codes: 0 ended by a signal; 5 --bootstrap where there is a cluster already; others: sp(7).
 #include <sys/stat.h>
 
-#include "beacon/beacon.h"
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/sandbox.h"
+#include "consensus/beacon/beacon.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/sandbox.h"
 
 using namespace sp;
 

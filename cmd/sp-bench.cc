@@ -2,8 +2,8 @@
 // what it costs every process that takes part.
 //   sp-bench VOLUME [--pattern random|sequential] [--block SIZE] [--depth N] [--jobs N] [--reads N]
 // Exit codes: 1 when an operation failed; others: sp(7).
-#include "bench_run.h"
-#include "cli/exit_code.h"
+#include "tools/bench/bench_run.h"
+#include "tools/cli/exit_code.h"
 
 using namespace sp;
 

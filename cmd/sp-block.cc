@@ -4,13 +4,13 @@
 // block devices works here, or another sp-block has them; others: sp(7).
 #include <cstdlib>
 
+#include "access/attach/block_service_linux.h"
+#include "access/attach/fd_store_linux.h"
 #include "api/fields.h"
-#include "attach/block_service_linux.h"
-#include "attach/fd_store_linux.h"
-#include "base/units.h"
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/identity.h"
+#include "platform/base/units.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/identity.h"
 
 using namespace sp;
 

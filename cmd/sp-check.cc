@@ -4,8 +4,8 @@
 // Exit codes, unlike those of sp(7): 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN or wrong usage.
 #include <cstdio>
 
-#include "check/run.h"
-#include "check/verdict.h"
+#include "tools/check/run.h"
+#include "tools/check/verdict.h"
 
 using namespace sp;
 

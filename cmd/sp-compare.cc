@@ -4,12 +4,12 @@
 // Exit codes: 0 equal; 9 copies differ; 6 no answer in time; others: sp(7).
 #include <fmt/format.h>
 
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/identity.h"
-#include "cli/output.h"
-#include "cli/progress.h"
-#include "client/compare.h"
+#include "access/client/compare.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/identity.h"
+#include "tools/cli/output.h"
+#include "tools/cli/progress.h"
 
 using namespace sp;
 

@@ -8,13 +8,13 @@
 // damaged; others as in sp(7).
 #include <fmt/format.h>
 
-#include "cli/exit_code.h"
-#include "cli/output.h"
-#include "cli/progress.h"
-#include "disk_check_tables.h"
-#include "io/real_host.h"
-#include "nvme/offline_linux.h"
-#include "store/check.h"
+#include "platform/io/linux/real_host.h"
+#include "storage/nvme/offline_linux.h"
+#include "storage/store/check.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/output.h"
+#include "tools/cli/progress.h"
+#include "tools/offline/disk_check_tables.h"
 
 using namespace sp;
 

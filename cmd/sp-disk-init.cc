@@ -8,14 +8,14 @@
 // more parts; others as in sp(7).
 #include <cstdio>
 
-#include "base/limits.h"
-#include "cli/exit_code.h"
-#include "cli/output.h"
-#include "disk/discover.h"
-#include "disk/init_parts.h"
-#include "disk/large_drives.h"
-#include "io/real_host.h"
-#include "nvme/offline_linux.h"
+#include "platform/base/limits.h"
+#include "platform/io/linux/real_host.h"
+#include "storage/disk/discover.h"
+#include "storage/disk/init_parts.h"
+#include "storage/disk/large_drives.h"
+#include "storage/nvme/offline_linux.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/output.h"
 
 using namespace sp;
 

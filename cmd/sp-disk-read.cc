@@ -7,9 +7,9 @@
 //
 // Exit codes: 0 done; 3 no such volume or disk; 5 a server holds a disk, or the output is one; 9
 // something is damaged; others as in sp(7).
-#include "cli/exit_code.h"
-#include "disk_read.h"
-#include "nvme/offline_linux.h"
+#include "storage/nvme/offline_linux.h"
+#include "tools/cli/exit_code.h"
+#include "tools/offline/disk_read.h"
 
 using namespace sp;
 

@@ -6,10 +6,10 @@
 // Exit codes: 0 disks were found; 3 none; 9 one is damaged; others as in sp(7).
 #include <cstdio>
 
-#include "cli/exit_code.h"
-#include "disk/discover.h"
-#include "disk_scan_table.h"
-#include "rescue_places.h"
+#include "storage/disk/discover.h"
+#include "tools/cli/exit_code.h"
+#include "tools/offline/disk_scan_table.h"
+#include "tools/offline/rescue_places.h"
 
 using namespace sp;
 

@@ -4,10 +4,10 @@
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "cli/remote.h"
-#include "drain_verbs.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
+#include "tools/admin/drain_verbs.h"
+#include "tools/cli/remote.h"
 
 using namespace sp;
 

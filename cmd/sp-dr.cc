@@ -2,8 +2,8 @@
 //   sp-dr list | show PLAN | set PLAN FILE | remove PLAN | check PLAN | rpo [PLAN] | test PLAN
 //   sp-dr failover PLAN | rejoin PLAN | switch PLAN | gate PLAN
 // Exit codes: sp(7); of `check` and `rpo` 4 when something is amiss, of `gate` 5 when it is shut.
-#include "cli/exit_code.h"
-#include "dr/verbs.h"
+#include "tools/cli/exit_code.h"
+#include "tools/dr/verbs.h"
 
 using namespace sp;
 

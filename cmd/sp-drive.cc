@@ -6,12 +6,12 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "direct_service.h"
-#include "drive_views.h"
 #include "health/service_linux.h"
 #include "health/sheet_file_linux.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/drive/direct_service.h"
+#include "tools/drive/drive_views.h"
 
 using namespace sp;
 

@@ -1,8 +1,8 @@
 // sp-iscsi: a target service. It serves exported volumes to hosts over iSCSI.
 //   sp-iscsi [--instance K] [--home-after DURATION] [--node N] [--config PATH]
 // Exit codes: 0 ended by a signal; 5 this instance runs already; others: sp(7).
-#include "iscsi/server.h"
-#include "target_service.h"
+#include "access/iscsi/server.h"
+#include "tools/exports/target_service.h"
 
 int main(int argc, char** argv) {
   sp::cli::Options options("sp-iscsi", "Serve exported volumes to hosts over iSCSI.");

@@ -6,8 +6,8 @@
 
 #include <cstdio>
 
-#include "cli/exit_code.h"
-#include "cli/remote.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/remote.h"
 
 using namespace sp;
 

@@ -4,16 +4,16 @@
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
 #include <malloc.h>
 
-#include "api/gate.h"
-#include "api/http_server.h"
-#include "api/mgmt_service.h"
-#include "base/buffer_source.h"
-#include "cli/active_mgmt.h"
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/identity.h"
-#include "io/real_host.h"
-#include "replicate/mover.h"
+#include "mgmt/gate.h"
+#include "mgmt/http/server.h"
+#include "mgmt/jobs/mover.h"
+#include "mgmt/mgmt_service.h"
+#include "platform/base/buffer_source.h"
+#include "platform/io/linux/real_host.h"
+#include "tools/cli/active_mgmt.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/identity.h"
 
 using namespace sp;
 

@@ -2,13 +2,13 @@
 //   sp-nfs [--node N] [--config PATH] [--way ublk|nbd|fuse] | --release
 // Exit codes: 0 ended by a signal, or released; 3 ganesha.nfsd is missing; 5 no way to make block
 // devices works here, or another sp-nfs runs; others: sp(7).
-#include "attach/fd_store_linux.h"
-#include "base/units.h"
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/identity.h"
-#include "map/target_rules.h"
-#include "share/node_linux.h"
+#include "access/attach/fd_store_linux.h"
+#include "access/nfs/node_linux.h"
+#include "cluster/map/target_rules.h"
+#include "platform/base/units.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/identity.h"
 
 using namespace sp;
 

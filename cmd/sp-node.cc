@@ -4,10 +4,10 @@
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "cli/remote.h"
-#include "planned_verbs.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
+#include "tools/admin/planned_verbs.h"
+#include "tools/cli/remote.h"
 
 using namespace sp;
 

@@ -3,8 +3,8 @@
 //   sp-replicate run [SITE] | status [SITE] | list SITE [ENTITY] | verify [SITE [ENTITY]]
 //   sp-replicate fetch SITE ENTITY [POINT] | expire SITE ~ID | serve SITE | authorized-keys
 // Exit codes: sp(7); of `status` 4 when a point is late, of `verify` 9 when a copy differs.
-#include "cli/exit_code.h"
-#include "station/verbs.h"
+#include "tools/cli/exit_code.h"
+#include "tools/replicate/verbs.h"
 
 using namespace sp;
 

@@ -1,8 +1,8 @@
 // sp-scrub: reads and verifies what disks hold, and mends it from other copies.
 //   sp-scrub start | pause | continue [DISK ...] | status
 // Exit codes: sp(7). Disks are verified by themselves all the time: sp-scrub(8).
-#include "cli/background_work.h"
-#include "cli/disks.h"
+#include "tools/cli/background_work.h"
+#include "tools/cli/disks.h"
 
 using namespace sp;
 

@@ -2,15 +2,15 @@
 // answers clients.
 //   sp-serve [--instance K] [--node N] [--config PATH]
 // Exit codes: 0 ended by a signal; others: sp(7).
-#include "cli/daemon.h"
-#include "cli/exit_code.h"
-#include "cli/sandbox.h"
+#include "cluster/member/member.h"
 #include "health/sheet_file_linux.h"
-#include "io/pinning.h"
-#include "io/real_host.h"
-#include "member/member.h"
-#include "nvme/server_disks_linux.h"
-#include "server/server.h"
+#include "platform/io/linux/real_host.h"
+#include "platform/io/pinning.h"
+#include "storage/nvme/server_disks_linux.h"
+#include "storage/server/server.h"
+#include "tools/cli/daemon.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/sandbox.h"
 
 using namespace sp;
 

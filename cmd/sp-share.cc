@@ -2,7 +2,7 @@
 //   sp-share list [NAME] | create NAME --volume V --address IP --client NET... | update NAME ...
 //   | move NAME [--to NODE] | delete NAME NAME
 // Exit codes: sp(7).
-#include "share_verbs.h"
+#include "tools/exports/share_verbs.h"
 
 using namespace sp;
 

@@ -12,10 +12,10 @@
 #include <chrono>
 #include <cstdio>
 
-#include "base/planted.h"
-#include "cli/exit_code.h"
-#include "cli/options.h"
+#include "platform/base/planted.h"
 #include "sim/report.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/options.h"
 
 using namespace sp;
 

@@ -8,12 +8,12 @@
 // it was.
 #include <fmt/format.h>
 
-#include "cli/freeze_hook.h"
-#include "cli/snapshots.h"
-#include "cli/volume_options.h"
-#include "space_verbs.h"
-#include "stream_verbs.h"
-#include "trash_verbs.h"
+#include "tools/cli/freeze_hook.h"
+#include "tools/cli/snapshots.h"
+#include "tools/cli/volume_options.h"
+#include "tools/volume/space_verbs.h"
+#include "tools/volume/stream_verbs.h"
+#include "tools/volume/trash_verbs.h"
 
 using namespace sp;
 

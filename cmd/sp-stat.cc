@@ -1,8 +1,8 @@
 // sp-stat: the metrics of this node, and on the active management node those of the cluster.
 //   sp-stat [--listen ADDRESS:PORT] [--refresh DURATION] | print [--parts LIST] | targets
 // Exit codes: 0 ended by a signal, or printed; others: sp(7).
-#include "cli/exit_code.h"
-#include "stats/verbs.h"
+#include "tools/cli/exit_code.h"
+#include "tools/stats/verbs.h"
 
 using namespace sp;
 

@@ -8,8 +8,8 @@
 // PLACE: a disk, a beacon's log or folder, or a file of 'save'.
 //
 // Exit codes: sp(7); 5: places contradict each other, are in use, or have changed since.
-#include "base/limits.h"
-#include "state_verbs.h"
+#include "platform/base/limits.h"
+#include "tools/offline/state_verbs.h"
 
 using namespace sp;
 

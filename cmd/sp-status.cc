@@ -5,11 +5,11 @@
 // nobody answers. Others: sp(7).
 #include <cstdio>
 
-#include "cli/acknowledge.h"
-#include "cli/background_work.h"
-#include "cli/exit_code.h"
-#include "cli/health.h"
-#include "cli/remote.h"
+#include "tools/cli/acknowledge.h"
+#include "tools/cli/background_work.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/health.h"
+#include "tools/cli/remote.h"
 
 using namespace sp;
 

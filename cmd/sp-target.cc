@@ -4,9 +4,9 @@
 //   sp-target export | unexport | move | balance
 //   sp-target groups | portals | hosts | exports | sessions
 // Exit codes: sp(7).
-#include "base/limits.h"
-#include "map/target_rules.h"
-#include "targetctl/verbs.h"
+#include "cluster/map/target_rules.h"
+#include "platform/base/limits.h"
+#include "tools/exports/verbs.h"
 
 using namespace sp;
 

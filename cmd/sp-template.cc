@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include "api/findings.h"
-#include "cli/exit_code.h"
-#include "cli/volume_options.h"
-#include "erasure_options.h"
+#include "tools/admin/erasure_options.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/volume_options.h"
 
 using namespace sp;
 

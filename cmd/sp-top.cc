@@ -2,8 +2,8 @@
 //   sp-top [volumes|disks|servers|nodes] [--sort iops|bytes|latency] [-n N] [--interval DURATION]
 //          [--batch] [--count N]
 // Exit codes: 7 no node answers; others: sp(7).
-#include "cli/exit_code.h"
-#include "stats/verbs.h"
+#include "tools/cli/exit_code.h"
+#include "tools/stats/verbs.h"
 
 using namespace sp;
 

@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <ctime>
 
-#include "cli/exit_code.h"
-#include "cli/options.h"
-#include "usage/print.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/options.h"
+#include "tools/usage/print.h"
 
 using namespace sp;
 

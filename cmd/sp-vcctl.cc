@@ -3,8 +3,8 @@
 //   sp-vcctl run | plan [ENTITY] | status [ENTITY] | take ENTITY
 //   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
-#include "cli/exit_code.h"
-#include "vcctl/verbs.h"
+#include "tools/cli/exit_code.h"
+#include "tools/vcctl/verbs.h"
 
 using namespace sp;
 

@@ -6,12 +6,12 @@
 // Exit codes: sp(7). A change is reported as done when every server has it in force.
 #include <fmt/format.h>
 
-#include "cli/snapshots.h"
-#include "cli/volume_options.h"
-#include "image_verbs.h"
-#include "place_verbs.h"
-#include "space_verbs.h"
-#include "trash_verbs.h"
+#include "tools/cli/snapshots.h"
+#include "tools/cli/volume_options.h"
+#include "tools/volume/image_verbs.h"
+#include "tools/volume/place_verbs.h"
+#include "tools/volume/space_verbs.h"
+#include "tools/volume/trash_verbs.h"
 
 using namespace sp;
 

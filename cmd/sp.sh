@@ -101,7 +101,7 @@ pages() {
 }
 topics() { pages | cut -d' ' -f1 | sort -u; }
 
-# did_you_mean WORD: the nearest of the words on standard input, by the rules of lib/cli/nearest_word.cc.
+# did_you_mean WORD: the nearest of the words on standard input, by the rules of lib/tools/cli/nearest_word.cc.
 did_you_mean() {
   wrong=$1 awk '
     function least(x, y) { return x < y ? x : y }

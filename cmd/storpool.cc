@@ -1,7 +1,7 @@
 // storpool: the control API in the grammar that drivers of clouds use.
 //   storpool [-B] [-j] [-M] OBJECT [NAME] [VERB] [KEY VALUE]...
 // Exit codes: sp(7).
-#include "compat/front.h"
+#include "tools/compat/front.h"
 
 using namespace sp;
 

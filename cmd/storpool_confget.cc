@@ -3,9 +3,9 @@
 // Exit codes: sp(7).
 #include <cstdio>
 
-#include "cli/exit_code.h"
-#include "cli/options.h"
-#include "compat/conf_files.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/options.h"
+#include "tools/compat/conf_files.h"
 
 using namespace sp;
 

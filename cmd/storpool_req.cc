@@ -1,7 +1,7 @@
 // storpool_req: any call of the control API; prints the data of its answer.
 //   storpool_req [-P] [--json JSON] CALL [ARGUMENT]...
 // Exit codes: sp(7).
-#include "compat/front.h"
+#include "tools/compat/front.h"
 
 using namespace sp;
 

@@ -7,8 +7,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "cli/exit_code.h"
-#include "cli/options.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/options.h"
 
 using namespace sp;
 

@@ -86,7 +86,7 @@ endif()
 
 # g++ 12 takes the storage of an empty std::optional for an uninitialised read once it inlines enough (-O2); clang++ and the sanitizers see nothing there.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  set(falsely_warned map/command_codec.cc attach/follower.cc)
+  set(falsely_warned cluster/map/command_codec.cc access/attach/follower.cc)
   sp_require_files("The list of false warnings" ${CMAKE_CURRENT_SOURCE_DIR} ${falsely_warned})
   set_source_files_properties(${falsely_warned} PROPERTIES COMPILE_OPTIONS "-Wno-maybe-uninitialized")
 endif()

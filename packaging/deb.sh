@@ -65,5 +65,5 @@ pack() { # package, the script that installs it
 }
 
 mkdir -p "$out"
-pack sp tests/style/install.sh
+pack sp packaging/install.sh
 pack sp-compat packaging/install-compat.sh

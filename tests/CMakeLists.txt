@@ -91,7 +91,7 @@ endforeach()
 
 # As in lib/CMakeLists.txt: false alarms of g++ 12 at -O2.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  set(falsely_warned unit/map/codec_test.cc unit/wire/connection_test.cc crash/store/crash_test.cc)
+  set(falsely_warned unit/cluster/map/codec_test.cc unit/cluster/wire/connection_test.cc crash/store/crash_test.cc)
   sp_require_files("The list of false warnings" ${CMAKE_CURRENT_SOURCE_DIR} ${falsely_warned})
   set_source_files_properties(${falsely_warned}
     PROPERTIES COMPILE_OPTIONS "-Wno-maybe-uninitialized;-Wno-restrict;-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread")

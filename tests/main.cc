@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "base/planted.h"
+#include "platform/base/planted.h"
 #endif
 
 int main(int argc, char** argv) {

@@ -7,7 +7,7 @@
 #include <chrono>
 
 #include "api/fields.h"
-#include "base/units.h"
+#include "platform/base/units.h"
 
 namespace sp::api {
 

@@ -20,7 +20,7 @@
 
 #include "api/client_lookout.h"
 #include "api/value.h"
-#include "io/net.h"
+#include "platform/io/net.h"
 
 namespace sp::api {
 

@@ -15,7 +15,7 @@
 #include <thread>
 #include <vector>
 
-#include "io/net.h"
+#include "platform/io/net.h"
 
 namespace sp::api {
 

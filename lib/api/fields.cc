@@ -7,9 +7,9 @@
 #include <cmath>
 
 #include "api/volume_names.h"
-#include "base/units.h"
-#include "map/global_id.h"
-#include "map/target_rules.h"
+#include "cluster/map/global_id.h"
+#include "cluster/map/target_rules.h"
+#include "platform/base/units.h"
 
 namespace sp::api {
 

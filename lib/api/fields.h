@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/value.h"
-#include "map/map.h"
+#include "cluster/map/map.h"
 
 namespace sp::api {
 

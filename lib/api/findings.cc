@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/assert.h"
+#include "platform/base/assert.h"
 
 namespace sp::api {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "api/http_lobby.h"
-#include "io/net.h"
+#include "platform/io/net.h"
 
 namespace sp::api {
 

@@ -21,7 +21,7 @@
 #include <thread>
 #include <vector>
 
-#include "base/result.h"
+#include "platform/base/result.h"
 
 namespace sp::api {
 

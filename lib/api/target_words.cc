@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "map/network.h"
-#include "map/target_rules.h"
-#include "wire/host_key.h"
+#include "cluster/map/network.h"
+#include "cluster/map/target_rules.h"
+#include "cluster/wire/host_key.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
 
 namespace sp::api {
 

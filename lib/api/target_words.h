@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "map/target.h"
+#include "cluster/map/target.h"
+#include "platform/base/result.h"
 
 namespace sp::api {
 

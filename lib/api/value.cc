@@ -8,7 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/limits.h"
+#include "platform/base/limits.h"
 
 namespace sp::api {
 

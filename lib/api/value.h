@@ -12,8 +12,8 @@
 #include <variant>
 #include <vector>
 
-#include "base/limits.h"
-#include "base/result.h"
+#include "platform/base/limits.h"
+#include "platform/base/result.h"
 
 namespace sp::api {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "map/map.h"
+#include "cluster/map/map.h"
 
 namespace sp::api {
 

@@ -8,8 +8,8 @@
 #include <set>
 #include <sstream>
 
-#include "base/units.h"
 #include "health/sysfs_linux.h"
+#include "platform/base/units.h"
 
 namespace sp::health {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "io/clock.h"
+#include "platform/io/clock.h"
 
 namespace sp::health {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/wire/drive_news.h"
 #include "health/reading.h"
-#include "wire/drive_news.h"
 
 namespace sp::health {
 

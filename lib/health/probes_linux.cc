@@ -14,7 +14,7 @@
 #include <system_error>
 #include <thread>
 
-#include "io/file_lock.h"
+#include "platform/io/linux/file_lock.h"
 
 namespace sp::health {
 

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/bytes.h"
-#include "base/result.h"
+#include "platform/base/bytes.h"
+#include "platform/base/result.h"
 
 namespace sp::health {
 

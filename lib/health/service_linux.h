@@ -7,7 +7,7 @@
 #include <string>
 
 #include "health/watch.h"
-#include "io/host.h"
+#include "platform/io/host.h"
 
 namespace sp::health {
 

@@ -10,7 +10,7 @@
 #include <filesystem>
 
 #include "health/sheet_json.h"
-#include "io/file_lock.h"
+#include "platform/io/linux/file_lock.h"
 
 namespace sp::health {
 

@@ -3,10 +3,10 @@
 #pragma once
 #include <string>
 
-#include "base/ids.h"
+#include "cluster/map/map.h"
+#include "cluster/wire/member_messages.h"
 #include "health/drive.h"
-#include "map/map.h"
-#include "wire/member_messages.h"
+#include "platform/base/ids.h"
 
 namespace sp::health {
 

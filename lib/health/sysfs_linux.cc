@@ -10,7 +10,7 @@
 #include <map>
 #include <set>
 
-#include "disk/discover.h"
+#include "storage/disk/discover.h"
 
 namespace sp::health {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/units.h"
+#include "platform/base/units.h"
 
 namespace sp::health {
 

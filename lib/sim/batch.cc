@@ -4,7 +4,7 @@
 #include <cstring>
 #include <map>
 
-#include "io/buggify.h"
+#include "platform/io/buggify.h"
 #include "sim/child_linux.h"
 
 namespace sp::sim {

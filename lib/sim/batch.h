@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "base/probe.h"
-#include "io/buggify.h"
+#include "platform/base/probe.h"
+#include "platform/io/buggify.h"
 #include "sim/cluster_run.h"
 
 namespace sp::sim {

@@ -11,7 +11,7 @@
 #include <cstring>
 #include <utility>
 
-#include "base/assert.h"
+#include "platform/base/assert.h"
 
 #ifdef __has_feature
 #if __has_feature(address_sanitizer)

@@ -7,11 +7,11 @@
 #include <string>
 #include <string_view>
 
-#include "io/clock.h"
-#include "io/sim_core.h"
-#include "sim/fault_plan.h"
+#include "platform/io/clock.h"
+#include "platform/io/sim/core.h"
+#include "sim/check/linearizability.h"
+#include "sim/fault/fault_plan.h"
 #include "sim/knobs.h"
-#include "sim/linearizability.h"
 
 namespace sp::sim {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "base/checksum.h"
-#include "io/random.h"
+#include "platform/base/checksum.h"
+#include "platform/io/random.h"
 
 namespace sp::sim {
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
+#include "platform/base/result.h"
 
 namespace sp::sim {
 

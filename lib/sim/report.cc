@@ -2,7 +2,7 @@
 
 #include <cstdio>
 
-#include "base/planted.h"
+#include "platform/base/planted.h"
 #include "sim/shrink.h"
 #include "sim/timeline.h"
 

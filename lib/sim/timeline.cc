@@ -3,7 +3,7 @@
 #include <charconv>
 #include <map>
 
-#include "base/limits.h"
+#include "platform/base/limits.h"
 
 namespace sp::sim {
 

@@ -11,9 +11,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "map/map.h"
-#include "sim/linearizability.h"
+#include "cluster/map/map.h"
+#include "platform/base/result.h"
+#include "sim/check/linearizability.h"
 
 namespace sp::sim {
 

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 sed '/^@ALARMS@$/,$d' page.in
-awk -f rules.awk ../../cmd/share/rules/sp.yml | awk -F'\t' '
+awk -f rules.awk ../../packaging/monitoring/rules/sp.yml | awk -F'\t' '
   # A label becomes its name in capitals, the value N.
   function plain(text,  label) {
     while (match(text, /\{\{ \$labels\.[a-z_]+ \}\}/)) {

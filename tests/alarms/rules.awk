@@ -1,4 +1,4 @@
-# rules.awk: cmd/share/rules/sp.yml as a line for each alarm, with tabs between
+# rules.awk: packaging/monitoring/rules/sp.yml as a line for each alarm, with tabs between
 #   group, name, severity, sc, for, summary, when, fix, see, expression
 function flush() {
   if (name != "") print group, name, severity, sc, field["for"], field["summary"], field["when"], field["fix"], field["see"], expression

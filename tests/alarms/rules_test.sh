@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export no_proxy='*'
-rules=cmd/share/rules/sp.yml address=127.0.0.1:${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
+rules=packaging/monitoring/rules/sp.yml address=127.0.0.1:${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-rules.XXXXXX") series='' faults=0
 trap '[ -z "$series" ] || { kill "$series"; wait "$series"; } 2>/dev/null || true; rm -rf "$dir"' EXIT
 fault() { echo "rules_test: $*" >&2; faults=$((faults + 1)); }
@@ -55,7 +55,7 @@ while read -r wrong; do fault "metrics.def has no $wrong"; done < <(
       count = split($0, part, /[{,] */)
       if (!(part[1] in labels)) print part[1]
       else for (i = 2; i <= count; i++) if (sub(/[=!].*/, "", part[i]) && !index(labels[part[1]], " " part[i] " ")) print part[1] " with " part[i]
-    }' lib/stats/metrics.def -
+    }' lib/tools/stats/metrics.def -
 )
 
 # --- promtool ---------------------------------------------------------------------------------------

@@ -12,10 +12,10 @@
 #include <cstdlib>
 #include <optional>
 
-#include "base/buffer.h"
-#include "io/real_host.h"
-#include "nvme/seat_disk.h"
-#include "nvme/server_disks_linux.h"
+#include "platform/base/buffer.h"
+#include "platform/io/linux/real_host.h"
+#include "storage/nvme/seat_disk.h"
+#include "storage/nvme/server_disks_linux.h"
 
 namespace {
 

@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <vector>
 
-#include "base/buffer.h"
-#include "stripe/rows.h"
+#include "cluster/stripe/rows.h"
+#include "platform/base/buffer.h"
 
 namespace {
 

@@ -10,9 +10,9 @@
 #include <cstring>
 #include <numeric>
 
-#include "base/flat_map.h"
+#include "cluster/stripe/note.h"
+#include "platform/base/flat_map.h"
 #include "store_load.h"
-#include "stripe/note.h"
 
 using namespace sp;
 using namespace sp::bench;

@@ -16,10 +16,10 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "base/buffer.h"
-#include "base/checksum.h"
-#include "io/real_host.h"
-#include "io/sim_world.h"
+#include "platform/base/buffer.h"
+#include "platform/base/checksum.h"
+#include "platform/io/linux/real_host.h"
+#include "platform/io/sim/world.h"
 
 namespace {
 

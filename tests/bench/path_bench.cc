@@ -10,8 +10,8 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "bench/load.h"
-#include "sim/cluster.h"
+#include "sim/cluster/cluster.h"
+#include "tools/bench/load.h"
 
 using namespace sp;
 

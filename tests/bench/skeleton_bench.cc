@@ -34,8 +34,8 @@
 #include <set>
 #include <vector>
 
-#include "base/checksum.h"
-#include "bench/histogram.h"
+#include "platform/base/checksum.h"
+#include "tools/bench/histogram.h"
 
 namespace {
 

@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "base/checksum.h"
-#include "disk/superblock.h"
-#include "io/counted_disk.h"
-#include "io/real_host.h"
-#include "store/store.h"
+#include "platform/base/checksum.h"
+#include "platform/io/counted_disk.h"
+#include "platform/io/linux/real_host.h"
+#include "storage/disk/superblock.h"
+#include "storage/store/store.h"
 
 namespace sp::bench {
 

@@ -8,12 +8,12 @@
 
 #include <algorithm>
 
-#include "io/real_host.h"
-#include "iscsi/server.h"
-#include "nvmf/server.h"
-#include "sim/host_path.h"
-#include "target/doors.h"
-#include "target/exported_device.h"
+#include "access/iscsi/server.h"
+#include "access/nvmf/server.h"
+#include "access/target/doors.h"
+#include "access/target/exported_device.h"
+#include "platform/io/linux/real_host.h"
+#include "sim/workload/host_path.h"
 
 namespace {
 

@@ -19,12 +19,12 @@
 #include <fstream>
 #include <sstream>
 
-#include "base/client_id.h"
-#include "bench/load.h"
-#include "cli/identity.h"
-#include "client/standalone.h"
-#include "io/real_host.h"
+#include "access/client/standalone.h"
+#include "platform/base/client_id.h"
+#include "platform/io/linux/real_host.h"
 #include "store_load.h"
+#include "tools/bench/load.h"
+#include "tools/cli/identity.h"
 
 using namespace sp;
 using namespace sp::bench;

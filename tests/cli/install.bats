@@ -2,7 +2,7 @@
 load helper
 
 setup() {
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/tests/style/install.sh" >/dev/null
+  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
   root=$BATS_TEST_TMPDIR/root/usr
 }
 
@@ -71,7 +71,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$1 == "->" { inside = ($3 == unit) } 
 
 @test "what the rule of udev reads is what sp-block writes, and names of users are not in it" {
   rule=$root/lib/udev/rules.d/90-storpool.rules
-  folder=$(sed -nE 's/.*folder = "([^"]+)".*/\1/p' "$SP_SOURCE/lib/attach/udev_linux.cc")
+  folder=$(sed -nE 's/.*folder = "([^"]+)".*/\1/p' "$SP_SOURCE/lib/access/attach/udev_linux.cc")
   for kernel in loop nbd ublkb; do
     grep -E "KERNEL==\"([^\"]*\|)?$kernel\*" "$rule" | grep -qF "IMPORT{file}=\"$folder/\$kernel-\$attr{diskseq}\"" || fail "devices called $kernel get no names"
   done
@@ -89,7 +89,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$1 == "->" { inside = ($3 == unit) } 
 
 @test "a second installation over the first changes nothing" {
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/first"
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/tests/style/install.sh" >/dev/null
+  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/second"
   cmp "$BATS_TEST_TMPDIR/first" "$BATS_TEST_TMPDIR/second"
 }

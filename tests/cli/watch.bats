@@ -95,5 +95,5 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   watch disable
   run grep -oE 'sp-[a-z@-]+\.(service|timer)' asked
   assert_line sp-series@minute.service
-  for unit in "${lines[@]}"; do [ -f "$SP_SOURCE/cmd/systemd/${unit/@*./@.}" ] || fail "there is no $unit"; done
+  for unit in "${lines[@]}"; do [ -f "$SP_SOURCE/packaging/systemd/${unit/@*./@.}" ] || fail "there is no $unit"; done
 }

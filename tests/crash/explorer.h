@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "base/checksum.h"
 #include "crash/fates.h"
+#include "platform/base/checksum.h"
 
 namespace sp::test {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "crash/paged_bytes.h"
-#include "io/host.h"
+#include "platform/io/host.h"
 
 namespace sp::test {
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 
 #include "crash/fake_machine.h"
-#include "io/random.h"
+#include "platform/io/random.h"
 
 namespace sp::test {
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/bytes.h"
+#include "platform/base/bytes.h"
 
 namespace sp::test {
 

@@ -29,36 +29,36 @@ function(sp_fuzz name)
   endif()
 endfunction()
 
-sp_fuzz(frame SOURCES wire/frame.cc wire/data_messages.cc wire/member_messages.cc wire/beacon_messages.cc USES wire)
-sp_fuzz(stripe SOURCES stripe/note.cc stripe/head.cc stripe/rows.cc wire/stripe_messages.cc USES wire)
-sp_fuzz(connection SOURCES wire/connection.cc wire/frame.cc wire/handshake.cc USES wire)
-sp_fuzz(agreed SOURCES map/codec.cc map/command_codec.cc map/lineage.cc map/set_rules.cc raft/message.cc raft/types.cc beacon/consensus.cc
-  state/state.cc state/apply.cc state/apply_attachments.cc state/apply_config.cc state/apply_membership.cc state/apply_nodes.cc
-  state/apply_sets.cc state/apply_snapshots.cc state/apply_volumes.cc state/apply_exports.cc state/apply_portals.cc map/target_rules.cc map/network.cc
-  state/layers.cc state/apply_trash.cc map/premise.cc state/apply_coding.cc map/bands.cc map/band_rules.cc USES beacon)
-sp_fuzz(log SOURCES beacon/raft_log.cc beacon/raft_log_open.cc beacon/raft_log_format.cc beacon/snapshot_file.cc raft/log.cc USES beacon)
-sp_fuzz(nbd SOURCES attach/nbd_connection.cc attach/nbd_transmission.cc attach/nbd_protocol.cc attach/unaligned.cc USES attach)
-sp_fuzz(scsi SOURCES scsi/unit.cc scsi/server.cc scsi/operations.cc scsi/blocks.cc scsi/copy.cc scsi/inquiry.cc scsi/mode.cc scsi/reservations.cc
-  scsi/sense.cc USES scsi)
-sp_fuzz(nvmf SOURCES nvmf/admin_commands.cc nvmf/authentication.cc nvmf/controller.cc nvmf/identify.cc nvmf/io_commands.cc nvmf/log_pages.cc
-  nvmf/outbox.cc nvmf/queue.cc nvmf/queue_fabrics.cc nvmf/queue_input.cc nvmf/reservation_commands.cc nvmf/server.cc USES nvmf)
-sp_fuzz(disk SOURCES store/recovery.cc store/state_replay.cc store/records.cc store/log_page.cc store/slot_table.cc store/check.cc disk/superblock.cc
-  disk/layout.cc USES store)
-sp_fuzz(saved SOURCES store/saved_index.cc store/recovery_saved.cc store/state_saved.cc store/recovery.cc store/state_replay.cc store/records.cc
-  store/index.cc store/slot_table.cc store/table_pages.cc USES store)
-sp_fuzz(stream SOURCES replicate/stream_format.cc USES replicate)
-sp_fuzz(sections SOURCES care/sections.cc care/policy.cc care/retention.cc sites/dr_plan.cc USES sites)
-sp_fuzz(config SOURCES cli/config.cc cli/config_parse.cc USES cli)
-sp_fuzz(api SOURCES api/value.cc api/fields.cc api/context.cc api/policy.cc api/views.cc api/snapshot_names.cc api/take_snapshots.cc api/calls.cc
-  api/calls_attachments.cc api/calls_buckets.cc api/calls_cluster.cc api/calls_disks.cc api/calls_nodes.cc api/calls_snapshots.cc api/calls_status.cc
-  api/prefixes.cc api/calls_vags.cc api/calls_otherwise.cc api/sites.cc api/calls_locations.cc api/calls_backups.cc api/calls_remote.cc
-  api/calls_templates.cc api/calls_volume_changes.cc api/calls_volumes.cc api/expiry.cc api/calls_premises.cc
-  api/calls_page.cc api/calls_page_care.cc api/calls_page_series.cc api/calls_page_volumes.cc
-  api/calls_shares.cc api/calls_iscsi.cc api/calls_iscsi_changes.cc api/calls_target_exports.cc api/calls_target_portals.cc api/target_steps.cc api/target_words.cc
-  USES api state RIG unit/api/fake_member.cc unit/api/fake_snapshots.cc)
-sp_fuzz(http SOURCES api/http_server.cc api/http_lobby.cc api/value.cc USES api)
-sp_fuzz(site SOURCES sites/link.cc sites/server.cc sites/server_intake.cc sites/server_lookup.cc sites/arrival.cc sites/quota.cc sites/home.cc
-  sites/reading.cc replicate/stream_format.cc USES sites RIG unit/api/fake_member.cc unit/api/fake_snapshots.cc)
-sp_fuzz(iscsi SOURCES iscsi/link.cc iscsi/login.cc iscsi/chap.cc iscsi/keys.cc iscsi/discovery.cc iscsi/connection.cc iscsi/session.cc
-  iscsi/session_commands.cc iscsi/session_tasks.cc iscsi/server.cc USES iscsi RIG unit/iscsi/rig.cc)
-sp_fuzz(keys SOURCES iscsi/keys.cc iscsi/chap.cc USES iscsi)
+sp_fuzz(frame SOURCES cluster/wire/frame.cc cluster/wire/data_messages.cc cluster/wire/member_messages.cc cluster/wire/beacon_messages.cc USES wire)
+sp_fuzz(stripe SOURCES cluster/stripe/note.cc cluster/stripe/head.cc cluster/stripe/rows.cc cluster/wire/stripe_messages.cc USES wire)
+sp_fuzz(connection SOURCES cluster/wire/connection.cc cluster/wire/frame.cc cluster/wire/handshake.cc USES wire)
+sp_fuzz(agreed SOURCES cluster/map/codec.cc cluster/map/command_codec.cc cluster/map/lineage.cc cluster/map/set_rules.cc consensus/raft/message.cc consensus/raft/types.cc consensus/beacon/consensus.cc
+  consensus/state/state.cc consensus/state/apply.cc consensus/state/apply_attachments.cc consensus/state/apply_config.cc consensus/state/apply_membership.cc consensus/state/apply_nodes.cc
+  consensus/state/apply_sets.cc consensus/state/apply_snapshots.cc consensus/state/apply_volumes.cc consensus/state/apply_exports.cc consensus/state/apply_portals.cc cluster/map/target_rules.cc cluster/map/network.cc
+  consensus/state/layers.cc consensus/state/apply_trash.cc cluster/map/premise.cc consensus/state/apply_coding.cc cluster/map/bands.cc cluster/map/band_rules.cc USES beacon)
+sp_fuzz(log SOURCES consensus/beacon/raft_log.cc consensus/beacon/raft_log_open.cc consensus/beacon/raft_log_format.cc consensus/beacon/snapshot_file.cc consensus/raft/log.cc USES beacon)
+sp_fuzz(nbd SOURCES access/attach/nbd_connection.cc access/attach/nbd_transmission.cc access/attach/nbd_protocol.cc access/attach/unaligned.cc USES attach)
+sp_fuzz(scsi SOURCES access/scsi/unit.cc access/scsi/server.cc access/scsi/operations.cc access/scsi/blocks.cc access/scsi/copy.cc access/scsi/inquiry.cc access/scsi/mode.cc access/scsi/reservations.cc
+  access/scsi/sense.cc USES scsi)
+sp_fuzz(nvmf SOURCES access/nvmf/admin_commands.cc access/nvmf/authentication.cc access/nvmf/controller.cc access/nvmf/identify.cc access/nvmf/io_commands.cc access/nvmf/log_pages.cc
+  access/nvmf/outbox.cc access/nvmf/queue.cc access/nvmf/queue_fabrics.cc access/nvmf/queue_input.cc access/nvmf/reservation_commands.cc access/nvmf/server.cc USES nvmf)
+sp_fuzz(disk SOURCES storage/store/recovery.cc storage/store/state_replay.cc storage/store/records.cc storage/store/log_page.cc storage/store/slot_table.cc storage/store/check.cc storage/disk/superblock.cc
+  storage/disk/layout.cc USES store)
+sp_fuzz(saved SOURCES storage/store/saved_index.cc storage/store/recovery_saved.cc storage/store/state_saved.cc storage/store/recovery.cc storage/store/state_replay.cc storage/store/records.cc
+  storage/store/index.cc storage/store/slot_table.cc storage/store/table_pages.cc USES store)
+sp_fuzz(stream SOURCES backup/stream/stream_format.cc USES replicate)
+sp_fuzz(sections SOURCES backup/volumecare/sections.cc backup/volumecare/policy.cc backup/volumecare/retention.cc backup/sites/dr_plan.cc USES sites)
+sp_fuzz(config SOURCES tools/cli/config.cc tools/cli/config_parse.cc USES cli)
+sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/context.cc mgmt/policy.cc mgmt/views.cc mgmt/snapshot_names.cc mgmt/take_snapshots.cc mgmt/calls.cc
+  mgmt/calls/attachments.cc mgmt/calls/buckets.cc mgmt/calls/cluster.cc mgmt/calls/disks.cc mgmt/calls/nodes.cc mgmt/calls/snapshots.cc mgmt/status/status.cc
+  mgmt/prefixes.cc mgmt/calls/vags.cc mgmt/calls/otherwise.cc backup/volumecare/site_config.cc mgmt/calls/locations.cc mgmt/calls/backups.cc mgmt/calls/remote.cc
+  mgmt/calls/templates.cc mgmt/calls/volume_changes.cc mgmt/calls/volumes.cc mgmt/jobs/expiry.cc mgmt/calls/premises.cc
+  mgmt/calls/page.cc mgmt/calls/page_care.cc mgmt/calls/page_series.cc mgmt/calls/page_volumes.cc
+  mgmt/calls/shares.cc mgmt/calls/iscsi.cc mgmt/calls/iscsi_changes.cc mgmt/calls/target_exports.cc mgmt/calls/target_portals.cc mgmt/target_steps.cc api/target_words.cc
+  USES api state RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+sp_fuzz(http SOURCES mgmt/http/server.cc api/http_lobby.cc api/value.cc USES api)
+sp_fuzz(site SOURCES backup/sites/link.cc backup/sites/server.cc backup/sites/server_intake.cc backup/sites/server_lookup.cc backup/sites/arrival.cc backup/sites/quota.cc backup/sites/home.cc
+  backup/sites/reading.cc backup/stream/stream_format.cc USES sites RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+sp_fuzz(iscsi SOURCES access/iscsi/link.cc access/iscsi/login.cc access/iscsi/chap.cc access/iscsi/keys.cc access/iscsi/discovery.cc access/iscsi/connection.cc access/iscsi/session.cc
+  access/iscsi/session_commands.cc access/iscsi/session_tasks.cc access/iscsi/server.cc USES iscsi RIG unit/access/iscsi/rig.cc)
+sp_fuzz(keys SOURCES access/iscsi/keys.cc access/iscsi/chap.cc USES iscsi)

@@ -6,12 +6,12 @@
 // restored. The replay fails when there is a command, or a table of the map, that no input has.
 #include <bitset>
 
-#include "beacon/consensus.h"
+#include "cluster/map/command.h"
+#include "cluster/map/map.h"
+#include "consensus/beacon/consensus.h"
+#include "consensus/raft/message.h"
+#include "consensus/state/state.h"
 #include "fuzz/parsers.h"
-#include "map/command.h"
-#include "map/map.h"
-#include "raft/message.h"
-#include "state/state.h"
 
 namespace {
 

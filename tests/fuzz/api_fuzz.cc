@@ -5,12 +5,12 @@
 #include <cstdlib>
 #include <set>
 
-#include "api/api.h"
-#include "api/calls.h"
-#include "api/sites.h"
 #include "api/value.h"
+#include "backup/volumecare/site_config.h"
 #include "fuzz/parsers.h"
-#include "unit/api/target_rules.h"
+#include "mgmt/api.h"
+#include "mgmt/calls.h"
+#include "unit/mgmt/target_rules.h"
 
 namespace {
 

@@ -2,7 +2,7 @@
 // is shown the same.
 #include <cstdlib>
 
-#include "cli/config.h"
+#include "tools/cli/config.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);

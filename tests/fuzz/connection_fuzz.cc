@@ -9,10 +9,10 @@
 // is changed.
 #include <cstdlib>
 
-#include "io/sim_world.h"
-#include "wire/connection.h"
-#include "wire/frame.h"
-#include "wire/handshake.h"
+#include "cluster/wire/connection.h"
+#include "cluster/wire/frame.h"
+#include "cluster/wire/handshake.h"
+#include "platform/io/sim/world.h"
 
 namespace {
 

@@ -7,12 +7,12 @@
 // units of 4 bytes (10 bits), seal (1 bit), size n = 1..8 (3 bits), content.
 #include <cstdlib>
 
-#include "base/checksum.h"
 #include "crash/fake_machine.h"
 #include "crash/store/store_rig.h"
-#include "store/check.h"
-#include "store/log_page.h"
-#include "store/slot_table.h"
+#include "platform/base/checksum.h"
+#include "storage/store/check.h"
+#include "storage/store/log_page.h"
+#include "storage/store/slot_table.h"
 
 namespace {
 

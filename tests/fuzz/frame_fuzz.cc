@@ -1,14 +1,14 @@
 // Fuzz target of everything that is parsed from a connection: the first byte picks the parser, the
 // rest is its input. Each parser has to refuse or to accept without touching anything it should
 // not; what a codec accepts has to come out as the same bytes.
+#include "cluster/wire/beacon_messages.h"
+#include "cluster/wire/block_messages.h"
+#include "cluster/wire/data_messages.h"
+#include "cluster/wire/frame.h"
+#include "cluster/wire/handshake.h"
+#include "cluster/wire/member_messages.h"
+#include "cluster/wire/usage_messages.h"
 #include "fuzz/parsers.h"
-#include "wire/beacon_messages.h"
-#include "wire/block_messages.h"
-#include "wire/data_messages.h"
-#include "wire/frame.h"
-#include "wire/handshake.h"
-#include "wire/member_messages.h"
-#include "wire/usage_messages.h"
 
 namespace {
 

@@ -8,9 +8,9 @@
 #include <cstdlib>
 #include <string>
 
-#include "api/http_server.h"
 #include "api/value.h"
-#include "base/limits.h"
+#include "mgmt/http/server.h"
+#include "platform/base/limits.h"
 
 namespace {
 

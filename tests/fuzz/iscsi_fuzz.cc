@@ -5,8 +5,8 @@
 // session ends with its connection, a host with a secret gets none, and the next host is served.
 #include <cstdlib>
 
-#include "target/exported_device.h"
-#include "unit/iscsi/rig.h"
+#include "access/target/exported_device.h"
+#include "unit/access/iscsi/rig.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace sp::iscsi::test;

@@ -2,7 +2,7 @@
 // answers are well-formed text, and what is agreed lies within the bounds that sessions rely on.
 #include <cstdlib>
 
-#include "iscsi/chap.h"
+#include "access/iscsi/chap.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace sp;

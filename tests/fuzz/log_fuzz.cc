@@ -10,11 +10,11 @@
 #include <cstdlib>
 #include <map>
 
-#include "base/checksum.h"
-#include "beacon/raft_log.h"
-#include "beacon/snapshot_file.h"
+#include "consensus/beacon/raft_log.h"
+#include "consensus/beacon/snapshot_file.h"
+#include "consensus/raft/raft.h"
 #include "crash/fake_machine.h"
-#include "raft/raft.h"
+#include "platform/base/checksum.h"
 
 namespace {
 

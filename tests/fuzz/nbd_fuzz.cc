@@ -4,10 +4,10 @@
 // up, and to be free of operations when the client is gone.
 #include <cstdlib>
 
-#include "attach/nbd_protocol.h"
-#include "attach/nbd_server.h"
-#include "client/memory_device.h"
-#include "io/sim_world.h"
+#include "access/attach/nbd_protocol.h"
+#include "access/attach/nbd_server.h"
+#include "access/client/memory_device.h"
+#include "platform/io/sim/world.h"
 
 namespace {
 

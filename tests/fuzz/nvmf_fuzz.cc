@@ -4,11 +4,11 @@
 // refuse or hang up, and to be free of sessions and operations when the host is gone.
 #include <cstdlib>
 
-#include "client/memory_device.h"
-#include "io/sim_world.h"
-#include "nvmf/server.h"
-#include "target/exported_device.h"
-#include "unit/nvmf/pdus.h"
+#include "access/client/memory_device.h"
+#include "access/nvmf/server.h"
+#include "access/target/exported_device.h"
+#include "platform/io/sim/world.h"
+#include "unit/access/nvmf/pdus.h"
 
 namespace {
 

@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "base/bytes.h"
+#include "platform/base/bytes.h"
 
 namespace sp::test {
 

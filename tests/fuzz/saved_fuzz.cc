@@ -12,11 +12,11 @@
 #include <map>
 #include <set>
 
-#include "base/probe.h"
 #include "crash/store/store_rig.h"
 #include "fuzz/parsers.h"
-#include "store/record_views.h"
-#include "store/saved_index.h"
+#include "platform/base/probe.h"
+#include "storage/store/record_views.h"
+#include "storage/store/saved_index.h"
 
 namespace {
 

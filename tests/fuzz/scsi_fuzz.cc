@@ -5,7 +5,7 @@
 // once and in a later turn, and the volume that no host may use stays untouched.
 #include <set>
 
-#include "unit/scsi/shelf.h"
+#include "unit/access/scsi/shelf.h"
 
 namespace {
 

@@ -2,9 +2,9 @@
 // and read again, and a policy that was accepted can be planned with.
 #include <cstdint>
 
-#include "care/retention.h"
-#include "care/sections.h"
-#include "sites/dr_plan.h"
+#include "backup/sites/dr_plan.h"
+#include "backup/volumecare/retention.h"
+#include "backup/volumecare/sections.h"
 
 using namespace sp;
 

@@ -5,11 +5,11 @@
 // replay fails when there is a verb to which no input got a good answer.
 #include <fmt/format.h>
 
-#include "base/checksum.h"
-#include "client/memory_device.h"
+#include "access/client/memory_device.h"
+#include "backup/sites/server.h"
 #include "fuzz/parsers.h"
-#include "sites/server.h"
-#include "unit/api/fake_member.h"
+#include "platform/base/checksum.h"
+#include "unit/mgmt/fake_member.h"
 
 namespace {
 

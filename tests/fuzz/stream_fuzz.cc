@@ -1,8 +1,8 @@
 // Fuzz target of snapshot streams and of the tokens by which they go on. Half of the inputs get
 // their checksums put right, so that what lies behind those is reached.
-#include "base/checksum.h"
+#include "backup/stream/stream_format.h"
 #include "fuzz/parsers.h"
-#include "replicate/stream_format.h"
+#include "platform/base/checksum.h"
 
 namespace {
 

@@ -1,12 +1,12 @@
 // Fuzz target of erasure coding: notes and heads as they come from a disk, and the messages about
 // stripes. The first byte picks the parser. What is accepted has to come out as the same bytes, and
 // to be safe for what readers do with it.
+#include "cluster/stripe/head.h"
+#include "cluster/stripe/note.h"
+#include "cluster/stripe/rows.h"
+#include "cluster/wire/check_messages.h"
+#include "cluster/wire/stripe_messages.h"
 #include "fuzz/parsers.h"
-#include "stripe/head.h"
-#include "stripe/note.h"
-#include "stripe/rows.h"
-#include "wire/check_messages.h"
-#include "wire/stripe_messages.h"
 
 namespace {
 

@@ -64,23 +64,23 @@ only_in() { # header pattern, path patterns
     [[ $file =~ $places ]] || fault "$file:$line: $text belongs into $places only"
   done < <(sources 'lib/*' 'cmd/*.cc' | grep -E '\.(h|cc)$' | xargs grep -nE "^#include <($1)" /dev/null)
 }
-only_in 'liburing' '^lib/io/.*uring' '^lib/attach/ublk'
-only_in 'sqlite3' '^lib/state/'
-only_in 'openssl' '^lib/wire/.*\.cc'
-only_in 'httplib' '^lib/api/.*\.cc' '^lib/api/http_front\.h' '^lib/usage/form_post\.cc' '^lib/stats/http_linux\.cc'
+only_in 'liburing' '^lib/platform/io/.*uring' '^lib/access/attach/ublk'
+only_in 'sqlite3' '^lib/consensus/state/'
+only_in 'openssl' '^lib/cluster/wire/.*\.cc'
+only_in 'httplib' '^lib/api/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/form_post\.cc' '^lib/tools/stats/http_linux\.cc'
 only_in 'nlohmann' ^lib/{api,cli}/
-only_in 'CLI/' '^lib/cli/.*\.cc'
-only_in 'toml' '^lib/cli/.*\.cc'
+only_in 'CLI/' '^lib/tools/cli/.*\.cc'
+only_in 'toml' '^lib/tools/cli/.*\.cc'
 only_in 'fuse' # nobody: FUSE is spoken by its kernel interface
 only_in 'blkid|libnvme' ^lib/{disk,health,nvme}/'.*\.cc'
-only_in 'libfdisk' '^lib/disk/.*\.cc'
-only_in 'isa-l' '^lib/base/.*\.cc'
-only_in 'tsl/' '^lib/base/flat_map\.h'
+only_in 'libfdisk' '^lib/storage/disk/.*\.cc'
+only_in 'isa-l' '^lib/platform/base/.*\.cc'
+only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
-seam=$(any_of ^lib/io/{real,uring,memory_disk,fd_watch,file_lock} ^lib/attach/{fuse,ublk,nbd_kernel,loop,device} \
-  ^lib/api/{http,gate,client} ^lib/cli/ '^lib/[a-z]+/[a-z_]+_linux')
+seam=$(any_of ^lib/platform/io/{real,uring,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
+  ^lib/api/{http,gate,client} ^lib/tools/cli/ '^lib/[a-z]+/[a-z_]+_linux')
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
     [[ $file =~ $seam ]] || fault "$file:$line: '$(xargs -0 <<<"$text" | cut -c1-60)': $2"
@@ -164,12 +164,12 @@ done < <(sources '*.md' | xargs grep -niP "$diary" /dev/null)
 # --- planted bugs, probes, points of buggify: the tables and the code name the same --------------------
 named_alike() { # table, macro in the table, macro in the code
   diff <(sed -nE "s/^$2\(([a-z_0-9]+),.*/\1/p" "$(sources "$1")" | sort) \
-    <(sources 'lib/*.cc' 'lib/*.h' | grep -vE "$(any_of ^lib/base/p ^lib/io/buggify)" | xargs grep -ohE "$3\([a-z_0-9]+[,)]" | sed -E 's/.*\((.*)[,)]/\1/' | sort -u) |
+    <(sources 'lib/*.cc' 'lib/*.h' | grep -vE "$(any_of ^lib/platform/base/p ^lib/platform/io/buggify)" | xargs grep -ohE "$3\([a-z_0-9]+[,)]" | sed -E 's/.*\((.*)[,)]/\1/' | sort -u) |
     sed -nE 's/^< /in the table, not in the code: /p; s/^> /in the code, not in the table: /p'
 }
-while read -r difference; do fault "lib/base/planted_bugs.def: $difference"; done < <(named_alike lib/base/planted_bugs.def SP_BUG SP_PLANTED_BUG)
-while read -r difference; do fault "lib/base/probes.def: $difference"; done < <(named_alike lib/base/probes.def 'SP_PROBE_R[A-Z]*' SP_PROBE)
-while read -r difference; do fault "lib/io/buggify.def: $difference"; done < <(named_alike lib/io/buggify.def SP_POINT SP_BUGGIFY)
+while read -r difference; do fault "lib/platform/base/planted_bugs.def: $difference"; done < <(named_alike lib/platform/base/planted_bugs.def SP_BUG SP_PLANTED_BUG)
+while read -r difference; do fault "lib/platform/base/probes.def: $difference"; done < <(named_alike lib/platform/base/probes.def 'SP_PROBE_R[A-Z]*' SP_PROBE)
+while read -r difference; do fault "lib/platform/io/buggify.def: $difference"; done < <(named_alike lib/platform/io/buggify.def SP_POINT SP_BUGGIFY)
 
 # --- shell ------------------------------------------------------------------------------------------
 while read -r script; do

@@ -14,13 +14,13 @@ pull_drive() { rm "$c/disks/201"; losetup -d "$loop"; umount -l "$dir/soft"; loo
 leave() { [ -z "$hooks" ] || kill "$hooks"; [ -z "$loop" ] || pull_drive; }
 
 mkdir "$dir/cmd" "$dir/examples" "$dir/soft"
-cp -r "$root/cmd/share" "$root/cmd/sp-watch.sh" "$dir/cmd/"
+cp -r "$root/packaging/monitoring" "$root/cmd/sp-watch.sh" "$dir/cmd/"
 cp "$root/examples/local-cluster.sh" "$dir/examples/"
 root=$dir
 if [ -z "${SHIPPED:-}" ]; then
   # Not of all: a second of a server's restart would be an [SC], which holds the warnings back.
-  sed -Ei '/alert: (DiskDown|NodeDown|ManagementInactive|NoQuorum)$/,/ for: /s/( for:) .*/\1 1s/; s/^( +interval:) 10s/\1 1s/' "$dir/cmd/share/rules/sp.yml"
-  sed -Ei 's/^(  group_(wait|interval):) .*/\1 1s/' "$dir/cmd/share/alertmanager.yml"
+  sed -Ei '/alert: (DiskDown|NodeDown|ManagementInactive|NoQuorum)$/,/ for: /s/( for:) .*/\1 1s/; s/^( +interval:) 10s/\1 1s/' "$dir/packaging/monitoring/rules/sp.yml"
+  sed -Ei 's/^(  group_(wait|interval):) .*/\1 1s/' "$dir/packaging/monitoring/alertmanager.yml"
 fi
 
 # Each POST as a line of JSON, in a file that is called as its path.

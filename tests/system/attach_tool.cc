@@ -1,5 +1,5 @@
-// attach_tool: serves a mapped file as a block device by a chosen way, for the tests of lib/attach
-// with real kernels.
+// attach_tool: serves a mapped file as a block device by a chosen way, for the tests of
+// lib/access/attach with real kernels.
 //
 //   attach_tool serve FILE SIZE WAY FOLDER [VISIBLE_SIZE [SECTOR_SIZE]]
 //       links FOLDER/by-name/vol and FOLDER/by-id/7; says "ready PATH NODE" on stdout
@@ -20,13 +20,13 @@
 #include <cstdlib>
 #include <string>
 
-#include "attach/device.h"
-#include "attach/fd_store_linux.h"
-#include "attach/nbd_server.h"
-#include "attach/ways_linux.h"
-#include "base/units.h"
-#include "client/memory_device.h"
-#include "io/real_host.h"
+#include "access/attach/device.h"
+#include "access/attach/fd_store_linux.h"
+#include "access/attach/nbd_server.h"
+#include "access/attach/ways_linux.h"
+#include "access/client/memory_device.h"
+#include "platform/base/units.h"
+#include "platform/io/linux/real_host.h"
 
 using namespace sp;
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # make guest-test: what needs a kernel or a system that this machine is not. Without GUEST it is guest_boot.sh.
-# make guest-test GUEST=RUNNER: the block devices of lib/attach on the kernel drivers that this machine may lack (ublk, NBD), in a virtual machine.
+# make guest-test GUEST=RUNNER: the block devices of lib/access/attach on the kernel drivers that this machine may lack (ublk, NBD), in a virtual machine.
 # Then the scripts named at the end: stock hosts against our targets.
 #   RUNNER SCRIPT   runs a script as root on a stock kernel, with the modules of $MODULES loaded, within $TIME_LIMIT seconds, the host's libraries
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.

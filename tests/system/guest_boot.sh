@@ -34,7 +34,7 @@ trap cleanup EXIT
 
 if [ -n "${INSTALLED:-}" ]; then installed=$(cd "$INSTALLED" && pwd); else
   installed=$work/installed
-  DESTDIR=$installed PREFIX=/usr BUILD=$build "$here/../style/install.sh" >/dev/null
+  DESTDIR=$installed PREFIX=/usr BUILD=$build "$here/../ing/install.sh" >/dev/null
 fi
 
 # The libraries that our programs need, as packages of this release of Debian.

@@ -9,7 +9,7 @@ here=$root/tests/system
 . "$here/guest_asks.sh"
 first=$((port + 90)) second=$((port + 91)) owner=1
 
-command -v nvme >/dev/null || "$root/tests/style/deps.sh" nvme-cli
+command -v nvme >/dev/null || "$root/packaging/deps.sh" nvme-cli
 cluster up --nodes 3 --disks 1 --targets >/dev/null
 sp-volume create disk --size "${VOLUME_SIZE:-64M}" --template demo >/dev/null
 sp-target add-group group --protocol nvmf >/dev/null

@@ -6,7 +6,7 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 fail() { echo "install_test: $*" >&2; exit 1; }
-"$root/tests/style/deps.sh" mmdebstrap systemd-container lintian
+"$root/packaging/deps.sh" mmdebstrap systemd-container lintian
 # Mounts end with this process.
 [ -n "${SP_TEST_UNSHARED:-}" ] || SP_TEST_UNSHARED=1 exec unshare --mount "$0" "$@"
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/sp-install.XXXXXX")

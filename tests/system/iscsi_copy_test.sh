@@ -4,7 +4,7 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # what one_cluster.sh sets and reads
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-command -v qemu-io >/dev/null || fail "qemu-io is missing: run tests/style/deps.sh"
+command -v qemu-io >/dev/null || fail "qemu-io is missing: run packaging/deps.sh"
 host=iqn.2026-01.test:copier
 
 cluster up --nodes 3 --disks 1 --size 256M --memory --targets >/dev/null

@@ -6,7 +6,7 @@
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
 for program in iscsi-test-cu qemu-img; do
-  command -v "$program" >/dev/null || fail "$program is missing: run tests/style/deps.sh"
+  command -v "$program" >/dev/null || fail "$program is missing: run packaging/deps.sh"
 done
 lanes=()
 leave() { [ "${#lanes[@]}" -eq 0 ] || { kill "${lanes[@]}" 2>/dev/null; wait "${lanes[@]}"; }; }

@@ -24,6 +24,6 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
 [ "$(id -u)" -ne 0 ] || "$here/install_test.sh"
 [ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
-[ "$(id -u)" -ne 0 ] || { "$root/tests/style/deps.sh" frr; "$here/routed_test.sh" frr; }
+[ "$(id -u)" -ne 0 ] || { "$root/packaging/deps.sh" frr; "$here/routed_test.sh" frr; }
 "$here/web_test.sh" --full
 PHYSICAL_BLOCK=512 "$here/iscsi_suite_test.sh"

@@ -7,7 +7,7 @@ set -euo pipefail
 [ -n "${SP_TEST_UNSHARED:-}" ] || SP_TEST_UNSHARED=1 exec unshare --mount "$0" "$@"
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"
-command -v systemd-nspawn >/dev/null || "$root/tests/style/deps.sh" systemd-container
+command -v systemd-nspawn >/dev/null || "$root/packaging/deps.sh" systemd-container
 mount -t tmpfs tmpfs /run
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-units-$$
@@ -73,7 +73,7 @@ nothing_is_left() { # unit
 }
 
 step "three systems"
-DESTDIR=$dir/installed PREFIX=/usr BUILD=$build "$root/tests/style/install.sh" >/dev/null
+DESTDIR=$dir/installed PREFIX=/usr BUILD=$build "$root/packaging/install.sh" >/dev/null
 configure
 make_network
 for node in 1 2 3; do boot "$node"; done

@@ -3,8 +3,8 @@
 # upgrades.sh, to be sourced after one_cluster.sh: what tests of upgrades share. They compare contents, read the formats of disks, and run a load that
 # remembers each acknowledged write.
 
-newest_level=$(sed -nE 's/.*feature_level_newest = ([0-9]+).*/\1/p' "$root/lib/base/versions.h")
-newest_minor=$(sed -nE 's/.*disk_minor_newest = ([0-9]+).*/\1/p' "$root/lib/base/versions.h")
+newest_level=$(sed -nE 's/.*feature_level_newest = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
+newest_minor=$(sed -nE 's/.*disk_minor_newest = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
 
 # A cluster that was off for long, and has anything with a date, warns for an hour that its clocks have leapt. No other warning passes.
 is_healthy() {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "io/random.h"
+#include "platform/io/random.h"
 
 namespace sp::test {
 

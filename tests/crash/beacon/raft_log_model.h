@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "beacon/raft_log.h"
+#include "consensus/beacon/raft_log.h"
 #include "crash/fake_machine.h"
 
 namespace sp::test {

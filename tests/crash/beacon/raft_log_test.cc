@@ -5,8 +5,8 @@
 
 #include <set>
 
-#include "beacon/raft_log.h"
-#include "io/sim_world.h"
+#include "consensus/beacon/raft_log.h"
+#include "platform/io/sim/world.h"
 
 using namespace sp;
 using namespace sp::beacon;

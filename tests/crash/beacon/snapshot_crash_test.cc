@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
-#include "base/checksum.h"
-#include "beacon/snapshot_file.h"
+#include "consensus/beacon/snapshot_file.h"
 #include "crash/fates.h"
+#include "platform/base/checksum.h"
 
 using namespace sp;
 using namespace sp::test;

@@ -3,9 +3,9 @@
 // written there before.
 #include <doctest/doctest.h>
 
-#include "base/checksum.h"
-#include "beacon/snapshot_file.h"
-#include "io/sim_world.h"
+#include "consensus/beacon/snapshot_file.h"
+#include "platform/base/checksum.h"
+#include "platform/io/sim/world.h"
 
 using namespace sp;
 using namespace sp::beacon;

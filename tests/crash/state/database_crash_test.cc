@@ -11,7 +11,7 @@
 #include "crash/explorer.h"
 #include "crash/state/database_model.h"
 #include "crash/state/file_fates.h"
-#include "unit/state/world.h"
+#include "unit/consensus/state/world.h"
 
 using namespace sp;
 using namespace sp::test;

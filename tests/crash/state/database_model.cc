@@ -1,7 +1,7 @@
 #include "crash/state/database_model.h"
 
-#include "base/checksum.h"
-#include "unit/state/world.h"
+#include "platform/base/checksum.h"
+#include "unit/consensus/state/world.h"
 
 namespace sp::test {
 

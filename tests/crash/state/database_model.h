@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "consensus/state/state.h"
 #include "crash/fake_machine.h"
 #include "crash/state/sqlite_vfs.h"
-#include "state/state.h"
 
 namespace sp::test {
 

@@ -8,10 +8,10 @@
 #include <optional>
 #include <vector>
 
-#include "base/assert.h"
-#include "base/buffer.h"
-#include "base/bytes.h"
-#include "io/random.h"
+#include "platform/base/assert.h"
+#include "platform/base/buffer.h"
+#include "platform/base/bytes.h"
+#include "platform/io/random.h"
 
 namespace sp::test {
 

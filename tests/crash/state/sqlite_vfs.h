@@ -23,7 +23,7 @@
 #include <functional>
 #include <memory>
 
-#include "io/disk.h"
+#include "platform/io/disk.h"
 
 namespace sp::test {
 

@@ -7,7 +7,7 @@
 
 #include "crash/fates.h"
 #include "crash/store/store_rig.h"
-#include "store/record_views.h"
+#include "storage/store/record_views.h"
 
 using namespace sp;
 using namespace sp::test;

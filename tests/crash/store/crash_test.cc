@@ -7,7 +7,7 @@
 
 #include "crash/explorer.h"
 #include "crash/store/crash_model.h"
-#include "store/check.h"
+#include "storage/store/check.h"
 
 using namespace sp;
 using namespace sp::test;

@@ -3,8 +3,8 @@
 #include <doctest/doctest.h>
 
 #include "crash/store/store_rig.h"
-#include "store/check.h"
-#include "store/log_page.h"
+#include "storage/store/check.h"
+#include "storage/store/log_page.h"
 
 using namespace sp;
 using namespace sp::test;

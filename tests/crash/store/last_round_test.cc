@@ -3,8 +3,8 @@
 #include <doctest/doctest.h>
 
 #include "crash/store/store_rig.h"
-#include "store/bounds.h"
-#include "store/check.h"
+#include "storage/store/bounds.h"
+#include "storage/store/check.h"
 
 using namespace sp;
 using namespace sp::test;

@@ -4,12 +4,12 @@
 #include <optional>
 #include <vector>
 
-#include "base/checksum.h"
 #include "crash/fake_machine.h"
-#include "disk/superblock.h"
-#include "store/check.h"
-#include "store/log_page.h"
-#include "store/store.h"
+#include "platform/base/checksum.h"
+#include "storage/disk/superblock.h"
+#include "storage/store/check.h"
+#include "storage/store/log_page.h"
+#include "storage/store/store.h"
 
 namespace sp::test {
 

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/bytes.h"
-#include "base/checksum.h"
+#include "platform/base/bytes.h"
+#include "platform/base/checksum.h"
 
 namespace sp::bands_model {
 

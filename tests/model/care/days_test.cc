@@ -1,5 +1,5 @@
 // Bad days, one by one: wrong clocks, floods, mistaken edits, machines that are deleted.
-#include "care/forecast.h"
+#include "backup/volumecare/forecast.h"
 #include "model/care/shelf.h"
 
 namespace sp::care {

@@ -6,9 +6,9 @@
 #include <ctime>
 #include <numeric>
 
-#include "care/times.h"
-#include "io/random.h"
+#include "backup/volumecare/times.h"
 #include "model/care/shelf.h"
+#include "platform/io/random.h"
 
 namespace sp::care {
 namespace {

@@ -1,6 +1,6 @@
 // Names that come again, and volumes that change their names: whose points are whose.
-#include "care/coverage.h"
-#include "care/lookup.h"
+#include "backup/volumecare/coverage.h"
+#include "backup/volumecare/lookup.h"
 #include "model/care/shelf.h"
 
 namespace sp::care {

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <set>
 
-#include "care/plan.h"
+#include "backup/volumecare/plan.h"
 
 namespace sp::care {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "base/checksum.h"
 #include "model/map/set_world.h"
+#include "platform/base/checksum.h"
 
 namespace sp::map::model {
 namespace {

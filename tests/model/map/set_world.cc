@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/assert.h"
+#include "platform/base/assert.h"
 
 namespace sp::map::model {
 namespace {

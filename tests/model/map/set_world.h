@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "map/set_rules.h"
+#include "cluster/map/set_rules.h"
 
 namespace sp::map::model {
 

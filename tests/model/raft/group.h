@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/raft.h"
+#include "consensus/raft/raft.h"
 
 namespace raft_test {
 

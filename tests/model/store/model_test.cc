@@ -5,10 +5,10 @@
 #include <array>
 #include <map>
 
-#include "base/probe.h"
 #include "crash/store/store_rig.h"
-#include "store/accounts.h"
-#include "store/check.h"
+#include "platform/base/probe.h"
+#include "storage/store/accounts.h"
+#include "storage/store/check.h"
 
 using namespace sp;
 using namespace sp::test;

@@ -4,7 +4,7 @@
 #include <bitset>
 
 #include "api/errors.h"
-#include "map/merges.h"
+#include "cluster/map/merges.h"
 
 namespace sp::year {
 

@@ -8,12 +8,12 @@
 #include <optional>
 #include <string>
 
-#include "api/api.h"
-#include "api/usage.h"
 #include "api/value.h"
-#include "io/sim_world.h"
-#include "sites/life.h"
-#include "state/state.h"
+#include "backup/sites/life.h"
+#include "consensus/state/state.h"
+#include "mgmt/api.h"
+#include "mgmt/usage.h"
+#include "platform/io/sim/world.h"
 
 namespace sp::year {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstring>
 
-#include "client/inventory.h"
-#include "sites/dr_talk.h"
-#include "sites/server.h"
+#include "access/client/inventory.h"
+#include "backup/sites/dr_talk.h"
+#include "backup/sites/server.h"
 
 namespace sp::year {
 

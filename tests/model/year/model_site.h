@@ -1,10 +1,10 @@
 // ModelSite: a ModelCluster with the library code of the commands on top: sp-vcctl, sp-replicate,
 // sp-dr and sp-check. Two sites talk through pipes in memory. Thread rule: one simulated world.
 #pragma once
-#include "cli/options.h"
-#include "dr/peer.h"
 #include "model/year/model_cluster.h"
-#include "vcctl/cluster.h"
+#include "tools/cli/options.h"
+#include "tools/dr/peer.h"
+#include "tools/vcctl/cluster.h"
 
 namespace sp::year {
 

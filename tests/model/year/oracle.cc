@@ -6,8 +6,8 @@
 #include <ctime>
 
 #include "api/fields.h"
-#include "api/views.h"
-#include "check/judge.h"
+#include "mgmt/views.h"
+#include "tools/check/judge.h"
 
 namespace sp::year {
 

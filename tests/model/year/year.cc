@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "keeper/run.h"
+#include "backup/volumecare/run.h"
 
 namespace sp::year {
 

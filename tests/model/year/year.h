@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "io/random.h"
 #include "model/year/oracle.h"
+#include "platform/io/random.h"
 
 namespace sp::year {
 

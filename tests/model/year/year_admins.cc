@@ -3,10 +3,10 @@
 
 #include <algorithm>
 
-#include "api/sites.h"
-#include "api/views.h"
-#include "dr/verbs.h"
+#include "backup/volumecare/site_config.h"
+#include "mgmt/views.h"
 #include "model/year/year.h"
+#include "tools/dr/verbs.h"
 
 namespace sp::year {
 

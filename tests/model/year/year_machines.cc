@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "api/views.h"
+#include "mgmt/views.h"
 #include "model/year/year.h"
-#include "vcctl/verbs.h"
+#include "tools/vcctl/verbs.h"
 
 namespace sp::year {
 

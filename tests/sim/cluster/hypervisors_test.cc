@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
+#include "access/attach/follower.h"
 #include "api/fields.h"
-#include "attach/follower.h"
-#include "base/buffer.h"
+#include "platform/base/buffer.h"
 #include "stage.h"
 
 namespace sp::sim {

@@ -5,10 +5,10 @@
 #include <memory>
 #include <vector>
 
-#include "base/buffer.h"
-#include "base/limits.h"
-#include "client/block_device.h"
-#include "io/sim_world.h"
+#include "access/client/block_device.h"
+#include "platform/base/buffer.h"
+#include "platform/base/limits.h"
+#include "platform/io/sim/world.h"
 
 namespace sp::sim {
 

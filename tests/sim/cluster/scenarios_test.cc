@@ -4,7 +4,7 @@
 #include <string>
 
 #include "prober.h"
-#include "sim/cluster.h"
+#include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 #include <doctest/doctest.h>
 
-#include "sim/cluster.h"
+#include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 

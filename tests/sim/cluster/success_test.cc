@@ -1,5 +1,5 @@
 // What management may answer, and what it may not: the rules of Success.
-#include "sim/success.h"
+#include "sim/check/success.h"
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "sim/cluster.h"
+#include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 namespace {

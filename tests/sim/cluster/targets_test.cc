@@ -4,9 +4,9 @@
 
 #include <optional>
 
+#include "sim/cluster/target_services.h"
 #include "sim/cluster_run.h"
-#include "sim/target_host.h"
-#include "sim/target_services.h"
+#include "sim/workload/target_host.h"
 #include "stage.h"
 
 namespace sp::sim {

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "disk/superblock.h"
 #include "stage.h"
+#include "storage/disk/superblock.h"
 
 namespace sp::sim {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "base/client_id.h"
-#include "disk/superblock.h"
-#include "store/check.h"
+#include "platform/base/client_id.h"
+#include "storage/disk/superblock.h"
+#include "storage/store/check.h"
 
 namespace sp::sim {
 

@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "client/volume.h"
-#include "io/sim_world.h"
-#include "server/server.h"
-#include "sim/fake_control.h"
-#include "sim/linearizability.h"
-#include "sim/workload.h"
+#include "access/client/volume.h"
+#include "platform/io/sim/world.h"
+#include "sim/check/linearizability.h"
+#include "sim/cluster/fake_control.h"
+#include "sim/workload/workload.h"
+#include "storage/server/server.h"
 
 namespace sp::sim {
 

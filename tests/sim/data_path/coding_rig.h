@@ -5,9 +5,9 @@
 #include <deque>
 #include <map>
 
-#include "base/probe.h"
+#include "cluster/stripe/note.h"
 #include "layer_rig.h"
-#include "stripe/note.h"
+#include "platform/base/probe.h"
 
 namespace sp::sim {
 

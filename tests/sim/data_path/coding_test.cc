@@ -1,11 +1,11 @@
 // Erasure coding with single failures placed exactly, and all that goes over coded content.
-#include "api/usage.h"
-#include "bare/reader.h"
-#include "client/servers.h"
+#include "access/client/servers.h"
 #include "coding_rig.h"
-#include "rescue/look.h"
-#include "rescue/rebuild.h"
-#include "server/server_impl.h"
+#include "mgmt/usage.h"
+#include "rescue/extract/reader.h"
+#include "rescue/rebuild/look.h"
+#include "rescue/rebuild/rebuild.h"
+#include "storage/server/server_impl.h"
 
 namespace sp::sim {
 namespace {

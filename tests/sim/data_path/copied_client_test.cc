@@ -1,6 +1,6 @@
 // A host that was copied while it ran has the number of the original and its attachments, with
 // their generations: only the number that a process draws at its start tells the two apart.
-#include "base/client_id.h"
+#include "platform/base/client_id.h"
 #include "rig.h"
 
 namespace sp::sim {

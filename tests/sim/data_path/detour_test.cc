@@ -1,7 +1,7 @@
 // A client that cannot reach one of the servers, though all others can.
 #include <doctest/doctest.h>
 
-#include "client/servers.h"
+#include "access/client/servers.h"
 #include "rig.h"
 
 namespace sp::sim {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/client_id.h"
-#include "store/check.h"
+#include "platform/base/client_id.h"
+#include "storage/store/check.h"
 
 namespace sp::sim {
 

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "map/lineage.h"
-#include "map/merges.h"
+#include "cluster/map/lineage.h"
+#include "cluster/map/merges.h"
 #include "rig.h"
 
 namespace sp::sim {

@@ -1,5 +1,5 @@
 // The checker of the simulations has to be able to fail.
-#include "sim/linearizability.h"
+#include "sim/check/linearizability.h"
 
 #include <doctest/doctest.h>
 

@@ -5,9 +5,9 @@
 
 #include <map>
 
-#include "io/sim_world.h"
-#include "sim/database_load.h"
-#include "sim/journal_load.h"
+#include "platform/io/sim/world.h"
+#include "sim/workload/database_load.h"
+#include "sim/workload/journal_load.h"
 
 namespace sp::sim {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "cluster.h"
-#include "disk/superblock.h"
-#include "serve/context.h"
-#include "store/check.h"
+#include "storage/disk/superblock.h"
+#include "storage/serve/context.h"
+#include "storage/store/check.h"
 
 namespace sp::sim {
 

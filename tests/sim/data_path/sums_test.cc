@@ -1,6 +1,6 @@
 // Sums: servers keep them of what they answer reads from, and such a read needs no table page.
 #include "coding_rig.h"
-#include "store/store_impl.h"
+#include "storage/store/store_impl.h"
 
 namespace sp::sim {
 namespace {

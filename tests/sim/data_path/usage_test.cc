@@ -1,8 +1,8 @@
 // What volumes and snapshots are said to hold is what there is, and what deleting one is said to
 // free is what it frees.
-#include "api/usage.h"
+#include "mgmt/usage.h"
 
-#include "client/servers.h"
+#include "access/client/servers.h"
 #include "layer_rig.h"
 
 namespace sp::sim {

@@ -5,8 +5,8 @@
 #include <map>
 #include <vector>
 
-#include "base/checksum.h"
 #include "layer_rig.h"
+#include "platform/base/checksum.h"
 
 namespace sp::sim {
 

@@ -1,7 +1,7 @@
 // Bytes that change on the wire, and what services say of requests that hang.
-#include "client/servers.h"
+#include "access/client/servers.h"
+#include "cluster/meter/snapshot.h"
 #include "coding_rig.h"
-#include "meter/snapshot.h"
 
 namespace sp::sim {
 namespace {

@@ -1,7 +1,7 @@
 // What the receiver refuses of a sender that says what is not so.
 #include <fmt/format.h>
 
-#include "replicate/catalogue.h"
+#include "backup/stream/catalogue.h"
 #include "rig.h"
 
 namespace sp::sites::test {

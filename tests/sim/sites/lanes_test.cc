@@ -3,9 +3,9 @@
 
 #include <deque>
 
-#include "base/buffer.h"
-#include "io/sim_world.h"
-#include "sites/lanes.h"
+#include "backup/sites/lanes.h"
+#include "platform/base/buffer.h"
+#include "platform/io/sim/world.h"
 
 namespace sp::sites::test {
 

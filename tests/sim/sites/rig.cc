@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/errors.h"
-#include "replicate/catalogue.h"
+#include "backup/stream/catalogue.h"
 
 namespace sp::sites::test {
 

@@ -4,9 +4,9 @@
 #pragma once
 #include <doctest/doctest.h>
 
-#include "sim/cluster.h"
-#include "sites/run.h"
-#include "sites/server.h"
+#include "backup/sites/run.h"
+#include "backup/sites/server.h"
+#include "sim/cluster/cluster.h"
 
 namespace sp::sites::test {
 

@@ -1,9 +1,9 @@
 // What may be damaged for good so that a valid copy of everything acknowledged remains.
-#include "sim/atlas.h"
+#include "sim/fault/atlas.h"
 
 #include <doctest/doctest.h>
 
-#include "stripe/names.h"
+#include "cluster/stripe/names.h"
 
 namespace sp::sim {
 namespace {

@@ -1,6 +1,6 @@
 // When a volume must make progress, and what excuses a standstill. Three nodes with a disk each,
 // all of them voters, a fourth one of the client.
-#include "sim/recoverable.h"
+#include "sim/check/recoverable.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,127 @@
+#include "access/attach/block_service_linux.h"
+
+#include <cstdio>
+#include <cstdlib>
+#include <sstream>
+#include <vector>
+
+#include "access/attach/mounts_linux.h"
+#include "platform/io/linux/real_host.h"
+
+namespace sp::attach {
+
+namespace {
+
+constexpr auto look_interval = std::chrono::milliseconds(100);
+
+// What systemctl answers, line by line; nothing when it does not within 5 seconds. Blocking.
+std::vector<std::string> ask_systemd(const std::string& question) {
+  std::vector<std::string> lines;
+  FILE* answer = ::popen(("timeout -s KILL 5 systemctl " + question + " 2>/dev/null").c_str(), "r");
+  if (answer == nullptr) return lines;
+  char line[512];
+  while (std::fgets(line, sizeof line, answer) != nullptr) lines.emplace_back(line);
+  ::pclose(answer);
+  return lines;
+}
+
+// A power-off or reboot has begun.
+bool host_goes_down() {
+  const auto lines = ask_systemd("is-system-running");
+  return !lines.empty() && lines.front().starts_with("stopping");
+}
+
+// Services that are ending, beside this one: they may still write, though no file is open just now.
+bool others_are_ending() {
+  for (const std::string& line : ask_systemd("list-jobs --no-legend --plain")) {
+    std::istringstream fields(line);
+    std::string number, unit, type, state;
+    fields >> number >> unit >> type >> state;
+    if (state == "running" && !unit.starts_with("sp-block") &&
+        (unit.ends_with(".service") || unit.ends_with(".scope")))
+      return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+BlockService::BlockService(io::RealHost& real)
+    : host_(real.host()),
+      timer_(real.host().reactor),
+      ready_until_(real.host().clock.now() + ready_patience),
+      jobs_(real) {}
+
+Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
+                                                          member::Options member,
+                                                          const BlockServiceOptions& options,
+                                                          Ready ready) {
+  SP_TRY(auto drivers, make_drivers(real, options.drivers, options.way));
+  const Way way = drivers.front()->way();
+  real.host().log.info("new devices are made", {{"way", way_name(way)}});
+  if (const std::string weakness = weakness_of(way); !weakness.empty())
+    real.host().log.warning("file systems on these devices fail when sp-block is killed",
+                            {{"why", weakness}});
+  std::shared_ptr<BlockService> service(new BlockService(real));
+  service->client_ = "client " + std::to_string(member.self.service.node);
+  service->folder_ = options.folders.name_folder;
+  service->ready_ = std::move(ready);
+  service->presenter_ =
+      std::make_unique<DevicePresenter>(real.host(), std::move(drivers), options.folders);
+  service->follower_ = std::make_unique<Follower>(
+      real.host(), std::move(member), *service->presenter_, options.id_text, options.room_wait);
+  service->look();
+  return service;
+}
+
+void BlockService::look() {
+  const auto missing = follower_->missing();
+  std::string status = client_ + ", devices in " + folder_;
+  if (!missing)
+    status = client_ + ", the cluster does not answer yet: devices will come";
+  else if (*missing > 0)
+    status += ", " + std::to_string(*missing) + " not there yet";
+  const bool whole = missing && *missing == 0;
+  if ((whole || !told_.empty() || host_.clock.now() >= ready_until_) && status != told_)
+    ready_(told_ = status);
+  timer_.arm(look_interval, [this] { look(); });
+}
+
+void BlockService::stop(Callback<void(Status)> done) {
+  const auto kept = std::make_shared<Callback<void(Status)>>(std::move(done));
+  // Only a service of systemd's is stopped by a shutdown that still has file systems to unmount.
+  if (std::getenv("INVOCATION_ID") == nullptr) return hand_over(kept);
+  const auto down = std::make_shared<bool>(false);
+  jobs_.run(
+      [down]() -> Status {
+        *down = host_goes_down();
+        return ok_status();
+      },
+      [this, down, kept](const Status&) {
+        if (!*down) return hand_over(kept);
+        timer_.cancel();
+        presenter_->leave(
+            leave_patience, [this](const std::string& node) { unmount(node); },
+            [kept](Status status) { kept->call_once(std::move(status)); });
+      });
+}
+
+// systemd unmounts what was mounted without _netdev only after all services have ended, this one
+// included. Nobody waits for the outcome: the next round of taking down shows it.
+void BlockService::unmount(const std::string& node) {
+  if (!unmounting_.insert(node).second) return;
+  jobs_.run([node]() -> Status { return others_are_ending() ? ok_status() : unmount_from(node); },
+            [this, kept = std::string(node)](const Status&) { unmounting_.erase(kept); });
+}
+
+// The devices stay, for the next start.
+void BlockService::hand_over(const std::shared_ptr<Callback<void(Status)>>& done) {
+  if (weakness_of(Way::fuse).empty()) return done->call_once(ok_status());
+  const auto end = [done] {
+    if (*done) done->call_once(ok_status());
+  };
+  timer_.arm(rest_patience, end);
+  presenter_->rest(end);
+}
+
+}  // namespace sp::attach

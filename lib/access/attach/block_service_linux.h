@@ -1,0 +1,65 @@
+// BlockService: the work of sp-block from its start to its end. It presents the attachments of one
+// client as block devices, says when they are there, and knows why it ends: a service that is
+// stopped leaves its devices to the next one, a host that goes down needs them until the last file
+// system is unmounted, by systemd or by this. Thread rule: the reactor's; destroyed before the
+// host.
+#pragma once
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "access/attach/presenters.h"
+#include "access/attach/ways_linux.h"
+#include "platform/os/os_linux.h"
+
+namespace sp::attach {
+
+struct BlockServiceOptions {
+  DriverOptions drivers;
+  std::optional<Way> way;
+  AttachOptions folders;
+  Follower::IdText id_text = nullptr;
+  io::Duration room_wait = io::Duration::max();  // see Follower
+};
+
+class BlockService {
+ public:
+  // Told when the devices of all attachments are there, or have not come in `ready_patience`: who
+  // waits for this service should not wait for a cluster that does not answer. Told again when that
+  // changes.
+  using Ready = std::function<void(const std::string& status)>;
+  static constexpr io::Duration ready_patience = std::chrono::seconds(30);
+  // Less than TimeoutStopSec of the unit.
+  static constexpr io::Duration leave_patience = std::chrono::seconds(60);
+
+  // How long requests may take that this kernel would not repeat to a successor.
+  static constexpr io::Duration rest_patience = std::chrono::seconds(20);
+
+  static Result<std::shared_ptr<BlockService>> start(io::RealHost& real, member::Options member,
+                                                     const BlockServiceOptions& options,
+                                                     Ready ready);
+  void stop(Callback<void(Status)> done);
+  void describe(meter::Snapshot& snapshot) const {
+    if (follower_) follower_->describe(snapshot);
+  }
+
+ private:
+  explicit BlockService(io::RealHost& real);
+  void look();
+  void unmount(const std::string& node);
+  void hand_over(const std::shared_ptr<Callback<void(Status)>>& done);
+
+  io::Host& host_;
+  io::Timer timer_;
+  io::Instant ready_until_;
+  std::string client_, folder_, told_;
+  std::set<std::string> unmounting_;
+  Ready ready_;
+  std::unique_ptr<DevicePresenter> presenter_;
+  std::unique_ptr<Follower> follower_;
+  BlockingJobs jobs_;  // last: its completions use the others
+};
+
+}  // namespace sp::attach

@@ -1,0 +1,345 @@
+#include "access/attach/follower.h"
+
+#include <vector>
+
+#include "access/attach/sectors.h"
+#include "access/client/servers.h"
+#include "platform/base/client_id.h"
+
+namespace sp::attach {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr auto retry_interval = 1s;
+// udev opens a device for a moment when it appears, and after each writer.
+constexpr auto open_for_a_moment = 1s;
+constexpr auto look_soon = 100ms;
+
+}  // namespace
+
+struct Follower::Entry {
+  Presenter::Item item;
+  uint32_t generation = 0;
+  uint64_t size_bytes = 0;
+  std::string path;                  // empty until presented
+  client::Volume* volume = nullptr;  // while the presenter holds the device
+  bool busy = false;                 // an operation of the presenter is under way
+  bool told = false;                 // the cluster knows that it is ready
+  bool telling = false;              // its answer to that is awaited
+  bool fenced = false;
+  bool complained_of_size = false;
+  bool complained = false;                // of being in use, or of failing to appear: once
+  std::optional<io::Instant> open_since;  // of an attachment that is offered to go
+};
+
+// Owned by the presenter; tells the entry when the volume dies with it.
+class Follower::Guard : public client::BlockDevice {
+ public:
+  Guard(std::unique_ptr<client::Volume> volume, std::shared_ptr<Entry> entry)
+      : volume_(std::move(volume)), entry_(std::move(entry)) {
+    entry_->volume = volume_.get();
+  }
+  ~Guard() override { entry_->volume = nullptr; }
+  uint64_t size_bytes() const override { return volume_->size_bytes(); }
+  bool read_only() const override { return volume_->read_only(); }
+  void read(uint64_t offset, MutableBytes into, Done done) override {
+    volume_->read(offset, into, std::move(done));
+  }
+  void write(uint64_t offset, Bytes from, Done done) override {
+    volume_->write(offset, from, std::move(done));
+  }
+  void write_stored(uint64_t offset, Bytes from, Done done) override {
+    volume_->write_stored(offset, from, std::move(done));
+  }
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override {
+    volume_->read_buffer(offset, size, into, std::move(done));
+  }
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
+    volume_->write_buffer(offset, from, std::move(done));
+  }
+  void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
+    volume_->write_zeroes(offset, size, std::move(done));
+  }
+  void discard(uint64_t offset, uint64_t size, Done done) override {
+    volume_->discard(offset, size, std::move(done));
+  }
+  void flush(Done done) override { volume_->flush(std::move(done)); }
+  client::Inventory* inventory() override { return volume_->inventory(); }
+
+ private:
+  std::unique_ptr<client::Volume> volume_;
+  std::shared_ptr<Entry> entry_;
+};
+
+Follower::Follower(io::Host& host, member::Options options, Presenter& presenter, IdText id_text,
+                   io::Duration room_wait)
+    : host_(host),
+      presenter_(presenter),
+      id_text_(id_text),
+      room_wait_(room_wait),
+      client_(client_of(options.self.service.node, options.self.service.instance)),
+      self_(options.self),
+      retry_(host.reactor) {
+  servers_ = client::make_servers(host, options.key, options.self);
+  member::Member::Events events;
+  events.map_changed = [this](const std::vector<map::Change>&) { map_changed(); };
+  events.make_report = [this] { return report(); };
+  member_ = member::Member::start(host, std::move(options), std::move(events));
+  retry_.arm(retry_interval, [this] { look_again(); });
+}
+
+Follower::~Follower() { *alive_ = false; }
+
+void Follower::describe(meter::Snapshot& snapshot) const {
+  servers_->meters().describe(member_->map(), snapshot);
+}
+
+size_t Follower::presented() const {
+  size_t count = 0;
+  for (const auto& [id, entry] : entries_) count += entry->told;
+  return count;
+}
+
+std::optional<size_t> Follower::missing() const {
+  if (!map_is_current_) return std::nullopt;
+  size_t count = 0;
+  for (const auto& [key, row] : member_->map().attachments) {
+    if (row.client != client_ || row.leaves()) continue;
+    const auto at = entries_.find(row.volume);
+    count += at == entries_.end() || !at->second->told;
+  }
+  return count;
+}
+
+void Follower::map_changed() {
+  for (const auto& [id, entry] : entries_) {
+    if (entry->volume != nullptr) entry->volume->map_changed();
+  }
+  look_at_all();
+}
+
+void Follower::look_again() {
+  look_at_all();
+  retry_.arm(retry_interval, [this] { look_again(); });
+}
+
+bool Follower::map_is_current() {
+  if (map_is_current_) return true;
+  const auto& services = member_->map().services;
+  const auto self = services.find(self_.service);
+  map_is_current_ = self != services.end() && self->second.start_id == self_.start_id;
+  return map_is_current_;
+}
+
+void Follower::look_at_all() {
+  if (member_ == nullptr || member_->map().index == 0 || !map_is_current()) return;
+  std::vector<VolumeId> ids;
+  for (const auto& [key, row] : member_->map().attachments) {
+    if (row.client == client_) ids.push_back(row.volume);
+  }
+  for (const auto& [id, entry] : entries_) {
+    if (member_->map().attachment(id, client_) == nullptr) ids.push_back(id);
+  }
+  const std::set<VolumeId> attached(ids.begin(), ids.end());
+  for (const VolumeId id : ids) look(id);
+  presenter_.settled(attached);
+}
+
+void Follower::look(VolumeId id) {
+  const map::Map& map = member_->map();
+  const map::Attachment* row = map.attachment(id, client_);
+  const auto volume = map.volumes.find(id);
+  auto at = entries_.find(id);
+  if (leaving_.count(id) != 0 || (at != entries_.end() && at->second->busy)) return;
+  const bool wanted = row != nullptr && volume != map.volumes.end() && !row->leaves();
+  if (at == entries_.end()) {
+    const bool in_use = row != nullptr && volume != map.volumes.end() && presenter_.left_behind(id);
+    if (wanted || in_use) return open(*row, volume->second);
+    // Nothing is presented here, so nobody can have it open.
+    if (row != nullptr) leave(*row);
+    return;
+  }
+  Entry& entry = *at->second;
+  const bool stale = row == nullptr || row->generation != entry.generation || entry.fenced ||
+                     (row->rights == map::Rights::read_only) != entry.item.read_only;
+  if (stale) return withdraw(entry, true);
+  if (!wanted) return withdraw(entry, false);
+  entry.open_since.reset();
+  if (!entry.told || row->state == map::AttachmentState::requested) tell_ready(at->second);
+  follow_changes(entry, volume->second);
+}
+
+// A new name or size of a volume that stays.
+void Follower::follow_changes(Entry& entry, const map::Volume& volume) {
+  const std::string name = volume.name.empty() ? entry.item.id_text : volume.name;
+  if (name != entry.item.name) {
+    entry.busy = true;
+    presenter_.rename(entry.item, name,
+                      [this, alive = alive_, id = entry.item.volume, wanted = name](Status status) {
+                        if (!*alive) return;
+                        Entry& renamed = *entries_.at(id);
+                        renamed.busy = false;
+                        if (!status.ok())
+                          return host_.log.warning(
+                              "a volume could not be renamed",
+                              {{"volume", renamed.item.name}, {"why", status.error().message()}});
+                        renamed.item.name = wanted;
+                        renamed.path = presenter_.path(renamed.item);
+                        renamed.told = false;
+                        look(id);
+                      });
+    return;
+  }
+  if (volume.size_bytes != entry.size_bytes) {
+    entry.busy = true;
+    entry.size_bytes = volume.size_bytes;
+    presenter_.resized(entry.item, [this, alive = alive_, id = entry.item.volume](Status status) {
+      if (!*alive) return;
+      Entry& resized = *entries_.at(id);
+      resized.busy = false;
+      if (status.ok()) {
+        resized.complained_of_size = false;
+        return;
+      }
+      resized.size_bytes = 0;  // no volume's: it is tried again
+      if (!std::exchange(resized.complained_of_size, true))
+        host_.log.warning("a volume's new size cannot be shown yet; trying again",
+                          {{"volume", resized.item.name}, {"why", status.error().message()}});
+    });
+  }
+}
+
+void Follower::open(const map::Attachment& row, const map::Volume& volume) {
+  const auto made = std::make_shared<Entry>();
+  Entry& entry = *made;
+  entry.item = {.volume = volume.id,
+                .name = volume.name,
+                .id_text = id_text_(member_->map().cluster.id, volume.id),
+                .read_only = row.rights == map::Rights::read_only,
+                .generation = row.generation,
+                .sector_bytes = sector_bytes_of(member_->map(), volume)};
+  if (entry.item.name.empty()) entry.item.name = entry.item.id_text;
+  entry.generation = row.generation;
+  entry.size_bytes = volume.size_bytes;
+  entry.busy = true;
+  entries_[volume.id] = made;
+  auto opened = client::Volume::open(host_, *member_, servers_,
+                                     {.volume = volume.id,
+                                      .generation = row.generation,
+                                      .read_only = entry.item.read_only,
+                                      .room_wait = room_wait_});
+  opened->on_fenced([this, alive = alive_, id = volume.id] {
+    if (!*alive) return;
+    const auto at = entries_.find(id);
+    if (at == entries_.end()) return;
+    at->second->fenced = true;
+    // In a turn of its own: withdrawing destroys the volume that is calling.
+    host_.reactor.post([this, alive, id] {
+      if (*alive) look(id);
+    });
+  });
+  presenter_.present(
+      entry.item, std::make_unique<Guard>(std::move(opened), made),
+      [this, alive = alive_, id = volume.id](Result<std::string> path) {
+        if (!*alive) return;
+        Entry& presented = *entries_.at(id);
+        presented.busy = false;
+        if (!path.ok()) {
+          host_.log.error("a volume could not be attached; trying again",
+                          {{"volume", presented.item.name}, {"why", path.error().message()}});
+          entries_.erase(id);
+          return;
+        }
+        presented.path = *path;
+        host_.log.info(
+            "attached",
+            {{"volume", presented.item.name}, {"at", *path}, {"generation", presented.generation}});
+        look(id);
+      });
+}
+
+void Follower::withdraw(Entry& entry, bool force) {
+  entry.busy = true;
+  presenter_.withdraw(
+      entry.item, force, [this, alive = alive_, id = entry.item.volume](Status status) {
+        if (!*alive) return;
+        Entry& withdrawn = *entries_.at(id);
+        withdrawn.busy = false;
+        if (!status.ok()) {
+          const map::Attachment* const row = member_->map().attachment(id, client_);
+          if (row != nullptr && row->state == map::AttachmentState::offered &&
+              status.error().code() == Code::refused)
+            return decline(withdrawn, status.error());
+          if (!std::exchange(withdrawn.complained, true))
+            host_.log.warning("a volume cannot be detached yet; trying again",
+                              {{"volume", withdrawn.item.name}, {"why", status.error().message()}});
+          return;
+        }
+        host_.log.info("detached", {{"volume", withdrawn.item.name}});
+        entries_.erase(id);
+        look(id);  // tells the cluster, or attaches anew under another generation
+      });
+}
+
+// Until the answer is there the device is left alone: else it could go though it is said to stay.
+void Follower::decline(Entry& entry, const Error& why) {
+  const io::Instant now = host_.clock.now();
+  if (!entry.open_since) entry.open_since = now;
+  if (now - *entry.open_since < open_for_a_moment)
+    return retry_.arm(look_soon, [this] { look_again(); });
+  host_.log.info("a volume stays attached", {{"volume", entry.item.name}, {"why", why.message()}});
+  entry.open_since.reset();
+  entry.busy = true;
+  member_->command(map::AttachmentKept{entry.item.volume, client_, entry.generation},
+                   [this, alive = alive_, id = entry.item.volume](const Result<uint64_t>& result) {
+                     if (!*alive) return;
+                     entries_.at(id)->busy = false;
+                     if (result.ok()) look(id);
+                   });
+}
+
+// Until the answer is there nothing is presented anew: the word of its leaving could come after.
+void Follower::leave(const map::Attachment& row) {
+  const VolumeId id = row.volume;
+  leaving_.insert(id);
+  member_->command(map::AttachmentGone{id, client_, row.generation},
+                   [this, alive = alive_, id](const Result<uint64_t>& result) {
+                     if (!*alive) return;
+                     leaving_.erase(id);
+                     // It is to stay after all. Else the map says what is next.
+                     if (!result.ok() && result.error().code() == Code::stale) look(id);
+                   });
+}
+
+// One word at a time: else each change of the map would repeat all that are on their way.
+void Follower::tell_ready(const std::shared_ptr<Entry>& entry) {
+  if (std::exchange(entry->telling, true)) return;
+  entry->told = true;
+  member_->command(
+      map::AttachmentReady{entry->item.volume, client_, entry->generation, entry->path},
+      [this, alive = alive_, entry](const Result<uint64_t>& result) {
+        if (!*alive) return;
+        entry->telling = false;
+        if (result.ok()) return look(entry->item.volume);  // it may have been asked again
+        // After a refusal the map says what is next. Else the outcome is unknown: say it again.
+        const Code code = result.error().code();
+        if (code != Code::stale && code != Code::not_found) entry->told = false;
+      });
+}
+
+member::Report Follower::report() const {
+  member::Report report;
+  report.fenced_index = member_->map().index;
+  report.unreachable = servers_->unreachable();
+  report.news.requests = servers_->meters().requests();
+  for (const auto& [id, entry] : entries_) {
+    if (entry->volume == nullptr) continue;
+    if (const uint64_t age_ms = entry->volume->counters().oldest_request_ms; age_ms > 0)
+      report.requests_waiting.emplace_back(id, age_ms);
+  }
+  return report;
+}
+
+}  // namespace sp::attach

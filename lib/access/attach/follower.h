@@ -1,0 +1,103 @@
+// Follower: keeps what this host presents equal to what the cluster wants: for each attachment of
+// this client in the map an open client::Volume, handed to a Presenter (block devices of the host,
+// or exports of an NBD server), and reported back as ready or gone.
+//
+// - A volume is presented under one generation. When the attachment has another one (it was forced,
+// or its rights changed), the old one is withdrawn by force, then presented anew.
+// - An attachment that is gone from the map was fenced: it is withdrawn by force, at once.
+// - A detach asked for in order waits until nobody has the volume open; it is tried again every
+// second. That holds for a device of an earlier process, too: it is presented again first.
+// - One that is only offered is declined when somebody has the volume open for a second.
+// - Nothing is done before the map shows this very process: an older one may not know of what an
+// earlier process presented.
+// - Failures to present are logged and tried again every second; they do not touch other volumes.
+// Thread rule: one reactor. Destroying it leaves what the Presenter presents to a successor (as far
+// as that can).
+#pragma once
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "access/client/volume.h"
+#include "cluster/member/member.h"
+#include "cluster/meter/snapshot.h"
+
+namespace sp::attach {
+
+class Presenter {
+ public:
+  using Presented = Callback<void(Result<std::string>)>;  // the path under which users find it
+  using Done = Callback<void(Status)>;
+  struct Item {
+    VolumeId volume = 0;
+    std::string name;  // never empty: the volume's name, or its id
+    std::string id_text;
+    bool read_only = false;
+    uint32_t generation = 0;    // of the attachment
+    uint32_t sector_bytes = 0;  // as its tag says (attach/sectors.h); else 0
+  };
+  virtual ~Presenter() = default;
+  // Completions run in later turns. The device is destroyed when it is withdrawn, or when
+  // presenting fails.
+  virtual void present(const Item& item, std::unique_ptr<client::BlockDevice> device,
+                       Presented done) = 0;
+  virtual void withdraw(const Item& item, bool force,
+                        Done done) = 0;  // Code::refused while in use, unless forced
+  virtual void rename(const Item& item, const std::string& name, Done done) = 0;
+  virtual void resized(const Item& item, Done done) = 0;
+  virtual std::string path(const Item& item) const = 0;  // of one that is presented, now
+  // Whether an earlier process left this volume presented, and present() was not asked for it yet.
+  virtual bool left_behind(VolumeId) const { return false; }
+  // Told every second: what an earlier process left can go, by force, unless it is `attached`.
+  virtual void settled(const std::set<VolumeId>& /*attached*/) {}
+};
+
+class Follower {
+ public:
+  // `member_options.self.service` is the client; `id_text` writes a volume's global id. The
+  // presenter outlives the Follower.
+  // `room_wait`: how long writes wait for room on full disks, see client::VolumeOptions.
+  using IdText = std::string (*)(ClusterId cluster, VolumeId volume);
+  Follower(io::Host& host, member::Options member_options, Presenter& presenter, IdText id_text,
+           io::Duration room_wait = io::Duration::max());
+  ~Follower();
+  const member::Member& member() const { return *member_; }
+  size_t presented() const;  // volumes that are ready
+  // Volumes that should be, and are not; none before the cluster has told of them.
+  std::optional<size_t> missing() const;
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
+
+ private:
+  struct Entry;
+  class Guard;
+  void map_changed();
+  void look_again();
+  void look_at_all();
+  void look(VolumeId id);
+  void open(const map::Attachment& row, const map::Volume& volume);
+  void withdraw(Entry& entry, bool force);
+  void decline(Entry& entry, const Error& why);
+  void follow_changes(Entry& entry, const map::Volume& volume);
+  void tell_ready(const std::shared_ptr<Entry>& entry);
+  void leave(const map::Attachment& row);
+  bool map_is_current();
+  member::Report report() const;
+
+  io::Host& host_;
+  Presenter& presenter_;
+  IdText id_text_;
+  io::Duration room_wait_;
+  NodeId client_ = 0;
+  wire::Identity self_;
+  bool map_is_current_ = false;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::map<VolumeId, std::shared_ptr<Entry>> entries_;
+  std::set<VolumeId> leaving_;  // the cluster is being told that they are gone from here
+  std::shared_ptr<client::Servers> servers_;
+  io::Timer retry_;
+  std::unique_ptr<member::Member> member_;
+};
+
+}  // namespace sp::attach

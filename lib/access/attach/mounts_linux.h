@@ -1,0 +1,13 @@
+// File systems that stand on a device, straight or with partitions, LVM and the like in between.
+#pragma once
+#include <string>
+
+#include "platform/base/result.h"
+
+namespace sp::attach {
+
+// Unmounts them, the last mounted first. What is in use stays mounted, and what was written to it
+// is on the device afterwards. Blocking, for as long as the device does not answer.
+Status unmount_from(const std::string& node);
+
+}  // namespace sp::attach

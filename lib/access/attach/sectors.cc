@@ -1,0 +1,174 @@
+#include "access/attach/sectors.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "cluster/map/map.h"
+#include "platform/base/limits.h"
+
+namespace sp::attach {
+
+namespace {
+
+constexpr uint64_t block = limits::block_bytes;
+constexpr size_t table_bytes = 2 * block;  // LBA 0 and 1 of either size
+
+template <class T>
+T number_at(Bytes bytes, size_t at) {
+  return load<T>(bytes.subspan(at));
+}
+bool has(Bytes bytes, size_t at, std::string_view text) {
+  return bytes.size() >= at + text.size() && as_text(bytes.subspan(at, text.size())) == text;
+}
+bool ends_as_boot_sector(Bytes sector) { return has(sector, 510, "\x55\xaa"); }
+
+// The header of a GUID partition table names its own place, LBA 1 (UEFI, 5.3.2).
+bool has_gpt(Bytes head, uint32_t sector_bytes) {
+  return has(head, sector_bytes, "EFI PART") && number_at<uint64_t>(head, sector_bytes + 24) == 1;
+}
+
+struct Mbr {
+  std::vector<uint64_t> starts;  // of its partitions, in sectors, ascending
+  bool fits_large = true;        // all of them, on a device of 4096-byte sectors
+};
+
+// A boot sector of a file system ends as an MBR does, but has no such entries.
+Mbr mbr_of(Bytes head, uint64_t size_bytes) {
+  constexpr size_t entries_at = 446, entry_bytes = 16, entries = 4;
+  constexpr auto protective = std::byte{0xee};
+  if (!ends_as_boot_sector(head)) return {};
+  Mbr mbr;
+  for (size_t i = 0; i < entries; ++i) {
+    const Bytes entry = head.subspan(entries_at + i * entry_bytes, entry_bytes);
+    const uint64_t start = number_at<uint32_t>(entry, 8), count = number_at<uint32_t>(entry, 12);
+    if ((entry[0] & std::byte{0x7f}) != std::byte{0} || entry[4] == protective) return {};
+    if (entry[4] == std::byte{0} || count == 0) continue;
+    if (start == 0) return {};
+    if ((start + count) * large_sector_bytes > size_bytes) mbr.fits_large = false;
+    mbr.starts.push_back(start);
+  }
+  std::sort(mbr.starts.begin(), mbr.starts.end());
+  return mbr;
+}
+
+// A file system on the whole volume that cannot be mounted on large sectors.
+bool has_small_units(Bytes head) {
+  if (has(head, 0, "XFSB")) return !has(head, 102, std::string_view("\x10\0", 2));  // sb_sectsize
+  if (has(head, 1080, "\x53\xef")) return number_at<uint32_t>(head, 1048) < 2;  // s_log_block_size
+  return ends_as_boot_sector(head) &&
+         number_at<uint16_t>(head, 11) == small_sector_bytes;  // FAT, NTFS
+}
+
+// Whether a partition that is in use begins here, by the marks of what people put on partitions.
+constexpr size_t longest_start = 0x10048;  // btrfs has its mark farthest in
+bool is_start_of_content(Bytes bytes) {
+  struct Mark {
+    size_t at;
+    std::string_view text;
+  };
+  constexpr std::array<Mark, 8> marks{{{510, "\x55\xaa"},   // FAT, NTFS, a further table
+                                       {1080, "\x53\xef"},  // ext2 to ext4
+                                       {0, "XFSB"},
+                                       {0x10040, "_BHRfS_M"},  // btrfs
+                                       {0, "LUKS\xba\xbe"},
+                                       {512, "LABELONE"},  // LVM
+                                       {4086, "SWAPSPACE2"},
+                                       {4096, "\xfc\x4e\x2b\xa9"}}};  // MD
+  return std::any_of(marks.begin(), marks.end(),
+                     [&](const Mark& mark) { return has(bytes, mark.at, mark.text); });
+}
+
+// Lives in the completions of its reads.
+class Search : public std::enable_shared_from_this<Search> {
+ public:
+  Search(client::BlockDevice& device, uint32_t usual, Callback<void(uint32_t)> found)
+      : device_(device), usual_(usual), found_(std::move(found)) {}
+
+  void run() {
+    read(0, table_bytes, [](Search& self, Bytes head) { self.take_table(head); });
+  }
+
+ private:
+  using Next = void (*)(Search&, Bytes);
+
+  // Any place; what lies beyond the end, or is not readable, is missing from `next`'s bytes.
+  void read(uint64_t offset, size_t size, Next next) {
+    const uint64_t begin = offset / block * block;
+    const uint64_t end =
+        std::min((offset + size + block - 1) / block * block, device_.size_bytes());
+    if (begin >= end) return next(*this, {});
+    const Buffer buffer = Buffer::allocate(end - begin);
+    device_.read(begin, buffer.mutable_bytes(),
+                 [self = shared_from_this(), buffer, skip = offset - begin, next](Status status) {
+                   next(*self, status.ok() ? buffer.bytes().subspan(skip) : Bytes());
+                 });
+  }
+
+  void take_table(Bytes head) {
+    if (head.size() < table_bytes) return found_.call_once(usual_);
+    // The list of partitions of a table in small sectors lies over the header of one in large ones,
+    // so that is the newer one if it is there.
+    if (has_gpt(head, large_sector_bytes)) return found_.call_once(large_sector_bytes);
+    if (has_gpt(head, small_sector_bytes)) return found_.call_once(small_sector_bytes);
+    mbr_ = mbr_of(head, device_.size_bytes());
+    if (!mbr_.fits_large || (mbr_.starts.empty() && has_small_units(head)))
+      return found_.call_once(small_sector_bytes);
+    try_partition();
+  }
+
+  // The first one that begins with something known, in either size, decides.
+  void try_partition() {
+    if (next_ == mbr_.starts.size()) return found_.call_once(usual_);
+    read(mbr_.starts[next_] * small_sector_bytes, longest_start, [](Search& self, Bytes start) {
+      if (is_start_of_content(start)) return self.found_.call_once(small_sector_bytes);
+      self.read(self.mbr_.starts[self.next_] * large_sector_bytes, longest_start,
+                [](Search& again, Bytes other) {
+                  if (is_start_of_content(other)) return again.found_.call_once(large_sector_bytes);
+                  ++again.next_;
+                  again.try_partition();
+                });
+    });
+  }
+
+  client::BlockDevice& device_;
+  const uint32_t usual_;  // where the content does not tell
+  Callback<void(uint32_t)> found_;
+  Mbr mbr_;
+  size_t next_ = 0;
+};
+
+}  // namespace
+
+uint32_t sector_bytes_of(const std::map<std::string, std::string>& tags) {
+  const auto tag = tags.find(sector_size_tag);
+  if (tag == tags.end()) return 0;
+  for (const uint32_t bytes : {small_sector_bytes, large_sector_bytes})
+    if (tag->second == std::to_string(bytes)) return bytes;
+  return 0;
+}
+
+// Eras came with feature level 8, so the first one tells when that was reached. That of a cluster
+// which began with it lies at the very beginning of its log.
+uint32_t sector_bytes_of(const map::Map& map, const map::Volume& volume) {
+  constexpr uint64_t entries_of_a_new_cluster = 8;
+  if (const uint32_t tagged = sector_bytes_of(volume.tags); tagged != 0) return tagged;
+  if (map.cluster.feature_level < map::level_of_eras) return large_sectors_if_possible;
+  const auto first = map.eras.find(1);
+  const bool is_older = first != map.eras.end() && first->second.incarnation == 1 &&
+                        first->second.index > entries_of_a_new_cluster &&
+                        volume.created_ms < first->second.begun_ms;
+  return is_older ? large_sectors_if_possible : 0;
+}
+
+void find_sector_bytes(client::BlockDevice& device, uint32_t wanted,
+                       Callback<void(uint32_t)> found) {
+  if (wanted == small_sector_bytes || wanted == large_sector_bytes) return found.call_once(wanted);
+  const uint32_t usual =
+      wanted == large_sectors_if_possible ? large_sector_bytes : small_sector_bytes;
+  std::make_shared<Search>(device, usual, std::move(found))->run();
+}
+
+}  // namespace sp::attach

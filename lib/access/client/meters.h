@@ -1,0 +1,50 @@
+// Meters: what the volumes of one process have done, by whole operations of their front ends.
+//
+// A volume has one Meter however often it is open. That outlasts the last handle by `kept`, so that
+// who looks once a minute sees the last operations, too. Thread rule: one reactor.
+#pragma once
+#include <map>
+#include <vector>
+
+#include "cluster/map/map.h"
+#include "cluster/meter/snapshot.h"
+#include "cluster/wire/request_news.h"
+#include "platform/io/clock.h"
+
+namespace sp::client {
+
+class VolumeHandle;
+
+struct Meter {
+  meter::VolumeFigures figures;
+  std::vector<const VolumeHandle*> handles;
+  io::Instant closed;
+};
+
+class Meters {
+ public:
+  static constexpr io::Duration kept = std::chrono::minutes(3);
+
+  explicit Meters(const io::Clock& clock) : clock_(clock) {}
+  // It stays where it is until its handles are closed.
+  Meter& open(VolumeId volume, const VolumeHandle& handle);
+  void close(Meter& meter, const VolumeHandle& handle);
+  // A read or a write has ended.
+  void count(Meter& meter, bool is_write, uint64_t bytes, io::Instant begun);
+  void count_garbled() { ++garbled_; }
+  wire::RequestNews requests() const;  // that are open
+  void describe(const map::Map& map, meter::Snapshot& snapshot) const;
+
+ private:
+  bool is_over(const Meter& meter, io::Instant now) const {
+    return meter.handles.empty() && now - meter.closed > kept;
+  }
+
+  const io::Clock& clock_;
+  std::map<VolumeId, Meter> meters_;
+  io::Instant sweep_next_{INT64_MIN};
+  uint64_t bytes_read_ = 0, bytes_written_ = 0, garbled_ = 0;
+  meter::Latencies reads_, writes_;
+};
+
+}  // namespace sp::client

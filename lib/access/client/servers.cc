@@ -1,0 +1,231 @@
+#include "access/client/servers.h"
+
+#include <algorithm>
+
+#include "access/client/volume.h"
+#include "cluster/wire/garbled.h"
+#include "cluster/wire/handshake.h"
+#include "platform/base/limits.h"
+#include "platform/base/probe.h"
+
+namespace sp::client {
+
+namespace {
+constexpr io::Duration tick_interval = limits::server_quiet_after;
+}
+
+std::shared_ptr<Servers> make_servers(io::Host& host, const wire::ClusterKey& key,
+                                      const wire::Identity& self, const Tuning& tuning) {
+  return std::make_shared<Servers>(host, key, self, tuning);
+}
+
+Servers::Servers(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self,
+                 const Tuning& tuning)
+    : host_(host), key_(key), self_(self), tuning_(tuning), tick_timer_(host.reactor) {}
+// Connections that go through others end before those.
+Servers::~Servers() {
+  for (auto& [id, link] : links_) {
+    if (link->by) link->connection.reset();
+  }
+}
+
+Servers::Link& Servers::link_to(const map::Service& server) {
+  auto& place = links_[server.id];
+  if (!place) {
+    place = std::make_unique<Link>(host_.reactor);
+    place->service = server.id;
+  }
+  Link& link = *place;
+  if (link.address == server.address && link.start_id == server.start_id) return link;
+  link.address = server.address;
+  link.start_id = server.start_id;
+  link.backoff = link.direct_pause = {};
+  link.direct_next = {INT64_MIN / 2};
+  if (link.connection || link.attempt)
+    lost(link, Error(Code::closed, "the server was started anew"));
+  link.redial.cancel();
+  return link;
+}
+
+void Servers::request(const map::Service& server, VolumeId volume, wire::Message message,
+                      Reply reply) {
+  Link& link = link_to(server);
+  if (!tick_timer_.armed()) tick_timer_.arm(tick_interval, [this] { tick(); });
+  Waiting request{std::move(message), std::move(reply)};
+  if (link.waiting.empty() && has_room(link)) return send(link, std::move(request));
+  if (link.ready) SP_PROBE(client_window_full);
+  link.waiting.push(volume, std::move(request));
+  if (!link.connection && !link.attempt && !link.redial.armed()) dial(link);
+}
+
+void Servers::dial(Link& link) {
+  if (host_.clock.now() < link.direct_next && go_round(link)) return;
+  dial_directly(link, choose_other(link) != nullptr ? io::Duration(limits::detour_after)
+                                                    : io::Duration(limits::connect_timeout));
+}
+
+void Servers::dial_directly(Link& link, io::Duration timeout) {
+  const auto address = io::Address::parse(link.address);
+  if (!address.ok()) {
+    link.redial.arm(limits::reconnect_backoff_min, [this, &link] {
+      lost(link, Error(Code::unreachable, "the server has no address"));
+    });
+    return;
+  }
+  link.attempt = host_.net.connect(*address, timeout,
+                                   [this, &link](Result<std::unique_ptr<io::Socket>> socket) {
+                                     link.attempt.reset();
+                                     if (socket.ok()) return start(link, std::move(socket).value());
+                                     direct_failed(link, socket.error());
+                                     lost(link, socket.error());
+                                   });
+}
+
+void Servers::start(Link& link, std::unique_ptr<io::Socket> socket) {
+  wire::Connection::Events events;
+  events.ready = [this, &link](const wire::Identity& peer) {
+    if (peer.service != link.service)
+      return lost(link, Error(Code::not_authorised, "another service answers at " + link.address));
+    link.ready = true;
+    link.heard = host_.clock.now();
+    link.backoff = {};
+    if (!link.by) link.direct_since = link.direct_next = link.heard, link.refusals = 0;
+    pump(link);
+  };
+  events.message = [this, &link](wire::Message message) { received(link, std::move(message)); };
+  events.closed = [this, &link](const Error& why) {
+    if (!link.by && why.code() == Code::timed_out) direct_failed(link, why);  // of the handshake
+    lost(link, why);
+  };
+  link.connection =
+      wire::Connection::start(host_, std::move(socket), key_, self_, false, std::move(events));
+}
+
+bool Servers::has_room(const Link& link) const {
+  return link.ready && link.slots.size() - link.free_slots.size() < tuning_.window;
+}
+
+void Servers::pump(Link& link) {
+  while (!link.waiting.empty() && has_room(link)) send(link, link.waiting.pop());
+}
+
+void Servers::send(Link& link, Waiting request) {
+  if (wire::protocol_of(request.message.type) > link.connection->protocol())
+    return refuse(link, std::move(request));
+  if (link.free_slots.empty()) {
+    link.free_slots.push_back(static_cast<uint32_t>(link.slots.size()));
+    link.slots.emplace_back();
+  }
+  const uint32_t index = link.free_slots.back();
+  link.free_slots.pop_back();
+  Slot& slot = link.slots[index];
+  slot.used = true;
+  slot.since = host_.clock.now();
+  slot.reply = std::move(request.reply);
+  request.message.request = uint64_t{++slot.round} << 32 | index;
+  link.connection->send(std::move(request.message));
+}
+
+// It is nothing that its server knows.
+void Servers::refuse(Link& link, Waiting request) {
+  auto reply = std::make_unique<Reply>(std::move(request.reply));
+  host_.reactor.post([reply = std::move(reply), server = link.service] {
+    reply->call_once(Error(Code::refused, "the " + wire::service_text(server) +
+                                              " is of a version that cannot say this: upgrade it"));
+  });
+}
+
+void Servers::received(Link& link, wire::Message message) {
+  link.heard = host_.clock.now();
+  if (wire::is_of_detour(message.type)) return take_detour_message(link, message);
+  const auto index = static_cast<uint32_t>(message.request);
+  const auto round = static_cast<uint32_t>(message.request >> 32);
+  if (index >= link.slots.size() || !link.slots[index].used || link.slots[index].round != round)
+    return;
+  Slot& slot = link.slots[index];
+  slot.used = false;
+  Reply reply = std::move(slot.reply);
+  link.free_slots.push_back(index);
+  pump(link);
+  reply.call_once(std::move(message));
+}
+
+void Servers::lost(Link& link, const Error& why) {
+  if (wire::is_bad_frame(why)) meters_.count_garbled();
+  leave_detour(link);
+  link.connection.reset();
+  link.attempt.reset();
+  link.ready = false;
+  std::vector<Reply> ended;
+  for (Slot& slot : link.slots) {
+    if (slot.used) ended.push_back(std::move(slot.reply));
+  }
+  link.slots.clear();
+  link.free_slots.clear();
+  while (!link.waiting.empty()) ended.push_back(link.waiting.pop().reply);
+  link.backoff = std::clamp<io::Duration>(link.backoff * 2, limits::reconnect_backoff_min,
+                                          limits::reconnect_backoff_max);
+  // Dialled again when somebody asks, but not before the pause is over.
+  const io::Duration pause =
+      link.backoff / 2 +
+      io::Duration(host_.random.below(static_cast<uint64_t>(link.backoff.count() / 2 + 1)));
+  link.redial.arm(pause, [this, &link] {
+    if (!link.waiting.empty()) dial(link);
+  });
+  auto box = std::make_shared<std::vector<Reply>>(std::move(ended));
+  auto error = std::make_shared<Error>(why);
+  host_.reactor.post([box, error] {
+    for (Reply& reply : *box) reply.call_once(Error(*error));
+  });
+}
+
+size_t Servers::open_requests() const {
+  size_t open = 0;
+  for (const auto& [id, link] : links_)
+    open += link->waiting.size() + link->slots.size() - link->free_slots.size();
+  return open;
+}
+
+void Servers::map_changed(const map::Map& map) {
+  for (auto& [id, link] : links_) {
+    if (!link->connection && !link->attempt) continue;
+    const auto row = map.services.find(id);
+    if (row == map.services.end() || !row->second.up || row->second.start_id != link->start_id)
+      lost(*link, Error(Code::closed, "the server is down"));
+  }
+}
+
+void Servers::tick() {
+  tick_timer_.arm(tick_interval, [this] { tick(); });
+  const io::Instant now = host_.clock.now();
+  for (auto& [id, link] : links_) {
+    const bool overdue = std::any_of(link->slots.begin(), link->slots.end(), [&](const Slot& slot) {
+      return slot.used && (now - slot.since >= limits::request_timeout ||
+                           SP_BUGGIFY(client_gives_up_early, host_));
+    });
+    const bool silent = is_silent(*link);
+    if (overdue || silent) {
+      const Error why(Code::timed_out, "the server does not answer");
+      if (silent && !link->by) direct_failed(*link, why);
+      lost(*link, why);
+    }
+    if (link->by && now >= link->direct_next && !link->attempt) try_directly(*link);
+  }
+}
+
+// It owes answers, or hands on those of another server, and has not said a word for long, even when
+// it was asked whether it is there.
+bool Servers::is_silent(Link& link) {
+  if (!link.ready || link.connection->protocol() < wire::protocol_of_pings) return false;
+  const auto goes_by_it = [&link](const auto& other) { return other.second->by == link.service; };
+  const bool carries = link.carries_last != 0 && std::ranges::any_of(links_, goes_by_it);
+  if (link.slots.size() == link.free_slots.size() && !carries) return false;
+  const io::Instant now = host_.clock.now();
+  if (link.pinged >= link.heard) return now - link.pinged >= limits::server_silent_after;
+  if (now - link.heard < limits::server_quiet_after) return false;
+  link.pinged = now;
+  link.connection->send({wire::MessageType::ping, 0, {}, {}});
+  return false;
+}
+
+}  // namespace sp::client

@@ -1,0 +1,116 @@
+// Servers: the connections of one client process to the servers, shared by its volumes.
+//
+// A request ends exactly once, in a later turn: with the reply, or with an Error when the
+// connection could not be made or was lost, also because the server left some request unanswered
+// for limits::request_timeout; the outcome is then unknown and the owner asks again wherever the
+// map says. At most limits::client_window_per_server requests are in flight to one server; the rest
+// waits, and the volumes take turns. Requests are never repeated here.
+//
+// A server that owes answers and says nothing is asked whether it is there. One that does not
+// answer, or cannot be reached, although the map has it up, is spoken to through another server
+// (wire/detour.h) until the direct way works again, which is tried with growing pauses: the way may
+// be broken between the two only. Thread rule: one reactor.
+#pragma once
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "access/client/meters.h"
+#include "access/client/volume.h"
+#include "cluster/map/map.h"
+#include "cluster/wire/connection.h"
+#include "cluster/wire/detour.h"
+#include "platform/base/callback.h"
+#include "platform/base/turns.h"
+#include "platform/io/host.h"
+
+namespace sp::client {
+
+class Servers {
+ public:
+  using Reply = Callback<void(Result<wire::Message>)>;
+
+  Servers(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self,
+          const Tuning& tuning);
+  ~Servers();
+
+  const wire::Identity& self() const { return self_; }
+  const Tuning& tuning() const { return tuning_; }
+  Meters& meters() { return meters_; }
+  // message.request is filled in here. `volume`: whose turn it takes, or 0.
+  void request(const map::Service& server, VolumeId volume, wire::Message message, Reply reply);
+  size_t open_requests() const;  // sent or waiting
+  // Gives up connections to servers that the map knows to be down or started anew.
+  void map_changed(const map::Map& map);
+  // Requests end without an answer: where a server has to be gone round and no other one is
+  // connected, some of these are.
+  void look_for_others(const map::Map& map);
+  // Those that it has asked lately and cannot reach directly.
+  std::vector<ServiceId> unreachable() const;
+
+ private:
+  struct Slot {
+    Reply reply;
+    uint32_t round = 0;
+    bool used = false;
+    io::Instant since;
+  };
+  struct Waiting {
+    wire::Message message;
+    Reply reply;
+  };
+  struct Link {
+    explicit Link(io::Reactor& reactor) : redial(reactor) {}
+    ServiceId service;
+    std::string address;
+    uint64_t start_id = 0;
+    std::unique_ptr<io::Net::Attempt> attempt;
+    std::unique_ptr<wire::Connection> connection;
+    bool ready = false;
+    io::Instant heard, pinged;  // it, last; the latter before the former: it owes no pong
+    // Not directly before this, as that has failed; and how long that is each time.
+    io::Instant direct_next{INT64_MIN / 2}, direct_since{INT64_MAX};
+    io::Duration direct_pause{};
+    uint32_t refusals = 0;        // of connections, in a row
+    std::optional<ServiceId> by;  // the connection goes through this server
+    std::shared_ptr<wire::Detour> detour;
+    uint64_t detour_number = 0;
+    uint64_t carries_last = 0;  // the number of the last detour that went through this one
+    io::Duration backoff{};
+    io::Timer redial;
+    std::vector<Slot> slots;
+    std::vector<uint32_t> free_slots;
+    Turns<VolumeId, Waiting> waiting;
+  };
+  Link& link_to(const map::Service& server);
+  void dial(Link& link);
+  void dial_directly(Link& link, io::Duration timeout);
+  void start(Link& link, std::unique_ptr<io::Socket> socket);
+  void lost(Link& link, const Error& why);
+  void received(Link& link, wire::Message message);
+  void pump(Link& link);
+  bool has_room(const Link& link) const;
+  void send(Link& link, Waiting request);
+  void refuse(Link& link, Waiting request);
+  void tick();
+  bool is_silent(Link& link);
+  // servers_detours.cc
+  void direct_failed(Link& link, const Error& why);
+  bool go_round(Link& link);
+  Link* choose_other(const Link& link);
+  void leave_detour(Link& link);
+  void try_directly(Link& link);
+  void take_detour_message(const Link& from, const wire::Message& message);
+
+  io::Host& host_;
+  wire::ClusterKey key_;
+  wire::Identity self_;
+  Tuning tuning_;
+  Meters meters_{host_.clock};
+  std::map<ServiceId, std::unique_ptr<Link>> links_;
+  uint64_t detour_last_ = 0;  // number given to one
+  io::Timer tick_timer_;
+};
+
+}  // namespace sp::client

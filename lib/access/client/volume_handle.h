@@ -1,0 +1,64 @@
+// VolumeHandle: what the owner of an attached volume holds. It lets operations begin no faster than
+// the volume's limits say, in the order in which they were given, and hands them to the engine,
+// which is shared with the completions that are on their way, and finds itself closed when the
+// handle is gone. Limits hold for this attachment, from the moment that the map has them. Reads,
+// writes and discards count as one operation each, of whatever size; discards count no bytes,
+// flushes and look-ups nothing. Thread rule: one reactor.
+#pragma once
+#include <deque>
+#include <memory>
+
+#include "access/client/limiter.h"
+#include "access/client/volume.h"
+
+namespace sp::client {
+
+class VolumeImpl;
+
+class VolumeHandle final : public Volume {
+ public:
+  VolumeHandle(io::Host& host, std::shared_ptr<VolumeImpl> engine);
+  ~VolumeHandle() override;
+  uint64_t size_bytes() const override;
+  bool read_only() const override;
+  void read(uint64_t offset, MutableBytes into, Done done) override;
+  void write(uint64_t offset, Bytes from, Done done) override;
+  void write_stored(uint64_t offset, Bytes from, Done done) override;
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
+  void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
+  void discard(uint64_t offset, uint64_t size, Done done) override;
+  void flush(Done done) override;
+  void look_up(uint32_t object, VolumeId since, ObjectBlocks& into, Done done) override;
+  void list(uint32_t object, VolumeId since, ObjectList& into, Done done) override;
+  void map_changed() override;
+  void detaching() override;
+  VolumeCounters counters() const override;
+  uint64_t operations_open() const;  // reads, writes and discards, also those held back
+  void add_requests(wire::RequestNews& news) const;
+  std::string waits_for() const override;
+  void on_fenced(Callback<void()> fenced) override;
+
+ private:
+  struct Call {
+    enum class Kind : uint8_t { read, write, write_stored, discard } kind = Kind::read;
+    uint64_t offset = 0, size = 0;
+    MutableBytes into;
+    Bytes from;
+    Done done;
+    io::Instant since;
+    uint64_t bytes() const { return kind == Kind::discard ? 0 : size; }
+  };
+  void take(Call call);
+  void begin(Call call);
+  void let_go();
+
+  io::Host& host_;
+  std::shared_ptr<VolumeImpl> engine_;
+  map::Limits limits_;
+  Limiter limiter_;
+  std::deque<Call> held_;
+  io::Timer timer_;
+};
+
+}  // namespace sp::client

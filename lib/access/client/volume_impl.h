@@ -1,0 +1,194 @@
+// VolumeImpl: the engine behind Volume. For volume*.cc only.
+//
+// An operation of the front end is split into pieces (part of one object, one request). Every write
+// piece has an operation number once it may be sent; all below the oldest open one are answered and
+// will never be sent again, which each write tells the servers. A write that touches a block of an
+// earlier open one is held until that is answered (open_writes.h). A piece is routed by the newest
+// row of its set that is known, from the map or from a refusal. It holds a copy of its data, made
+// when it is first sent, over which the checksums are made, so that a caller who changes its memory
+// meanwhile harms only itself.
+#pragma once
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "access/client/open_writes.h"
+#include "access/client/room_queue.h"
+#include "access/client/servers.h"
+#include "access/client/volume.h"
+#include "cluster/map/striping.h"
+#include "cluster/wire/data_messages.h"
+
+namespace sp::client {
+
+class VolumeImpl final : public Volume, public std::enable_shared_from_this<VolumeImpl> {
+ public:
+  VolumeImpl(io::Host& host, member::Member& member, std::shared_ptr<Servers> servers,
+             const VolumeOptions& options, ClientId client);
+
+  uint64_t size_bytes() const override;
+  bool read_only() const override { return options_.read_only; }
+  map::Limits limits() const;  // as the map has them; for its owner to keep (volume_handle.h)
+  bool fenced() const { return fenced_; }
+  void read(uint64_t offset, MutableBytes into, Done done) override;
+  void write(uint64_t offset, Bytes from, Done done) override;
+  void write_stored(uint64_t offset, Bytes from, Done done) override;
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
+  void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
+  void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
+  void discard(uint64_t offset, uint64_t size, Done done) override;
+  void flush(Done done) override;
+  void look_up(uint32_t object, VolumeId since, ObjectBlocks& into, Done done) override;
+  void list(uint32_t object, VolumeId since, ObjectList& into, Done done) override;
+  void map_changed() override;
+  void detaching() override { detaching_ = true; }
+  VolumeCounters counters() const override;
+  std::string waits_for() const override;
+  void add_requests(wire::RequestNews& news) const;
+  void name_owner(wire::OpenRequest& row) const {
+    row.client = client_, row.volume = options_.volume;
+  }
+  void on_fenced(Callback<void()> fenced) override;
+  void open(const VolumeHandle&handle), close(const VolumeHandle&handle);  // no completion then
+  void held_since(io::Instant asked) { held_since_ = asked; }              // of the next operation
+  uint64_t operations_open() const { return operations_open_; }
+
+ private:
+  enum class Kind : uint8_t { read, write, write_stored, discard, look_up };
+  static bool changes(Kind kind) { return kind != Kind::read && kind != Kind::look_up; }
+  static constexpr const char* kind_names[] = {"read", "write", "write", "discard", "look-up"};
+  enum class PieceState : uint8_t { held, waiting, resting, sent, roomless };
+  struct Operation {
+    Kind kind = Kind::read;
+    uint64_t offset = 0;
+    MutableBytes into;
+    Bytes from;
+    Done done;
+    Buffer* into_buffer = nullptr;   // a piece that is all of the operation is not copied there,
+    Buffer from_buffer;              // or from there
+    VolumeId since = 0;              // look_up
+    ObjectBlocks* blocks = nullptr;  // one of them
+    ObjectList* objects = nullptr;
+    size_t pieces_open = 0;
+    std::optional<Error> error;
+    uint64_t size = 0;
+    io::Instant begun;
+  };
+  struct Piece {
+    std::shared_ptr<Operation> operation;
+    uint64_t id = 0;
+    ObjectId object;
+    uint16_t first_block = 0, block_count = 0;
+    size_t at = 0;        // bytes into the operation
+    uint64_t number = 0;  // of a write that servers may know of
+    bool discards = false;
+    Buffer data;
+    std::vector<uint64_t> crcs;
+    bool checksum_failed = false;
+    PieceState state = PieceState::waiting;
+    uint32_t attempts = 0;
+    bool crowded = false;     // it rests because it was not the oldest one of its set
+    bool lacks_room = false;  // some disk had none for it, when it was sent last or before
+    io::Instant room_since;   // then: since when
+    std::string refusal;      // why it rests: the last answer, or why there was none
+    io::Instant due;          // while resting
+    io::Instant since;
+    OpenWrites::Range range() const { return {object.index, first_block, block_count}; }
+  };
+  // What each request asks of the volume's row: the map finds that in a tree.
+  struct VolumeRow {
+    uint64_t map_index = ~uint64_t{0};  // as of that map
+    bool exists = false;                // if not, the rest is as it was
+    uint64_t size_bytes = 0;            // of whole blocks
+    map::Striping striping;
+  };
+  struct Route {
+    SetId set;
+    uint32_t epoch = 0;
+    const map::Service* server = nullptr;
+    DiskId disk = 0;  // that leads the set
+  };
+
+  const VolumeRow& volume() const;
+  void start(Operation&& asked, uint64_t size);
+  std::optional<Error> refusal(Kind kind, uint64_t offset, uint64_t size) const;
+  void end_later(const std::shared_ptr<Operation>& operation);  // nothing is to be asked for it
+  void end(Operation&operation), enqueue(Piece&piece);
+  bool has_waiting() const { return !waiting_.empty() || !again_.empty(); }
+  void stop_waiting(uint64_t id);
+  void start_waiting();
+  void leave_queue(const Piece& piece);
+  void forget_number(uint64_t number);
+  bool route(const Piece& piece, Route& route) const;
+  void send(Piece& piece);
+  uint64_t oldest_open_of(const Piece& piece, SetId set) const;
+  Piece* oldest_of(SetId set);
+  wire::Message make_request(Piece& piece, const Route& route);
+  wire::Message make_question(const Piece& piece, const Route& route) const;
+  void ask(uint32_t object, Operation question);
+  void take_answer(Piece& piece, const wire::Message& message);
+  void rest(Piece& piece, bool soon, std::string why);
+  // volume_room.cc
+  void wait_for_room(Piece& piece, const std::string& why);
+  void found_room(), try_roomless();
+  void say_room(const std::string& why);
+  void number_anew(Piece& piece);
+
+  bool let_oldest_go(Piece& piece);
+  void hurry_oldest(uint32_t object);
+  // What becomes of a request, as a debug line.
+  void trace(const Piece& piece, std::string_view event, std::string_view text);
+  void wake();
+  void arm();
+  void replied(uint64_t id, Result<wire::Message> message);
+  void outcome(Piece& piece, wire::DataStatus status, const std::optional<map::DiskSet>& current,
+               const std::string& text);
+  void write_garbled(Piece& piece, const std::string& why);
+  bool is_beyond_end(const Piece& piece) const;
+  bool take_read(Piece& piece, const wire::ReadReply& reply, const Buffer& data);
+  void finish(Piece& piece, std::optional<Error> error);
+  void follow_moves();
+  void check_attachment();
+  void fence(const std::string& why);
+  std::string wait_text(const Piece& piece) const;
+  static std::string state_text(const Piece& piece);
+
+  io::Host& host_;
+  member::Member& member_;
+  std::shared_ptr<Servers> servers_;
+  VolumeOptions options_;
+  ClientId client_;
+  bool closed_ = false, fenced_ = false;
+  std::string fenced_why_;
+  mutable VolumeRow volume_;
+  Callback<void()> on_fenced_;
+  std::map<uint64_t, Piece> pieces_;  // by id: in order of arrival
+  io::Instant oldest_since_;          // the first of them is the first
+  // Free to go: not sent yet, and to be sent again. They take turns, so that neither waits for all
+  // of the others.
+  std::deque<uint64_t> waiting_, again_;
+  bool turn_of_again_ = false;
+  OpenWrites open_writes_;
+  RoomQueue room_;
+  bool room_said_ = false;
+  io::Instant room_say_next_;
+  size_t started_ = 0;    // resting or sent
+  bool crowded_ = false;  // some piece may be
+  uint64_t last_id_ = 0;
+  uint64_t next_number_;
+  uint64_t oldest_open_;
+  std::map<uint64_t, uint64_t> renumbered_;  // numbers that were given anew, and their pieces
+  std::deque<bool> answered_;                // of numbers from oldest_open_ on
+  VolumeId root_ = 0;  // of the volume, which changes when it moves; 0: not known yet
+  mutable std::map<SetId, map::DiskSet>
+      newer_rows_;  // learnt from refusals, until the map has them
+  io::Timer timer_;
+  bool detaching_ = false;
+  VolumeCounters counters_;
+  Meter* meter_ = nullptr;  // while it is open
+  io::Instant held_since_ = io::Instant::never();
+  uint64_t operations_open_ = 0;
+};
+
+}  // namespace sp::client

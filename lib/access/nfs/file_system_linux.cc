@@ -1,0 +1,171 @@
+#include "access/nfs/file_system_linux.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+
+#include "access/nfs/ganesha_config.h"
+#include "platform/os/os_linux.h"
+
+namespace sp::share {
+
+namespace {
+
+using attach::system_error;
+
+// As in fs/ext4/ext4.h and fs/xfs/libxfs/xfs_fs.h of Linux.
+struct XfsGrowth {
+  uint64_t blocks;
+  uint32_t inodes_percent;
+};
+constexpr unsigned long ext4_resize = _IOW('f', 16, uint64_t), xfs_grow = _IOW('X', 110, XfsGrowth);
+constexpr uint64_t growth_bytes_min = 1 << 20;  // a smaller rest makes no group of blocks
+
+// Not through a link: that could lead out of the volume.
+bool is_folder(const std::string& path) {
+  struct stat info {};
+  return ::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+Status have_folder(const std::string& path) {
+  if (is_folder(path) || ::mkdir(path.c_str(), 0700) == 0) return {};
+  return system_error("make folder " + path, errno);
+}
+
+// One that cannot be read is not empty.
+Result<std::vector<std::string>> names_in(const std::string& folder) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end;
+       at.increment(error))
+    names.push_back(at->path().filename());
+  if (error) return system_error("read " + folder, error.value());
+  return names;
+}
+
+Status write_back_all(const std::string& folder) {
+  SP_TRY(const attach::Fd opened, attach::open_fd(folder, O_RDONLY | O_DIRECTORY));
+  return ::syncfs(opened.number()) == 0 ? Status() : system_error("write back " + folder, errno);
+}
+
+// ganesha walks these as root, and follows links. It makes only folders and plain files there.
+Status check_client_records(const std::string& clients) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  for (fs::recursive_directory_iterator at(clients, error), end; !error && at != end;
+       at.increment(error)) {
+    const fs::file_type type = at->symlink_status(error).type();
+    if (error) break;
+    if (type == fs::file_type::directory || (type == fs::file_type::regular && at.depth() > 0))
+      continue;
+    return Error(Code::refused,
+                 fmt::format("its folder /{}/{} holds a link, or something else that no file "
+                             "server has made; attach the volume and empty that folder",
+                             top_folder, clients_folder));
+  }
+  return error ? system_error("read " + clients, error.value()) : Status();
+}
+
+// -1 unless each of `names` is a folder, and no link, in the one before it.
+attach::Fd open_beneath(const std::string& root, std::initializer_list<const char*> names) {
+  constexpr int flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
+  attach::Fd folder(::open(root.c_str(), flags));
+  for (const char* name : names)
+    folder = attach::Fd(::openat(folder.number(), name, flags | O_NOFOLLOW));
+  return folder;
+}
+
+}  // namespace
+
+Status arrange_folders(const std::string& root) {
+  const std::string top = root + '/' + top_folder, files = top + '/' + files_folder;
+  const std::string clients = top + '/' + clients_folder;
+  SP_CHECK(have_folder(top));
+  if (is_folder(clients) && is_folder(files)) return check_client_records(clients);
+  SP_TRY(const auto inside, names_in(top));
+  for (const std::string& name : inside)
+    if (name != files_folder)
+      return Error(Code::refused,
+                   std::string("its folder /") + top_folder +
+                       " is not as sp-nfs makes it; attach the volume and rename it");
+  SP_CHECK(have_folder(files));
+  SP_TRY(const auto names, names_in(root));
+  for (const std::string& name : names) {
+    if (name == top_folder || name == "lost+found") continue;
+    if (::renameat2(AT_FDCWD, (root + '/' + name).c_str(), AT_FDCWD, (files + '/' + name).c_str(),
+                    RENAME_NOREPLACE) != 0)
+      return system_error("move " + root + '/' + name, errno);
+  }
+  SP_TRY(const auto moved, names_in(files));
+  struct stat info {};
+  if (::stat(root.c_str(), &info) != 0) return system_error("look at " + root, errno);
+  // In a new one no client could write, as root counts for nobody.
+  const bool is_new = moved.empty() && info.st_uid == 0 && (info.st_mode & 07777) == 0755;
+  if (::chown(files.c_str(), info.st_uid, info.st_gid) != 0 ||
+      ::chmod(files.c_str(), is_new ? 01777 : info.st_mode & 07777) != 0)
+    return system_error("set the rights of " + files, errno);
+  SP_CHECK(write_back_all(root));
+  return have_folder(clients);  // says that all is done
+}
+
+Status keep_client_records(const std::string& root) {
+  const std::string clients = root + '/' + top_folder + '/' + clients_folder;
+  if (!is_folder(clients)) return Error(Code::failed, clients + " is gone, or cannot be read");
+  SP_CHECK(check_client_records(clients));
+  // It empties the one when a grace period is over. A record that cannot be moved is in both.
+  const attach::Fd aside = open_beneath(root, {top_folder, clients_folder, "v4old"});
+  const attach::Fd current = open_beneath(root, {top_folder, clients_folder, "v4recov"});
+  for (const std::string& name : attach::list_folder(clients + "/v4old"))
+    (void)::renameat(aside.number(), name.c_str(), current.number(), name.c_str());
+  return {};
+}
+
+Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point) {
+  SP_CHECK(attach::make_folder(mount_point));
+  // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better
+  // than a second.
+  const bool xfs = kind == Content::Kind::xfs;
+  // Clients follow links themselves; nothing on this node may. Linux before 5.10 ignores that flag.
+  const unsigned long flags = MS_DIRSYNC | MS_NODEV | MS_NOSUID | MS_NOATIME | MS_NOSYMFOLLOW;
+  if (::mount(node.c_str(), mount_point.c_str(), xfs ? "xfs" : "ext4", flags,
+              xfs ? "wsync,nouuid" : "commit=1,errors=remount-ro") != 0) {
+    Error error = system_error("mount " + node + " (the kernel's log says more)", errno);
+    ::rmdir(mount_point.c_str());
+    return error;
+  }
+  Status arranged = arrange_folders(mount_point);
+  if (!arranged.ok()) (void)unmount_share(mount_point, false);
+  return arranged;
+}
+
+Status unmount_share(const std::string& mount_point, bool write_back) {
+  if (write_back) (void)write_back_all(mount_point);
+  while (::umount2(mount_point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0) continue;
+  if (errno != EINVAL && errno != ENOENT) return system_error("unmount " + mount_point, errno);
+  if (::rmdir(mount_point.c_str()) != 0 && errno != ENOENT)
+    return system_error("remove " + mount_point, errno);
+  return {};
+}
+
+Status grow_file_system(const std::string& mount_point, const Content& content,
+                        uint64_t size_bytes) {
+  uint64_t blocks = size_bytes / content.block_bytes;
+  if (blocks < content.blocks + growth_bytes_min / content.block_bytes) return {};
+  // A folder that only the share's file system has: no other one is grown, whoever has unmounted.
+  SP_TRY(const attach::Fd folder,
+         attach::open_fd(mount_point + '/' + top_folder, O_RDONLY | O_DIRECTORY));
+  XfsGrowth growth{blocks, content.inodes_percent};
+  const int result = content.kind == Content::Kind::xfs
+                         ? ::ioctl(folder.number(), xfs_grow, &growth)
+                         : ::ioctl(folder.number(), ext4_resize, &blocks);
+  return result == 0 ? Status() : system_error("resize " + mount_point, errno);
+}
+
+}  // namespace sp::share

@@ -1,0 +1,26 @@
+// The file system of a share. All of this waits for a device that this very process serves: for
+// attach::BlockingJobs.
+#pragma once
+#include <string>
+
+#include "access/nfs/content.h"
+#include "platform/base/result.h"
+
+namespace sp::share {
+
+// Replays its journal. Names are on the volume before a call that changes them returns: NFS
+// promises that, and the file server's records of its clients are names. Then arrange_folders().
+Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point);
+// With the folder. Whoever is still inside keeps what he has, until the device goes.
+Status unmount_share(const std::string& mount_point, bool write_back);
+Status grow_file_system(const std::string& mount_point, const Content& content,
+                        uint64_t size_bytes);
+
+// Makes the folders of access/nfs/ganesha_config.h below `root`, the first time. What is there
+// moves into the one for files, by renaming. It can be interrupted at any point.
+Status arrange_folders(const std::string& root);
+// Before each start of ganesha. It sets the records of clients aside for its grace period, and
+// forgets them two starts later, even if no client has had the time to come back.
+Status keep_client_records(const std::string& root);
+
+}  // namespace sp::share

@@ -1,0 +1,105 @@
+#include "access/nfs/ganesha_config.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <sstream>
+
+#include "cluster/map/network.h"
+#include "cluster/map/share_options.h"
+
+namespace sp::share {
+
+namespace {
+
+// NFS 4.0 has no end of reclaiming, so each failover would take the whole grace period.
+constexpr char config_form[] = R"(NFS_CORE_PARAM {{
+  Bind_addr = {ip};
+  Protocols = 4;
+  Enable_UDP = false;
+  Enable_NLM = false;
+  Enable_RQUOTA = false;
+  Clustered = false;
+}}
+NFS_KRB5 {{
+  Active_krb5 = false;
+}}
+NFSV4 {{
+  Minor_Versions = 1;
+  Lease_Lifetime = {lease};
+  Grace_Period = {grace};
+  RecoveryBackend = fs;
+  RecoveryRoot = "{top}/{records}";
+  Server_Owner = "sp-{cluster:016x}-{volume}";
+  Server_Scope = "sp-{cluster:016x}-{volume}";
+  UseGetpwnam = true;
+  Only_Numeric_Owners = true;
+}}
+EXPORT {{
+  Export_Id = 1;
+  Path = "{top}/{files}";
+  Pseudo = "/{name}";
+  Protocols = 4;
+  Transports = TCP;
+  SecType = sys;
+  Access_Type = None;
+  Squash = {squash};
+  Anonymous_uid = 65534;
+  Anonymous_gid = 65534;
+  PrivilegedPort = {privileged};
+  FSAL {{
+    Name = VFS;
+  }}
+  CLIENT {{
+    Clients = {clients};
+    Protocols = 4;
+    Access_Type = {access};
+  }}
+}}
+)";
+
+// The grammar has prefixes of one or two digits, and not 0.
+Result<std::string> client_list(const std::string& clients) {
+  std::string list;
+  std::istringstream words(clients);
+  for (std::string word; words >> word;) {
+    const auto network = map::Network::parse(word);
+    const bool one = network && network->prefix == network->bits();
+    if (!network || (!one && network->prefix > map::share_client_prefix_max))
+      return Error(Code::invalid, "the file server cannot take '" + word + "' for its clients");
+    if (!list.empty()) list += ", ";
+    if (network->prefix == 0)
+      list += network->v6 ? "::/1, 8000::/1" : "0.0.0.0/1, 128.0.0.0/1";
+    else
+      list += one ? network->ip() : network->text();
+  }
+  if (list.empty()) return Error(Code::invalid, "it has no clients");
+  return list;
+}
+
+}  // namespace
+
+Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,
+                                   const std::string& mount_point) {
+  const auto ends_text = [](unsigned char c) { return c < ' ' || c == '"' || c == '\\'; };
+  if (std::ranges::any_of(mount_point, ends_text))
+    return Error(Code::invalid, "the file server cannot take the folder " + mount_point +
+                                    ": choose a state_dir without quotes and backslashes");
+  const auto ip = map::Network::parse(share.ip);
+  if (!ip || share.name.empty() || std::ranges::any_of(share.name, ends_text) ||
+      share.name.find_first_of("/.") != std::string::npos)
+    return Error(Code::invalid, "the file server cannot take its name or its address");
+  SP_TRY(const std::string clients, client_list(share.clients));
+  const auto has = [&share](const char* option) { return share.options.contains(option); };
+  namespace option = map::share_option;
+  return fmt::format(
+      config_form, fmt::arg("ip", ip->ip()), fmt::arg("lease", client_lease_seconds),
+      fmt::arg("grace", grace_seconds), fmt::arg("top", mount_point + '/' + top_folder),
+      fmt::arg("records", clients_folder), fmt::arg("files", files_folder),
+      fmt::arg("cluster", cluster), fmt::arg("volume", share.volume), fmt::arg("name", share.name),
+      fmt::arg("squash", has(option::no_root_squash) ? "No_Root_Squash" : "Root_Squash"),
+      fmt::arg("privileged", !has(option::any_port)), fmt::arg("clients", clients),
+      fmt::arg("access", has(option::read_only) ? "RO" : "RW"));
+}
+
+}  // namespace sp::share

@@ -1,0 +1,23 @@
+// The configuration of the ganesha.nfsd of one share. Pure. Whatever a client remembers of a server
+// is the same on every node: its name, the export's number, and the file system's id.
+#pragma once
+#include <string>
+
+#include "cluster/map/target.h"
+#include "platform/base/result.h"
+
+namespace sp::share {
+
+// On the volume: what clients see, and who of them may reclaim locks.
+constexpr char top_folder[] = "sp-share", files_folder[] = "files", clients_folder[] = "clients";
+
+// An idle Linux client renews after two thirds of its lease: its locks survive an outage of the
+// last third.
+constexpr uint32_t client_lease_seconds = 60;
+constexpr uint32_t grace_seconds = 90;  // ends sooner when all clients are back
+
+// Code::invalid for a text that the file's grammar could take for more than a value.
+Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,
+                                   const std::string& mount_point);
+
+}  // namespace sp::share

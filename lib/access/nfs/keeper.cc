@@ -1,0 +1,247 @@
+#include "access/nfs/keeper.h"
+
+#include <algorithm>
+
+#include "access/target/addresses.h"
+#include "cluster/map/share_options.h"
+#include "platform/base/limits.h"
+
+namespace sp::share {
+
+namespace {
+
+constexpr auto retry_first = std::chrono::milliseconds(100);
+constexpr auto retry_last = std::chrono::milliseconds(10'000);
+
+io::Duration pause_after(uint32_t failures) {
+  return std::min(retry_first * (1 << 2 * std::min(failures - 1, 4u)), retry_last);
+}
+
+}  // namespace
+
+Keeper::Keeper(io::Host& host, std::unique_ptr<Steps> steps, map::Share share, uint32_t tries)
+    : host_(host),
+      share_(std::move(share)),
+      tries_(tries),
+      leased_last_(host.clock.now()),
+      steps_(std::move(steps)) {}
+
+void Keeper::follow(const map::Share& share, uint64_t size_bytes, io::Instant lease_end) {
+  if (leaving_) return tick();
+  if (share.clients != share_.clients || share.options != share_.options) silence();
+  share_ = share;
+  size_bytes_ = size_bytes;
+  lease_end_ = lease_end;
+  tick();
+}
+
+void Keeper::tick() {
+  if (!leaving_ && steps_->health().fenced) return leave(true);
+  if (leaving_) return go_down();
+  const io::Instant now = host_.clock.now();
+  // Before the lease counts: one that comes after a pause does not make up for it.
+  if (now - leased_last_ > cut_off_after && has_address_) {
+    host_.log.warning("no lease: the file server is stopped", {{"share", share_.name}});
+    silence();
+  }
+  if (leased()) leased_last_ = now;
+  if (has_address_) steps_->admit_until(lease_end_);
+  if (has_address_ && leased() && now >= hold_at_) hold_address();
+  if (server_ == Server::running && now - running_since_ > proven_after) failures_ = 0;
+  if (busy_ || hopeless_ || !leased()) return;
+  if (hands_on_) return hand_on();
+  if (now >= retry_at_) go_up();
+}
+
+void Keeper::go_up() {
+  const bool erases = share_.options.contains(map::share_option::erase);
+  switch (stage_) {
+    case Stage::none: return steps_->confirm(then(Stage::confirmed, nullptr));
+    case Stage::confirmed:
+      busy_ = true;
+      return steps_->inspect(share_, [this](Result<Content::Kind> k) { inspected(std::move(k)); });
+    case Stage::inspected:
+      if (content_ == Content::Kind::marked || (content_ != Content::Kind::blank && !erases))
+        return steps_->attach(then(Stage::attached, "make its device"));
+      content_ = Content::Kind::marked;  // after a failure it is inspected again
+      return steps_->mark(then(Stage::inspected, "write to its volume"));
+    case Stage::attached: return steps_->tell_ready(then(Stage::told, nullptr));
+    case Stage::told:
+      if (erases) return;  // until the map says that no later owner will
+      if (content_ != Content::Kind::marked)
+        return steps_->mount(then(Stage::mounted, "mount its file system"));
+      busy_ = true;
+      return steps_->format(share_, !std::exchange(was_blank_, false), [this](const Status& made) {
+        busy_ = false;
+        if (made.ok())
+          content_ = Content::Kind::other;
+        else
+          failed("make its file system", made.error());
+        tick();
+      });
+    case Stage::mounted:
+      if (server_ == Server::none) return start_server();
+      if (server_ == Server::running && grown_to_ != size_bytes_ && host_.clock.now() >= grow_at_)
+        grow();
+  }
+}
+
+// Without `what` the step is the cluster's, and no other node would fare better.
+Steps::Done Keeper::then(Stage next, const char* what) {
+  busy_ = true;
+  return [this, next, what](const Status& status) {
+    busy_ = false;
+    if (status.ok())
+      stage_ = next;
+    else if (what != nullptr)
+      failed(what, status.error());
+    else if (!leaving_)
+      retry_at_ = host_.clock.now() + limits::command_retry;
+    if (!status.ok() && stage_ == Stage::inspected) stage_ = Stage::confirmed;
+    tick();
+  };
+}
+
+void Keeper::inspected(Result<Content::Kind> kind) {
+  busy_ = false;
+  const bool erases = share_.options.contains(map::share_option::erase);
+  if (!kind.ok()) {
+    failed("read its volume", kind.error());
+  } else if (const Status usable = check_usable(*kind); !usable.ok() && !erases) {
+    hopeless_ = true;
+    complain(std::string(map::hopeless_share) + usable.error().message());
+  } else {
+    content_ = *kind;
+    was_blank_ = content_ == Content::Kind::blank;
+    stage_ = Stage::inspected;
+  }
+  tick();
+}
+
+void Keeper::start_server() {
+  hold_address();
+  if (!has_address_) return;
+  steps_->admit_until(lease_end_);
+  server_ = Server::starting;
+  busy_ = true;
+  auto started = [this](const Status& status) {
+    busy_ = false;
+    if (!status.ok()) return server_ended(status.error());
+    if (server_ == Server::starting) {
+      server_ = Server::running;
+      running_since_ = host_.clock.now();
+      hold_at_ = {INT64_MIN};
+      trouble_.clear();
+      host_.log.info("share served", {{"share", share_.name}, {"address", share_.ip}});
+    }
+    tick();
+  };
+  steps_->start_server(share_, started, [this](const Error& why) { server_ended(why); });
+}
+
+void Keeper::server_ended(const Error& why) {
+  if (std::exchange(server_, Server::none) != Server::dying) failed("run its file server", why);
+  tick();
+}
+
+void Keeper::hold_address() {
+  const Status status = steps_->hold_address(share_, server_ == Server::running);
+  hold_at_ = host_.clock.now() + target::Addresses::hold_interval;
+  if (status.ok())
+    has_address_ = true;
+  else if (!has_address_ || status.error().code() != Code::transient)
+    failed("take its address", status.error());
+}
+
+void Keeper::silence() {
+  steps_->admit_until({INT64_MIN});
+  if (server_ == Server::starting || server_ == Server::running) {
+    steps_->kill_server();
+    server_ = Server::dying;
+  }
+  // Also one that could not be held: it may be on its way.
+  if (std::exchange(has_address_, false) || hold_at_.ns != INT64_MIN) steps_->drop_address(share_);
+  hold_at_ = {INT64_MIN};
+}
+
+// Clients are served meanwhile, and also when it fails.
+void Keeper::grow() {
+  busy_ = true;
+  steps_->grow([this, size = size_bytes_](const Status& status) {
+    busy_ = false;
+    if (status.ok()) {
+      grown_to_ = size;
+      if (server_ == Server::running) trouble_.clear();
+    } else if (!leaving_) {
+      grow_at_ = host_.clock.now() + retry_last;
+      complain("cannot grow its file system: " + status.error().message());
+    }
+    tick();
+  });
+}
+
+// Where no other node can take it, this one goes on trying.
+void Keeper::hand_on() {
+  hands_on_ = false;
+  busy_ = true;
+  steps_->hand_on([this](const Status& status) {
+    busy_ = false;
+    handed_on_ = handed_on_ || status.ok();
+    if (status.ok()) host_.log.warning("share handed on", {{"share", share_.name}});
+    tick();
+  });
+}
+
+void Keeper::failed(const char* what, const Error& why) {
+  if (leaving_ && abandoned_ && stage_ < Stage::attached) return;
+  silence();
+  retry_at_ = host_.clock.now() + pause_after(++failures_);
+  hands_on_ = failures_ >= tries_;
+  complain(std::string("cannot ") + what + ": " + why.message());
+}
+
+void Keeper::complain(std::string trouble) {
+  if (trouble != trouble_)
+    host_.log.warning("a share has trouble", {{"share", share_.name}, {"what", trouble}});
+  trouble_ = std::move(trouble);
+}
+
+std::string Keeper::trouble() const {
+  std::string text = trouble_;
+  if (const std::string error = steps_->health().error; text.empty() && !error.empty())
+    text = "its file system got an error: " + error + "; 'sp-share move' mounts it anew";
+  return text.empty() ? text : map::share_trouble_head(share_.name) + text;
+}
+
+void Keeper::leave(bool fenced) {
+  const io::Instant now = host_.clock.now();
+  if (!std::exchange(leaving_, true)) {
+    silence();
+    host_.log.info("share given up", {{"share", share_.name}});
+    trouble_.clear();
+    failures_ = 0;
+    hands_on_ = false;
+    retry_at_ = {INT64_MIN};
+    abandon_at_ = now + unmount_patience;
+  }
+  if (fenced || stage_ != Stage::mounted) abandon_at_ = now;
+  go_down();
+}
+
+void Keeper::go_down() {
+  const io::Instant now = host_.clock.now();
+  if (now >= abandon_at_ && !std::exchange(abandoned_, true)) steps_->abandon();
+  if (busy_ || server_ != Server::none || now < retry_at_) return;
+  // It may have come back under a new generation, and wait for this one.
+  if (hands_on_ && !gone()) return hand_on();
+  if (stage_ == Stage::mounted) return steps_->unmount(then(Stage::told, "unmount it"));
+  if (stage_ < Stage::attached) return;
+  if (!std::exchange(abandoned_, true)) steps_->abandon();
+  steps_->detach(then(Stage::none, "take its device down"));
+}
+
+bool Keeper::gone() const {
+  return leaving_ && !busy_ && server_ == Server::none && stage_ < Stage::attached;
+}
+
+}  // namespace sp::share

@@ -1,0 +1,74 @@
+#include "access/nfs/node_linux.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "access/attach/nbd_kernel.h"
+#include "access/attach/ublk.h"
+#include "access/nfs/file_system_linux.h"
+#include "access/nfs/server_linux.h"
+#include "access/target/addresses_linux.h"
+
+namespace sp::share {
+
+Node::Node(io::RealHost& real, NodeOptions options, Callback<void(Status)> ready)
+    : real_(real), options_(std::move(options)), ready_(std::move(ready)), jobs_(real) {}
+
+Result<std::shared_ptr<Node>> Node::start(io::RealHost& real, NodeOptions options,
+                                          Callback<void(Status)> ready) {
+  const std::string folder = options.drivers.run_folder;
+  if (options.member) {
+    SP_CHECK(find_ganesha());
+    SP_CHECK(Gate::make());
+  }
+  std::shared_ptr<Node> node(new Node(real, std::move(options), std::move(ready)));
+  SP_TRY(node->lock_, attach::lock_folder(folder, std::chrono::seconds(5)));
+  ::chmod(folder.c_str(), 0700);  // users of this node are not clients
+  auto way = node->options_.way;
+  // A share grows while it is served.
+  if (!way && !attach::ublk_resizes() && attach::why_no_nbd_kernel().empty())
+    way = attach::Way::nbd;
+  SP_TRY(auto drivers, attach::make_drivers(real, node->options_.drivers, way));
+  node->devices_ = std::make_unique<attach::AttachManager>(
+      real.host(), std::move(drivers),
+      attach::AttachOptions{folder + "/dev", folder + "/dev-byid"});
+  node->addresses_ = target::make_addresses(real.host().log);
+  node->machine_ = std::make_unique<Machine>(
+      Machine{real, *node->devices_, *node->addresses_, folder + "/mounts", folder + "/servers"});
+  SP_CHECK(attach::make_folder(node->machine_->servers_folder));
+  // Devices first: a file system that waits for one cannot be unmounted.
+  node->devices_->take_down_left_behind(
+      true, [raw = node.get()](Status status) { raw->clear_mounts(std::move(status)); });
+  return node;
+}
+
+void Node::clear_mounts(Status devices_cleared) {
+  if (!devices_cleared.ok()) return ready_.call_once(std::move(devices_cleared));
+  jobs_.run(
+      [mounts = machine_->mounts_folder, servers = machine_->servers_folder]() -> Status {
+        for (const std::string& name : attach::list_folder(mounts))
+          SP_CHECK(unmount_share(mounts + '/' + name, false));
+        for (const std::string& name : attach::list_folder(servers))
+          ::unlink((servers + '/' + name).c_str());
+        return {};
+      },
+      [this](Status status) {
+        if (status.ok() && options_.member)
+          service_ = std::make_unique<Service>(
+              real_.host(), *options_.member,
+              [this](const Ownership& ownership) { return make_steps(*machine_, ownership); });
+        ready_.call_once(std::move(status));
+      });
+}
+
+void Node::describe(meter::Snapshot& snapshot) const {
+  snapshot.service.is_target = 1;
+  if (service_) service_->describe(snapshot);
+}
+
+void Node::stop(Callback<void()> done) {
+  if (!service_) return done();
+  service_->stop(std::move(done));
+}
+
+}  // namespace sp::share

@@ -1,0 +1,273 @@
+#include "access/nfs/steps_linux.h"
+
+#include "access/attach/sectors.h"
+#include "access/nfs/file_system_linux.h"
+#include "access/nfs/ganesha_config.h"
+#include "access/nfs/held_device.h"
+#include "access/nfs/server_linux.h"
+#include "cluster/map/share_options.h"
+#include "cluster/map/target_rules.h"
+
+namespace sp::share {
+
+namespace {
+
+constexpr auto confirm_patience = std::chrono::seconds(2);
+
+// As the kernel sees it, the physical sector of a device may have 512 bytes.
+Result<std::vector<std::string>> mkfs_command(bool xfs, bool wipe, const std::string& node) {
+  SP_TRY(const std::string program,
+         xfs ? find_program("mkfs.xfs", "xfsprogs") : find_program("mkfs.ext4", "e2fsprogs"));
+  std::vector<std::string> words{program, "-q"};
+  if (xfs) words.insert(words.end(), {"-f", "-s", "size=4096"});
+  if (xfs && !wipe) words.emplace_back("-K");
+  if (!xfs)
+    words.insert(words.end(),
+                 {"-F", "-b", "4096", "-m", "0", "-E", wipe ? "discard" : "nodiscard"});
+  words.push_back(node);
+  return words;
+}
+
+class LinuxSteps final : public Steps {
+ public:
+  LinuxSteps(const Machine& machine, const Ownership& ownership)
+      : machine_(machine),
+        host_(machine.real.host()),
+        own_(ownership),
+        name_(std::to_string(own_.volume)),
+        mount_point_(machine.mounts_folder + '/' + name_),
+        timer_(host_.reactor),
+        jobs_(machine.real) {}
+  ~LinuxSteps() override { *alive_ = false; }
+
+  void confirm(Done done) override {
+    own_.member.confirm(own_.since, confirm_patience, begin(std::move(done)));
+  }
+
+  void inspect(const map::Share& share, Callback<void(Result<Content::Kind>)> done) override {
+    close();
+    share_id_ = option_of(share, map::share_option::id);
+    // A write that fails for want of room would end the file system.
+    auto volume = client::Volume::open(host_, own_.member, own_.servers,
+                                       {own_.volume, own_.generation, false, io::Duration::max()});
+    volume->detaching();  // a move is nothing to warn of
+    volume_ = volume.get();
+    unattached_ = std::make_unique<HeldDevice>(host_, std::move(volume), [this, alive = alive_] {
+      if (*alive) device_ = nullptr, volume_ = nullptr;
+    });
+    device_ = unattached_.get();
+    inspected_ = std::move(done);
+    waits_for_volume_ = true;
+    done_ = [this](Status status) {
+      if (!status.ok()) return inspected_.call_once(std::move(status).error());
+      inspected_.call_once(content_.kind);
+    };
+    inspection_ = std::make_unique<Inspection>(*device_, share_id_, [this](Result<Content> found) {
+      if (found.ok()) content_ = *found;
+      end(found.ok() ? Status() : std::move(found).error());
+    });
+  }
+
+  void mark(Done done) override {
+    mark_ = mark_of(share_id_);
+    waits_for_volume_ = true;
+    device_->write(0, mark_.bytes(), begin(std::move(done)));
+  }
+
+  void attach(Done done) override {
+    done_ = std::move(done);
+    const uint32_t sector_bytes = attach::sector_bytes_of(row().tags);
+    machine_.devices.attach({.name = name_, .id = own_.volume, .sector_bytes = sector_bytes},
+                            std::move(unattached_),
+                            [this, alive = alive_](Result<std::string> path) {
+                              if (!*alive) return;
+                              for (const attach::AttachedDevice& device : machine_.devices.list())
+                                if (device.name == name_) node_ = device.node;
+                              end(path.ok() ? Status() : std::move(path).error());
+                            });
+  }
+
+  void tell_ready(Done done) override {
+    ask(map::AttachmentReady{own_.volume, own_.self, own_.generation, node_}, std::move(done));
+  }
+  void hand_on(Done done) override {
+    if (owner_of(own_.member.map(), own_.volume) == own_.self)
+      return ask(map::MoveExport{own_.volume, 0}, std::move(done));
+    begin(std::move(done))(Error(Code::stale, "it is another node's"));
+  }
+
+  void format(const map::Share& share, bool wipe, Done done) override {
+    done_ = std::move(done);
+    const std::string wanted = option_of(share, map::share_option::file_system);
+    const bool xfs = wanted.empty() ? row().size_bytes >= map::xfs_bytes_min : wanted == "xfs";
+    auto command = mkfs_command(xfs, wipe, node_);
+    if (!command.ok()) return end(std::move(command).error());
+    host_.log.info("making a file system", {{"share", share.name}, {"by", command->front()}});
+    device_->keep_first_block();
+    mkfs_said_.clear();
+    auto child = Child::start(machine_.real.watcher(),
+                              {.arguments = std::move(*command),
+                               .said =
+                                   [this](const std::string& line) {
+                                     if (mkfs_said_.empty()) mkfs_said_ = line;
+                                   },
+                               .ended = [this](const Status& status) { formatted(status); }});
+    if (!child.ok()) return end(std::move(child).error());
+    mkfs_ = std::move(*child);
+  }
+
+  void mount(Done done) override {
+    jobs_.run([node = node_, kind = content_.kind,
+               at = mount_point_] { return mount_share(node, kind, at); },
+              begin(std::move(done)));
+  }
+
+  void grow(Done done) override {
+    done_ = std::move(done);
+    const uint64_t size = device_->size_bytes();
+    machine_.devices.resized(name_, [this, alive = alive_, size](Status status) {
+      if (!*alive) return;
+      if (!status.ok() && status.error().code() == Code::refused)
+        status = Error(Code::refused, "this kernel cannot resize " + node_ +
+                                          " in use: 'sp-share move' makes a new device");
+      if (!status.ok()) return end(std::move(status));
+      jobs_.run([at = mount_point_, content = content_,
+                 size] { return grow_file_system(at, content, size); },
+                [this](Status grown) { end(std::move(grown)); });
+    });
+  }
+
+  void unmount(Done done) override {
+    jobs_.run([at = mount_point_, in_order = !abandoned_] { return unmount_share(at, in_order); },
+              begin(std::move(done)));
+  }
+  void detach(Done done) override { machine_.devices.detach(name_, true, begin(std::move(done))); }
+
+  void start_server(const map::Share& share, Done started, Callback<void(Error)> ended) override {
+    done_ = std::move(started);
+    server_ended_ = std::move(ended);
+    to_serve_ = share;
+    jobs_.run([at = mount_point_] { return keep_client_records(at); },
+              [this](Status status) {
+                if (!to_serve_) status = Error(Code::closed, "it is not wanted any more");
+                if (status.ok()) status = run_server(*to_serve_);
+                if (!status.ok()) end(std::move(status));
+              });
+  }
+  void kill_server() override {
+    to_serve_.reset();
+    if (server_) server_->kill();
+  }
+  void admit_until(io::Instant end) override {
+    admitted_until_ = end;
+    if (gate_) gate_->open_until(end);
+  }
+  Status hold_address(const map::Share& share, bool announce) override {
+    return machine_.addresses.hold(share.ip, share.prefix, announce);
+  }
+  void drop_address(const map::Share& share) override { machine_.addresses.drop(share.ip); }
+
+  void abandon() override {
+    abandoned_ = true;
+    if (mkfs_) mkfs_->kill();
+    if (unattached_) close();
+    if (waits_for_volume_) end(Error(Code::closed, "the share was given up"));
+    volume_ = nullptr;
+    if (device_ != nullptr) device_->abandon();
+  }
+
+  void map_changed() override {
+    if (volume_ != nullptr) volume_->map_changed();
+  }
+  Health health() const override {
+    if (volume_ == nullptr) return {};
+    return {device_->fenced(), device_->error_last(), volume_->counters().oldest_request_ms};
+  }
+
+ private:
+  const map::Volume& row() const { return own_.member.map().volumes.at(own_.volume); }
+
+  Done begin(Done done) {
+    done_ = std::move(done);
+    return [this, alive = alive_](Status status) {
+      if (*alive) end(std::move(status));
+    };
+  }
+  // In a turn of its own: what follows may destroy whoever is calling.
+  void end(Status status) {
+    waits_for_volume_ = false;
+    timer_.arm({}, [this, status = std::move(status)] { done_.call_once(status); });
+  }
+
+  void ask(const map::Command& command, Done done) {
+    done_ = std::move(done);
+    own_.member.command(command, [this, alive = alive_](Result<uint64_t> index) {
+      if (*alive) end(index.ok() ? Status() : std::move(index).error());
+    });
+  }
+
+  void close() {
+    unattached_.reset();
+    inspection_.reset();
+  }
+
+  void formatted(const Status& status) {
+    mkfs_.reset();
+    if (!status.ok())
+      return end(mkfs_said_.empty() ? status : Error(Code::failed, "mkfs: " + mkfs_said_));
+    content_ = content_of(device_->first_block(), share_id_);
+    if (content_.block_bytes == 0)
+      return end(Error(Code::failed, "mkfs has made no file system with a journal"));
+    device_->put_first_block([this, alive = alive_](Status written) {
+      if (*alive) end(std::move(written));
+    });
+  }
+
+  Status run_server(const map::Share& share) {
+    if (!gate_) {
+      SP_TRY(gate_, Gate::make());
+      gate_->open_until(admitted_until_);
+    }
+    SP_TRY(std::string config, ganesha_config(own_.member.map().cluster.id, share, mount_point_));
+    server_.reset();
+    SP_TRY(server_,
+           FileServer::start(machine_.real, *gate_,
+                             {share.name, std::move(config), machine_.servers_folder + '/' + name_,
+                              [this](Status status) { done_.call_once(std::move(status)); },
+                              [this](Error why) { server_ended_.call_once(std::move(why)); }}));
+    return {};
+  }
+
+  const Machine& machine_;
+  io::Host& host_;
+  const Ownership own_;
+  const std::string name_, mount_point_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Done done_;  // of the step that is under way
+  Callback<void(Result<Content::Kind>)> inspected_;
+  Callback<void(Error)> server_ended_;
+  std::string share_id_, node_, mkfs_said_;
+  std::optional<map::Share> to_serve_;  // none: the server is to be killed
+  Content content_;
+  Buffer mark_;
+  bool abandoned_ = false;
+  bool waits_for_volume_ = false;  // a step that would never end when `unattached_` goes
+  io::Instant admitted_until_;
+  std::unique_ptr<Inspection> inspection_;
+  HeldDevice* device_ = nullptr;      // `unattached_`, later the AttachManager's
+  client::Volume* volume_ = nullptr;  // inside it
+  std::unique_ptr<HeldDevice> unattached_;
+  std::unique_ptr<Child> mkfs_;
+  std::unique_ptr<Gate> gate_;
+  std::unique_ptr<FileServer> server_;
+  io::Timer timer_;
+  attach::BlockingJobs jobs_;
+};
+
+}  // namespace
+
+std::unique_ptr<Steps> make_steps(const Machine& machine, const Ownership& ownership) {
+  return std::make_unique<LinuxSteps>(machine, ownership);
+}
+
+}  // namespace sp::share

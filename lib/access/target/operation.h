@@ -1,0 +1,33 @@
+// One command of a host inside an ExportedDevice. For the sources of that class only.
+#pragma once
+#include "access/client/inventory.h"
+#include "access/target/exported_device.h"
+
+namespace sp::target {
+
+struct ExportedDevice::Operation {
+  uint64_t id = 0;  // 0: spare
+  Kind kind = Kind::read;
+  Access* access = nullptr;  // null: nobody waits for it any more
+  Access::Done done;
+  uint64_t offset = 0, size = 0;
+  uint64_t bytes_held = 0;
+  Buffer data, expected;
+  Outcome outcome;
+  uint32_t waits_for = 0;                  // earlier changes
+  io::Instant due = io::Instant::never();  // to have begun
+  bool ordered = false, begun = false;
+  std::unique_ptr<client::ObjectBlocks> blocks;
+  ReservationRequest request;
+  std::unique_ptr<ReservationChange> change;
+
+  Operation* with(uint64_t at, Buffer bytes) {
+    offset = at;
+    size = bytes.size();
+    data = std::move(bytes);
+    return this;
+  }
+  bool changes() const { return kind >= Kind::write && kind <= Kind::or_write; }
+};
+
+}  // namespace sp::target

@@ -1,0 +1,232 @@
+#include "access/target/service.h"
+
+#include <algorithm>
+
+#include "access/client/servers.h"
+#include "cluster/map/target_rules.h"
+#include "platform/base/planted.h"
+
+namespace sp::target {
+
+namespace {
+
+constexpr auto look_interval = std::chrono::milliseconds(100);
+constexpr auto confirm_patience = std::chrono::seconds(5);
+
+member::Options as_target(member::Options options, map::Protocol protocol) {
+  options.registration.address = name_of(protocol);
+  return options;
+}
+
+bool concerns_hosts(const map::Change& change) {
+  using map::Table;
+  return (change.table >= Table::target_name && change.table <= Table::export_) ||
+         change.table == Table::volume || change.table == Table::attachment ||
+         change.table == Table::service;
+}
+
+}  // namespace
+
+struct Service::Keeping {
+  map::SetReservation command;
+  Callback<void(Status)> kept;
+};
+
+Service::Service(io::Host& host, ServiceOptions options, Addresses& addresses)
+    : host_(host),
+      options_(std::move(options)),
+      self_(client_of(options_.member.self.service.node, options_.member.self.service.instance)),
+      servers_(
+          client::make_servers(host, options_.member.key, options_.member.self, options_.tuning)),
+      member_(member::Member::start(
+          host, as_target(options_.member, options_.protocol),
+          {[this](const std::vector<map::Change>& changes) { map_changed(changes); },
+           [this] { return report(); }})),
+      sources_(host, *member_, servers_, self_),
+      view_{.self = self_},
+      front_(options_.make_front(host, view_)),
+      portals_(host, options_.protocol, addresses, *front_),
+      leased_(host.clock.now()),
+      up_since_(leased_),
+      timer_(host.reactor) {
+  timer_.arm(look_interval, [this] { tick(); });
+}
+
+Service::~Service() { *alive_ = false; }
+
+bool Service::is_registered() const {
+  const auto& services = member_->map().services;
+  const auto row = services.find(options_.member.self.service);
+  return row != services.end() && row->second.up &&
+         row->second.start_id == options_.member.self.start_id;
+}
+
+void Service::map_changed(const std::vector<map::Change>& changes) {
+  drop_lost();
+  for (const auto& [id, owned] : owned_)
+    if (owned.volume != nullptr) owned.volume->map_changed();
+  sources_.map_changed();
+  if (changes.empty() || std::ranges::any_of(changes, concerns_hosts)) follow();
+}
+
+void Service::drop_lost() {
+  const map::Map& map = member_->map();
+  for (auto at = owned_.begin(); at != owned_.end();) {
+    const auto& [id, owned] = *at;
+    const map::Attachment* const row = map.attachment(id, self_);
+    if (row != nullptr && row->generation == owned.generation && is_registered()) {
+      ++at;
+      continue;
+    }
+    if (owned.device) {
+      host_.log.info("export given up", {{"volume", id}, {"generation", owned.generation}});
+      owned.device->close();
+    }
+    at = owned_.erase(at);
+  }
+}
+
+void Service::follow() {
+  const map::Map& map = member_->map();
+  uint64_t needed = 0;
+  for (const auto& [id, row] : map.exports) {
+    const map::Attachment* const attachment = map.attachment(id, self_);
+    if (row.owner != self_ || attachment == nullptr || !is_registered()) continue;
+    Owned& owned = owned_.try_emplace(id, Owned{attachment->generation, map.index}).first->second;
+    if (owned.device) continue;
+    if (owned.since <= confirmed_ || SP_PLANTED_BUG(target_answers_before_confirm))
+      open(id, owned);
+    else
+      needed = std::max(needed, owned.since);
+  }
+  show();
+  follow_portals();
+  confirm(needed);
+}
+
+void Service::confirm(uint64_t index) {
+  if (index <= confirmed_ || std::exchange(confirming_, true)) return;
+  member_->confirm(index, confirm_patience, [this, alive = alive_, index](const Status& status) {
+    if (!*alive) return;
+    if (status.ok()) {
+      confirmed_ = index;
+      confirming_ = false;
+      return follow();
+    }
+    host_.reactor.later(limits::command_retry, [this, alive] {
+      if (!*alive) return;
+      confirming_ = false;
+      follow();
+    });
+  });
+}
+
+void Service::open(VolumeId id, Owned& owned) {
+  const map::Map& map = member_->map();
+  auto volume = client::Volume::open(
+      host_, *member_, servers_,
+      {id, owned.generation, map.exports.at(id).read_only, options_.room_wait});
+  volume->detaching();  // a move is nothing to warn of
+  owned.volume = volume.get();
+  const auto row = map.reservations.find(id);
+  owned.device = ExportedDevice::make(
+      host_, std::move(volume), row != map.reservations.end() ? row->second : map::Reservation{id},
+      [this, generation = owned.generation](const map::Reservation& changed,
+                                            Callback<void(Status)> kept) {
+        keep(std::make_shared<Keeping>(Keeping{{changed, self_, generation}, std::move(kept)}));
+      });
+  host_.log.info("export served", {{"volume", id}, {"generation", owned.generation}});
+}
+
+// The same command does no harm twice: it is asked for until the cluster says yes or no.
+void Service::keep(const std::shared_ptr<Keeping>& keeping) {
+  member_->command(keeping->command, [this, alive = alive_, keeping](Result<uint64_t> index) {
+    if (!*alive) return;
+    if (index.ok()) return keeping->kept.call_once(Status());
+    if (index.error().code() == Code::stale)
+      return keeping->kept.call_once(std::move(index).error());
+    host_.reactor.later(limits::command_retry, [this, alive, keeping] {
+      if (*alive) keep(keeping);
+    });
+  });
+}
+
+void Service::show() {
+  View view = view_of(member_->map(), options_.protocol, self_);
+  for (auto& [name, group] : view.groups)
+    for (auto& [number, exported] : group.exports)
+      if (const auto owned = owned_.find(exported.volume); owned != owned_.end() && !cut_off_)
+        exported.device = owned->second.device;
+  view.read_elsewhere = [this](VolumeId volume, const std::string& nexus, uint64_t offset,
+                               uint32_t size, Access::Done done) {
+    sources_.read(volume, nexus, offset, size, std::move(done));
+  };
+  std::swap(view, view_);
+  front_->view_changed();
+}
+
+void Service::follow_portals() {
+  portals_.follow(member_->map(), {is_registered() ? self_ : ClientId{0}, confirmed_,
+                                   member_->lease_until() > host_.clock.now(), cut_off_});
+  confirm(portals_.needs_index());
+}
+
+void Service::tick() {
+  timer_.arm(look_interval, [this] { tick(); });
+  const io::Instant now = host_.clock.now();
+  if (member_->lease_until() > now) leased_ = now;
+  if (!is_registered()) up_since_ = now;
+  if (const bool cut_off = now - leased_ > options_.cut_off_after; cut_off != cut_off_) {
+    cut_off_ = cut_off;
+    if (cut_off)
+      host_.log.warning("the cluster does not answer: hosts are told to look elsewhere");
+    else
+      host_.log.info("the cluster answers again");
+    for (const auto& [id, owned] : owned_)
+      if (owned.device && cut_off) owned.device->let_go();
+    show();
+  }
+  follow_portals();
+  if (!is_registered()) return;
+  sources_.tick();
+  if (now - up_since_ >= options_.home_after) ask_for_home();
+}
+
+void Service::ask_for_home() {
+  const auto is_away = [this](const auto& entry) {
+    return entry.second.home == self_ && entry.second.holder != self_;
+  };
+  if (asks_for_home_ || cut_off_ || std::ranges::none_of(member_->map().portals, is_away)) return;
+  asks_for_home_ = true;
+  member_->command(map::ReturnHome{self_, options_.member.self.start_id},
+                   [this, alive = alive_](const Result<uint64_t>&) {
+                     if (*alive) asks_for_home_ = false;
+                   });
+}
+
+void Service::describe(meter::Snapshot& snapshot) const {
+  servers_->meters().describe(member_->map(), snapshot);
+  snapshot.service.is_target = 1;
+  snapshot.service.sessions = front_->sessions().size();
+  snapshot.service.exports = owned_.size();
+}
+
+member::Report Service::report() const {
+  member::Report report;
+  report.fenced_index = member_->map().index;
+  report.unreachable = servers_->unreachable();
+  report.news.requests = servers_->meters().requests();
+  wire::TargetNews& news = report.news.target;
+  for (const auto& [id, owned] : owned_) {
+    if (owned.volume == nullptr) continue;
+    if (!cut_off_) news.serving.push_back(id);
+    if (const uint64_t age_ms = owned.volume->counters().oldest_request_ms; age_ms > 0)
+      report.requests_waiting.emplace_back(id, age_ms);
+  }
+  news.sessions = front_->sessions();
+  news.session_count = static_cast<uint32_t>(news.sessions.size());
+  news.troubles = portals_.troubles();
+  return report;
+}
+
+}  // namespace sp::target

@@ -1,0 +1,85 @@
+// Service: the work of sp-nvmf and sp-iscsi. It follows the map: opens the exports that it owns,
+// holds its portals, and shows both to hosts through a Front.
+//
+// - A new owner serves nobody before all servers refuse the earlier one (Member::confirm). So what
+//   that one had begun has taken effect by then, or never will.
+// - Under each generation there is one ExportedDevice, which keeps the order of writes.
+// - Without a lease for `cut_off_after` it takes its map for old: hosts are told to look elsewhere,
+//   and it lets floating addresses go. An election is shorter, and changes nothing for hosts.
+// - After `home_after` it asks for the portals that it is home to. Hosts then connect again, and it
+//   is chosen for exports as any other.
+//
+// Thread rule: one reactor.
+#pragma once
+#include <map>
+#include <memory>
+
+#include "access/client/volume.h"
+#include "access/target/exported_device.h"
+#include "access/target/portals.h"
+#include "access/target/sources.h"
+#include "cluster/meter/snapshot.h"
+
+namespace sp::target {
+
+struct ServiceOptions {
+  member::Options member;  // of the client map::target_client(protocol, node, k)
+  map::Protocol protocol = map::Protocol::nvmf;
+  MakeFront make_front;
+  io::Duration room_wait = io::Duration::max();  // as client::VolumeOptions
+  io::Duration home_after = std::chrono::seconds(30);
+  io::Duration cut_off_after = std::chrono::seconds(5);
+  client::Tuning tuning;
+};
+
+class Service {
+ public:
+  // `addresses` outlives it.
+  Service(io::Host& host, ServiceOptions options, Addresses& addresses);
+  ~Service();
+
+  const member::Member& member() const { return *member_; }
+  const View& view() const { return view_; }
+  bool is_registered() const;  // the map shows this very process as up
+  std::vector<std::string> open_portals() const { return portals_.open(); }
+  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
+
+ private:
+  struct Owned {
+    uint32_t generation = 0;
+    uint64_t since = 0;                      // index of the map
+    std::shared_ptr<ExportedDevice> device;  // null until that is confirmed
+    client::Volume* volume = nullptr;        // inside it
+  };
+  struct Keeping;
+
+  void map_changed(const std::vector<map::Change>& changes);
+  void follow();
+  void drop_lost();
+  void confirm(uint64_t index);
+  void open(VolumeId id, Owned& owned);
+  void keep(const std::shared_ptr<Keeping>& keeping);
+  void show();
+  void follow_portals();
+  void tick();
+  void ask_for_home();
+  member::Report report() const;
+
+  io::Host& host_;
+  ServiceOptions options_;
+  ClientId self_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::shared_ptr<client::Servers> servers_;
+  std::unique_ptr<member::Member> member_;
+  std::map<VolumeId, Owned> owned_;
+  Sources sources_;
+  View view_;
+  std::unique_ptr<Front> front_;
+  Portals portals_;
+  uint64_t confirmed_ = 0;
+  bool confirming_ = false, cut_off_ = false, asks_for_home_ = false;
+  io::Instant leased_, up_since_;  // last seen with a lease; last seen not registered
+  io::Timer timer_;
+};
+
+}  // namespace sp::target

@@ -1,0 +1,112 @@
+// Home: this cluster, as one end of a link between sites uses it: its map to look at, its control
+// API to change it, and many volumes attached by one client.
+//
+// Thread rule: one reactor; callbacks run in a later turn, and never after the Home is gone. It
+// outlives all that it has attached.
+#pragma once
+#include <list>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "access/client/block_device.h"
+#include "access/client/inventory.h"
+#include "access/client/standalone.h"
+#include "api/value.h"
+#include "backup/sites/life.h"
+#include "backup/volumecare/estate.h"
+#include "backup/volumecare/policy.h"
+#include "backup/volumecare/site_config.h"
+
+namespace sp::sites {
+
+// A call of the control API, as of api::Client: a POST when it has `json`.
+using CallApi = std::function<void(const std::string& call, const std::optional<std::string>& json,
+                                   Gives<api::Value> answered)>;
+using Pairs = std::map<std::string, std::string>;
+
+// Given back when it is destroyed.
+class Attached {
+ public:
+  virtual ~Attached() = default;
+  virtual client::BlockDevice& device() = 0;
+};
+
+class Home {
+ public:
+  Home(io::Host& host, CallApi api);
+  virtual ~Home() = default;
+  // `options` but for what they say of a volume. `ready`: the map is there.
+  static std::unique_ptr<Home> join(io::Host& host, client::StandaloneOptions options, CallApi api,
+                                    Done ready);
+
+  virtual const map::Map& map() const = 0;
+  virtual int64_t now_s() const = 0;  // of the cluster
+  // Who has it for writing loses it to another writer.
+  virtual void attach(VolumeId volume, map::Rights rights,
+                      Gives<std::unique_ptr<Attached>> attached) = 0;
+  // It is attached here, or is being given back.
+  virtual bool holds(VolumeId volume) const = 0;
+  virtual bool holds_any() const = 0;
+
+  io::Host& host() { return host_; }
+  std::string id() const;                      // of the cluster: "2gq.b"
+  std::string path_of(VolumeId volume) const;  // by which the API knows it
+  void get(const std::string& call, Gives<api::Value> answered);
+  // Done when the map has the change.
+  void post(const std::string& call, const std::string& json, Done done);
+  // Code::timed_out, which names `what`, when it does not come to hold.
+  void until(std::string what, std::function<bool()> holds, Done done);
+
+  void read_bucket(const std::string& bucket, Gives<Pairs> pairs);  // none: empty
+  void write_bucket(const std::string& bucket, const Pairs& pairs, Done done);
+  void read_site(const std::string& name, Gives<api::Site> site);
+  void read_policies(Gives<care::Config> config);
+  // An empty value takes a tag away. A snapshot that is gone is no failure.
+  void tag_snapshot(VolumeId snapshot, const Pairs& tags, Done done);
+  void remove_volume(VolumeId volume, Done done);  // for good
+
+  // Rows of the map, until it changes; null: none. What is deleted or being taken is not there.
+  const map::Volume* row(VolumeId id) const;
+  // With this identity: one that is shared with `site`, or any when that is empty.
+  const map::Volume* snapshot(const std::string& identity, const std::string& site);
+  // The volume in which that snapshot of this site is arriving.
+  const map::Volume* landing(const std::string& identity, const std::string& site);
+  // Those from `site` that say they are of the same point as what has these tags.
+  std::vector<const map::Volume*> companions(const Pairs& tags, const std::string& site);
+
+ protected:
+  void changed();  // to be called when the map or holds() has
+
+ private:
+  struct Wait {
+    std::function<bool()> holds;
+    Done done;
+    std::unique_ptr<io::Timer> deadline;
+  };
+  std::vector<const map::Volume*> indexed(const std::string& key);
+
+  io::Host& host_;
+  CallApi api_;
+  std::list<Wait> waits_;
+  io::Timer again_;
+  bool looks_ = false;  // at them, soon
+  // By tags that a row has from its beginning; ids grow, so only new rows have to be looked at.
+  std::multimap<std::string, VolumeId> index_;
+  VolumeId indexed_to_ = 0;
+  Life life_;
+};
+
+care::Row row_of(const map::Map& map, const map::Volume& volume);
+care::Points points_in(const map::Map& map, const std::function<bool(const map::Volume&)>& chosen);
+// With the points that were taken in this cluster, up to `horizon`.
+care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horizon = UINT32_MAX);
+// Whether people mean its entity by this word: the entity itself, or the name of one of its
+// volumes.
+bool is_called(const care::Point& point, const std::string& word);
+// What a receiver keeps under this policy, as a text to compare.
+std::string kept_there(const care::Policy& policy);
+void put_pairs(api::Json& json, std::string_view key, const Pairs& pairs);
+Pairs pairs_of(const api::Value& object);
+
+}  // namespace sp::sites

@@ -1,0 +1,151 @@
+#include "backup/sites/quota.h"
+
+#include <fmt/format.h>
+
+#include "backup/stream/catalogue.h"
+#include "platform/base/planted.h"
+#include "platform/base/units.h"
+
+namespace sp::sites {
+
+namespace {
+
+constexpr uint64_t landings_max = 2048;
+constexpr uint32_t rows_between_counts = 128;  // other sessions of the site bring some as well
+constexpr auto count_interval = std::chrono::seconds(20);
+constexpr uint64_t tag_bytes_of_row = 512;
+constexpr int64_t refused_kept_s = 3600;
+constexpr char no_room_tag[] = "sp-no-room";  // of a volume in which a stream arrives
+
+// Many tags take the room of several rows.
+uint64_t weight_of(const Pairs& tags) {
+  uint64_t bytes = 0;
+  for (const auto& [name, value] : tags) bytes += name.size() + value.size();
+  return 1 + bytes / tag_bytes_of_row;
+}
+
+}  // namespace
+
+void Quota::count_rows() {
+  rows_ = landings_ = 0;
+  const std::string from = api::site_tag::from, token = replicate::token_tag;
+  for (const auto& [id, row] : home_.map().volumes) {
+    if (api::tag_of(row, from) != site_.name || map::is_in_trash(home_.map(), id)) continue;
+    rows_ += weight_of(row.tags);
+    landings_ += row.tags.count(token);
+  }
+  rows_until_count_ = rows_between_counts;
+}
+
+Status Quota::take_row(const replicate::Head& head) {
+  if (rows_until_count_-- == 0) count_rows();
+  const uint64_t weight = weight_of(head.tags);
+  if (rows_ + weight > site_.snapshots_max && !SP_PLANTED_BUG(sites_takes_any_number))
+    return Error(Code::no_space,
+                 fmt::format("site {} may have {} snapshots here: 'snapshots' in its section",
+                             site_.name, site_.snapshots_max));
+  if (landings_ >= landings_max)
+    return Error(Code::no_space,
+                 fmt::format("{} snapshots of site {} are half received", landings_, site_.name));
+  rows_ += weight;
+  ++landings_;
+  return {};
+}
+
+void Quota::after_count(std::function<void(const Status&)> then) {
+  if (counted_at_ && home_.host().clock.now() - *counted_at_ < count_interval) return then({});
+  waiting_.push_back(std::move(then));
+  if (waiting_.size() == 1) count_bytes();
+}
+
+void Quota::take_bytes(const std::shared_ptr<const Stream>& stream,
+                       const std::string& template_name, uint64_t bytes, Done done) {
+  after_count([this, stream, template_name, bytes, done = std::move(done)](const Status& counted) {
+    const Status booked = counted.ok() ? book(template_name, bytes) : counted;
+    const map::Volume* const refused =
+        counted.ok() && !booked.ok() ? refused_to_drop(*stream) : nullptr;
+    if (refused == nullptr) return done(booked);
+    home_.remove_volume(refused->id, life_.guard([this, stream, template_name, bytes, done,
+                                                  booked = Status(booked.error()),
+                                                  id = refused->id](const Status&) {
+      if (home_.row(id) != nullptr) return done(booked);
+      counted_at_.reset();
+      take_bytes(stream, template_name, bytes, done);
+    }));
+  });
+}
+
+// The one that has come furthest. Two whole copies that cannot fit would take turns without end. So
+// a whole copy takes the place only of one that has come further than its own size, or is old.
+const map::Volume* Quota::refused_to_drop(const Stream& stream) {
+  const replicate::Head& head = stream.head;
+  if (SP_PLANTED_BUG(sites_keeps_refused_stream)) return nullptr;
+  const map::Volume* found = nullptr;
+  uint64_t furthest = 1;
+  const std::string mark = no_room_tag;
+  for (const auto& [id, row] : home_.map().volumes) {
+    if (!row.tags.contains(mark) || api::tag_of(row, api::site_tag::from) != site_.name ||
+        home_.row(id) == nullptr || home_.holds(id))
+      continue;
+    const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
+    if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest ||
+        stream.companions.contains(token->snapshot))
+      continue;
+    if (head.base.empty() && token->offset < head.size_bytes &&
+        home_.now_s() - row.created_ms / 1000 < refused_kept_s)
+      continue;
+    found = &row;
+    furthest = token->offset;
+  }
+  return found;
+}
+
+void Quota::note_refusal(const std::string& identity, Done done) {
+  const map::Volume* const landing = home_.landing(identity, site_.name);
+  if (landing == nullptr || landing->tags.contains(no_room_tag))
+    return home_.until(
+        "", [] { return true; }, std::move(done));
+  api::Json json;
+  put_pairs(json.begin_object(), "tags", {{no_room_tag, "1"}});
+  home_.post("VolumeUpdate/" + home_.path_of(landing->id), json.end_object().take(),
+             std::move(done));
+}
+
+void Quota::count_bytes() {
+  const auto take_used = life_.guard([this](const Result<api::Value>& used) {
+    if (used.ok()) used_bytes_ = static_cast<uint64_t>((*used)[site_.name].integer_or_zero());
+    counted(status_of(used));
+  });
+  home_.get("VolumeTemplatesStatus", life_.guard([this, take_used](const Result<api::Value>& rows) {
+    if (!rows.ok()) return counted(rows.error());
+    for (const api::Value& row : rows->elements()) {
+      const api::Value& stored = row["stored"];
+      const int64_t left =
+          stored["free"].integer_or_zero() - stored["capacity"].integer_or_zero() / 10;
+      free_bytes_[row["name"].text_or_empty()] = static_cast<uint64_t>(std::max<int64_t>(left, 0));
+    }
+    site_.room_bytes == 0 ? counted({}) : home_.get("SpSitesSpace", take_used);
+  }));
+}
+
+void Quota::counted(const Status& status) {
+  if (status.ok()) counted_at_ = home_.host().clock.now();
+  for (const Done& done : std::exchange(waiting_, {})) life_.guard(done)(status);
+}
+
+Status Quota::book(const std::string& template_name, uint64_t bytes) {
+  if (site_.room_bytes != 0 && used_bytes_ + bytes > site_.room_bytes)
+    return Error(Code::no_space,
+                 fmt::format("no room: site {} may take {} here: 'room' in its section", site_.name,
+                             format_size(site_.room_bytes)));
+  uint64_t& free = free_bytes_[template_name];
+  if (bytes > free)
+    return Error(Code::no_space,
+                 fmt::format("no room: the last tenth of template {} is not for other sites",
+                             template_name));
+  if (!SP_PLANTED_BUG(sites_forgets_what_arrived)) used_bytes_ += bytes;
+  free -= bytes;
+  return {};
+}
+
+}  // namespace sp::sites

@@ -1,0 +1,225 @@
+// The verbs by which a site brings snapshots here.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/sites/server.h"
+#include "backup/stream/catalogue.h"
+#include "backup/volumecare/premises.h"
+#include "platform/base/planted.h"
+
+namespace sp::sites {
+
+namespace {
+
+constexpr size_t have_page_rows = 8192;
+constexpr int64_t date_max_s = int64_t{1} << 40;
+
+bool is_of_point(const Pairs& tags) {
+  return tags.contains(care::tag::slot) || tags.contains(care::tag::entity);
+}
+
+std::string value_in(const Pairs& tags, const char* key) {
+  const auto at = tags.find(key);
+  return at == tags.end() ? "" : at->second;
+}
+
+bool are_of_one_point(const Pairs& a, const Pairs& b) {
+  return is_of_point(a) && value_in(a, care::tag::entity) == value_in(b, care::tag::entity) &&
+         value_in(a, care::tag::slot) == value_in(b, care::tag::slot);
+}
+
+}  // namespace
+
+Status Server::have(const Question& question) {
+  const map::Map& map = home_.map();
+  std::vector<std::string> partial;
+  api::Json json;
+  json.begin_object().key("snapshots").begin_array();
+  size_t rows = 0;
+  auto at =
+      map.volumes.upper_bound(static_cast<VolumeId>(question.json["after"].integer_or_zero()));
+  VolumeId last = 0;
+  for (; at != map.volumes.end() && rows < have_page_rows; last = (at++)->first) {
+    const map::Volume& row = at->second;
+    if (!api::is_shared_with(row, site_.name) || home_.row(row.id) == nullptr) continue;
+    ++rows;
+    if (map::is_snapshot(map, row.id))
+      json.text(api::identity_of(map, row));
+    else if (const auto token = api::tag_of(row, replicate::token_tag); is_callers(token))
+      partial.emplace_back(token);
+  }
+  json.end_array().key("partial").begin_array();
+  for (const std::string& token : partial) json.text(token);
+  json.end_array().put_number("next", at == map.volumes.end() ? 0 : last);
+  reply(question.number, json.end_object().take());
+  return {};
+}
+
+Status Server::admit(const replicate::Head& head, bool is_new) {
+  // Else it could stand in for a snapshot of this cluster, or of a third one.
+  if (!is_callers(head.snapshot) && !SP_PLANTED_BUG(sites_believes_identity))
+    return Error(Code::refused,
+                 fmt::format("'{}' was not taken at site {}", head.name, site_.name));
+  const bool of_point = is_of_point(head.tags);
+  const std::string policy = of_point ? value_in(head.tags, care::tag::policy) : "";
+  if (of_point && policy.empty()) return Error(Code::invalid, "a point without a policy");
+  if (!api::accepts(site_.accept, policy))
+    return Error(Code::refused, fmt::format("'{}' is not in 'accept' of site {}",
+                                            of_point ? policy : api::accept_backups, site_.name));
+  whole_.erase(head.snapshot);
+  return is_new ? quota_.take_row(head) : Status();
+}
+
+Status Server::receive(const Question& question) {
+  // Opened first: letting go of it tells the caller to stop.
+  auto source = link_.source(question.number);
+  SP_CHECK(check_slot());
+  Intake intake{.site = site_.name, .template_name = site_.template_name};
+  const auto taken = std::make_shared<Quota::Stream>();
+  intake.admit = [this, taken](const replicate::Head& head, bool is_new) {
+    taken->head = head;
+    for (const auto& [identity, other] : whole_)
+      if (are_of_one_point(head.tags, other.head.tags)) taken->companions.insert(identity);
+    return admit(head, is_new);
+  };
+  intake.pay = [this, taken](const std::string& template_name, uint64_t bytes, Done done) {
+    quota_.take_bytes(taken, template_name, bytes, std::move(done));
+  };
+  jobs_[question.number] = std::make_shared<Arrival>(
+      home_, std::move(source), std::move(intake),
+      [this, taken, number = question.number](const Result<Landed>& landed) {
+        if (!landed.ok() && landed.error().code() == Code::no_space)
+          return mark_refused(*taken, life_.guard([this, number, why = landed.error()](
+                                                      const Status&) { reply(number, why); }));
+        if (!landed.ok()) return reply(number, landed.error());
+        whole_[landed->head.snapshot] = *landed;
+        reply(number, fmt::format(R"({{"bytes":{}}})", landed->content_bytes));
+      });
+  return {};
+}
+
+// What has arrived of its point stays, to go on when there is room. But it gives way to others.
+void Server::mark_refused(const Quota::Stream& refused, const Done& done) {
+  std::set<std::string> identities = refused.companions;
+  identities.insert(refused.head.snapshot);
+  const auto left = std::make_shared<size_t>(identities.size());
+  for (const std::string& identity : identities)
+    quota_.note_refusal(identity, [left, done](const Status&) {
+      if (--*left == 0) done({});
+    });
+}
+
+// A point that is not whole is thrown away by retention. So one snapshot more, with the tags of a
+// point that is here, would be a way to delete it.
+Status Server::check_point(const std::vector<Naming>& all) {
+  const auto of_point = [](const Naming& naming) { return is_of_point(naming.landed.head.tags); };
+  if (std::none_of(all.begin(), all.end(), of_point)) return {};
+  std::vector<care::Row> rows;
+  for (const map::Volume* row : home_.companions(all.front().landed.head.tags, site_.name))
+    rows.push_back(row_of(home_.map(), *row));
+  constexpr uint64_t is_new = UINT64_MAX;
+  for (const Naming& naming : all) {
+    const Pairs& tags = naming.landed.head.tags;
+    rows.push_back({.serial = is_new, .tags = {tags.begin(), tags.end()}});
+    rows.back().tags[care::tag::from] = site_.name;
+  }
+  for (const auto& [id, series] : care::points_of(std::move(rows))) {
+    for (const care::Point& point : series) {
+      const auto& snapshots = point.snapshots;
+      const auto fresh = std::count_if(snapshots.begin(), snapshots.end(),
+                                       [](const care::Row& row) { return row.serial == is_new; });
+      const bool agree = std::all_of(snapshots.begin(), snapshots.end(), [&](const care::Row& row) {
+        return row.tag(care::tag::of) == std::to_string(point.of) &&
+               row.tag(care::tag::policy) == point.policy;
+      });
+      if (static_cast<size_t>(fresh) == all.size() && agree && snapshots.size() == point.of)
+        return {};
+    }
+  }
+  if (SP_PLANTED_BUG(sites_names_part_of_point)) return {};
+  return Error(Code::refused, "these snapshots do not make one point whole");
+}
+
+Status Server::name(const Question& question) {
+  const auto& identities = question.json["snapshots"].elements();
+  if (identities.empty() || identities.size() > point_snapshots_max)
+    return Error(Code::invalid, fmt::format("name 1 to {} snapshots", point_snapshots_max));
+  std::vector<Naming> all;
+  for (const api::Value& identity : identities) {
+    auto landed = whole_.extract(identity.text_or_empty());
+    if (landed.empty())
+      return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
+                                              care::in_quotes(identity.text_or_empty())));
+    all.push_back({.landed = std::move(landed.mapped())});
+  }
+  SP_CHECK(check_point(all));
+  // check_point() sees only what has its name.
+  const std::string entity =
+      care::entity_from_tag(value_in(all.front().landed.head.tags, care::tag::entity));
+  if (!entity.empty() && !naming_.insert(entity).second)
+    return Error(Code::transient, "another point of this entity is getting its names");
+  give_names(home_, site_.name, std::move(all),
+             life_.guard([this, entity, done = replies(question.number)](const Status& status) {
+               naming_.erase(entity);
+               done(status);
+             }));
+  return {};
+}
+
+Status Server::abandon(const Question& question) {
+  const std::string identity = question.text("snapshot");
+  const map::Volume* const landing =
+      is_callers(identity) ? home_.landing(identity, site_.name) : nullptr;
+  whole_.erase(identity);
+  if (landing == nullptr)
+    reply(question.number, std::string("{}"));
+  else
+    home_.remove_volume(landing->id, replies(question.number));
+  return {};
+}
+
+// By itself it deletes nothing: only a policy of this cluster with remote.after-delete does.
+Status Server::ended(const Question& question) {
+  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+  if (api::tag_of(*row, api::site_tag::from) != site_.name || !is_of_point(row->tags) ||
+      row->tags.contains(api::site_tag::fetched))
+    return Error(Code::refused, fmt::format("'{}' is no point that the site has sent", row->name));
+  std::string since(api::tag_of(*row, care::tag::gone));
+  if (since.empty()) since = std::to_string(home_.now_s());
+  const bool gone = question.json["gone"].boolean_or_false();
+  home_.tag_snapshot(row->id, {{care::tag::ended, "1"}, {care::tag::gone, gone ? since : ""}},
+                     replies(question.number));
+  return {};
+}
+
+// The delay counts from the wish: from the arrival it would be over for all old copies.
+Status Server::expire(const Question& question) {
+  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+  const auto refuse = [row](std::string_view why) {
+    return Error(Code::refused, fmt::format("'{}' stays: {}", row->name, why));
+  };
+  if (api::tag_of(*row, api::site_tag::from) != site_.name ||
+      row->tags.contains(api::site_tag::fetched))
+    return refuse("the site has not sent it");
+  if (is_of_point(row->tags) && !SP_PLANTED_BUG(sites_lets_points_expire))
+    return refuse("recovery points go by the policy of the site that has them");
+  if (row->tags.contains(care::tag::hold)) return refuse("somebody holds it");
+  if (site_.min_delete_delay_s == 0)
+    return refuse(fmt::format("site {} has no 'min-delete-delay'", site_.name));
+  const int64_t delay_s = SP_PLANTED_BUG(sites_expires_at_once) ? 2 : site_.min_delete_delay_s;
+  int64_t at_s = std::clamp(question.json["at"].integer_or_zero(), home_.now_s() + delay_s,
+                            std::max(date_max_s, home_.now_s() + delay_s));
+  // A date that is there is never brought forward.
+  const care::Row seen = row_of(home_.map(), *row);
+  at_s = std::max(at_s, seen.delete_at_s);
+  api::Json json;
+  api::put_seen(json.begin_object().key("seen"), seen, true).key("targetDeleteDate").number(at_s);
+  home_.post("SpSnapshotRedate", json.end_object().take(),
+             life_.guard([this, number = question.number, at_s](const Status& set) {
+               reply(number, set.ok() ? Result(fmt::format(R"({{"at":{}}})", at_s)) : set.error());
+             }));
+  return {};
+}
+
+}  // namespace sp::sites

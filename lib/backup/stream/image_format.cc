@@ -1,0 +1,151 @@
+#include "backup/stream/image_format.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstring>
+
+namespace sp::replicate {
+
+namespace {
+
+using namespace std::string_view_literals;
+
+// `image`: qemu-img reads it, by this name; `packed`: this command writes what is in it.
+enum class Kind : uint8_t { image, packed, archive, sparse, stream };
+
+struct Format {
+  const char* name;
+  size_t offset;  // from the first byte; of `at_end`, in the last 512 bytes
+  std::string_view magic;
+  Kind kind;
+  const char* tool;
+  bool at_end = false;
+};
+
+// As their own documents have them.
+constexpr Format formats[] = {
+    {"a QCOW image", 0, "QFI\xfb\0\0\0\1"sv, Kind::image, "qcow"},
+    {"a QCOW2 image", 0, "QFI\xfb"sv, Kind::image, "qcow2"},
+    {"a QED image", 0, "QED\0"sv, Kind::image, "qed"},
+    {"a VMDK image", 0, "KDMV"sv, Kind::image, "vmdk"},
+    {"a VMDK image", 0, "COWD"sv, Kind::image, "vmdk"},
+    {"the description of a VMDK image", 0, "# Disk Descriptor"sv, Kind::image, "vmdk"},
+    {"a VHDX image", 0, "vhdxfile"sv, Kind::image, "vhdx"},
+    {"a VHD image", 0, "conectix"sv, Kind::image, "vpc"},
+    {"a VHD image", 0, "conectix"sv, Kind::image, "vpc", true},
+    {"a VDI image", 64, "\x7f\x10\xda\xbe"sv, Kind::image, "vdi"},
+    {"a Parallels image", 0, "WithoutFreeSpace"sv, Kind::image, "parallels"},
+    {"a Parallels image", 0, "WithouFreSpacExt"sv, Kind::image, "parallels"},
+    {"a DMG image", 0, "koly"sv, Kind::image, "dmg", true},
+    {"compressed by gzip", 0, "\x1f\x8b\x08"sv, Kind::packed, "gzip -dc"},
+    {"compressed by xz", 0, "\xfd\x37zXZ\0"sv, Kind::packed, "xz -dc"},
+    {"compressed by zstd", 0, "\x28\xb5\x2f\xfd"sv, Kind::packed, "zstd -dc"},
+    {"compressed by pzstd", 0, "\x50\x2a\x4d\x18"sv, Kind::packed, "zstd -dc"},
+    {"compressed by lz4", 0, "\x04\x22\x4d\x18"sv, Kind::packed, "lz4 -dc"},
+    {"compressed by lzip", 0, "LZIP\1"sv, Kind::packed, "lzip -dc"},
+    {"compressed by lzop", 0, "\x89LZO\0"sv, Kind::packed, "lzop -dc"},
+    {"compressed by bzip2", 4, "\x31\x41\x59\x26\x53\x59"sv, Kind::packed, "bzip2 -dc"},
+    {"a ZIP archive", 0, "PK\3\4"sv, Kind::archive, "unzip"},
+    {"a 7z archive", 0, "7z\xbc\xaf\x27\x1c"sv, Kind::archive, "7z x"},
+    {"a tar archive", 257, "ustar"sv, Kind::archive, "tar -xf"},
+    {"a sparse image of Android", 0, "\x3a\xff\x26\xed\1\0"sv, Kind::sparse, "simg2img"},
+    {"a stream of 'sp-snap send'", 0, "SPSTREAM"sv, Kind::stream, "sp-snap receive"},
+};
+
+bool holds(Bytes bytes, const Format& format) {
+  return bytes.size() >= format.offset + format.magic.size() &&
+         std::memcmp(bytes.data() + format.offset, format.magic.data(), format.magic.size()) == 0;
+}
+
+// For a shell.
+std::string word(const std::string& text) {
+  const auto plain = [](char c) {
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+           std::strchr("/._-+:,@=", c) != nullptr;
+  };
+  if (!text.empty() && text[0] != '-' && std::all_of(text.begin(), text.end(), plain)) return text;
+  std::string out = text.starts_with('-') ? "'./" : "'";
+  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return out + "'";
+}
+
+std::string command(const Format& format, const std::string& file, const std::string& import) {
+  const std::string name = word(file.empty() ? "IMAGE" : file);
+  const std::string raw = word((file.empty() ? "IMAGE" : file) + ".raw");
+  const std::string saved = file.empty() ? "write it to a file, then " : "";
+  switch (format.kind) {
+    case Kind::image:
+      return fmt::format("{}qemu-img convert -f {} -O raw {} {}, and import that", saved,
+                         format.tool, name, raw);
+    case Kind::sparse:
+      return fmt::format("{}{} {} {}, and import that", saved, format.tool, name, raw);
+    case Kind::archive:
+      return fmt::format("{}{} {}, and import the image that is in it", saved, format.tool, name);
+    case Kind::packed:
+      return file.empty() ? fmt::format("put '{} |' before the command", format.tool)
+                          : fmt::format("{} <{} | {}", format.tool, name, import);
+    case Kind::stream:
+      return fmt::format("make a snapshot of it: {} SNAPSHOT{}", format.tool,
+                         file.empty() ? "" : " <" + name);
+  }
+  SP_UNREACHABLE();
+}
+
+// Gives the bytes that were read from a source once more, then the rest of it.
+class Rewound final : public ByteSource {
+ public:
+  Rewound(io::Host& host, std::vector<std::byte> head, std::unique_ptr<ByteSource> rest)
+      : host_(host), head_(std::move(head)), rest_(std::move(rest)) {}
+
+  void read(MutableBytes into, Callback<void(Result<size_t>)> done) override {
+    if (at_ == head_.size()) return rest_->read(into, std::move(done));
+    const size_t size = std::min(into.size(), head_.size() - at_);
+    std::copy_n(head_.begin() + static_cast<std::ptrdiff_t>(at_), size, into.begin());
+    at_ += size;
+    done_ = std::move(done);
+    host_.reactor.post([weak = std::weak_ptr<char>(alive_), this, size] {
+      if (weak.lock()) done_.call_once(size);
+    });
+  }
+  uint64_t skip_hole() override { return at_ == head_.size() ? rest_->skip_hole() : 0; }
+
+ private:
+  io::Host& host_;
+  std::vector<std::byte> head_;
+  std::unique_ptr<ByteSource> rest_;
+  size_t at_ = 0;
+  Callback<void(Result<size_t>)> done_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace
+
+Status check_is_raw(Bytes head, Bytes tail, const std::string& file, const std::string& import) {
+  const auto found = std::find_if(
+      std::begin(formats), std::end(formats),
+      [&](const Format& format) { return holds(format.at_end ? tail : head, format); });
+  if (found == std::end(formats)) return {};
+  return Error(Code::invalid, fmt::format("{} is {}, not a raw image: {} (--raw takes it as it is)",
+                                          file.empty() ? "standard input" : file, found->name,
+                                          command(*found, file, import)));
+}
+
+HeadReader::HeadReader(io::Host& host, std::unique_ptr<ByteSource> source,
+                       Callback<void(Result<Headed>)> done)
+    : host_(host), source_(std::move(source)), head_(image_ends_bytes), done_(std::move(done)) {
+  read();
+}
+
+void HeadReader::read() {
+  source_->read(MutableBytes(head_).subspan(filled_), [this](Result<size_t> got) {
+    if (!got.ok()) return done_.call_once(std::move(got).error());
+    filled_ += *got;
+    if (*got != 0 && filled_ < head_.size()) return read();
+    head_.resize(filled_);
+    auto rewound = std::make_unique<Rewound>(host_, head_, std::move(source_));
+    done_.call_once(Headed{std::move(head_), std::move(rewound)});  // may destroy us
+  });
+}
+
+}  // namespace sp::replicate

@@ -1,0 +1,39 @@
+// Image formats: what an image that is no raw one begins or ends with, and the command that makes a
+// raw one of it. A volume with the bytes of such a file in it boots nothing and mounts nowhere.
+#pragma once
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "backup/stream/byte_stream.h"
+#include "platform/io/host.h"
+
+namespace sp::replicate {
+
+constexpr size_t image_ends_bytes = 512;  // of either end, enough for all formats
+
+// Code::invalid for what has to be converted. `file`: empty for standard input; `import`: the
+// command that was typed, which takes the image from there when it ends in " -".
+Status check_is_raw(Bytes head, Bytes tail, const std::string& file, const std::string& import);
+
+// The first bytes of a source, up to image_ends_bytes, and one that still has them. `done` runs in
+// a later turn; not at all once this is destroyed.
+class HeadReader {
+ public:
+  struct Headed {
+    std::vector<std::byte> head;
+    std::unique_ptr<ByteSource> source;
+  };
+  HeadReader(io::Host& host, std::unique_ptr<ByteSource> source,
+             Callback<void(Result<Headed>)> done);
+
+ private:
+  void read();
+  io::Host& host_;
+  std::unique_ptr<ByteSource> source_;
+  std::vector<std::byte> head_;
+  size_t filled_ = 0;
+  Callback<void(Result<Headed>)> done_;
+};
+
+}  // namespace sp::replicate

@@ -1,0 +1,34 @@
+// Coverage: what was protected and is not any more, and how far other sites are behind. The check,
+// the page and the commands all judge by this. Pure. Results point into the Estate.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "backup/volumecare/plan.h"
+
+namespace sp::care {
+
+// A backup of a large volume takes hours on a slow link.
+constexpr int64_t backup_late_after_s = int64_t{6} * 3600;
+
+// Entities that had points by a policy and have no policy today, though nobody has said so.
+std::vector<Problem> lapses_of(const Estate& estate);
+
+// The sites that a policy in use or a waiting backup names.
+std::set<std::string> wanted_sites(const Estate& estate);
+
+// The policy by which new points of an own series are expected at the site; null: none are.
+const Policy* expected_by(const Estate& estate, const Series& series, const std::string& site);
+
+struct SiteLag {
+  const Series* series = nullptr;
+  int64_t lag_s = 0, objective_s = 0;
+};
+// Of each series that is expected there: the age of the newest point that the site has confirmed,
+// or else of the oldest one that should have gone.
+std::vector<SiteLag> lags_at(const Estate& estate, const std::string& site, int64_t now_s);
+
+// The oldest backup that has yet to go there; null: none.
+const Row* oldest_backup_for(const Estate& estate, const std::string& site);
+
+}  // namespace sp::care

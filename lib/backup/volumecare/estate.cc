@@ -1,0 +1,226 @@
+#include "backup/volumecare/estate.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "platform/base/limits.h"
+#include "platform/base/planted.h"
+
+namespace sp::care {
+
+namespace {
+
+constexpr std::string_view name_middle = "@vc-";
+constexpr size_t stem_bytes_max = 100;  // leaves room for the slot, and for a site in front
+
+bool is_unfinished(const Row& volume) {
+  return volume.tags.contains("sp-receive") || volume.name.ends_with(".importing") ||
+         (volume.name.starts_with('~') && volume.tags.contains("copy-of"));
+}
+
+std::string_view policy_name_of(const Config& config, const Row& volume) {
+  if (const std::string_view own = volume.tag(tag::policy); !own.empty()) return own;
+  auto at = config.templates.find(volume.template_name);
+  if (at == config.templates.end()) at = config.templates.find("*");
+  return at == config.templates.end() ? std::string_view(no_policy) : at->second;
+}
+
+std::string problem_of(const Config& config, const Entity& entity) {
+  const Row& first = entity.volumes.front();
+  const std::string_view name = policy_name_of(config, first);
+  std::map<std::string_view, const Row*> keys;
+  for (const Row& volume : entity.volumes) {
+    if (const std::string_view other = policy_name_of(config, volume); other != name)
+      return fmt::format("{} has policy '{}' and {} has '{}': give them the same tag vc-policy",
+                         shown_volume(first), name, shown_volume(volume), other);
+    if (const auto [twin, is_new] = keys.emplace(key_of(volume), &volume); !is_new)
+      return fmt::format("{} and {} are known as the same volume: take the tag vc-id off the copy",
+                         shown_volume(*twin->second), shown_volume(volume));
+  }
+  const Policy* const policy = config.find(name);
+  if (policy == nullptr)
+    return fmt::format("there is no [policy:{}]: add it, or change the tag vc-policy", name);
+  if (policy->every_s == 0) return "";
+  if (entity.volumes.size() > volumes_per_point_max)
+    return fmt::format("it has {} volumes, and a point at most {}", entity.volumes.size(),
+                       volumes_per_point_max);
+  if (entity_tag(entity.name).size() > limits::name_bytes_max)
+    return fmt::format("the tags that name it have more than {} bytes", limits::name_bytes_max);
+  return "";
+}
+
+std::string half_way(const Entity& entity) {
+  for (const Row& volume : entity.volumes) {
+    if (const std::string_view slot = volume.tag(tag::reverting); !slot.empty())
+      return fmt::format("a revert is not finished: sp-vcctl revert {} {} --yes", entity.name,
+                         slot);
+    if (const std::string_view plan = volume.tag(tag::moving); !plan.empty())
+      return fmt::format("sp-dr has not finished with it: see 'sp-dr show {}'", plan);
+  }
+  return "";
+}
+
+std::string snapshot_name(const Row& volume, const std::string& slot) {
+  const bool fits = !volume.name.empty() && volume.name.size() <= stem_bytes_max &&
+                    volume.name[0] != '#' && volume.name[0] != '~';
+  return fmt::format("{}{}{}", fits ? volume.name : volume.global_id, name_middle, slot);
+}
+
+Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& slot,
+                   int64_t now_s) {
+  Tags tags = volume.tags;
+  std::erase_if(tags, [](const auto& pair) {
+    return pair.first.starts_with("sp-") || pair.first == tag::id || pair.first == tag::name ||
+           pair.first == tag::born || pair.first == tag::limits;
+  });
+  if (!entity.policy.empty()) tags[tag::policy] = entity.policy;
+  if (volume.tags.contains(tag::policy)) tags[tag::by_tag] = "1";
+  tags[tag::entity] = entity_tag(entity.name);
+  tags[tag::slot] = slot;
+  tags[tag::time] = std::to_string(std::max<int64_t>(now_s, 0));
+  tags[tag::of] = std::to_string(entity.volumes.size());
+  tags[tag::volume] = key_of(volume);
+  if (const int64_t born_s = mark_of_volume(volume).born_s; born_s > 0)
+    tags[tag::born] = std::to_string(born_s);
+  if (!volume.limits.empty()) tags[tag::limits] = volume.limits;
+  if (!volume.name.empty() && volume.name[0] != '~')
+    tags[tag::name] = volume.name[0] == '#' ? "." + volume.name.substr(1) : volume.name;
+  return tags;
+}
+
+// The site that a plan has moved the volumes to says when they are deleted there.
+bool lives_at_other_site(const Estate& estate, const Point& last) {
+  bool is_deleted = false;
+  for (const Row& snapshot : last.snapshots) {
+    for (const Series* const series : estate.series_with(mark_of_snapshot(snapshot))) {
+      const Point& newest = series->front();
+      if (newest.serial <= last.serial || newest.has_tag(tag::fetched) ||
+          newest.site == site_of_copies)
+        continue;
+      // A newer point of this cluster: they have come back.
+      if (newest.site.empty()) return false;
+      is_deleted = is_deleted || newest.has_tag(tag::gone);
+      if (!newest.has_tag(tag::ended)) return true;
+    }
+  }
+  return !is_deleted;
+}
+
+void index_points(Estate& estate) {
+  for (const auto& [id, series] : estate.points)
+    for (const Point& point : series)
+      for (const Row& snapshot : point.snapshots)
+        estate.series_by_volume[std::string(snapshot.tag(tag::volume))].insert(id);
+  for (const auto& [id, series] : estate.points)
+    if (id.site.empty() && series[0].has_tag(tag::retired) && !SP_PLANTED_BUG(care_forgets_plans) &&
+        lives_at_other_site(estate, series[0]))
+      estate.living.add(volumes_of(series[0]));
+}
+
+}  // namespace
+
+VolumeSet volumes_of(const Entity& entity) {
+  VolumeSet volumes;
+  for (const Row& volume : entity.volumes) volumes.add(mark_of_volume(volume));
+  return volumes;
+}
+
+std::vector<const Series*> Estate::series_with(const VolumeMark& volume) const {
+  std::vector<const Series*> found;
+  const auto ids = series_by_volume.find(volume.key);
+  if (ids == series_by_volume.end()) return found;
+  const auto has_it = [&](const Point& point) { return point.of_volume(volume) != nullptr; };
+  for (const SeriesId& id : ids->second)
+    if (const Series& one = points.at(id); std::any_of(one.begin(), one.end(), has_it))
+      found.push_back(&one);
+  return found;
+}
+
+const Series* Estate::series(const std::string& entity, const std::string& site) const {
+  const auto at = points.find({entity, site});
+  return at == points.end() ? nullptr : &at->second;
+}
+
+const Policy* Estate::policy_of(const Entity& entity) const {
+  const Policy* const policy = config.find(entity.policy);
+  return policy != nullptr && policy->every_s != 0 && entity.problem.empty() ? policy : nullptr;
+}
+
+Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots) {
+  Estate estate{.config = std::move(config), .rows = volumes.size() + snapshots.size()};
+  for (Row& volume : volumes)
+    if (!is_unfinished(volume))
+      estate.entities[entity_of(volume, estate.config.groups)].volumes.push_back(std::move(volume));
+  VolumesByEntity today;
+  for (auto& [name, entity] : estate.entities) {
+    entity.name = name;
+    estate.living.add(today[name] = volumes_of(entity));
+    entity.problem = problem_of(estate.config, entity);
+    if (entity.problem.empty()) entity.policy = policy_name_of(estate.config, entity.volumes[0]);
+    if (entity.problem.empty()) entity.problem = half_way(entity);
+  }
+  for (const Row& snapshot : snapshots) {
+    if (snapshot.name.find(name_middle) != std::string::npos)
+      estate.point_names.insert(snapshot.name);
+    if (!sites_in_tags(snapshot, tag::to).empty()) estate.backups.push_back(snapshot);
+  }
+  estate.points = points_of(std::move(snapshots), today);
+  index_points(estate);
+  return estate;
+}
+
+std::string shown_volume(const Row& volume) {
+  return volume.name.empty() ? "~" + volume.global_id : volume.name;
+}
+
+std::string shown_entity(const Estate& estate, const std::string& entity) {
+  const auto at = estate.entities.find(entity);
+  if (is_machine(entity) || at == estate.entities.end()) return entity;
+  return shown_volume(at->second.volumes.front());
+}
+
+std::vector<const Point*> all_points(const Estate& estate, const std::string& entity) {
+  std::vector<const Point*> all;
+  for (auto at = estate.points.lower_bound({entity, ""});
+       at != estate.points.end() && at->first.entity == entity; ++at)
+    for (const Point& point : at->second) all.push_back(&point);
+  return all;
+}
+
+std::vector<const Point*> history_of(const Estate& estate, const Entity& entity) {
+  std::vector<const Point*> all = all_points(estate, entity.name);
+  const VolumeSet today = volumes_of(entity);
+  std::set<uint64_t> seen;  // series, by the serial of their newest point
+  for (const Row& volume : entity.volumes) {
+    for (const Series* const series : estate.series_with(mark_of_volume(volume))) {
+      if (series->front().entity == entity.name || !seen.insert(series->front().serial).second)
+        continue;
+      for (const Point& point : *series)
+        if (today.overlaps(volumes_of(point))) all.push_back(&point);
+    }
+  }
+  return all;
+}
+
+Take take_of(const Estate& estate, const Entity& entity, const std::string& label, int64_t now_s) {
+  const std::vector<const Point*> points = all_points(estate, entity.name);
+  const auto is_taken = [&](const std::string& slot) {
+    const auto named = [&](const Row& volume) {
+      return estate.point_names.contains(snapshot_name(volume, slot));
+    };
+    const auto has_it = [&](const Point* point) {
+      return point->site.empty() && point->slot == slot;
+    };
+    return std::any_of(entity.volumes.begin(), entity.volumes.end(), named) ||
+           std::any_of(points.begin(), points.end(), has_it);
+  };
+  Take take{.slot = label};
+  for (size_t n = 2; is_taken(take.slot); ++n) take.slot = fmt::format("{}.{}", label, n);
+  for (const Row& volume : entity.volumes)
+    take.items.push_back({volume.global_id, snapshot_name(volume, take.slot),
+                          snapshot_tags(entity, volume, take.slot, now_s)});
+  return take;
+}
+
+}  // namespace sp::care

@@ -1,0 +1,78 @@
+// Estate: what a cluster has, as VolumeCare sees it: entities with their volumes and policies, and
+// their points. Pure; plain values.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backup/volumecare/point.h"
+#include "backup/volumecare/policy.h"
+
+namespace sp::care {
+
+constexpr size_t volumes_per_point_max = 256;  // of one group snapshot
+
+// Of volumes while only some of an entity's are as they should be: it gets no point meanwhile.
+namespace tag {
+constexpr char reverting[] = "sp-revert";  // the slot of the point that they go back to
+constexpr char moving[] = "sp-dr";         // the plan by which they come or go
+}  // namespace tag
+namespace tag {
+constexpr char by_tag[] = "sp-by-tag";  // of a snapshot: its policy came from a tag of its volume
+}  // namespace tag
+
+struct Entity {
+  std::string name;
+  std::vector<Row> volumes;
+  std::string policy;   // that all of them have; empty: they have none that is sound
+  std::string problem;  // why no point can be taken, and what to do; empty: none
+};
+
+VolumeSet volumes_of(const Entity& entity);
+
+struct Estate {
+  Config config;
+  std::map<std::string, Entity> entities;  // that have volumes
+  Points points;
+  std::map<std::string, std::set<SeriesId>> series_by_volume;  // by key_of()
+  VolumeSet living;                   // here, or at the site that a plan has moved them to
+  std::vector<Row> backups;           // snapshots that have yet to go to a site
+  std::set<std::string> attached;     // global ids
+  std::set<std::string> point_names;  // of all snapshots, those that a point could want
+  size_t rows = 0;                    // volumes and snapshots, whosever
+  // The minimum delete delay of each site. Points of other sites stay.
+  std::map<std::string, int64_t> delays_s;
+
+  // Of the last machine of that name; null: it has none.
+  const Series* series(const std::string& entity, const std::string& site = "") const;
+  std::vector<const Series*> series_with(const VolumeMark& volume) const;
+  const Policy* policy_of(const Entity& entity) const;  // null: it takes no points
+};
+
+// Volumes in which something is being received, imported or moved belong to no entity.
+Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots);
+
+// For people: a machine by its tags, a volume of its own by its name.
+std::string shown_entity(const Estate& estate, const std::string& entity);
+std::string shown_volume(const Row& volume);  // its name, or "~ID"
+
+// All points of an entity: those taken here, then those of each site.
+std::vector<const Point*> all_points(const Estate& estate, const std::string& entity);
+// These, and then the points that have one of its volumes under the name of another entity.
+std::vector<const Point*> history_of(const Estate& estate, const Entity& entity);
+
+// A point that is to be taken.
+struct Take {
+  struct Item {
+    std::string volume_id, name;
+    Tags tags;
+  };
+  std::string slot;
+  std::vector<Item> items;
+};
+// Its slot is `label`, with ".2" or more when that is taken. Whoever sees the same estate chooses
+// the same names, so a point that two ask for is taken once.
+Take take_of(const Estate& estate, const Entity& entity, const std::string& label, int64_t now_s);
+
+}  // namespace sp::care

@@ -1,0 +1,277 @@
+#include "backup/volumecare/lookup.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+
+#include "backup/volumecare/sections.h"
+#include "backup/volumecare/times.h"
+#include "platform/base/planted.h"
+
+namespace sp::care {
+
+namespace {
+
+constexpr size_t choices_told_max = 20;
+
+bool is_volume_called(const Row& volume, std::string_view text) {
+  return !text.empty() && (volume.name == text || "~" + volume.global_id == text);
+}
+
+bool is_snapshot_of_called(const Row& snapshot, std::string_view text) {
+  return (!text.empty() && volume_name_of(snapshot) == text) ||
+         (text.starts_with('~') && snapshot.tag(tag::volume) == text.substr(1));
+}
+
+// Of a volume that is not here: the entities that had one of this name, the newest point first.
+std::vector<std::pair<const Point*, const Row*>> former_volumes(const Estate& estate,
+                                                                std::string_view text,
+                                                                size_t points_of_each) {
+  std::vector<std::pair<const Point*, const Row*>> found;
+  for (const auto& [id, series] : estate.points)
+    for (size_t i = 0; i < std::min(points_of_each, series.size()); ++i)
+      for (const Row& snapshot : series[i].snapshots)
+        if (is_snapshot_of_called(snapshot, text)) found.emplace_back(&series[i], &snapshot);
+  std::stable_sort(found.begin(), found.end(),
+                   [](const auto& a, const auto& b) { return a.first->time_s > b.first->time_s; });
+  return found;
+}
+
+std::string choice_text(const Point& point) {
+  const Row& first = point.snapshots[0];
+  return fmt::format("\n  {} {}{}  (volume {}~{})", point.entity,
+                     point.site.empty() ? "" : point.site + ":", time_text(point.time_s),
+                     first.tags.contains(tag::name) ? volume_name_of(first) + ", " : "",
+                     first.tag(tag::volume));
+}
+
+Error several_points(const std::string& what, std::vector<const Point*> points) {
+  points.resize(std::min(points.size(), choices_told_max));
+  std::string text = what;
+  for (const Point* const point : points)
+    text += fmt::format("{}, slot {}", choice_text(*point), point->slot);
+  return {Code::invalid, text};
+}
+
+// Within a series the order is that of serials, so only its first point competes by time.
+const Point* latest_among(const std::vector<const Point*>& points) {
+  std::set<std::tuple<std::string, std::string, bool>> seen;
+  const Point* latest = nullptr;
+  for (const Point* const point : points) {
+    if (!point->whole() || point->snapshots[0].delete_at_s != 0 ||
+        !seen.emplace(point->entity, point->site, point->has_tag(tag::fetched)).second)
+      continue;
+    if (latest != nullptr && SP_PLANTED_BUG(care_latest_prefers_own)) break;
+    if (latest == nullptr || point->time_s > latest->time_s) latest = point;
+  }
+  return latest;
+}
+
+class PointSearch {
+ public:
+  PointSearch(const Estate& estate, const std::string& entity, std::string_view text,
+              std::string_view called)
+      : estate_(estate), entity_(entity), word_(text), shown_(shown_entity(estate, entity)) {
+    // A time has colons as well, behind its 'T'.
+    const size_t colon = text.find(':');
+    const bool is_time = text.ends_with('Z') && std::ranges::count(text, ':') == 2;
+    if (colon != std::string_view::npos && !is_time) {
+      site_ = text.substr(0, colon);
+      word_ = text.substr(colon + 1);
+    }
+    if (const auto at = estate.entities.find(entity); at != estate.entities.end())
+      alive_ = &at->second;
+    const auto is_it = [&](const Row& volume) { return is_volume_called(volume, called); };
+    if (!called.empty() && called != entity &&
+        (alive_ == nullptr || std::ranges::none_of(alive_->volumes, is_it)))
+      former_ = called;
+    gather();
+  }
+
+  std::string_view word() const { return word_; }
+
+  Result<std::vector<const Point*>> of_the_machine() const {
+    std::vector<MachinePoints> machines = machines_among(points_);
+    if (former_.empty() && alive_ != nullptr && !site_) return of_the_living(machines);
+    const auto is_present = [](const Point* point) { return !point->earlier; };
+    if (former_.empty())
+      std::erase_if(machines, [&](const MachinePoints& machine) {
+        return std::ranges::none_of(machine.points, is_present);
+      });
+    if (machines.empty()) return none();
+    if (machines.size() == 1 || SP_PLANTED_BUG(care_takes_first_of_name)) return machines[0].points;
+    std::vector<const Point*> choices;
+    for (const MachinePoints& machine : machines) {
+      const Point* const latest = latest_among(machine.points);
+      choices.push_back(latest != nullptr ? latest : machine.points[0]);
+    }
+    return several_points(fmt::format("{} is the name of several machines: name the point of one, "
+                                      "or give the ~ID of its volume",
+                                      former_.empty() ? shown_ : std::string(former_)),
+                          choices);
+  }
+
+  Result<const Point*> latest() const {
+    SP_TRY(std::vector<const Point*> points, of_the_machine());
+    const Point* found = latest_among(points);
+    // A volume that has joined from another machine does not make that one's points its own.
+    std::erase_if(points, [this](const Point* point) { return point->entity != entity_; });
+    if (const Point* const own = latest_among(points)) found = own;
+    if (found == nullptr) return none();
+    std::erase_if(points, [](const Point* point) { return !point->site.empty(); });
+    const Point* const taken_here = latest_among(points);
+    if (taken_here == nullptr || taken_here == found || follows_a_move(*found, *taken_here))
+      return found;
+    return several_points(fmt::format("site {} has sent a newer point of {}, though no plan has "
+                                      "moved it there: name one of",
+                                      found->site, shown_),
+                          {taken_here, found});
+  }
+
+  Result<const Point*> named() const {
+    std::vector<const Point*> found;
+    for (const Point* const point : points_) {
+      if (word_ != point->slot && word_ != time_text(point->time_s)) continue;
+      const auto twin =
+          std::ranges::find_if(found, [&](const Point* other) { return is_same(*other, *point); });
+      if (twin == found.end())
+        found.push_back(point);
+      else if (!(*twin)->whole())
+        *twin = point;
+    }
+    // The machine that is here is the one that has the name.
+    const auto is_its = [this](const Point* point) {
+      return point->entity == entity_ && is_point_of(estate_, *alive_, *point);
+    };
+    if (found.size() > 1 && alive_ != nullptr && std::ranges::any_of(found, is_its))
+      std::erase_if(found, [&](const Point* point) { return !is_its(point); });
+    if (found.size() == 1) return found.front();
+    if (found.empty()) return none();
+    return several_points(
+        fmt::format("{} has several points {}: name one of", shown_, in_quotes(word_)), found);
+  }
+
+ private:
+  // Any sender can claim that its point is of a machine of this cluster.
+  bool follows_a_move(const Point& received, const Point& own) const {
+    if (alive_ == nullptr) return own.has_tag(tag::retired);
+    return std::ranges::all_of(alive_->volumes,
+                               [&](const Row& volume) { return volume.serial > received.serial; });
+  }
+
+  void gather() {
+    points_ = alive_ != nullptr && former_.empty() ? history_of(estate_, *alive_)
+                                                   : all_points(estate_, entity_);
+    if (!former_.empty()) {
+      VolumeSet named;
+      for (const auto& [point, snapshot] : former_volumes(estate_, former_, SIZE_MAX))
+        if (point->entity == entity_) named.add(mark_of_snapshot(*snapshot));
+      std::vector<const Point*> kept;
+      for (const MachinePoints& machine : machines_among(points_))
+        if (machine.volumes.overlaps(named))
+          kept.insert(kept.end(), machine.points.begin(), machine.points.end());
+      points_ = std::move(kept);
+      // The machine may have newer points that lack the deleted volume.
+      if (word_ == "latest")
+        std::erase_if(points_,
+                      [&](const Point* point) { return !volumes_of(*point).overlaps(named); });
+    }
+    // A copy in an archive is meant by its time, or when nothing else is left.
+    const auto is_copy = [](const Point* point) { return point->site == site_of_copies; };
+    if (!site_ && (word_ == "latest" || word_ == "all") && !std::ranges::all_of(points_, is_copy))
+      std::erase_if(points_, is_copy);
+    if (site_) std::erase_if(points_, [this](const Point* point) { return point->site != *site_; });
+  }
+
+  Result<std::vector<const Point*>> of_the_living(
+      const std::vector<MachinePoints>& machines) const {
+    const VolumeSet today = volumes_of(*alive_);
+    std::vector<const Point*> points;
+    for (const MachinePoints& machine : machines)
+      if (machine.volumes.overlaps(today) || SP_PLANTED_BUG(care_takes_first_of_name))
+        points.insert(points.end(), machine.points.begin(), machine.points.end());
+    if (!points.empty()) return points;
+    if (machines.empty()) return none();
+    return Error(Code::not_found,
+                 fmt::format("{0} has no point yet; those that 'sp-vcctl status {0}' lists are of "
+                             "another machine that had its name",
+                             shown_));
+  }
+
+  Error none() const {
+    return {Code::not_found, fmt::format("{0} has no point {1}: 'sp-vcctl status {0}' lists them",
+                                         shown_, in_quotes(word_))};
+  }
+
+  const Estate& estate_;
+  const std::string& entity_;
+  std::string_view word_;
+  std::optional<std::string_view> site_;
+  std::string_view former_;  // the volume that was named, unless it is here
+  std::string shown_;
+  const Entity* alive_ = nullptr;
+  std::vector<const Point*> points_;
+};
+
+}  // namespace
+
+Result<std::string> find_entity(const Estate& estate, std::string_view text) {
+  const std::string given(text);
+  if (estate.entities.contains(given) || !all_points(estate, given).empty()) return given;
+  for (const auto& [name, entity] : estate.entities)
+    for (const Row& volume : entity.volumes)
+      if (is_volume_called(volume, text)) return name;
+  auto former = former_volumes(estate, text, 1);
+  if (former.empty()) former = former_volumes(estate, text, SIZE_MAX);
+  if (former.empty())
+    return Error(Code::not_found,
+                 fmt::format("{} is no machine and no volume: 'sp-vcctl status' lists them",
+                             in_quotes(text)));
+  // One volume that has changed its machine means the last of them.
+  const std::string& last = former[0].first->entity;
+  VolumeSet of_last;
+  std::set<std::string> others;
+  for (const auto& [point, snapshot] : former)
+    if (point->entity == last) of_last.add(mark_of_snapshot(*snapshot));
+  for (const auto& [point, snapshot] : former)
+    if (!of_last.has(mark_of_snapshot(*snapshot))) others.insert(point->entity);
+  if (others.empty()) return last;
+  others.insert(last);
+  return Error(Code::invalid, fmt::format("several had a volume {}: name one of {}",
+                                          in_quotes(text), fmt::join(others, ", ")));
+}
+
+Result<const Point*> find_point(const Estate& estate, const std::string& entity,
+                                std::string_view text, std::string_view called) {
+  const PointSearch search(estate, entity, text, called);
+  return search.word() == "latest" ? search.latest() : search.named();
+}
+
+Result<std::vector<const Point*>> find_points(const Estate& estate, const std::string& entity,
+                                              std::string_view text, std::string_view called) {
+  const PointSearch search(estate, entity, text, called);
+  if (search.word() == "all") return search.of_the_machine();
+  SP_TRY(const Point* const point, search.word() == "latest" ? search.latest() : search.named());
+  return std::vector{point};
+}
+
+std::vector<MachinePoints> machines_among(const std::vector<const Point*>& points) {
+  std::vector<MachinePoints> machines;
+  for (VolumeGroup& group : groups_by_volumes(points, nullptr)) {
+    MachinePoints& machine = machines.emplace_back(MachinePoints{std::move(group.volumes)});
+    for (const size_t index : group.indexes) machine.points.push_back(points[index]);
+  }
+  return machines;
+}
+
+bool is_point_of(const Estate& estate, const Entity& entity, const Point& point) {
+  const VolumeSet today = volumes_of(entity);
+  if (today.overlaps(volumes_of(point))) return true;
+  const std::vector<MachinePoints> machines = machines_among(all_points(estate, entity.name));
+  return std::ranges::any_of(machines, [&](const MachinePoints& machine) {
+    return machine.volumes.overlaps(today) && std::ranges::count(machine.points, &point) != 0;
+  });
+}
+
+}  // namespace sp::care

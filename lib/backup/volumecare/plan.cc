@@ -1,0 +1,269 @@
+#include "backup/volumecare/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/volumecare/gone_mark.h"
+#include "backup/volumecare/times.h"
+#include "platform/base/planted.h"
+
+namespace sp::care {
+
+namespace {
+
+bool is_dated(const Point& point) {
+  return std::any_of(point.snapshots.begin(), point.snapshots.end(),
+                     [](const Row& row) { return row.delete_at_s != 0; });
+}
+
+// Dated and fetched points come and go by themselves: no period may rely on one.
+bool counts(const Point& point) { return !is_dated(point) && !point.has_tag(tag::fetched); }
+
+bool has_passed(const Now& now, int64_t since_s, int64_t length_s) {
+  const int64_t sure_s = SP_PLANTED_BUG(care_ages_by_own_clock) ? now.host_s : now.due_s;
+  return length_s == 0 || since_s + length_s <= sure_s;
+}
+
+// What keeps a point whatever the rules say.
+Why pin_of(const Estate& estate, const Point& point, const Now& now) {
+  for (const Row& snapshot : point.snapshots) {
+    if (!bases_of(snapshot).empty() && !SP_PLANTED_BUG(care_forgets_bases)) return Why::base;
+    if (estate.attached.contains(snapshot.global_id)) return Why::attached;
+  }
+  if (is_dated(point)) return Why::dated;
+  if (point.has_tag(tag::fetched) && !has_passed(now, point.arrived_s, fetched_kept_s))
+    return Why::fetched;
+  if (point.site.empty()) return Why::none;
+  const auto delay = estate.delays_s.find(point.site);
+  if (delay == estate.delays_s.end()) return Why::no_policy;
+  return has_passed(now, point.arrived_s, delay->second) ? Why::none : Why::delay;
+}
+
+// Where all volumes of a series have joined another entity: the series of that one; else null. Its
+// newer points count as if they were of this series, so the old ones age by the policy.
+const Series* successor_of(const Estate& estate, const Series& series) {
+  const Point& last = series[0];
+  if (!counts(last) ||
+      (last.site.empty() && !last.earlier && estate.entities.contains(last.entity)))
+    return nullptr;
+  // A sender that has not said so would send the last point again and again.
+  if (!last.site.empty() && !last.has_tag(tag::ended)) return nullptr;
+  const VolumeSet volumes = volumes_of(last);
+  const Series* found = nullptr;
+  for (const Series* const other : estate.series_with(mark_of_snapshot(last.snapshots[0]))) {
+    const Point& newest = other->front();
+    if (newest.site == last.site && newest.entity != last.entity &&
+        (last.site.empty() || newest.time_s > last.time_s) &&
+        newest.serial > (found == nullptr ? last : found->front()).serial &&
+        volumes_of(newest).covers(volumes))
+      found = other;
+  }
+  return found;
+}
+
+// Of a point taken here: today's policy of its entity. A received one stays under the policy that
+// it came with, so that a sender cannot thin out the past by naming a smaller one. Null: none.
+const Policy* policy_for(const Estate& estate, const Series& series, const Point& point) {
+  const auto entity = estate.entities.find(series[0].entity);
+  if (point.site.empty() && !series[0].earlier && entity != estate.entities.end())
+    return estate.policy_of(entity->second);
+  const Policy* const policy = estate.config.find((point.site.empty() ? series[0] : point).policy);
+  return policy != nullptr && policy->every_s != 0 ? policy : nullptr;
+}
+
+const Row& marked_snapshot(const Series& series) { return series[0].snapshots[0]; }
+
+std::optional<GoneMark> gone_mark_of(const Series& series) {
+  return GoneMark::parse(marked_snapshot(series).tag(tag::gone));
+}
+
+bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
+  const std::optional<GoneMark> mark = gone_mark_of(series);
+  const Policy* const policy = policy_for(estate, series, series[0]);
+  if (!mark || policy == nullptr || !is_gone(estate, series)) return false;
+  const auto span_s =
+      series[0].site.empty() ? policy->after_delete_s : policy->remote_after_delete_s;
+  return span_s && has_passed(now, mark->since_s, *span_s);
+}
+
+// What the rules say, as if the newest `skipped` points had not been taken.
+std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t skipped) {
+  const bool received = !series[0].site.empty();
+  const bool by_arrival = received && !SP_PLANTED_BUG(care_trusts_senders_time);
+  const Series* const successor = successor_of(estate, series);
+  std::vector<const Point*> line;
+  if (successor != nullptr) {
+    const VolumeSet volumes = volumes_of(series[0]);
+    for (const Point& point : *successor)
+      if (point.serial > series[0].serial && volumes_of(point).covers(volumes))
+        line.push_back(&point);
+  }
+  const size_t newer = line.size();
+  for (const Point& point : series) line.push_back(&point);
+  std::vector<Candidate> candidates;
+  std::vector<size_t> places;
+  for (size_t i = skipped; i < line.size(); ++i) {
+    if (!counts(*line[i])) continue;
+    candidates.push_back({by_arrival ? line[i]->arrived_s : line[i]->time_s, line[i]->whole()});
+    places.push_back(i);
+  }
+  std::vector<Why> whys(series.size(), Why::none), kept;
+  const Policy* applied = nullptr;
+  for (size_t n = 0; n < places.size(); ++n) {
+    if (places[n] < newer) continue;
+    const Policy* const policy =
+        policy_for(estate, successor != nullptr ? *successor : series, *line[places[n]]);
+    if (policy != nullptr && policy != applied) {
+      kept = retain(candidates, received ? policy->remote_keep : policy->keep);
+      applied = policy;
+    }
+    whys[places[n] - newer] = policy == nullptr ? Why::no_policy : kept[n];
+  }
+  return whys;
+}
+
+// With each point that travels, a base is let go at one end and a delay ends at the other.
+bool was_just_let_go(const Estate& estate, const Series& series, size_t index, const Now& now) {
+  if (index == 0) return false;
+  if (!series[0].site.empty()) return pin_of(estate, series[index - 1], now) == Why::delay;
+  const Policy* const policy = policy_for(estate, series, series[0]);
+  return policy != nullptr && index <= policy->remotes.size();
+}
+
+void plan_marks(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
+  if (!series[0].site.empty()) return;  // their sender says when they are gone
+  if (is_gone(estate, series)) {
+    const int64_t time_s = now.cluster_s > 0 ? now.cluster_s : std::max(now.host_s, now.due_s);
+    if (!marked_snapshot(series).tags.contains(tag::gone))
+      pruning.marks.push_back({&marked_snapshot(series), std::to_string(time_s)});
+    return;
+  }
+  for (const Point& point : series)
+    if (point.snapshots[0].tags.contains(tag::gone))
+      pruning.marks.push_back({&point.snapshots[0], ""});
+}
+
+void plan_series(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
+  pruning.points += series.size();
+  plan_marks(estate, series, now, pruning);
+  const std::vector<Why> whys = judge(estate, series, now);
+  if (std::find(whys.begin(), whys.end(), Why::none) == whys.end()) return;
+  const bool outlived = has_outlived(estate, series, now);
+  // What is held beyond after-delete must not pass for the last point of its machine.
+  const auto stays =
+      std::find_if(whys.begin(), whys.end(), [](Why why) { return why != Why::none; });
+  if (outlived && stays != whys.end() && stays != whys.begin())
+    pruning.marks.push_back({&series[static_cast<size_t>(stays - whys.begin())].snapshots[0],
+                             GoneMark{gone_mark_of(series)->since_s, true}.text()});
+  const std::vector<Why> before = by_rules(estate, series, 1);
+  // With each point that travels, a base is let go at one end and a delay ends at the other.
+  const Policy* const policy = policy_for(estate, series, series[0]);
+  size_t let_go = !series[0].site.empty() ? 1 : policy == nullptr ? 0 : policy->remotes.size();
+  VolumeSet staying;
+  for (size_t i = 0; i < series.size(); ++i)
+    if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));
+  const bool is_renewed = !outlived && successor_of(estate, series) == nullptr;
+  for (size_t i = series.size(); i-- > 0;) {
+    if (whys[i] != Why::none) continue;
+    bool usual = !outlived && before[i] != Why::none;
+    // The last backup of a deleted volume is in doubt, too.
+    const bool for_good = is_renewed && (usual || was_just_let_go(estate, series, i, now)) &&
+                          series[i].whole() && staying.covers(volumes_of(series[i]));
+    if (!outlived && !usual && let_go > 0) usual = true, --let_go;
+    pruning.deletions.push_back({&series[i], usual, usual && for_good});
+    pruning.unusual += usual ? 0 : 1;
+  }
+}
+
+}  // namespace
+
+std::vector<const Entity*> due_entities(const Estate& estate, int64_t host_s) {
+  std::vector<std::pair<int64_t, const Entity*>> due;  // since when
+  for (const auto& [name, entity] : estate.entities) {
+    const Policy* const policy = estate.policy_of(entity);
+    if (policy == nullptr) continue;
+    int64_t since_s = INT64_MIN;
+    if (const Series* const series = estate.series(name)) {
+      const auto newest = std::find_if(series->begin(), series->end(), [](const Point& point) {
+        return point.whole() && counts(point);
+      });
+      if (newest != series->end())
+        since_s = slot_start(name, policy->every_s, newest->time_s) + policy->every_s;
+    }
+    // Another slot, not a later one: a clock that went back must not end protection.
+    const int64_t next_s = slot_start(name, policy->every_s, host_s) + policy->every_s;
+    if (SP_PLANTED_BUG(care_waits_for_later_slot) ? since_s < next_s : since_s != next_s)
+      due.emplace_back(since_s, &entity);
+  }
+  std::stable_sort(due.begin(), due.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  std::vector<const Entity*> entities;
+  entities.reserve(due.size());
+  for (const auto& [since_s, entity] : due) entities.push_back(entity);
+  return entities;
+}
+
+Take scheduled_take(const Estate& estate, const Entity& entity, int64_t host_s) {
+  const int64_t start_s = slot_start(entity.name, estate.policy_of(entity)->every_s, host_s);
+  return take_of(estate, entity, minute_label(start_s), host_s);
+}
+
+void assume_taken(Estate& estate, int64_t host_s) {
+  std::vector<Row> rows;
+  for (const Entity* const entity : due_entities(estate, host_s))
+    for (Take::Item& item : scheduled_take(estate, *entity, host_s).items)
+      rows.push_back({.name = std::move(item.name), .tags = std::move(item.tags)});
+  estate.rows += rows.size();
+  for (auto& [id, taken] : points_of(std::move(rows))) {
+    Series& series = estate.points[id];
+    series.insert(series.begin(), std::move(taken.front()));
+  }
+}
+
+bool is_gone(const Estate& estate, const Series& series) {
+  const bool is_own = series[0].site.empty();
+  if (SP_PLANTED_BUG(care_gone_by_label))
+    return is_own && !estate.entities.contains(series[0].entity);
+  const auto lives = [&](const Point& point) { return estate.living.overlaps(volumes_of(point)); };
+  return (is_own || series[0].has_tag(tag::gone)) &&
+         std::none_of(series.begin(), series.end(), lives);
+}
+
+std::vector<Why> judge(const Estate& estate, const Series& series, const Now& now) {
+  std::vector<Why> whys = has_outlived(estate, series, now)
+                              ? std::vector<Why>(series.size(), Why::none)
+                              : by_rules(estate, series, 0);
+  for (size_t i = 0; i < series.size(); ++i) {
+    if (series[i].has_tag(tag::hold)) whys[i] = Why::held;
+    if (whys[i] == Why::none) whys[i] = pin_of(estate, series[i], now);
+  }
+  return whys;
+}
+
+Pruning plan_pruning(const Estate& estate, const Now& now) {
+  Pruning pruning;
+  for (const auto& [id, series] : estate.points) plan_series(estate, series, now, pruning);
+  pruning.braked = pruning.unusual > std::max(brake_points, pruning.points / brake_divisor) &&
+                   !SP_PLANTED_BUG(care_has_no_brake);
+  return pruning;
+}
+
+std::vector<Problem> problems_of(const Estate& estate) {
+  std::vector<Problem> problems;
+  for (const auto& [name, entity] : estate.entities)
+    if (!entity.problem.empty()) problems.push_back({name, entity.problem});
+  for (const auto& [id, series] : estate.points) {
+    const std::string& policy = series[0].policy;
+    if (id.site.empty() || id.earlier != 0 || !estate.delays_s.contains(id.site) ||
+        !counts(series[0]) || policy == no_policy ||
+        policy_for(estate, series, series[0]) != nullptr)
+      continue;
+    problems.push_back({id.entity, fmt::format("its points from {} pile up: add a [policy:{}] that "
+                                               "says what is kept here",
+                                               id.site, policy)});
+  }
+  return problems;
+}
+
+}  // namespace sp::care

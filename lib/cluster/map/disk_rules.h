@@ -1,0 +1,15 @@
+// Whose a disk's number is. Pure.
+#pragma once
+#include "cluster/map/map.h"
+
+namespace sp::map {
+
+// From this feature level on a number that a disk of another node has stays with it while that disk
+// is merely away, and a disk that is up somewhere is not taken from there by a copy of it.
+constexpr uint32_t level_of_firm_numbers = 8;
+
+// Whether the disk that this server has may be the one of its number. Otherwise it waits until the
+// other one has failed or is forgotten.
+bool may_stand_for(const Map& map, ServiceId server, const Disk& seen);
+
+}  // namespace sp::map

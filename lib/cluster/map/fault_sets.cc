@@ -1,0 +1,24 @@
+#include "cluster/map/fault_sets.h"
+
+#include <algorithm>
+
+namespace sp::map {
+
+std::string fault_set_of(const Map& map, DiskId disk) {
+  const auto row = map.disks.find(disk);
+  if (row == map.disks.end()) return {};
+  const auto node = map.nodes.find(row->second.server.node);
+  if (node != map.nodes.end() && !node->second.fault_set.empty()) return node->second.fault_set;
+  return " " + std::to_string(row->second.server.node);
+}
+
+bool is_crowded(const Map& map, const std::vector<DiskId>& disks) {
+  for (size_t i = 1; i < disks.size(); ++i) {
+    const std::string own = fault_set_of(map, disks[i]);
+    const auto same = [&](DiskId other) { return !own.empty() && fault_set_of(map, other) == own; };
+    if (std::any_of(disks.begin(), disks.begin() + static_cast<ptrdiff_t>(i), same)) return true;
+  }
+  return false;
+}
+
+}  // namespace sp::map

@@ -1,0 +1,195 @@
+#include "cluster/map/group_placement.h"
+
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/bands.h"
+#include "cluster/map/fault_sets.h"
+
+namespace sp::map {
+
+namespace {
+
+using Disks = std::vector<DiskId>;
+
+bool contains(const Disks& disks, DiskId disk) {
+  return std::find(disks.begin(), disks.end(), disk) != disks.end();
+}
+
+Drain drain_of(const Map& map, DiskId disk) {
+  const auto row = map.disk_care.find(disk);
+  return row == map.disk_care.end() ? Drain::off : row->second.drain;
+}
+
+// Of a template, where the copies of this place belong.
+const std::string& placement_group_at(const Template& row, size_t place, size_t copies) {
+  const std::string& own = place == 0 ? row.place_tail : row.place_head;
+  const bool middle = place != 0 && place + 1 != copies;
+  return middle || own.empty() ? row.place_all : own;
+}
+
+std::vector<PlacementDisk> candidates(const Map& map, const std::string& placement_group) {
+  std::vector<PlacementDisk> out;
+  const auto group = map.placement_groups.find(placement_group);
+  if (group == map.placement_groups.end()) return out;
+  for (const DiskId id : group->second.disks) {
+    const auto disk = map.disks.find(id);
+    const Drain drain = drain_of(map, id);
+    if (disk == map.disks.end() || drain == Drain::on) continue;
+    out.push_back({id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id),
+                   drain == Drain::paused});
+  }
+  return out;
+}
+
+bool is_same(const std::vector<PlacementDisk>& a, const std::vector<PlacementDisk>& b) {
+  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
+                    [](const auto& one, const auto& other) { return one.id == other.id; });
+}
+
+// Whether the shares that disks have were chosen by what they hold: then it is not for placement to
+// change them. Judged without disks that have come since, and with those that go.
+bool is_balanced(const Map& map, const PlacementRequest& now) {
+  if (map.cluster.feature_level < level_of_balance) return false;
+  PlacementRequest before = now;
+  const auto restore = [&](std::vector<PlacementDisk>& list, size_t first, size_t last) {
+    std::set<DiskId> held;
+    for (const Disks& set : now.current)
+      for (size_t place = first; place <= last && place < set.size(); ++place)
+        held.insert(set[place]);
+    std::erase_if(list, [&](const PlacementDisk& disk) { return held.erase(disk.id) == 0; });
+    for (const DiskId id : held) {
+      const auto disk = map.disks.find(id);
+      if (disk != map.disks.end())
+        list.push_back(
+            {id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id)});
+    }
+  };
+  const size_t last = now.copies - 1u;
+  const bool alike = is_same(now.all, now.tail) && is_same(now.all, now.head);
+  restore(before.tail, 0, alike ? last : 0);
+  restore(before.head, alike ? 0 : last, last);
+  restore(before.all, alike || last < 2 ? 0 : 1, alike || last < 2 ? last : last - 1);
+  return !before.current.empty() && !follows_weights(before);
+}
+
+// Columns first, then each set around its leader.
+PlacementResult place_coded(const Map& map, const Coding& coding, PlacementRequest& request,
+                            DiskId columns_to) {
+  Leads leads = lead(map, coding, request.all, request.current, request.anew, columns_to);
+  for (const Disks& wanted : leads.wanted)
+    request.primaries.insert(request.primaries.end(), wanted.begin(), wanted.begin() + coding.data);
+  PlacementResult result = place(request);
+  result.columns = std::move(leads.wanted);
+  if (!leads.warning.empty())
+    result.warning = leads.warning + (result.warning.empty() ? "" : "; " + result.warning);
+  return result;
+}
+
+}  // namespace
+
+bool may_hold(const Map& map, const AllocationGroup& group, size_t place, DiskId disk) {
+  const auto row = map.templates.find(group.template_name);
+  if (row == map.templates.end()) return false;
+  const auto disks =
+      map.placement_groups.find(placement_group_at(row->second, place, group.copies));
+  return disks != map.placement_groups.end() && disks->second.disks.contains(disk);
+}
+
+std::string check_target(const Map& map, const AllocationGroup& group, const Disks& before,
+                         const Disks& after) {
+  if (after.empty() || after.size() != before.size())
+    return "it would have another number of copies";
+  for (size_t place = 0; place < after.size(); ++place) {
+    const DiskId disk = after[place];
+    if (disk == before[place]) continue;
+    const std::string who = "disk " + std::to_string(disk);
+    if (!map.disks.contains(disk)) return who + " is not known";
+    if (!may_hold(map, group, place, disk))
+      return who + " is not where template " + group.template_name + " places this copy";
+    if (!contains(before, disk) && drain_of(map, disk) == Drain::on)
+      return who + " is being drained";
+  }
+  Disks sorted = after;
+  std::sort(sorted.begin(), sorted.end());
+  if (std::adjacent_find(sorted.begin(), sorted.end()) != sorted.end())
+    return "two copies would be on one disk";
+  if (is_crowded(map, after) && !is_crowded(map, before))
+    return "two of its " + std::to_string(group.copies) + " copies would be in one fault set";
+  return {};
+}
+
+std::string check_column_target(const Map& map, const Band& band, size_t position, DiskId to) {
+  if (map.cluster.feature_level < level_of_balanced_columns)
+    return "columns are balanced from feature level " + std::to_string(level_of_balanced_columns) +
+           " on; upgrade all nodes, then 'sp-node raise-level'";
+  if (std::string why = why_not_whole(map, band); !why.empty()) return why;
+  const AllocationGroup& group = map.groups.at(band.id.group);
+  const std::string who = "disk " + std::to_string(to);
+  if (!map.disk_serves(to)) return who + " is not up";
+  if (!may_hold(map, group, 0, to))
+    return who + " is not where template " + group.template_name + " places its columns";
+  if (drain_of(map, to) != Drain::off) return who + " is being drained";
+  Disks columns = band.columns;
+  columns[position] = to;
+  if (contains(band.columns, to) || is_crowded(map, columns))
+    return "two of its columns would be in one fault set";
+  if (position >= data_columns(band)) return {};
+  // The disk will lead the column's set.
+  const Disks& before =
+      map.sets.at(set_of_band(band.id, data_columns(band), static_cast<uint32_t>(position))).target;
+  if (before.front() != band.columns[position]) return "its disk set is getting another leader";
+  Disks after = before;
+  std::replace(after.begin(), after.end(), to, before.front());
+  after.front() = to;
+  return check_target(map, group, before, after);
+}
+
+std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
+                                  const std::function<bool(DiskId)>& stays) {
+  const AllocationGroup& group = map.groups.at(set.id.group);
+  Disks target = set.target;
+  for (const DiskId disk : set.acting) {
+    if (contains(target, disk) || !stays(disk)) continue;
+    for (size_t place = target.size(); place-- > 0;) {
+      if (contains(set.acting, target[place]) || !may_hold(map, group, place, disk)) continue;
+      if (is_bound_to_column(map, set.id, place)) continue;
+      Disks kept = target;
+      kept[place] = disk;
+      if (is_crowded(map, kept) && !is_crowded(map, target)) continue;
+      target = std::move(kept);
+      break;
+    }
+  }
+  return target;
+}
+
+PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_weight,
+                            DiskId columns_to) {
+  const AllocationGroup& group = map.groups.at(id);
+  const Template& row = map.templates.at(group.template_name);
+  PlacementRequest request;
+  request.set_count = group.set_count;
+  request.copies = group.copies;
+  request.group = id;
+  request.all = candidates(map, row.place_all);
+  request.tail = candidates(map, placement_group_at(row, 0, group.copies));
+  request.head = candidates(map, row.place_head.empty() ? row.place_all : row.place_head);
+  request.anew = back;
+  const auto stays = [&](DiskId disk) {
+    return disk == back || drain_of(map, disk) == Drain::paused;
+  };
+  for (uint32_t index = 0; index < group.set_count; ++index) {
+    const auto set = map.sets.find({id, static_cast<uint16_t>(index)});
+    if (set == map.sets.end()) continue;
+    Disks target = final_target(map, set->second);
+    if (target == set->second.target || stays(set->second.target.front()))
+      target = without_moves(map, set->second, stays);
+    request.current.push_back(std::move(target));
+  }
+  request.keep_shares = !by_weight && is_balanced(map, request);
+  const Coding* const coding = coding_of(map, id);
+  return coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
+}
+
+}  // namespace sp::map

@@ -1,0 +1,93 @@
+#include "cluster/map/map.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "cluster/map/striping.h"
+#include "platform/base/assert.h"
+#include "platform/base/checksum.h"
+#include "platform/base/planted.h"
+
+namespace sp::map {
+
+uint64_t Volume::end() const {
+  return (size_bytes + limits::block_bytes - 1) / limits::block_bytes * limits::block_bytes;
+}
+
+const Volume* Map::find_volume(std::string_view name) const {
+  if (name.starts_with('~')) {
+    VolumeId id = 0;
+    const auto [end, error] = std::from_chars(name.data() + 1, name.data() + name.size(), id);
+    if (error != std::errc{} || end != name.data() + name.size()) return nullptr;
+    const auto found = volumes.find(id);
+    return found == volumes.end() ? nullptr : &found->second;
+  }
+  for (const auto& [id, volume] : volumes)
+    if (volume.name == name) return &volume;
+  return nullptr;
+}
+
+const Service* Map::server_of(DiskId disk) const {
+  const auto found = disks.find(disk);
+  if (found == disks.end()) return nullptr;
+  const auto server = services.find(found->second.server);
+  return server == services.end() ? nullptr : &server->second;
+}
+
+bool Map::disk_serves(DiskId disk) const {
+  const auto found = disks.find(disk);
+  if (found == disks.end() || !found->second.up) return false;
+  const Service* server = server_of(disk);
+  return server != nullptr && server->up;
+}
+
+const Attachment* Map::attachment(VolumeId volume, ClientId client) const {
+  const auto found = attachments.find({volume, client});
+  return found == attachments.end() ? nullptr : &found->second;
+}
+
+bool Map::is_deleted(VolumeId layer) const {
+  const VolumeId id = layer_of_holes(layer);
+  if (id > cluster.volume_last) return false;
+  if (SP_PLANTED_BUG(map_sweeps_trash) && trash.count(id) != 0) return true;
+  if (layers.count(id) != 0) return false;
+  return volumes.count(id) == 0 || layer_of(*this, id) != id;
+}
+
+Limits Limits::for_size(uint64_t size_bytes) const {
+  if (!per_gib && !iops_in_thousandths) return {iops, bytes_per_second};
+  const double times = per_gib ? static_cast<double>(size_bytes) / (1u << 30) : 1;
+  const auto total = [times](uint64_t each, double parts) {
+    const double wanted = static_cast<double>(each) * times / parts;
+    const auto all = static_cast<uint64_t>(std::min<double>(wanted, bytes_per_second_max));
+    return each == 0 ? 0 : std::max<uint64_t>(all, 1);
+  };
+  return {total(iops, iops_in_thousandths ? 1000 : 1), total(bytes_per_second, 1)};
+}
+
+Limits Limits::or_else(const Limits& other) const {
+  const bool unlimited = iops == 0 && bytes_per_second == 0 && !per_gib;
+  const bool alike = per_gib == other.per_gib;
+  Limits all = unlimited ? other : *this;
+  if (!unlimited && alike && iops == 0) all.iops = other.iops;
+  if (!unlimited && alike && bytes_per_second == 0) all.bytes_per_second = other.bytes_per_second;
+  all.guaranteed_iops = guaranteed_iops != 0 ? guaranteed_iops : other.guaranteed_iops;
+  return all;
+}
+
+// The root volume's id is mixed, so that the first objects of volumes are spread over the sets; the
+// following objects take the following sets.
+Striping striping_of(const Map& map, const Volume& volume) {
+  const auto group = map.groups.find(volume.group);
+  SP_ASSERT(group != map.groups.end());
+  const uint32_t set_count = group->second.set_count;
+  SP_ASSERT(set_count > 0 && (set_count & (set_count - 1)) == 0);
+  const auto first = static_cast<uint16_t>(mix64(volume.root) & (set_count - 1));
+  return {{volume.group, first}, set_count};
+}
+
+SetId set_of(const Map& map, const Volume& volume, uint32_t object_index) {
+  return striping_of(map, volume).set_of(object_index);
+}
+
+}  // namespace sp::map

@@ -1,0 +1,162 @@
+#include "cluster/map/stop_check.h"
+
+#include <algorithm>
+#include <set>
+
+#include "cluster/map/target_rules.h"
+#include "platform/base/client_id.h"
+
+namespace sp::map {
+
+namespace {
+
+class Check {
+ public:
+  Check(const Map& map, NodeId node, int64_t now_ms, const StopLimits& limits)
+      : map_(map), node_(node), limits_(limits) {
+    for (const auto& [id, row] : map.maintenance)
+      if (id != node && is_in_maintenance(row, now_ms)) result_.in_maintenance.push_back(id);
+  }
+
+  StopCheck run() {
+    result_.is_down = !map_.nodes.at(node_).up;
+    look_at_voters();
+    std::set<GroupId> in_use;
+    for (const auto& [id, volume] : map_.volumes) in_use.insert(volume.group);
+    for (const auto& [id, group] : map_.groups)
+      if (in_use.contains(id)) look_at_sets(group);
+    for (const auto& [id, coding] : map_.codings)
+      if (in_use.contains(id)) look_at_bands(coding);
+    for (const auto& [key, row] : map_.attachments) {
+      const bool there = service_of_client(row.client).node == node_;
+      const bool named = std::find(result_.attached.begin(), result_.attached.end(), row.volume) !=
+                         result_.attached.end();
+      if (there && !named && !passes_on(row)) result_.attached.push_back(row.volume);
+    }
+    look_at_management();
+    return std::move(result_);
+  }
+
+ private:
+  bool in_maintenance(NodeId node) const {
+    return std::binary_search(result_.in_maintenance.begin(), result_.in_maintenance.end(), node);
+  }
+  bool stays(NodeId node) const {
+    const auto row = map_.nodes.find(node);
+    return node != node_ && row != map_.nodes.end() && row->second.up && !in_maintenance(node);
+  }
+  NodeId node_of(DiskId disk) const {
+    const auto row = map_.disks.find(disk);
+    return row == map_.disks.end() ? NodeId{0} : row->second.server.node;
+  }
+
+  // What a target service has only for reading, as the source of a copy, nobody misses.
+  bool passes_on(const Attachment& row) {
+    const auto service = map_.services.find(service_of_client(row.client));
+    if (service == map_.services.end() || !protocol_of(service->second)) return false;
+    if (owner_of(map_, row.volume) != row.client) return true;
+    const auto exported = map_.exports.find(row.volume);
+    const std::string group = exported == map_.exports.end() ? "" : exported->second.group;
+    const auto [known, is_new] = has_other_service_.try_emplace(group);
+    if (is_new)
+      known->second = std::ranges::any_of(possible_owners(map_, row.volume), [this](ClientId id) {
+        return stays(service_of_client(id).node);
+      });
+    return known->second;
+  }
+
+  void look_at_voters() {
+    for (const auto& [id, row] : map_.nodes) {
+      if (!row.voting) continue;
+      ++result_.voters;
+      if (stays(id))
+        ++result_.voters_left;
+      else if (id != node_)
+        result_.voters_away.push_back(id);
+    }
+    result_.votes = map_.nodes.at(node_).voting;
+    result_.voters_needed = result_.voters / 2 + 1 + limits_.voters_spare;
+  }
+
+  void look_at_sets(const AllocationGroup& group) {
+    StopCheck::Hanging found;
+    found.template_name = group.template_name;
+    found.copies = group.copies;
+    const uint32_t away_max = std::min<uint32_t>(limits_.copies_away_max, group.copies);
+    const uint32_t least = limits_.copies_min == 0 ? group.min_copies : limits_.copies_min;
+    found.needed = std::max({least, group.copies - away_max, 1u});
+    found.always = found.needed >= group.copies;
+    std::set<DiskId> away;
+    for (auto at = map_.sets.lower_bound({group.id, 0});
+         at != map_.sets.end() && at->first.group == group.id; ++at)
+      look_at_set(at->second, found, away);
+    found.away.assign(away.begin(), away.end());
+    if (!found.sets.empty()) result_.hanging.push_back(std::move(found));
+  }
+
+  void look_at_set(const DiskSet& set, StopCheck::Hanging& found, std::set<DiskId>& away) {
+    const auto there = [this](DiskId disk) { return node_of(disk) == node_ && serves(disk); };
+    const bool concerned = std::any_of(set.acting.begin(), set.acting.end(), there) ||
+                           std::any_of(set.recovering.begin(), set.recovering.end(), there);
+    const auto left = std::count_if(set.acting.begin(), set.acting.end(), [this](DiskId disk) {
+      return serves(disk) && stays(node_of(disk));
+    });
+    if (!concerned || left >= found.needed) return;
+    found.sets.push_back(set.id);
+    found.recovering += set.recovering.empty() ? 0 : 1;
+    for (const DiskId disk : set.target)
+      if (node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk)))) away.insert(disk);
+  }
+  bool serves(DiskId disk) const { return map_.disk_serves(disk); }
+
+  void look_at_bands(const Coding& coding) {
+    StopCheck::HangingBands found;
+    found.template_name = map_.groups.at(coding.group).template_name;
+    found.data = coding.data;
+    found.needed = coding.data + parity_columns - std::min(limits_.copies_away_max, parity_columns);
+    std::set<DiskId> away;
+    for (auto at = map_.bands.lower_bound({coding.group, 0});
+         at != map_.bands.end() && at->first.group == coding.group; ++at)
+      look_at_band(at->second, found, away);
+    found.away.assign(away.begin(), away.end());
+    if (!found.bands.empty()) result_.hanging_bands.push_back(std::move(found));
+  }
+
+  void look_at_band(const Band& band, StopCheck::HangingBands& found, std::set<DiskId>& away) {
+    uint32_t here = 0, left = 0;
+    for (const DiskId disk : band.columns) {
+      here += serves(disk) && node_of(disk) == node_ ? 1 : 0;
+      left += serves(disk) && stays(node_of(disk)) ? 1 : 0;
+    }
+    if (here == 0 || left >= found.needed) return;
+    found.bands.push_back(band.id);
+    found.filling += band.columns != band.wanted ? 1 : 0;
+    found.crowded += here > 1 ? 1 : 0;
+    for (const DiskId disk : band.columns)
+      if (disk != 0 && node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk))))
+        away.insert(disk);
+  }
+
+  void look_at_management() {
+    bool here = false, elsewhere = false;
+    for (const auto& [id, row] : map_.services)
+      if (id.kind == ServiceKind::mgmt && row.up) (id.node == node_ ? here : elsewhere) = true;
+    const auto& active = map_.cluster.active_mgmt;
+    result_.management_ends = here && !elsewhere;
+    result_.management_passes_on = elsewhere && active && active->node == node_;
+  }
+
+  const Map& map_;
+  const NodeId node_;
+  const StopLimits& limits_;
+  StopCheck result_;
+  std::map<std::string, bool> has_other_service_;  // by target group; "": the shares
+};
+
+}  // namespace
+
+StopCheck check_stop(const Map& map, NodeId node, int64_t now_ms, const StopLimits& limits) {
+  return Check(map, node, now_ms, limits).run();
+}
+
+}  // namespace sp::map

@@ -1,0 +1,90 @@
+// Snapshot: the counters of one service at one moment, as it hands them to sp-stat. Plain values.
+//
+// The bytes stay on one host, but sp-stat may be newer or older than the service. So each struct
+// goes with its size, and fields are only ever added at its end: who does not know one skips it,
+// who misses one has 0.
+#pragma once
+#include <array>
+#include <bit>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "platform/base/bytes.h"
+
+namespace sp::meter {
+
+// A histogram. Bucket i has what took less than 2^powers[i] microseconds, and is in no earlier one.
+struct Latencies {
+  static constexpr std::array<uint8_t, 12> powers{6, 7, 8, 9, 10, 11, 12, 14, 16, 18, 20, 22};
+  std::array<uint64_t, powers.size() + 1> buckets{};
+  uint64_t sum_ns = 0;
+
+  void add(uint64_t ns, uint64_t times = 1) {
+    const auto width = static_cast<size_t>(std::bit_width(ns / 1000));
+    size_t bucket = 0;
+    while (bucket < powers.size() && width > powers[bucket]) ++bucket;
+    buckets[bucket] += times;
+    sum_ns += ns * times;
+  }
+};
+
+// Reads, or writes, of a volume.
+struct Traffic {
+  static constexpr std::array<uint64_t, 3> slow_ns{10'000'000, 100'000'000, 1'000'000'000};
+  uint64_t operations = 0, bytes = 0, ns = 0;
+  std::array<uint64_t, slow_ns.size()> slow{};
+};
+
+struct VolumeFigures {
+  uint64_t volume = 0;
+  int64_t since_ms = 0;  // when the counters began at 0, since 1970
+  uint64_t is_open = 0, in_flight = 0, oldest_ms = 0;
+  uint64_t discards = 0, errors = 0;
+  Traffic reads, writes;
+};
+
+struct DiskFigures {
+  uint64_t disk = 0;
+  uint64_t reads = 0, bytes_read = 0, writes = 0, bytes_written = 0, flushes = 0;
+  uint64_t errors = 0, in_flight = 0, oldest_ns = 0, blocks_repaired = 0;
+  uint64_t used_bytes = 0, capacity_bytes = 0, objects = 0, objects_max = 0, memory_bytes = 0;
+  Latencies latencies;
+  uint64_t reads_without_sums = 0;
+  uint64_t rounds = 0, rounds_of_one_command = 0, bytes_discarded = 0, format_minor = 0;
+};
+
+// Each kind of service fills in its own lines.
+struct ServiceFigures {
+  int64_t started_ms = 0;
+  uint64_t cpu_ns = 0, memory_bytes = 0, snapshots_ns = 0;
+  uint64_t has_quorum = 0;                                      // beacon
+  uint64_t is_active = 0, requests = 0, oldest_request_ns = 0;  // management
+  uint64_t reads = 0, writes = 0, requests_waiting = 0;         // server
+  uint64_t bytes_recovered = 0, blocks_repaired = 0, blocks_lost = 0;
+  uint64_t is_target = 0, sessions = 0, exports = 0;  // client
+  uint64_t bytes_read = 0, bytes_written = 0;
+  Latencies read_latencies, write_latencies;
+  uint64_t messages_garbled = 0;  // server and client
+};
+
+static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
+              sizeof(ServiceFigures) == 384);
+
+struct Snapshot {
+  struct Volume {
+    VolumeFigures figures;
+    std::string name;  // empty: it has none, or is closed
+  };
+  ServiceFigures service;
+  std::vector<Volume> volumes;
+  std::vector<DiskFigures> disks;
+};
+
+constexpr size_t snapshot_bytes_max = 64u << 20;
+
+Writer encode(const Snapshot& snapshot);
+std::optional<Snapshot> decode_snapshot(Bytes bytes);  // nothing unless it is whole
+
+}  // namespace sp::meter

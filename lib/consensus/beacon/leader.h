@@ -1,0 +1,199 @@
+// Leader: admits commands, grants leases, watches nodes, keeps the group's members, collects
+// reports. Its tables live for one leadership; nothing of them is agreed.
+//
+// Rules that keep two servers from serving one set as its primary:
+//  - A lease is granted only after a majority has answered a round that began after the request
+//    came, by the established leader, to a service that the applied state shows as up with this
+//    start id, and of which no ServiceDown, NodeDown or restart is on its way through the log.
+//  - ServiceDown of a process that may still live, ServiceUp of its successor and NodeDown wait
+//    until every lease granted to it has ended.
+//  - A live server that ceases to be primary and does not stay a copy of the set gets no lease
+//    until it says that this is in force there; its successor is activated only then, or later.
+//  - A server gets a lease only when what was confirmed to others is in force there; a new leader
+//    takes all that it found committed for confirmed.
+// Commands wait until the era of this leadership has begun (map/era.h). Instants are of this clock;
+// leases count from the arrival of requests, with twice the drift bound on top. One reactor.
+#pragma once
+#include <deque>
+#include <set>
+#include <tuple>
+
+#include "cluster/map/layer_index.h"
+#include "consensus/beacon/cluster_clock.h"
+#include "consensus/beacon/consensus.h"
+#include "consensus/beacon/peers.h"
+
+namespace sp::beacon {
+
+class Leader {
+ public:
+  struct Options {
+    NodeId self = 0;
+    ClusterId cluster = 0;
+    std::string cluster_name;
+    std::vector<map::Node> nodes;  // from sp.toml
+    uint32_t feature_level_newest = Versions().feature_level_newest;
+    uint8_t protocol = Versions().protocol_newest;  // of this beacon
+  };
+  struct Events {
+    Callback<void(NodeId, wire::Message)> send;   // to the beacon of a node, this one too
+    Callback<void(const map::Command&)> propose;  // by this beacon's Proposals
+  };
+  Leader(io::Host& host, Consensus& consensus, Peers& peers, Options options, Events events);
+
+  // What the other beacons (and this one) say.
+  void heard(NodeId node);
+  void forward(NodeId from, wire::ForwardCommand command);
+  void lease_request(NodeId from, wire::NodeLeaseRequest request);
+  void reports_query(NodeId from, uint64_t request);
+  void time_told(const wire::ClusterTime& time);  // by another one that leads
+  // What Consensus says.
+  void answered(const raft::Answer& answer);
+  void applied(const raft::LogEntry& entry, const Envelope* envelope,
+               const state::Applied* applied);
+  void stranger(const raft::Member& member);
+  void settled();
+  void tick();  // every 50 ms or so
+
+  bool in_charge() const;  // established, and no lease of an earlier leader is alive
+
+ private:
+  using CommandKey = std::tuple<NodeId, uint64_t, uint64_t>;  // origin, its start, number
+  struct Service {
+    uint64_t start_id = 0;
+    wire::Report report;
+    io::Instant reported;
+  };
+  struct NodeWatch {
+    io::Instant heard;
+    std::map<ServiceId, Service> services;
+    io::Instant proposed{INT64_MIN / 2};  // NodeUp or NodeDown, last
+    uint32_t feature_level = 0;           // that it says it supports, 0: has not said
+    std::vector<wire::Double> doubles;    // that it sees
+  };
+  struct LeaseAsk {
+    NodeId node = 0;
+    uint64_t sent_ns = 0;
+    io::Instant received;
+    std::vector<std::pair<ServiceId, uint64_t>> services;
+  };
+  struct Held {
+    NodeId from = 0;
+    wire::ForwardCommand forward;
+    map::Command command;
+  };
+  struct Departing {  // on its way through the log: no leases for it
+    NodeId node = 0;  // a whole node, or
+    std::optional<ServiceId> service;
+    uint64_t tag = 0;
+  };
+  enum class Verdict { proposed, refused, wait };
+  struct Holder {  // a primary, and where its disk is
+    DiskId disk = 0;
+    ServiceId server;
+    auto operator<=>(const Holder&) const = default;
+  };
+  struct CutWatch {
+    map::MovePhase phase{};  // of the move that it is for
+    io::Instant seen;        // so, by this leader, first
+    io::Instant proposed;    // CloseCut, last
+  };
+  struct Dropped {  // a live server that is no primary of the set any more
+    ServiceId server;
+    uint64_t index = 0;
+  };
+
+  bool leading() const { return term_ != 0; }
+  void begin();
+  void end();
+  void learn_primaries();
+  // leader_commands.cc
+  void take(const CommandKey& key);
+  Verdict admit(Held& held);
+  bool must_wait(const Held& held);
+  bool fits_into_buckets(const map::Command& command) const;
+  void apply_connectivity_rule(map::SetEvict& evict) const;
+  size_t unreachable_count(ServiceId service) const;
+  bool lease_over(ServiceId service) const, node_leases_over(NodeId node) const;
+  void retry_held();
+  void refuse(NodeId from, const wire::ForwardCommand& forward, Code code, std::string text);
+  void note_primaries(uint64_t index, const std::vector<map::Change>& changes);
+  void drop(SetId set, ServiceId server, uint64_t index);
+  // leader_leases.cc
+  void start_round(), finish_round();
+  bool may_serve(ServiceId service, uint64_t start_id) const;
+  const Service* watched(ServiceId service) const;
+  uint64_t fenced_index(ServiceId service) const;
+  void raise_confirmed();
+  // leader_news.cc
+  bool has_era() const;
+  void begin_era();
+  uint8_t protocol(NodeId node) const;
+  void take_news(NodeId from, wire::NodeNews news);
+  void keep_time();
+  wire::ServiceReport report_of_node(NodeId node, const NodeWatch& watch) const;
+  // leader_cuts.cc
+  void note_cut_floor(uint64_t index, const std::vector<map::Change>& changes);
+  void close_cuts();
+  std::optional<bool> verdict(const map::Cut& cut, const CutWatch& watch) const;
+  bool is_settled(const map::Cut& cut) const;
+  // leader_merges.cc
+  void splice_layers();
+  void keep_empty(GroupId group, std::vector<VolumeId>& layers) const;
+  // leader_members.cc
+  void watch_nodes();
+  void keep_nodes();
+  void keep_members();
+  std::optional<raft::MemberChange> wanted_change() const;
+  bool hand_over();
+  // leader_nodes.cc
+  std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
+  std::optional<Verdict> admit_leaving(const Held& held, NodeId node, std::string& why);
+  std::string no_quorum_without(NodeId node) const;  // why not; empty: there is one
+  std::string unsupported_by(uint32_t level) const;
+
+  io::Host& host_;
+  Consensus& consensus_;
+  Peers& peers_;
+  Options options_;
+  Events events_;
+  io::Timer round_timer_;
+  uint64_t last_tag_ = 0;
+  NodeId leader_before_ = 0;  // whom this node followed last, and when it was heard
+  io::Instant leader_before_heard_;
+  uint64_t term_ = 0;     // of the leadership that the tables belong to, 0: not leading
+  bool charged_ = false;  // in_charge() was seen in this term
+  uint64_t era_ = 0;      // that begins with this leadership
+  io::Instant era_proposed_;
+  std::map<NodeId, NodeWatch> nodes_;
+  std::map<ServiceId, io::Instant> lease_end_;
+  std::map<ServiceId, uint64_t> fence_floor_;
+  uint64_t confirmed_ = 0;
+  std::map<VolumeId, CutWatch> cuts_;
+  uint64_t cut_floor_ = 0;  // reports made under an older map say nothing about cuts, nor merges
+  std::optional<map::LayerIndex> layers_;
+  std::optional<std::vector<map::Merge>> merges_;  // as map::merges_of; none: layers have changed
+  io::Instant merges_next_;
+  std::deque<LeaseAsk> asking_;
+  std::vector<LeaseAsk> in_round_;
+  uint64_t round_tag_ = 0;
+  raft::Index round_index_ = 0;  // not 0: the round is confirmed, the state has to reach this
+  io::Instant round_started_{INT64_MIN};
+
+  std::set<CommandKey> taken_;
+  std::map<uint64_t, std::pair<NodeId, wire::ForwardCommand>>
+      proposed_;  // by tag, until Raft has answered; without the command
+  std::map<CommandKey, Departing> departing_;
+  std::deque<Held> held_;
+  std::optional<CommandKey> leaving_;  // a voter's leave that is on its way through the log
+  std::map<SetId, Holder> primaries_;
+  std::map<SetId, std::set<Holder>> untold_;  // earlier ones, copies in an epoch not activated
+  std::map<SetId, std::vector<Dropped>> dropped_;
+  io::Instant members_changed_{INT64_MIN}, handed_over_{INT64_MIN}, put_nodes_at_{INT64_MIN};
+  ClusterClock clock_;  // goes on from one leadership to the next
+};
+
+// The longest that a lease can last on our clock, counted from the arrival of the request for it.
+io::Duration lease_bound();
+
+}  // namespace sp::beacon

@@ -1,0 +1,109 @@
+// Cuts: when a snapshot that is being taken is whole, and when it is given up.
+//
+// Why a cut that is closed as taken is one: at one moment each set of the group is activated and
+// may decide, its primary is the one that the applied state shows, and that one has said, under a
+// map that has the cut and all changes of sets up to this moment, that no write of the volumes is
+// undecided there and that it holds newer ones. It goes on to hold them until it sees the cut
+// closed; who leads the set after it has a later map, and so the cut as well. A set that may decide
+// has no copy outside that could bring a write back. So from this moment on the layers of the
+// volumes do not change any more, whatever happens before the command is applied.
+//
+// Why a volume may be used at its new disk sets when the cut of its move (map/move.h) is closed:
+// every server that may be serving has the map in force by which the volume is there, so that none
+// answers reads from the old sets, and what writers of the copy have sent is refused; and the new
+// sets are settled, so that no write to the copy can still appear.
+#include <algorithm>
+
+#include "cluster/map/set_rules.h"
+#include "consensus/beacon/leader.h"
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+
+namespace sp::beacon {
+
+namespace {
+
+constexpr auto propose_again_after = std::chrono::milliseconds(500);
+// What is left to copy at the end of a move takes much less. Writes of the volume wait meanwhile.
+constexpr auto held_max = std::chrono::seconds(3);
+
+}  // namespace
+
+// A report made under an older map may be about other sets than those that its server leads now.
+void Leader::note_cut_floor(uint64_t index, const std::vector<map::Change>& changes) {
+  for (const map::Change& change : changes) {
+    if (change.table == map::Table::layer) merges_.reset();
+    if (layers_) layers_->follow(consensus_.state().map(), change);
+  }
+  for (const map::Change& change : changes) {
+    switch (change.table) {
+      case map::Table::set:
+      case map::Table::cut:
+      case map::Table::disk:
+      case map::Table::service: cut_floor_ = index; return;
+      default: break;
+    }
+  }
+}
+
+void Leader::close_cuts() {
+  const map::Map& map = consensus_.state().map();
+  if (map.cuts.empty()) return cuts_.clear();
+  const io::Instant now = host_.clock.now();
+  std::erase_if(cuts_, [&](const auto& known) { return map.cuts.count(known.first) == 0; });
+  for (const auto& [id, cut] : map.cuts) {
+    const bool moves = cut.snapshots.empty();
+    const auto phase = moves ? map.moves.at(cut.volumes.front()).phase : map::MovePhase::settling;
+    CutWatch& watch = cuts_[id];
+    if (watch.phase != phase) watch = {phase, now, io::Instant{INT64_MIN / 2}};
+    if (now - watch.proposed < propose_again_after) continue;
+    const auto taken = verdict(cut, watch);
+    if (!taken) continue;
+    if (*taken)
+      SP_PROBE(leader_closes_cut);
+    else
+      SP_PROBE(leader_gives_cut_up);
+    watch.proposed = now;
+    events_.propose(map::CloseCut{id, *taken});
+  }
+}
+
+// Whether to close it as taken, to give it up, or neither yet.
+std::optional<bool> Leader::verdict(const map::Cut& cut, const CutWatch& watch) const {
+  const io::Duration open = host_.clock.now() - watch.seen;
+  switch (watch.phase) {
+    case map::MovePhase::held: return open < held_max ? std::nullopt : std::optional(false);
+    case map::MovePhase::switched: {
+      const bool over = confirmed_ >= cut_floor_ || SP_PLANTED_BUG(leader_forgets_old_sets);
+      return over && is_settled(cut) ? std::optional(true) : std::nullopt;
+    }
+    default:
+      if (is_settled(cut)) return true;
+      return open < limits::cut_open_max ? std::nullopt : std::optional(false);
+  }
+}
+
+bool Leader::is_settled(const map::Cut& cut) const {
+  if (SP_PLANTED_BUG(leader_closes_cut_unsettled)) return true;
+  const map::Map& map = consensus_.state().map();
+  std::set<GroupId> groups;
+  for (const VolumeId volume : cut.volumes) groups.insert(map.volumes.at(volume).group);
+  const auto settled_at = [&](DiskId primary) {
+    const map::Service* const server = map.disk_serves(primary) ? map.server_of(primary) : nullptr;
+    const Service* const known = server == nullptr ? nullptr : watched(server->id);
+    return known != nullptr && known->start_id == server->start_id &&
+           known->report.settled_index >= cut_floor_;
+  };
+  for (const GroupId group : groups) {
+    const uint32_t min_copies = map.groups.at(group).min_copies;
+    for (auto at = map.sets.lower_bound({group, 0});
+         at != map.sets.end() && at->first.group == group; ++at) {
+      const map::DiskSet& row = at->second;
+      if (!row.activated || !map::may_decide(row, min_copies) || !settled_at(row.acting.front()))
+        return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace sp::beacon

@@ -1,0 +1,101 @@
+// Data that is given up (map/loss.h): disk sets whose last complete copy is gone for good.
+#include <algorithm>
+#include <set>
+
+#include "cluster/map/set_rules.h"
+#include "consensus/state/apply.h"
+#include "consensus/state/coding.h"
+#include "consensus/state/layers.h"
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+
+namespace sp::state {
+
+using namespace sp::map;
+
+namespace {
+
+VolumeId origin_of(const Map& map, VolumeId volume) {
+  return chain_of(map, layer_of(map, volume)).back();
+}
+
+// Others come into the targets of its sets: what is left of those may be gone as well.
+void leave_placement(Draft& draft, DiskId disk) {
+  std::set<std::string> groups;
+  for (const auto& [name, group] : draft.map().placement_groups)
+    if (group.disks.contains(disk) && group.disks.size() > 1) groups.insert(name);
+  for (const std::string& name : groups) draft.edit<PlacementGroup>(name).disks.erase(disk);
+  place_groups_of(draft, groups);
+}
+
+uint32_t objects_of(uint64_t size_bytes) {
+  return static_cast<uint32_t>((size_bytes + limits::object_bytes - 1) / limits::object_bytes);
+}
+
+}  // namespace
+
+Status apply_one(Draft& draft, const AcceptLoss& command) {
+  const Disk* known = draft.find<Disk>(command.disk);
+  const std::string who = "disk " + std::to_string(command.disk);
+  if (known == nullptr) return Error(Code::not_found, who + " is not known");
+  if (known->up) return Error(Code::refused, who + " is up: nothing of it is lost");
+  const Disk* const keep = draft.find<Disk>(command.keep);
+  if (command.keep != 0 && (keep == nullptr || !keep->up))
+    return Error(Code::refused, "disk " + std::to_string(command.keep) +
+                                    ", whose copies are to be kept, is not up");
+  const DiskUp up = [&draft](DiskId disk) {
+    const Disk* const row = draft.find<Disk>(disk);
+    return row != nullptr && row->up;
+  };
+  lose_columns(draft, command.disk, command.group);
+  leave_placement(draft, command.disk);
+  std::vector<DiskSet> changed;
+  for (const auto& [id, set] : draft.map().sets) {
+    if (command.group != 0 && id.group != command.group) continue;
+    if (set.base != std::vector<DiskId>{command.disk}) continue;
+    SetEvent event = accept_loss(set, command.disk, command.keep, up);
+    if (!event.changed)
+      return Error(Code::refused, text(id) +
+                                      " has no other disk that is up: bring one, then "
+                                      "accept the loss of " +
+                                      who);
+    changed.push_back(std::move(event.set));
+  }
+  if (!changed.empty()) SP_PROBE(state_loss_accepted);
+  for (DiskSet& set : changed) {
+    Loss loss;
+    loss.set = set.id;
+    loss.last = SP_PLANTED_BUG(state_forgets_what_was_lost) ? 0 : draft.map().cluster.volume_last;
+    loss.disk = command.disk;
+    loss.accepted_ms = command.accepted_ms;
+    loss.epoch = set.epoch;
+    if (set.base == std::vector<DiskId>{command.keep}) loss.kept = command.keep;
+    draft.edit<Loss>(loss.set) = std::move(loss);
+    const SetId id = set.id;
+    draft.edit<DiskSet>(id) = std::move(set);
+  }
+  return {};
+}
+
+// Behind its end nothing was when the loss was accepted, nor behind those of its relatives.
+void note_growth(Draft& draft, const Volume& volume) {
+  const Map& map = draft.map();
+  const VolumeId origin = origin_of(map, volume.id);
+  if (!has_losses(map, volume.group, origin)) return;
+  uint32_t objects = 0;
+  for (const auto& [id, other] : map.volumes)
+    if (other.group == volume.group && origin_of(map, id) == origin)
+      objects = std::max(objects, objects_of(other.size_bytes));
+  std::vector<SetId> sets;
+  for (const auto& [id, loss] : map.losses)
+    if (id.group == volume.group && origin <= loss.last &&
+        std::find(loss.grown.begin(), loss.grown.end(), origin) == loss.grown.end())
+      sets.push_back(id);
+  for (const SetId id : sets) {
+    Loss& loss = draft.edit<Loss>(id);
+    loss.grown.push_back(origin);
+    loss.objects_before.push_back(objects);
+  }
+}
+
+}  // namespace sp::state

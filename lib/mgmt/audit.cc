@@ -1,0 +1,72 @@
+#include "mgmt/audit.h"
+
+#include <algorithm>
+#include <cctype>
+#include <string>
+
+namespace sp::api {
+
+namespace {
+
+constexpr size_t audit_arguments_bytes_max = 2000, audit_text_bytes_max = 300;
+
+// By a part of the name: so a misspelt member, which is refused, is hidden too.
+bool names_secret(std::string name) {
+  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return std::ranges::any_of(std::initializer_list<const char*>{"secr", "pass", "token", "key"},
+                             [&](const char* part) { return name.find(part) != name.npos; });
+}
+
+// Like JSON without quotes, which the log would have to escape.
+void append_arguments(std::string& text, const Value& value, bool is_hidden) {
+  if (value.object() != nullptr) {
+    const char* separator = "";
+    text += '{';
+    for (const auto& [name, member] : value.members()) {
+      if (text.size() > audit_arguments_bytes_max) break;
+      text.append(std::exchange(separator, ",")).append(name, 0, audit_text_bytes_max) += ':';
+      append_arguments(text, member, is_hidden || names_secret(name));
+    }
+    text += '}';
+  } else if (value.array() != nullptr) {
+    const char* separator = "";
+    text += '[';
+    for (const Value& element : value.elements()) {
+      if (text.size() > audit_arguments_bytes_max) break;
+      append_arguments(text.append(std::exchange(separator, ",")), element, is_hidden);
+    }
+    text += ']';
+  } else if (is_hidden) {
+    text += '*';
+  } else {
+    text +=
+        value.text() != nullptr ? value.text()->substr(0, audit_text_bytes_max) : to_json(value);
+  }
+}
+
+std::string for_one_line(std::string_view text, size_t bytes_max) {
+  std::string line(text.substr(0, bytes_max));
+  std::ranges::replace_if(
+      line, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return text.size() > bytes_max ? line + "..." : line;
+}
+
+}  // namespace
+
+void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
+                  uint64_t generation) {
+  if (!log.enabled(LogLevel::info)) return;
+  const std::string_view call = std::string_view(request.path).substr(path_prefix.size());
+  std::string arguments;
+  // Nobody knows what clients keep in the key-value store: only its keys are shown.
+  if (!json.is_null()) append_arguments(arguments, json, call.find("KV/") != call.npos);
+  log.info(
+      "change",
+      {{"from", request.from.empty() ? "here" : for_one_line(request.from, audit_text_bytes_max)},
+       {"call", for_one_line(call, audit_text_bytes_max)},
+       {"outcome", outcome},
+       {"generation", generation},
+       {"arguments", for_one_line(arguments, audit_arguments_bytes_max)}});
+}
+
+}  // namespace sp::api

@@ -1,0 +1,18 @@
+// The line that the log gets for each change that was asked of the API: who asked, what, and the
+// outcome. It holds no secret, no control character, and a bounded number of bytes.
+#pragma once
+#include <cstdint>
+#include <string_view>
+
+#include "api/value.h"
+#include "mgmt/api.h"
+#include "platform/base/log.h"
+
+namespace sp::api {
+
+// `json`: the arguments, parsed. `outcome`: "ok", or the name of the error. `generation`: of the
+// map.
+void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
+                  uint64_t generation);
+
+}  // namespace sp::api

@@ -1,0 +1,202 @@
+// Calls: the table of what the control API can do. A call is one function here or in a calls_*.cc,
+// and one row of the table in calls.cc.
+#pragma once
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "api/errors.h"
+#include "api/value.h"
+#include "cluster/map/command.h"
+#include "mgmt/api.h"
+#include "mgmt/core.h"
+#include "mgmt/usage.h"
+
+namespace sp::api {
+
+// One request on its way. Exactly one of reply, reply_ok, fail ends it.
+class Context : public std::enable_shared_from_this<Context> {
+ public:
+  Context(std::shared_ptr<Core> core, Request request, Callback<void(Response)> done);
+  ~Context();
+
+  const map::Map& map() const { return core_->member.map(); }
+  member::Member& member() { return core_->member; }
+  io::Host& host() { return core_->host; }
+  // Since 1970, for what gets a date: of the whole cluster, where its beacons know it.
+  int64_t time_ms() const;
+  const ServiceId& self() const { return core_->options.self; }
+  // By name or "~GLOBALID"; errors as of find_volume and find_snapshot (api/fields.h).
+  Result<const map::Volume*> volume(std::string_view name);
+  Result<const map::Volume*> snapshot(std::string_view name);
+  const Value& json() const { return json_; }
+  const std::string& argument(size_t i) const { return arguments_.at(i); }
+  const std::string& from() const { return request_.from; }
+  bool careful() const { return request_.careful; }
+  std::chrono::milliseconds keep_deleted() const { return core_->options.keep_deleted; }
+  Core& core() { return *core_; }
+  bool active() const { return core_->active(); }
+  bool in_place() const { return core_->in_place(); }
+  std::string move_waits_for(VolumeId volume) const;
+  bool expires(VolumeId snapshot) const { return core_->expiring.count(snapshot) != 0; }
+  // As long as what it returns lives, it is not deleted because of its date.
+  std::shared_ptr<void> keep(VolumeId snapshot) const;
+
+  // A side effect that the caller should know of: the member "note" of an answer that is an object.
+  void note(const std::string& text) { note_ += (note_.empty() ? "" : "; ") + text; }
+  void reply(std::string data);  // success; `data` is JSON
+  void reply_ok();               // {"ok":true,"generation":N}
+  void fail(const Error& error) { fail(error_kind(error.code()), error.message()); }
+  void fail(std::string_view name, std::string_view description);
+  void fail(const ErrorKind& kind, std::string_view description, std::string_view active = {});
+  void fail_command(const Error& error);
+  void name_stale(std::string_view name) { stale_name_ = name; }  // of commands refused so
+
+  using Reports = Result<std::vector<member::ServiceReport>>;
+  // What all services have reported.
+  void reports(std::function<void(Reports)> then);
+  // Counts what is stored (usage.h), and goes on with that.
+  void count_usage(std::function<void(const Usage&)> then);
+  // Runs `work` when earlier changes given to in_turn are agreed or refused (their command() has
+  // completed).
+  void in_turn(std::function<void()> work);
+  bool has_turn() const { return in_turn_; }
+  void end_turn();  // for work that goes on without a command
+  // Proposes; on success runs `then` with the index, else fails the request. Ends the turn.
+  void command(const map::Command& command, std::function<void(uint64_t)> then);
+  // The same; the request goes on, and does not fail, where `copes` returns true.
+  void command_or(const map::Command& command, std::function<void(uint64_t)> then,
+                  std::function<bool(const Error&)> copes);
+  // command, confirm, reply_ok.
+  void command_and_confirm(const map::Command& command);
+  void confirm(uint64_t index, std::function<void()> then);
+  // False: too many requests wait already, and this one has failed. To be asked before anything is
+  // agreed on.
+  bool may_wait();
+  // Runs `then(true)` once `over()` holds for the map, `then(false)` after `timeout`.
+  void wait(std::function<bool()> over, io::Duration timeout, std::function<void(bool)> then);
+
+ private:
+  friend struct Core;
+  friend class CallRunner;
+  bool waits_full() const { return core_->waits.size() >= limits::api_waits_max; }
+  void looks_now() { looked_at_ = core_->host.clock.now(); }
+  struct Proposal;
+  void propose(const map::Command& command, const std::shared_ptr<Proposal>& proposal);
+  void respond(int status, std::string body, std::string_view active = {});
+  std::shared_ptr<Core> core_;
+  Request request_;
+  Callback<void(Response)> done_;
+  Value json_;
+  std::vector<std::string> arguments_;  // what {names} of the call's path stood for
+  std::function<void(bool)> after_wait_;
+  io::Instant looked_at_;     // when the turn began that reads the map: a long list may take longer
+                              // than the lease, and is right all the same
+  bool has_changed_ = false;  // a command of this request was agreed
+  bool in_turn_ = false;
+  bool of_all_clusters_ = false;  // the answer is one of a list
+  std::string_view stale_name_;
+  std::string note_;
+  bool is_audited_ = false;   // a change that has reached its call (audit.h)
+  bool from_anyone_ = false;  // see Call::without_quorum
+};
+
+struct Call {
+  std::string_view method;
+  std::string_view path;  // after the prefix; "{x}" takes one part, "{x...}" the rest
+  void (*run)(const ContextPtr&);
+  bool without_quorum = false;  // answered by any management service, whatever its map's age
+};
+std::span<const Call> calls();
+
+// Takes a request from its path to the function that answers it.
+class CallRunner {
+ public:
+  static void run(const std::shared_ptr<Core>& core, Request request,
+                  Callback<void(Response)> done);
+};
+
+// calls/cluster.cc
+void services_list(const ContextPtr& context);
+void network_peers_list(const ContextPtr& context);
+void tasks_list(const ContextPtr& context);
+void fault_sets_list(const ContextPtr& context);
+void status_summary(const ContextPtr& context);
+void state_save(const ContextPtr& context);
+// calls/nodes.cc
+void nodes_list(const ContextPtr& context);
+void node_add(const ContextPtr& context);
+void node_remove(const ContextPtr& context);
+void node_set_voting(const ContextPtr& context);
+void feature_level_raise(const ContextPtr& context);
+// calls/trials.cc
+void disk_eject(const ContextPtr& context);
+void disk_retest(const ContextPtr& context);
+void disk_scrub_start(const ContextPtr& context);
+void disk_scrub_pause(const ContextPtr& context);
+void disk_scrub_continue(const ContextPtr& context);
+// calls/disks.cc
+// The disk that the path names, or the request has failed.
+const map::Disk* disk_argument(Context& context);
+void disks_list(const ContextPtr& context);
+void server_disks_list(const ContextPtr& context);
+void disk_describe(const ContextPtr& context);
+void server_disk_describe(const ContextPtr& context);
+void disk_set_description(const ContextPtr& context);
+void disk_forget(const ContextPtr& context);
+// calls/losses.cc
+void disk_losses(const ContextPtr& context);
+void disk_ignore(const ContextPtr& context);
+void volume_abandon_disk(const ContextPtr& context);
+void placement_groups_list(const ContextPtr& context);
+void placement_group_describe(const ContextPtr& context);
+void placement_group_update(const ContextPtr& context);
+void placement_group_delete(const ContextPtr& context);
+// calls/templates.cc
+void templates_list(const ContextPtr& context);
+void templates_status(const ContextPtr& context);
+void template_describe(const ContextPtr& context);
+void template_create(const ContextPtr& context);
+void template_update(const ContextPtr& context);
+void template_delete(const ContextPtr& context);
+// calls/volumes.cc
+void volumes_list(const ContextPtr& context);
+void volume_list_one(const ContextPtr& context);
+void volume_describe(const ContextPtr& context);
+void volume_get_info(const ContextPtr& context);
+void volumes_get_status(const ContextPtr& context);
+void volumes_get_status_quick(const ContextPtr& context);
+void snapshots_list(const ContextPtr& context);
+void snapshot_list_one(const ContextPtr& context);
+void snapshot_describe(const ContextPtr& context);
+void snapshot_get_info(const ContextPtr& context);
+void volume_list_snapshots(const ContextPtr& context);
+// calls/space.cc
+void volumes_space(const ContextPtr& context);
+void volumes_and_snapshots_list(const ContextPtr& context);
+void snapshots_space(const ContextPtr& context);
+void space_total(const ContextPtr& context);
+// calls/volume_changes.cc
+void volume_create(const ContextPtr& context);
+void volume_update(const ContextPtr& context);
+void volume_delete(const ContextPtr& context);
+// calls/trash.cc
+void volumes_deleted(const ContextPtr& context);
+void volume_undelete(const ContextPtr& context);
+// calls/moves.cc
+void volumes_moving(const ContextPtr& context);
+void volume_move(const ContextPtr& context);
+void volume_move_cancel(const ContextPtr& context);
+void volume_rebase(const ContextPtr& context);
+// calls/snapshots.cc
+void volume_snapshot(const ContextPtr& context);
+void volume_freeze(const ContextPtr& context);
+void volumes_group_snapshot(const ContextPtr& context);
+void snapshot_update(const ContextPtr& context);
+void snapshot_delete(const ContextPtr& context);
+void snapshot_delete_by_id(const ContextPtr& context);
+void volume_revert(const ContextPtr& context);
+
+}  // namespace sp::api

@@ -1,0 +1,85 @@
+// Calls about disks whose copies go to others while they serve.
+#include <fmt/format.h>
+
+#include "api/fields.h"
+#include "cluster/map/balance.h"
+#include "mgmt/calls/planned.h"
+#include "mgmt/space_check.h"
+#include "mgmt/status/planned_warnings.h"
+#include "platform/base/units.h"
+
+namespace sp::api {
+
+namespace {
+
+// The disk that the path names, or 0: the request has failed.
+DiskId drained_disk(Context& context, bool* force = nullptr) {
+  Fields fields(context.json());
+  if (force != nullptr) *force = read_force(fields);
+  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error()), 0;
+  const auto id = parse_number(context.argument(0), limits::disks_max - 1);
+  if (!id.ok()) return context.fail(names::invalid_param, "disk: " + id.error().message()), 0;
+  if (context.map().disks.contains(static_cast<DiskId>(*id))) return static_cast<DiskId>(*id);
+  return context.fail(names::does_not_exist, fmt::format("disk {} does not exist", *id)), 0;
+}
+
+void set_drain(const ContextPtr& context, DiskId disk, map::Drain drain) {
+  map::CareForDisk command;
+  command.disk = disk;
+  command.drain = drain;
+  command.now_ms = context->time_ms();
+  context->command(command, [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+map::DiskFill fill_of(const std::vector<member::ServiceReport>& reports, DiskId disk) {
+  for (const auto& service : reports)
+    for (const auto& row : service.report.disks)
+      if (row.disk == disk)
+        return {row.blocks_used * limits::block_bytes, row.blocks_total * limits::block_bytes};
+  return {};
+}
+
+void disk_soft_eject(const ContextPtr& context) {
+  SpaceCheck check{.needs_all = true};
+  const DiskId disk = drained_disk(*context, &check.force);
+  if (disk == 0) return;
+  check.refusal = fmt::format("disk {} cannot be drained", disk);
+  check.judge = [disk](Forecast& forecast, const map::Map& map) {
+    const auto drain = [disk](map::Map& then) { then.disk_care[disk].drain = map::Drain::on; };
+    return forecast.check(placed_after(map, placement_groups_with(map, disk), drain));
+  };
+  check_space(context, check, [context, disk] { set_drain(context, disk, map::Drain::on); });
+}
+
+void disk_soft_eject_pause(const ContextPtr& context) {
+  if (const DiskId disk = drained_disk(*context); disk != 0)
+    set_drain(context, disk, map::Drain::paused);
+}
+
+void disk_soft_eject_cancel(const ContextPtr& context) {
+  if (const DiskId disk = drained_disk(*context); disk != 0)
+    set_drain(context, disk, map::Drain::off);
+}
+
+void disks_draining(const ContextPtr& context) {
+  context->reports([context](Context::Reports reports) {
+    if (!reports.ok()) return context->fail(reports.error());
+    const map::Map& map = context->map();
+    Json json;
+    json.begin_array();
+    for (const auto& [id, care] : map.disk_care) {
+      if (care.drain == map::Drain::off) continue;
+      const Draining left = draining(map, id, fill_of(*reports, id).used);
+      json.begin_object().put_number("id", id);
+      json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
+      json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
+      json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
+      json.put_number("columnsLeft", left.columns).end_object();
+    }
+    context->reply(json.end_array().take());
+  });
+}
+
+}  // namespace sp::api

@@ -1,0 +1,112 @@
+// Calls by which an administrator gives up what was on a disk that is gone for good (map/loss.h).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
+#include "mgmt/calls.h"
+#include "mgmt/views.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr size_t ranges_listed_max = 10'000;
+
+const map::Disk* disk_of(Context& context, uint64_t number) {
+  const auto at = context.map().disks.find(static_cast<DiskId>(number));
+  if (number < limits::disks_max && at != context.map().disks.end()) return &at->second;
+  context.fail(names::does_not_exist, fmt::format("disk {} does not exist", number));
+  return nullptr;
+}
+
+// Those that have their only copy there, and those whose coded blocks could not be computed any
+// more.
+std::set<SetId> sets_lost_with(const map::Map& map, DiskId disk) {
+  std::set<SetId> sets;
+  for (const auto& [id, set] : map.sets)
+    if (set.base == std::vector<DiskId>{disk}) sets.insert(id);
+  for (const SetId id : map::bands_lost_with(map, disk)) {
+    const map::Band& band = map.bands.at(id);
+    const uint32_t k = map::data_columns(band);
+    for (uint32_t position = 0; position < k; ++position)
+      if (band.columns[position] == 0 || band.columns[position] == disk)
+        sets.insert(map::set_of_band(id, k, position));
+  }
+  return sets;
+}
+
+// Objects in a row are one range.
+size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume,
+                const std::set<SetId>& sets, size_t room) {
+  const map::Striping striping = map::striping_of(map, volume);
+  std::vector<bool> lost(striping.set_count);
+  bool any = false;
+  for (uint32_t i = 0; i < striping.set_count; ++i)
+    any |= lost[i] = sets.contains(striping.set_of(i));
+  size_t ranges = 0;
+  const uint64_t objects = (volume.size_bytes + limits::object_bytes - 1) / limits::object_bytes;
+  for (uint64_t index = 0; any && index < objects && ranges < room; ++index) {
+    if (!lost[index % lost.size()]) continue;
+    const uint64_t first = index;
+    while (index + 1 < objects && lost[(index + 1) % lost.size()]) ++index;
+    const uint64_t offset = first * limits::object_bytes;
+    json.begin_object()
+        .put("volume", shown_name(map, volume))
+        .put_number("offset", offset)
+        .put_number("length",
+                    std::min((index + 1) * limits::object_bytes, volume.size_bytes) - offset)
+        .put_boolean("snapshot", map::is_snapshot(map, volume.id))
+        .end_object();
+    ++ranges;
+  }
+  return ranges;
+}
+
+void accept(const ContextPtr& context, DiskId disk, GroupId group, DiskId keep) {
+  context->command_and_confirm(map::AcceptLoss{disk, group, context->time_ms(), keep});
+}
+
+}  // namespace
+
+void disk_losses(const ContextPtr& context) {
+  const map::Disk* const disk = disk_argument(*context);
+  if (disk == nullptr) return;
+  const map::Map& map = context->map();
+  Json json;
+  json.begin_array();
+  const std::set<SetId> sets = sets_lost_with(map, disk->id);
+  size_t ranges = 0;
+  for (const auto& [id, volume] : map.volumes)
+    ranges += put_lost(json, map, volume, sets, ranges_listed_max - ranges);
+  context->reply(json.end_array().take());
+}
+
+void disk_ignore(const ContextPtr& context) {
+  const map::Disk* const disk = disk_argument(*context);
+  if (disk == nullptr) return;
+  Fields fields(context->json());
+  const auto keep = fields.number("keepDisk", 1, limits::disks_max - 1).value_or(0);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  accept(context, disk->id, 0, static_cast<DiskId>(keep));
+}
+
+void volume_abandon_disk(const ContextPtr& context) {
+  auto volume = context->volume(context->argument(0));
+  if (!volume.ok()) {
+    auto snapshot = context->snapshot(context->argument(0));
+    if (!snapshot.ok()) return context->fail(volume.error());
+    volume = std::move(snapshot);
+  }
+  const GroupId group = (*volume)->group;
+  Fields fields(context->json());
+  fields.require("diskId");
+  const auto number = fields.number("diskId", 1, limits::disks_max - 1).value_or(0);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const map::Disk* const disk = disk_of(*context, number);
+  if (disk != nullptr) accept(context, disk->id, group, 0);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,50 @@
+#include "mgmt/calls/otherwise.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "mgmt/views.h"
+
+namespace sp::api {
+
+// What is not here is in no other cluster of this location either.
+void volume_acquire(const ContextPtr& context) {
+  Fields fields(context->json());
+  fields.choice("onRemoteAttached", {"fail", "detach", "detachForce", "export"});
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const auto volume = context->volume(context->argument(0));
+  volume.ok() ? context->reply_ok() : context->fail(volume.error());
+}
+
+// A snapshot needs the layers below it, not their snapshots: each of those can be deleted at any
+// time. So only the order that clients see changes, and nothing is copied.
+void snapshot_rebase(const ContextPtr& context) {
+  Fields fields(context->json());
+  std::string parent = fields.text("parentName").value_or("");
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const auto snapshot = context->snapshot(context->argument(0));
+  if (!snapshot.ok()) return context->fail(snapshot.error());
+  const map::Map& map = context->map();
+  const VolumeId id = (*snapshot)->id;
+  VolumeId layer = 0;
+  if (!parent.empty()) {
+    const auto wanted = context->snapshot(parent);
+    if (!wanted.ok()) return context->fail(wanted.error());
+    parent = shown_name(map, **wanted);
+    layer = map::layer_of(map, (*wanted)->id);
+    const auto below = map::chain_of(map, map::parent_of(map, map::layer_of(map, id)));
+    if (std::ranges::count(below, layer) == 0)
+      return context->fail(names::refused,
+                           fmt::format("snapshot '{}' does not stand on '{}': name one of the "
+                                       "snapshots below it, or none",
+                                       shown_name(map, **snapshot), parent));
+  }
+  if (Parents(map).of(id) == parent) return context->reply_ok();
+  context->command(
+      map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}},
+      [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace sp::api

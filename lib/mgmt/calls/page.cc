@@ -1,0 +1,121 @@
+#include "mgmt/calls/page.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <sstream>
+
+#include "mgmt/disk_state.h"
+#include "mgmt/status/parts.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr size_t page_rows = 100, page_rows_max = 1000, match_bytes_max = 1000;
+
+char small_letter(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+bool is_figure(char c) { return c >= '0' && c <= '9'; }
+
+// Takes the number in front away, and gives it without leading zeros.
+std::string_view take_figures(std::string_view& text) {
+  size_t end = 0, begin = 0;
+  while (end < text.size() && is_figure(text[end])) ++end;
+  while (begin < end && text[begin] == '0') ++begin;
+  const std::string_view number = text.substr(begin, end - begin);
+  text.remove_prefix(end);
+  return number;
+}
+
+void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states,
+                     const member::DiskReport* report) {
+  json.begin_object().put_number("id", disk.id).put_number("server", disk.server.instance);
+  json.put("device", disk.device).put("model", disk.model).put("serial", disk.serial);
+  json.put("description", disk.description).put_number("capacity", disk.capacity_bytes);
+  states.put_state(json, disk.id);
+  if (report != nullptr) {
+    const auto percent = [](uint64_t used, uint64_t all) {
+      return all == 0 ? 0 : used * 100 / all;
+    };
+    json.put_number("used", report->blocks_used * limits::block_bytes);
+    json.put_number("percent", std::max(percent(report->blocks_used, report->blocks_total),
+                                        percent(report->objects_used, report->objects_total)));
+  }
+  json.end_object();
+}
+
+void reply_layout(Context& context, const Reports& reports) {
+  const map::Map& map = context.map();
+  const DiskStates states(map, reports, context.time_ms());
+  std::map<DiskId, const member::DiskReport*> filled;
+  for (const auto& service : reports)
+    for (const auto& disk : service.report.disks)
+      if (map.disk_serves(disk.disk) && map.disks.at(disk.disk).server == service.service)
+        filled[disk.disk] = &disk;
+  Json json;
+  json.begin_object().put_number("self", context.self().node).key("nodes").begin_array();
+  for (const auto& [id, node] : map.nodes) {
+    json.begin_object().put_number("id", id).put("name", node.name).put("faultSet", node.fault_set);
+    json.put_boolean("up", node.up).put_boolean("voting", node.voting);
+    if (const auto work = map.maintenance.find(id); work != map.maintenance.end())
+      json.put("maintenance", work->second.description);
+    if (const auto mgmt = map.services.find({ServiceKind::mgmt, id, 1}); mgmt != map.services.end())
+      json.put("mgmt", mgmt->second.address).put_boolean("mgmtUp", mgmt->second.up);
+    json.key("disks").begin_array();
+    for (const auto& [number, disk] : map.disks)
+      if (disk.server.node == id) put_layout_disk(json, disk, states, filled[number]);
+    json.end_array().end_object();
+  }
+  context.reply(json.end_array().end_object().take());
+}
+
+}  // namespace
+
+Paging::Paging(Fields& fields)
+    : offset_(fields.number("offset", 0, UINT32_MAX).value_or(0)),
+      limit_(fields.number("limit", 1, page_rows_max).value_or(page_rows)) {
+  std::string match = fields.text("match").value_or("");
+  if (match.size() > match_bytes_max) {
+    fields.fault(fmt::format("match has at most {} bytes", match_bytes_max));
+    return;
+  }
+  std::ranges::transform(match, match.begin(), small_letter);
+  std::istringstream words(match);
+  for (std::string word; words >> word;)
+    if (std::ranges::count(words_, word) == 0) words_.push_back(word);
+}
+
+bool Paging::matches(std::string text) const {
+  std::ranges::transform(text, text.begin(), small_letter);
+  return std::ranges::all_of(
+      words_, [&](const std::string& word) { return text.find(word) != std::string::npos; });
+}
+
+std::pair<size_t, size_t> Paging::range(size_t rows) const {
+  const size_t first = offset_ < rows ? offset_ : rows == 0 ? 0 : (rows - 1) / limit_ * limit_;
+  return {first, std::min(rows, first + limit_)};
+}
+
+bool comes_before(std::string_view a, std::string_view b) {
+  std::string_view x = a, y = b;
+  while (!x.empty() && !y.empty()) {
+    if (is_figure(x[0]) && is_figure(y[0])) {
+      const std::string_view m = take_figures(x), n = take_figures(y);
+      if (m != n) return m.size() != n.size() ? m.size() < n.size() : m < n;
+    } else if (small_letter(x[0]) != small_letter(y[0])) {
+      return small_letter(x[0]) < small_letter(y[0]);
+    } else {
+      x.remove_prefix(1), y.remove_prefix(1);
+    }
+  }
+  return x.empty() != y.empty() ? x.empty() : a < b;
+}
+
+void layout(const ContextPtr& context) {
+  if (!context->member().connected()) return reply_layout(*context, {});
+  context->reports([context](const Context::Reports& reports) {
+    reply_layout(*context, reports.ok() ? *reports : Reports());
+  });
+}
+
+}  // namespace sp::api

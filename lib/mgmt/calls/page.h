@@ -1,0 +1,43 @@
+// Calls made for the page (sp-web(7)): answers of a bounded size, however large the cluster is.
+#pragma once
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/fields.h"
+#include "mgmt/calls.h"
+
+namespace sp::api {
+
+// Which rows of a list a request wants: its members match, offset and limit.
+class Paging {
+ public:
+  explicit Paging(Fields& fields);
+  bool wants_all() const { return words_.empty(); }
+  // Whether each word of `match` is somewhere in the text, in any case.
+  bool matches(std::string text) const;
+  // Of so many rows those from the first to before the second. An offset behind the end gives the
+  // last page: rows may have gone since it was asked for.
+  std::pair<size_t, size_t> range(size_t rows) const;
+
+ private:
+  std::vector<std::string> words_;
+  size_t offset_, limit_;
+};
+
+// As people sort: "vm2" before "vm10", and case counts last.
+bool comes_before(std::string_view a, std::string_view b);
+
+// calls/page.cc
+void layout(const ContextPtr& context);
+// calls/page_volumes.cc
+void volumes_page(const ContextPtr& context);
+void volume_overview(const ContextPtr& context);
+// calls/page_care.cc
+void care_overview(const ContextPtr& context);
+void care_points(const ContextPtr& context);
+void point_hold(const ContextPtr& context);
+// calls/page_series.cc
+void series(const ContextPtr& context);
+
+}  // namespace sp::api

@@ -1,0 +1,310 @@
+// SpCare, SpCarePoints and SpPointHold: VolumeCare, sites and plans as this cluster has them
+// written down. No other site is asked.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/volumecare/coverage.h"
+#include "backup/volumecare/lookup.h"
+#include "backup/volumecare/site_config.h"
+#include "backup/volumecare/standing.h"
+#include "mgmt/calls/page.h"
+#include "mgmt/views.h"
+
+namespace sp::api {
+
+namespace {
+
+// Of the modules above this one: backup/volumecare/lock.h, backup/volumecare/run.h,
+// tools/replicate/verbs.h, sites/dr_ledger.h.
+constexpr char care_lock_bucket[] = "vc-lock", care_lock_key[] = "run", care_last_key[] = "last";
+constexpr char site_state_bucket[] = "site-state", plans_bucket[] = "dr";
+constexpr auto run_patience = std::chrono::seconds(20);  // more than a living run is silent
+
+// What needs somebody first.
+constexpr std::string_view care_states[] = {"misconfigured", "unprotected", "late", "new", "ok",
+                                            "gone",          "received"};
+
+const map::KeyValueBucket& bucket_or_none(const map::Map& map, const char* name) {
+  static const map::KeyValueBucket none;
+  const auto at = map.buckets.find(name);
+  return at == map.buckets.end() ? none : at->second;
+}
+
+std::string stored_text(const map::Map& map, const char* bucket, const std::string& key) {
+  const auto& pairs = bucket_or_none(map, bucket).pairs;
+  const auto at = pairs.find(key);
+  return at == pairs.end() ? "" : at->second;
+}
+
+Value stored_record(const map::Map& map, const char* bucket, const std::string& key) {
+  auto value = parse_json(stored_text(map, bucket, key));
+  return value.ok() ? std::move(value).value() : Value();
+}
+
+Result<care::Config> stored_policies(const map::Map& map) {
+  const std::string text = stored_text(map, care::config_bucket, care::config_key);
+  return text.empty() ? care::Config() : care::parse_config(text, "config");
+}
+
+// With the points of all entities: what stays of one depends on where its volumes have gone.
+care::Estate estate_in(const map::Map& map, care::Config config) {
+  const std::string entity_key = care::tag::entity;
+  std::vector<care::Row> volumes, snapshots;
+  for (const auto& [id, volume] : map.volumes) {
+    if (!is_shown(map, id)) continue;
+    const bool snapshot = map::is_snapshot(map, id);
+    if (snapshot && !volume.tags.contains(entity_key)) continue;
+    (snapshot ? snapshots : volumes)
+        .push_back({id, shown_name(map, volume), global_id(map.cluster.id, id),
+                    volume.template_name, volume.size_bytes, volume.created_ms / 1000,
+                    snapshot ? std::max<int64_t>(map.lineages.at(id).delete_at_s, 0) : 0,
+                    care::Tags(volume.tags.begin(), volume.tags.end())});
+  }
+  care::Estate estate =
+      care::estate_of(std::move(config), std::move(volumes), std::move(snapshots));
+  for (const auto& [key, row] : map.attachments)
+    estate.attached.insert(global_id(map.cluster.id, row.volume));
+  for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs)
+    if (const auto site = parse_site(name, text, name); site.ok())
+      estate.delays_s[name] = site->min_delete_delay_s;
+  return estate;
+}
+
+care::Now care_time(Context& context) {
+  const wire::ClusterTime time = context.member().time();
+  return {context.time_ms() / 1000, time.now_ms / 1000, time.due_ms / 1000};
+}
+
+void put_standing(Json& json, const care::Estate& estate, const care::Standing& standing) {
+  json.put("entity", standing.entity).put("name", care::shown_entity(estate, standing.entity));
+  json.put("policy", standing.policy).put("state", standing.state).put("problem", standing.problem);
+  json.put_number("volumeCount", standing.alive == nullptr ? 0 : standing.alive->volumes.size());
+  json.put_number("pointCount", standing.points.size());
+  json.key("newest").number(standing.newest == nullptr ? 0 : standing.newest->time_s);
+}
+
+void put_entities(Json& json, const care::Estate& estate, const care::Now& now,
+                  const Paging& paging) {
+  struct Listed {
+    ptrdiff_t rank;
+    std::string name;
+    const care::Standing* standing;
+  };
+  const auto all = care::standings_of(estate, now, "", false);
+  std::map<std::string, uint64_t> counts;
+  std::vector<Listed> rows;
+  for (const auto& [entity, one] : all) {
+    ++counts[one.state];
+    std::string name = care::shown_entity(estate, entity);
+    std::string text = fmt::format("{} {} {}", name, one.policy, one.state);
+    for (size_t i = 0; one.alive != nullptr && i < one.alive->volumes.size(); ++i)
+      text += " " + one.alive->volumes[i].name;
+    if (paging.matches(std::move(text)))
+      rows.push_back({std::ranges::find(care_states, one.state) - std::begin(care_states),
+                      std::move(name), &one});
+  }
+  std::ranges::sort(rows, [](const Listed& a, const Listed& b) {
+    return a.rank != b.rank ? a.rank < b.rank : comes_before(a.name, b.name);
+  });
+  json.key("states").begin_object();
+  for (const auto& [state, count] : counts) json.put_number(state, count);
+  const auto [first, end] = paging.range(rows.size());
+  json.end_object().put_number("total", rows.size()).put_number("offset", first);
+  json.key("rows").begin_array();
+  for (size_t i = first; i < end; ++i) {
+    put_standing(json.begin_object(), estate, *rows[i].standing);
+    json.end_object();
+  }
+  json.end_array();
+}
+
+void put_lag(Json& json, const care::Estate& estate, const std::string& site, int64_t now_s) {
+  uint64_t sent = 0, late = 0, received = 0;
+  int64_t lag_s = 0;
+  for (const auto& [id, series] : estate.points) received += id.site == site;
+  for (const care::SiteLag& lag : care::lags_at(estate, site, now_s)) {
+    ++sent;
+    late += lag.lag_s > lag.objective_s;
+    lag_s = std::max(lag_s, lag.lag_s);
+  }
+  json.put_number("sent", sent).put_number("late", late).put_number("received", received);
+  json.key("lag").number(lag_s);
+}
+
+void put_site_states(Json& json, const map::Map& map, const care::Estate* estate, int64_t now_s) {
+  json.key("sites").begin_array();
+  for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs) {
+    const auto site = parse_site(name, text, name);
+    const Value state = stored_record(map, site_state_bucket, name);
+    json.begin_object().put("name", name).key("heard").number(state["heard"].integer_or_zero());
+    json.put("error", site.ok() ? state["error"].text_or_empty() : site.error().message());
+    if (estate != nullptr) put_lag(json, *estate, name, now_s);
+    json.end_object();
+  }
+  json.end_array();
+}
+
+void put_plan_states(Json& json, const map::Map& map) {
+  json.key("plans").begin_array();
+  for (const auto& [key, text] : bucket_or_none(map, plans_bucket).pairs) {
+    if (!key.starts_with("plan.")) continue;
+    const std::string name = key.substr(5);
+    const Value term = stored_record(map, plans_bucket, "term." + name),
+                work = stored_record(map, plans_bucket, "work." + name),
+                tested = stored_record(map, plans_bucket, "tested." + name);
+    const std::string owner = term["site"].text_or_empty(), phase = work["phase"].text_or_empty();
+    const bool owns = owner == work["here"].text_or_empty();
+    const bool behind = work["term"].integer_or_zero() != term["term"].integer_or_zero();
+    care::Faults ignored;
+    const auto sections = care::parse_sections(text, ignored);
+    json.begin_object().put("name", name).put("owner", owner);
+    json.put("state", owner.empty() || phase.empty()                      ? "unknown"
+                      : !owns && phase != "standby" && phase != "leaving" ? "superseded"
+                      : owns && behind                                    ? "offered"
+                                                                          : phase);
+    json.key("term").number(term["term"].integer_or_zero());
+    json.key("tested").number(tested["time"].integer_or_zero());
+    json.put_boolean("passed", tested["passed"].boolean_or_false()).key("testEvery");
+    json.number(
+        sections.empty() ? 0 : care::Keys(sections[0], ignored).seconds("test-every").value_or(0));
+    json.end_object();
+  }
+  json.end_array();
+}
+
+void put_kept(Json& json, const care::Estate& estate, const care::KeptPoint& kept) {
+  const care::Point& point = *kept.point;
+  json.begin_object().key("time").number(point.time_s).put("slot", point.slot);
+  json.put("from", point.site).put_boolean("whole", point.whole());
+  json.put("kept", kept.why == care::Why::none ? "" : care::why_text(kept.why));
+  json.put("hold", care::reason_of(point)).key("alsoAt").begin_array();
+  for (const auto& [site, delay_s] : estate.delays_s)
+    if (point.is_at(site)) json.text(site);
+  json.end_array().end_object();
+}
+
+struct Holding {
+  std::vector<VolumeId> snapshots;
+  std::string tag;
+  std::vector<std::shared_ptr<void>> kept;
+};
+
+// A run that has looked before the tags were there may yet delete the point. So it is held for sure
+// only when that run is over, or has stopped to renew its lock.
+void await_run(const ContextPtr& context, const std::shared_ptr<Holding>& holding) {
+  Context* const raw = context.get();
+  const auto holder = [raw] { return stored_text(raw->map(), care_lock_bucket, care_lock_key); };
+  const auto version = [raw] { return bucket_or_none(raw->map(), care_lock_bucket).version; };
+  context->wait([holder, was = holder()] { return was.empty() || holder() != was; }, run_patience,
+                [raw, holding, version, was = version()](bool over) {
+                  for (const VolumeId id : holding->snapshots)
+                    if (!raw->map().volumes.contains(id) || !is_shown(raw->map(), id))
+                      return raw->fail(names::does_not_exist,
+                                       "a run of VolumeCare has deleted the point meanwhile");
+                  if (over || version() == was) return raw->reply_ok();
+                  raw->fail(names::try_again,
+                            "a run of VolumeCare that began before is still at work, and may "
+                            "delete the point: hold it again");
+                });
+}
+
+void hold_from(const ContextPtr& context, const std::shared_ptr<Holding>& holding, size_t index) {
+  if (index == holding->snapshots.size()) return await_run(context, holding);
+  const VolumeId id = holding->snapshots[index];
+  const auto tag = [context, holding, index, id](uint64_t) {
+    map::UpdateVolume update{.volume = id};
+    update.tags[care::tag::hold] = holding->tag;
+    context->command(update, [=](uint64_t) { hold_from(context, holding, index + 1); });
+  };
+  const auto lineage = context->map().lineages.find(id);
+  if (lineage == context->map().lineages.end() || lineage->second.delete_at_s <= 0) return tag(0);
+  context->command(map::UpdateSnapshot{id, 0}, tag);
+}
+
+Result<Holding> read_holding(Context& context) {
+  Fields fields(context.json());
+  fields.require("entity");
+  fields.require("point");
+  const std::string entity = fields.text("entity").value_or("");
+  const std::string slot = fields.text("point").value_or("");
+  const std::string reason = fields.text("reason").value_or("");
+  Holding holding{.tag = care::reason_tag(reason.empty() ? "held" : reason)};
+  if (holding.tag.size() > limits::name_bytes_max)
+    fields.fault("the reason is too long: a tag holds about 200 letters");
+  SP_CHECK(fields.finish());
+  SP_TRY(care::Config config, stored_policies(context.map()));
+  const care::Estate estate = estate_in(context.map(), std::move(config));
+  SP_TRY(const care::Point* const point, care::find_point(estate, entity, slot));
+  for (const care::Row& row : point->snapshots) {
+    const auto id = static_cast<VolumeId>(row.serial);
+    if (context.expires(id))
+      return Error(Code::refused, "the point is being deleted: its time has come");
+    holding.snapshots.push_back(id);
+    holding.kept.push_back(context.keep(id));
+  }
+  return holding;
+}
+
+}  // namespace
+
+void care_overview(const ContextPtr& context) {
+  Fields fields(context->json());
+  const Paging paging(fields);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const map::Map& map = context->map();
+  const care::Now now = care_time(*context);
+  auto config = stored_policies(map);
+  std::optional<care::Estate> estate;
+  Json json;
+  json.begin_object().key("time").number(now.host_s);
+  json.put_boolean("configured", !stored_text(map, care::config_bucket, care::config_key).empty());
+  json.put("fault", config.ok() ? "" : config.error().message());
+  json.key("lastRun").raw(to_json(stored_record(map, care_lock_bucket, care_last_key)));
+  if (config.ok()) {
+    estate = estate_in(map, std::move(config).value());
+    put_entities(json, *estate, now, paging);
+  }
+  put_site_states(json, map, estate ? &*estate : nullptr, now.host_s);
+  put_plan_states(json, map);
+  context->reply(json.end_object().take());
+}
+
+void care_points(const ContextPtr& context) {
+  Fields fields(context->json());
+  fields.require("entity");
+  const std::string entity = fields.text("entity").value_or("");
+  const Paging paging(fields);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  auto config = stored_policies(context->map());
+  if (!config.ok()) return context->fail(config.error());
+  const care::Estate estate = estate_in(context->map(), std::move(config).value());
+  const care::Now now = care_time(*context);
+  const auto all = care::standings_of(estate, now, entity);
+  const auto found = all.find(entity);
+  if (found == all.end())
+    return context->fail(names::does_not_exist,
+                         care::in_quotes(entity) + " has neither volumes nor points here");
+  const care::Standing& standing = found->second;
+  Json json;
+  put_standing(json.begin_object().key("time").number(now.host_s), estate, standing);
+  json.key("volumes").begin_array();
+  for (size_t i = 0; standing.alive != nullptr && i < standing.alive->volumes.size(); ++i)
+    json.text(care::shown_volume(standing.alive->volumes[i]));
+  std::vector<care::KeptPoint> rows = standing.points;
+  std::erase_if(rows, [&](const auto& kept) { return !paging.matches(kept.point->slot); });
+  const auto [first, end] = paging.range(rows.size());
+  json.end_array().put_number("total", rows.size()).put_number("offset", first);
+  json.key("rows").begin_array();
+  for (size_t i = first; i < end; ++i) put_kept(json, estate, rows[i]);
+  context->reply(json.end_array().end_object().take());
+}
+
+void point_hold(const ContextPtr& context) {
+  auto holding = read_holding(*context);
+  if (!holding.ok()) return context->fail(holding.error());
+  if (context->may_wait())
+    hold_from(context, std::make_shared<Holding>(std::move(holding).value()), 0);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,277 @@
+// SpSeries: curves by name. Nothing that a client has written gets into a query: only numbers, and
+// the id of a volume that the map has.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <set>
+
+#include "api/client.h"
+#include "mgmt/calls/page.h"
+#include "mgmt/series_fetch.h"
+#include "platform/base/units.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr int64_t day_s = 86400, seconds_kept_s = 7 * day_s, span_max_s = 3 * 366 * day_s;
+constexpr uint64_t curve_points_max = 3600;
+constexpr size_t curve_lines_max = 12;
+constexpr std::string_view slowest_curve = "volumes.slowest";
+// Of the searches for the slowest volumes, which look at all of them.
+constexpr size_t slowest_last_steps = 4, slowest_peak_steps = 12;
+constexpr uint64_t slowest_samples_max = 1'000'000;  // of one metric, in the series of seconds
+
+// In MetricsQL. `@` is what selects the cluster and the subject, with the window of one step. Each
+// series of the result has the name of its line as the label `line`, or the `id` of a volume.
+struct Curve {
+  std::string_view name, unit, query;
+};
+constexpr Curve curves[] = {
+    {"cluster.iops", "ops",
+     R"(label_move(sum(rate(sp_client_latency_seconds_count@)) by (op), "op", "line"))"},
+    {"cluster.bytes", "bytes/s",
+     R"((label_set(sum(rate(sp_client_read_bytes_total@)), "line", "read"),
+         label_set(sum(rate(sp_client_write_bytes_total@)), "line", "write")))"},
+    {"cluster.latency", "seconds",
+     R"(label_move(sum(rate(sp_client_latency_seconds_sum@)) by (op) /
+                   sum(rate(sp_client_latency_seconds_count@)) by (op), "op", "line"))"},
+    {"cluster.space", "bytes",
+     R"((label_set(max(last_over_time(sp_cluster_used_bytes@)), "line", "used"),
+         label_set(max(last_over_time(sp_cluster_capacity_bytes@)), "line", "capacity")))"},
+    {"volume.iops", "ops",
+     R"((label_set(sum(rate(sp_volume_read_ops_total@)), "line", "read"),
+         label_set(sum(rate(sp_volume_write_ops_total@)), "line", "write")))"},
+    {"volume.bytes", "bytes/s",
+     R"((label_set(sum(rate(sp_volume_read_bytes_total@)), "line", "read"),
+         label_set(sum(rate(sp_volume_write_bytes_total@)), "line", "write")))"},
+    {"volume.latency", "seconds",
+     R"((label_set(sum(rate(sp_volume_read_seconds_total@)) /
+                   sum(rate(sp_volume_read_ops_total@)), "line", "read"),
+         label_set(sum(rate(sp_volume_write_seconds_total@)) /
+                   sum(rate(sp_volume_write_ops_total@)), "line", "write")))"},
+    // Operations that hang have no latency yet: their age stands for it. Each sum is of one rate,
+    // which the series add up as they read.
+    {slowest_curve, "seconds",
+     R"(max((label_set(
+          (sum(rate(sp_volume_read_seconds_total@)) by (id) +
+           sum(rate(sp_volume_write_seconds_total@)) by (id)) /
+          (sum(rate(sp_volume_read_ops_total@)) by (id) +
+           sum(rate(sp_volume_write_ops_total@)) by (id)), "of", "ended"),
+          max(max_over_time(sp_volume_oldest_request_seconds@)) by (id) > 1)) by (id))"},
+    {"disk.iops", "ops",
+     R"((label_set(sum(rate(sp_disk_read_ops_total@)), "line", "read"),
+         label_set(sum(rate(sp_disk_write_ops_total@)), "line", "write")))"},
+    {"disk.bytes", "bytes/s",
+     R"((label_set(sum(rate(sp_disk_read_bytes_total@)), "line", "read"),
+         label_set(sum(rate(sp_disk_write_bytes_total@)), "line", "write")))"},
+    {"disk.latency", "seconds",
+     R"(label_set(sum(rate(sp_disk_latency_seconds_sum@)) /
+                  sum(rate(sp_disk_latency_seconds_count@)), "line", "mean"))"},
+    {"disk.space", "bytes",
+     R"((label_set(max(last_over_time(sp_disk_used_bytes@)), "line", "used"),
+         label_set(max(last_over_time(sp_disk_capacity_bytes@)), "line", "capacity")))"},
+};
+
+struct CurveWish {
+  const Curve* curve = nullptr;
+  std::string selector;
+  int64_t from_s = 0, step_s = 0;
+  size_t count = 0;
+  io::Address address;
+  std::string_view top{};  // a function that picks four lines; empty: all are wanted
+};
+
+Result<std::string> selector_of(Context& context, std::string_view curve, const std::string& of) {
+  const map::Map& map = context.map();
+  const std::string cluster = "cluster=" + Json().text(map.cluster.name).take();
+  if (curve.starts_with("volume.")) {
+    SP_TRY(const map::Volume* const volume, context.volume(of));
+    return fmt::format(R"({},id="{}")", cluster, global_id(map.cluster.id, volume->id));
+  }
+  if (curve.starts_with("disk.")) {
+    const auto disk = parse_number(of, UINT16_MAX);
+    if (!disk.ok()) return Error(Code::invalid, "of must be the number of a disk");
+    return fmt::format(R"({},disk="{}")", cluster, *disk);
+  }
+  if (!of.empty()) return Error(Code::invalid, fmt::format("{} takes no member 'of'", curve));
+  return cluster;
+}
+
+Result<CurveWish> read_curve_wish(Context& context) {
+  const int64_t now_s = context.host().clock.wall_ms() / 1000;
+  Fields fields(context.json());
+  const std::string what = fields.text("what").value_or(""), of = fields.text("of").value_or("");
+  const auto number = [&](const char* key, uint64_t min, uint64_t max, int64_t otherwise) {
+    const auto given = fields.number(key, min, max);
+    return given ? static_cast<int64_t>(*given) : otherwise;
+  };
+  const int64_t to_s = number("to", 1, UINT32_MAX, now_s);
+  const int64_t span_s = number("seconds", 1, span_max_s, 3600);
+  const int64_t points = number("points", 2, curve_points_max, 900);
+  CurveWish wish{.curve = std::ranges::find(curves, what, &Curve::name)};
+  if (wish.curve == std::end(curves)) {
+    std::vector<std::string_view> known;
+    for (const Curve& curve : curves) known.push_back(curve.name);
+    fields.fault(fmt::format("what must be one of {}", fmt::join(known, ", ")));
+  }
+  SP_CHECK(fields.finish());
+  SP_TRY(wish.selector, selector_of(context, what, of));
+  wish.step_s = (span_s + points - 1) / points;
+  const bool fine = wish.step_s < 60 && to_s - span_s >= now_s - seconds_kept_s;
+  if (!fine) wish.step_s = (wish.step_s + 59) / 60 * 60;
+  // On whole steps, so that a curve keeps its shape while time goes on. The last step is under way.
+  wish.count = static_cast<size_t>((span_s + wish.step_s - 1) / wish.step_s);
+  const int64_t last_s = (to_s + wish.step_s - 1) / wish.step_s * wish.step_s;
+  wish.from_s = last_s - static_cast<int64_t>(wish.count - 1) * wish.step_s;
+  const SeriesPlaces& places = context.core().options.series;
+  wish.address = fine ? places.second : places.minute;
+  return wish;
+}
+
+std::string curve_target(const CurveWish& wish) {
+  // Scrapes are not exactly a step apart: a window of one alone would be empty now and then.
+  const int64_t window_s = wish.step_s == 1 || wish.step_s == 60 ? 2 * wish.step_s : wish.step_s;
+  std::string query;
+  for (const char c : wish.curve->query)
+    if (c == '@')
+      query += fmt::format("{{{}}}[{}s]", wish.selector, window_s);
+    else if (c != ' ' || !query.ends_with(' '))
+      query += c;
+  if (!wish.top.empty()) query = fmt::format("{}(4, {})", wish.top, query);
+  return fmt::format("/api/v1/query_range?nocache=1&timeout={}s&start={}&end={}&step={}&query={}",
+                     series_patience.count(), wish.from_s,
+                     wish.from_s + static_cast<int64_t>(wish.count - 1) * wish.step_s, wish.step_s,
+                     path_part(query));
+}
+
+void put_curve_line(Json& json, Context& context, const CurveWish& wish, const Value& line) {
+  std::vector<double> values(wish.count, NAN);
+  for (const Value& pair : line["values"].elements()) {
+    if (pair.elements().size() != 2) continue;
+    const int64_t time_s = pair.elements()[0].integer_or_zero();
+    const std::string text = pair.elements()[1].text_or_empty();
+    if (time_s < wish.from_s || time_s > int64_t{UINT32_MAX}) continue;
+    if (const auto at = static_cast<size_t>((time_s - wish.from_s) / wish.step_s); at < wish.count)
+      std::from_chars(text.data(), text.data() + text.size(), values[at]);
+  }
+  std::string name = line["metric"]["line"].text_or_empty();
+  if (name.empty()) {
+    name = "~" + line["metric"]["id"].text_or_empty();
+    if (const auto volume = context.volume(name); volume.ok())
+      name = shown_name(context.map(), **volume);
+  }
+  json.begin_object().put("name", name).key("values").begin_array();
+  for (const double value : values)
+    std::isfinite(value) ? json.raw(fmt::format("{:.6g}", value)) : json.null();
+  json.end_array().end_object();
+}
+
+Result<Value> curve_lines_of(Result<std::string> body) {
+  if (!body.ok()) return std::move(body).error();
+  auto answer = parse_json(*body, series_bytes_max);
+  if (!answer.ok()) return Error(Code::invalid, "the answer is not JSON");
+  if ((*answer)["status"].text_or_empty() != "success")
+    return Error(Code::failed, "they say: " + (*answer)["error"].text_or_empty().substr(0, 300));
+  return std::move(answer).value().take("data").take("result");
+}
+
+// That there are no series is no fault of the request.
+void reply_curve(Context& context, const CurveWish& wish, const Result<Value>& lines) {
+  Json json;
+  json.begin_object().put("unit", wish.curve->unit).put_number("count", wish.count);
+  json.key("from").number(wish.from_s).key("step").number(wish.step_s);
+  json.put("missing",
+           lines.ok() ? ""
+                      : fmt::format("node {} has asked the series at {}: {}", context.self().node,
+                                    wish.address.text(), lines.error().message()));
+  json.key("lines").begin_array();
+  for (size_t i = 0; lines.ok() && i < std::min(lines->elements().size(), curve_lines_max); ++i)
+    put_curve_line(json, context, wish, lines->elements()[i]);
+  context.reply(json.end_array().end_object().take());
+}
+
+void draw_curve(const ContextPtr& context, const CurveWish& wish) {
+  fetch_series(context->core(), wish.address, curve_target(wish),
+               [context, wish](Result<std::string> body) {
+                 reply_curve(*context, wish, curve_lines_of(std::move(body)));
+               });
+}
+
+CurveWish last_steps_of(CurveWish wish, size_t count) {
+  count = std::min(count, wish.count);
+  wish.from_s += static_cast<int64_t>(wish.count - count) * wish.step_s;
+  wish.count = count;
+  return wish;
+}
+
+// Of many volumes: a few long steps, in the series of minutes.
+CurveWish peak_search(Context& context, CurveWish wish) {
+  wish.top = "topk_max";
+  const int64_t span_s = static_cast<int64_t>(wish.count) * wish.step_s;
+  const uint64_t volumes = context.map().volumes.size();
+  if (volumes * static_cast<uint64_t>(span_s) <= slowest_samples_max) return wish;
+  const int64_t last_s = wish.from_s + span_s - wish.step_s;
+  wish.step_s = (span_s / static_cast<int64_t>(slowest_peak_steps) / 60 + 1) * 60;
+  wish.count = static_cast<size_t>((span_s + wish.step_s - 1) / wish.step_s);
+  wish.from_s = last_s - static_cast<int64_t>(wish.count - 1) * wish.step_s;
+  if (const io::Address& minute = context.core().options.series.minute; minute.port != 0)
+    wish.address = minute;
+  return wish;
+}
+
+// Ids come from the series and go into a query: only those of the right letters are taken.
+void add_slow_ids(std::set<std::string>& ids, const Value& lines) {
+  for (const Value& line : lines.elements()) {
+    const std::string id = line["metric"]["id"].text_or_empty();
+    const bool is_id = !id.empty() && id.size() <= 64 &&
+                       id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.") == id.npos;
+    if (is_id && ids.size() < curve_lines_max) ids.insert(id);
+  }
+}
+
+// Those that are slowest at the end, and those with the highest peaks. Only these get all points.
+void draw_slowest(const ContextPtr& context, const CurveWish& wish) {
+  CurveWish end = last_steps_of(wish, slowest_last_steps);
+  end.top = "topk_last";
+  const auto with_peaks = [context, wish](const Value& at_end, const Result<Value>& peaks) {
+    std::set<std::string> ids;
+    add_slow_ids(ids, at_end);
+    if (peaks.ok()) add_slow_ids(ids, *peaks);
+    if (ids.empty())
+      return reply_curve(*context, wish, peaks.ok() ? Result<Value>(Value()) : peaks);
+    CurveWish chosen = wish;
+    std::string pattern;
+    for (const char c : fmt::format("{}", fmt::join(ids, "|")))
+      pattern += c == '.' ? std::string("[.]") : std::string(1, c);
+    chosen.selector += fmt::format(R"(,id=~"{}")", pattern);
+    draw_curve(context, chosen);
+  };
+  fetch_series(context->core(), end.address, curve_target(end),
+               [context, wish, with_peaks](Result<std::string> body) {
+                 const Result<Value> at_end = curve_lines_of(std::move(body));
+                 if (!at_end.ok()) return reply_curve(*context, wish, at_end);
+                 const CurveWish peaks = peak_search(*context, wish);
+                 fetch_series(context->core(), peaks.address, curve_target(peaks),
+                              [with_peaks, lines = *at_end](Result<std::string> of_peaks) {
+                                with_peaks(lines, curve_lines_of(std::move(of_peaks)));
+                              });
+               });
+}
+
+}  // namespace
+
+void series(const ContextPtr& context) {
+  const auto wish = read_curve_wish(*context);
+  if (!wish.ok()) return context->fail(wish.error());
+  if (wish->address.port == 0)
+    return reply_curve(*context, *wish, Error(Code::unreachable, "there are none"));
+  if (context->core().fetches.size() >= series_fetches_max)
+    return context->fail(names::busy,
+                         fmt::format("{} curves are being made: try again", series_fetches_max));
+  wish->curve->name == slowest_curve ? draw_slowest(context, *wish) : draw_curve(context, *wish);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,101 @@
+// Calls about the space that volumes and snapshots take.
+#include "mgmt/calls.h"
+#include "mgmt/erasure.h"
+#include "mgmt/holdings.h"
+#include "mgmt/views.h"
+
+namespace sp::api {
+
+namespace {
+
+// An answer with less than everything would be taken for the whole.
+bool is_whole(const ContextPtr& context, const Usage& usage) {
+  if (usage.missing.empty()) return true;
+  context->fail(names::try_again, "not everything can be counted now: " + usage.missing);
+  return false;
+}
+
+void reply_space(const ContextPtr& context, bool of_snapshots) {
+  context->count_usage([context, of_snapshots](const Usage& usage) {
+    if (!is_whole(context, usage)) return;
+    const map::Map& map = context->map();
+    const Parents parents(map);
+    const Holdings holdings(map, usage);
+    Json json;
+    json.begin_array();
+    for (const auto& [id, volume] : map.volumes) {
+      if (!is_shown(map, id) || map::is_snapshot(map, id) != of_snapshots) continue;
+      json.begin_object();
+      put_volume(json, map, parents, volume);
+      json.put_number("spaceUsed", freed_without(usage, id))
+          .put_number("storedSize", holdings.of(id).stored);
+      if (map.codings.contains(volume.group))
+        json.key("erasure").begin_object().put_number("coded", holdings.of(id).coded).end_object();
+      json.end_object();
+    }
+    json.end_array();
+    context->reply(json.take());
+  });
+}
+
+void reply_total(Context& context, const Usage& usage, const Codings& codings) {
+  const map::Map& map = context.map();
+  const Holdings holdings(map, usage);
+  uint64_t volumes = 0, snapshots = 0, trash = 0, all = 0, on_disks = 0;
+  for (const auto& [id, volume] : map.volumes)
+    (map::is_in_trash(map, id)   ? trash
+     : map::is_snapshot(map, id) ? snapshots
+                                 : volumes) += holdings.of(id).stored;
+  for (const auto& [id, bytes] : usage.groups) {
+    all += bytes;
+    const auto group = map.groups.find(id);
+    const auto coded = codings.find(id);
+    if (coded != codings.end() && coded->second.raw)
+      on_disks += *coded->second.raw;
+    else if (group != map.groups.end())
+      on_disks += bytes * group->second.copies;
+  }
+  Json json;
+  json.begin_object().put_number("volumes", volumes).put_number("snapshots", snapshots);
+  json.put_number("deleted", all - std::min(all, volumes + snapshots + trash));
+  json.put_number("storedSize", all).put_number("onDiskSize", on_disks);
+  json.put_number("trash", trash).end_object();
+  context.reply(json.take());
+}
+
+}  // namespace
+
+void volumes_space(const ContextPtr& context) { reply_space(context, false); }
+void snapshots_space(const ContextPtr& context) { reply_space(context, true); }
+
+// Drivers list their disks by it: so it answers while a disk set cannot be asked, too.
+void volumes_and_snapshots_list(const ContextPtr& context) {
+  context->count_usage([context](const Usage& usage) {
+    const map::Map& map = context->map();
+    const Parents parents(map);
+    const Holdings holdings(map, usage);
+    Json json;
+    json.begin_object().key("volumes").begin_array();
+    for (const auto& [id, volume] : map.volumes) {
+      if (!is_shown(map, id)) continue;
+      json.begin_object();
+      put_volume(json, map, parents, volume);
+      if (!map::is_snapshot(map, id)) json.put_boolean("snapshot", false);
+      json.put_number("storedSize", holdings.of(id).stored).end_object();
+    }
+    context->reply(json.end_array().end_object().take());
+  });
+}
+
+void space_total(const ContextPtr& context) {
+  context->count_usage([context](const Usage& usage) {
+    if (!is_whole(context, usage)) return;
+    if (context->map().codings.empty()) return reply_total(*context, usage, {});
+    context->reports([context, usage](Context::Reports reports) {
+      if (!reports.ok()) return context->fail(reports.error());
+      reply_total(*context, usage, codings_of(context->map(), *reports));
+    });
+  });
+}
+
+}  // namespace sp::api

@@ -1,0 +1,295 @@
+// Calls that export volumes, end that, and give exports to other services.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "api/fields.h"
+#include "api/findings.h"
+#include "cluster/map/target_rules.h"
+#include "mgmt/calls/targets.h"
+#include "mgmt/target_steps.h"
+
+namespace sp::api {
+
+namespace {
+
+// A host that has just logged out is still in the newest report.
+constexpr auto sessions_end_within = std::chrono::seconds(2);
+
+struct ExportWish {
+  std::vector<VolumeId> volumes;
+  std::vector<std::string> hosts;  // as the map spells them
+  bool all_hosts = false, force = false;
+  std::optional<std::string> group;
+  std::optional<bool> read_only;
+  std::optional<uint16_t> physical_block_bytes;
+};
+
+// What export and unexport have in common. Ends the reading of `fields`.
+Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
+  const auto names = fields.texts("volumes", map::exports_per_group_max);
+  if (names.empty()) fields.fault("volumes: name at least one");
+  const auto hosts = fields.texts("hosts", map::hosts_per_export_max);
+  wish.all_hosts = fields.boolean("allHosts").value_or(false);
+  wish.force = fields.boolean("force").value_or(false);
+  SP_CHECK(fields.finish());
+  for (const std::string& name : names) {
+    SP_TRY(const map::Volume* volume, volume_or_snapshot(context, name));
+    if (std::ranges::count(wish.volumes, volume->id) == 0) wish.volumes.push_back(volume->id);
+  }
+  for (const std::string& name : hosts) {
+    const map::TargetHost* const host = find_host(context.map(), name);
+    if (host == nullptr)
+      return Error(Code::not_found,
+                   fmt::format("host '{}' is not known; 'sp-target add-host' makes it known",
+                               name.substr(0, map::target_name_bytes_max)));
+    if (std::ranges::count(wish.hosts, host->name) == 0) wish.hosts.push_back(host->name);
+  }
+  return {};
+}
+
+std::string quoted_volume(const map::Map& map, VolumeId volume) {
+  const auto row = map.volumes.find(volume);
+  return fmt::format("'{}'", row == map.volumes.end() ? "~" + global_id(map.cluster.id, volume)
+                                                      : shown_name(map, row->second));
+}
+
+Result<std::string> only_group(const map::Map& map, const std::vector<std::string>& hosts) {
+  std::vector<std::string> fitting;
+  for (const auto& [name, group] : map.target_groups)
+    if (hosts.empty() || map::protocol_of_host(hosts.front()) == group.protocol)
+      fitting.push_back(name);
+  if (fitting.size() == 1) return fitting.front();
+  if (fitting.empty())
+    return Error(Code::not_found,
+                 fmt::format("there is no target group{}; 'sp-target add-group' makes one",
+                             hosts.empty() ? "" : " that speaks the protocol of this host"));
+  return Error(Code::invalid, "name the group that is to serve it: " + some_of(fitting));
+}
+
+Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId volume) {
+  map::PutExport put{volume, wish.group, wish.hosts};
+  if (wish.all_hosts) put.open = true;
+  put.read_only = wish.read_only;
+  put.physical_block_bytes = wish.physical_block_bytes;
+  put.force = wish.force;
+  const auto found = map.exports.find(volume);
+  const map::Export* const row = found == map.exports.end() ? nullptr : &found->second;
+  if (!put.group && (row == nullptr || row->group.empty())) {
+    SP_TRY(put.group, only_group(map, wish.hosts));
+  }
+  if (wish.read_only == false && map::is_snapshot(map, volume))
+    return Error(Code::invalid, quoted_volume(map, volume) +
+                                    " is a snapshot, which never changes; make a volume of it");
+  const bool in_use = row != nullptr && (row->open || !row->hosts.empty());
+  if (in_use && wish.read_only.value_or(row->read_only) != row->read_only && !wish.force)
+    return Error(
+        Code::refused,
+        fmt::format("{} is exported {}, and that holds for all of its hosts; use force to "
+                    "change it for them too",
+                    quoted_volume(map, volume), row->read_only ? "read-only" : "for writing"));
+  if (in_use && !wish.force &&
+      wish.physical_block_bytes.value_or(row->physical_block_bytes) != row->physical_block_bytes)
+    return Error(Code::refused,
+                 fmt::format("{} is exported with physical blocks of {} bytes, and its hosts may "
+                             "have laid out their data by that; use force to change it for them",
+                             quoted_volume(map, volume), row->physical_block_bytes));
+  return decided(put);
+}
+
+Status check_is_export(const map::Map& map, VolumeId volume) {
+  if (map.exports.contains(volume)) return {};
+  if (!map.shares.contains(volume))
+    return Error(Code::not_found, quoted_volume(map, volume) + " is not exported");
+  return Error(Code::refused, fmt::format("{} is {}; 'sp-share delete' ends that",
+                                          quoted_volume(map, volume), exported_text(map, volume)));
+}
+
+Decision decide_unexport(const map::Map& map, const ExportWish& wish, VolumeId volume) {
+  SP_CHECK(check_is_export(map, volume));
+  if (wish.hosts.empty() && !wish.all_hosts) return decided(map::DeleteExport{volume});
+  map::PutExport put{.volume = volume, .remove_hosts = wish.hosts};
+  if (wish.all_hosts) put.open = false;
+  return decided(put);
+}
+
+// Whether the host of this session has the export now, and would not have it afterwards. An NVMe
+// controller has all exports of its group that its host may use, once it has a queue for I/O.
+bool session_would_lose(const map::Map& map, const ExportWish& wish, const map::Export& row,
+                        const wire::TargetSession& session) {
+  const auto portal = map.portals.find(session.portal);
+  const bool reaches = protocol_of_export(map, row) == map::Protocol::nvmf
+                           ? portal != map.portals.end() && portal->second.group == row.group &&
+                                 session.connections > 1
+                           : session.volume == row.volume;
+  if (!reaches) return false;
+  const map::TargetHost* const host = find_host(map, session.host);
+  const bool named = host != nullptr && std::ranges::binary_search(row.hosts, host->number);
+  if (wish.hosts.empty() && !wish.all_hosts) return named || row.open;
+  const bool stays =
+      (row.open && !wish.all_hosts) || (named && std::ranges::count(wish.hosts, host->name) == 0);
+  return (named || row.open) && !stays;
+}
+
+// Empty: nobody would, as far as the reports tell.
+std::string who_would_lose(const map::Map& map, const ExportWish& wish,
+                           const TargetReports& reports) {
+  for (const VolumeId volume : wish.volumes) {
+    const auto row = map.exports.find(volume);
+    if (row == map.exports.end()) continue;
+    for (const auto& [service, report] : reports.all())
+      for (const wire::TargetSession& session : report->news.target.sessions)
+        if (session_would_lose(map, wish, row->second, session))
+          return fmt::format(
+              "{} is a disk of host '{}', which is connected from {}: disconnect it "
+              "there, or use force when nothing there uses this disk",
+              quoted_volume(map, volume), session.host, session.peer);
+  }
+  return "";
+}
+
+Steps steps_for_each(const ExportWish& wish,
+                     Decision (*decide)(const map::Map&, const ExportWish&, VolumeId)) {
+  const auto shared = std::make_shared<const ExportWish>(wish);
+  Steps steps;
+  for (const VolumeId volume : wish.volumes)
+    steps.list.push_back({"", [=](Context& turn) { return decide(turn.map(), *shared, volume); }});
+  return steps;
+}
+
+// What keeps hosts from using these exports, beside what their rows say.
+void put_troubles(Json& json, const map::Map& map, const std::vector<VolumeId>& volumes,
+                  const TargetReports& reports) {
+  std::set<std::string> groups;
+  for (const VolumeId volume : volumes)
+    if (const auto row = map.exports.find(volume); row != map.exports.end())
+      groups.insert(row->second.group);
+  std::set<ClientId> services;
+  for (const auto& [address, portal] : map.portals)
+    if (groups.contains(portal.group)) services.insert(portal.holder);
+  json.key("troubles").begin_array();
+  for (const auto& [service, report] : reports.all())
+    for (const wire::TargetTrouble& trouble : report->news.target.troubles)
+      if (services.contains(service)) json.text(map::target_text(service) + ": " + trouble.text);
+  json.end_array();
+}
+
+// `moves`: JSON, or empty.
+void run_and_show(const ContextPtr& context, Steps steps, const std::vector<VolumeId>& volumes,
+                  const std::string& moves = "") {
+  run_steps(context, std::move(steps), volumes, [=](const TargetReports& reports) {
+    const map::Map& map = context->map();
+    Json json;
+    json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
+    put_exports(json.key("exports"), map, volumes, reports);
+    put_troubles(json, map, volumes, reports);
+    if (!moves.empty()) json.key("moves").raw(moves);
+    context->reply(json.end_object().take());
+  });
+}
+
+// Without an instance: the owner if it is on that node, else the best one there.
+Decision decide_move(const map::Map& map, VolumeId volume, NodeId node, uint8_t instance) {
+  const auto row = map.exports.find(volume);
+  const auto protocol = map.shares.contains(volume) ? std::optional(map::Protocol::nfs)
+                        : row == map.exports.end()  ? std::nullopt
+                                                    : protocol_of_export(map, row->second);
+  if (node == 0 || !protocol) return decided(map::MoveExport{volume, 0});
+  if (instance > map::targets_per_node_max(*protocol))
+    return Error(Code::invalid, "a node has one service for NFS: name the node alone");
+  if (instance != 0)
+    return decided(map::MoveExport{volume, map::target_client(*protocol, node, instance)});
+  if (service_of_client(map::owner_of(map, volume)).node == node) return is_so_already();
+  for (const ClientId client : map::possible_owners(map, volume))
+    if (service_of_client(client).node == node) return decided(map::MoveExport{volume, client});
+  return decided(map::MoveExport{volume, map::target_client(*protocol, node)});
+}
+
+std::string export_moves_json(const map::Map& map, const std::vector<map::ExportMove>& moves) {
+  Json json;
+  json.begin_array();
+  for (const map::ExportMove& move : moves) {
+    json.begin_object().put("volume", shown_name(map, map.volumes.at(move.volume)));
+    json.put("protocol", map::name_of(*protocol_at(move.to)));
+    json.put("from", service_words(move.from)).put("to", service_words(move.to)).end_object();
+  }
+  return json.end_array().take();
+}
+
+}  // namespace
+
+void target_export(const ContextPtr& context) {
+  Fields fields(context->json());
+  ExportWish wish;
+  wish.group = fields.text("group");
+  if (wish.group == "") fields.fault("group must not be empty");
+  wish.read_only = fields.boolean("readOnly");
+  if (const auto bytes = fields.number("physicalBlock", 512, 4096)) {
+    if (*bytes != 512 && *bytes != 4096) fields.fault("physicalBlock must be 512 or 4096");
+    wish.physical_block_bytes = static_cast<uint16_t>(*bytes);
+  }
+  if (const Status read = read_export_wish(*context, fields, wish); !read.ok())
+    return context->fail(read.error());
+  run_and_show(context, steps_for_each(wish, decide_export), wish.volumes);
+}
+
+void target_unexport(const ContextPtr& context) {
+  Fields fields(context->json());
+  ExportWish wish;
+  Status status = read_export_wish(*context, fields, wish);
+  for (const VolumeId volume : wish.volumes)
+    if (status.ok()) status = check_is_export(context->map(), volume);
+  if (!status.ok()) return context->fail(status.error());
+  if (!context->may_wait()) return;
+  const auto user = [context, wish](const TargetReports& reports) {
+    return wish.force ? "" : who_would_lose(context->map(), wish, reports);
+  };
+  watch_targets(
+      context, sessions_end_within, [user](const auto& reports) { return user(reports).empty(); },
+      [context, wish, user](const TargetReports& reports) {
+        const std::string why = user(reports);
+        if (!why.empty()) return context->fail(names::refused, why);
+        run_and_show(context, steps_for_each(wish, decide_unexport), wish.volumes);
+      });
+}
+
+void target_move(const ContextPtr& context) {
+  Fields fields(context->json());
+  const auto node = static_cast<NodeId>(fields.number("node", 1, limits::nodes_max).value_or(0));
+  const auto instance = static_cast<uint8_t>(
+      fields.number("instance", 1, map::targets_per_node_max(map::Protocol::nvmf)).value_or(0));
+  if (instance != 0 && !fields.has("node")) fields.fault("instance needs node");
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const auto found = volume_or_snapshot(*context, context->argument(0));
+  if (!found.ok()) return context->fail(found.error());
+  const VolumeId volume = (*found)->id;
+  const auto decide = [=](Context& turn) {
+    return decide_move(turn.map(), volume, node, instance);
+  };
+  run_and_show(context, {{{"", decide}}}, {volume});
+}
+
+void target_balance_plan(const ContextPtr& context) {
+  context->reply(export_moves_json(context->map(), map::balance_exports(context->map())));
+}
+
+// What has gone elsewhere since the plan was made stays there.
+void target_balance(const ContextPtr& context) {
+  Fields fields(context->json());
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const std::vector<map::ExportMove> moves = map::balance_exports(context->map());
+  Steps steps;
+  std::vector<VolumeId> volumes;
+  for (const map::ExportMove& move : moves) {
+    volumes.push_back(move.volume);
+    steps.list.push_back({"", [move](Context& turn) {
+                            return map::owner_of(turn.map(), move.volume) == move.from
+                                       ? decided(map::MoveExport{move.volume, move.to})
+                                       : is_so_already();
+                          }});
+  }
+  run_and_show(context, std::move(steps), volumes, export_moves_json(context->map(), moves));
+}
+
+}  // namespace sp::api

@@ -1,0 +1,260 @@
+// Calls that create, change and delete volumes.
+#include <fmt/format.h>
+
+#include <tuple>
+
+#include "api/fields.h"
+#include "mgmt/calls.h"
+#include "mgmt/moving.h"
+#include "mgmt/policy.h"
+#include "mgmt/snapshot_names.h"
+#include "mgmt/space_check.h"
+#include "mgmt/take_snapshots.h"
+#include "mgmt/trash.h"
+#include "platform/base/units.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr int64_t base_snapshot_kept_ms = 600'000;  // the one that VolumeCreate with baseOn takes
+
+// What VolumeCreate asks for, whatever the volume is made of.
+struct Wish {
+  std::string name, parent, base_on;
+  Policy policy;
+  LimitsWish limits;
+  std::optional<uint64_t> size;
+  std::map<std::string, std::string> tags;
+  bool force = false;
+
+  explicit Wish(Fields& fields) : policy(fields), limits(fields) {
+    name = fields.name_or_none("name", NameKind::volume).value_or("");
+    parent = fields.text("parent").value_or("");
+    base_on = fields.text("baseOn").value_or("");
+    size = fields.size("size");
+    tags = fields.tags("tags");
+    force = read_force(fields);
+    if (!parent.empty() && !base_on.empty()) fields.fault("parent and baseOn exclude each other");
+  }
+};
+
+VolumeId source_of(const map::CreateVolume&) { return 0; }
+VolumeId source_of(const map::CloneVolume& clone) { return clone.snapshot; }
+
+// The volume that `create` has made: the newest of its kind.
+template <class Create>
+const map::Volume* created(const map::Map& map, const Create& create) {
+  for (auto at = map.volumes.rbegin(); at != map.volumes.rend(); ++at) {
+    const map::Volume& volume = at->second;
+    const auto lineage = map.lineages.find(volume.id);
+    const VolumeId source = lineage == map.lineages.end() ? 0 : lineage->second.source;
+    if (volume.name == create.name && source == source_of(create) &&
+        !map::is_snapshot(map, volume.id) &&
+        (!create.name.empty() || volume.created_ms == create.created_ms))
+      return &volume;
+  }
+  return nullptr;
+}
+
+// Proposes `create`, a CreateVolume or CloneVolume, and tells what became of it. `snapshot`: the
+// name of the one that was taken for it, or empty. A clone begins on the disks of its snapshot, and
+// moves to the template `home` while it is in use.
+template <class Create>
+void make_volume(Context& context, Create create, const std::string& snapshot,
+                 const std::string& home) {
+  create.created_ms = context.time_ms();
+  const auto self = context.shared_from_this();
+  context.command(create, [self, create, snapshot, home](uint64_t) {
+    const map::Map& map = self->map();
+    const map::Volume* volume = created(map, create);
+    if (volume == nullptr)
+      return self->fail(names::timeout, "the volume was created and is gone again");
+    Json json;
+    json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
+    json.put("globalId", global_id(map.cluster.id, volume->id))
+        .put("name", shown_name(map, *volume));
+    if (!snapshot.empty()) json.put("autoName", snapshot);
+    std::string answer = json.end_object().take();
+    if (volume->template_name == home) return self->reply(std::move(answer));
+    const map::MoveVolume move{
+        .volume = volume->id, .template_name = home, .started_ms = create.created_ms};
+    propose_move(
+        self, move, self->json()["force"].boolean_or_false(),
+        [self, answer] { self->reply(answer); },
+        [self, name = shown_name(map, *volume), home](const Error& error) {
+          self->fail(names::timeout,
+                     fmt::format("volume '{}' was created, but may not move to template '{}': {}",
+                                 name, home, error.message()));
+          return true;
+        });
+  });
+}
+
+// Of a volume that is made of `source`, which says `inherited` where the request says nothing.
+std::string home_of_clone(Fields& fields, const map::Map& map, const Wish& wish,
+                          const map::Volume& source, const std::string& inherited) {
+  const map::Template* const wanted = wanted_template(fields, map, wish.policy, inherited);
+  std::string home = wanted == nullptr ? inherited : wanted->name;
+  if (home == source.template_name) return home;
+  if (!map.templates.contains(home))
+    fields.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
+                               home, template_tag, shown_name(map, source)));
+  const uint32_t needed = wish.name.empty() ? map::level_of_clouds : map::level_of_moves;
+  if (map.cluster.feature_level < needed)
+    fields.fault(fmt::format("template: another one than '{}' needs feature level {}",
+                             source.template_name, needed));
+  return home;
+}
+
+void create_empty(Context& context, Fields& fields, const Wish& wish) {
+  map::CreateVolume create{.name = wish.name, .tags = wish.tags};
+  if (const auto* row = choose_template(fields, context.map(), wish.policy)) {
+    create.template_name = row->name;
+    create.size_bytes = wish.size.value_or(row->size_bytes);
+    create.limits = wish.limits.on(row->limits);
+    if (create.size_bytes == 0 && !fields.has("size"))
+      fields.fault(fmt::format("size is missing, and template '{}' has none", row->name));
+  }
+  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
+  make_volume(context, create, "", create.template_name);
+}
+
+// A volume with the content of `source`, a snapshot, or a volume of which one will be taken.
+map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
+                          const map::Volume& source) {
+  if (wish.size && *wish.size < source.size_bytes)
+    fields.fault(fmt::format("size: at least that of '{}', which is {}", shown_name(map, source),
+                             source.size_bytes));
+  // Before, 0 in the command stood for those of the snapshot.
+  const bool any_limits = map.cluster.feature_level >= map::level_of_moves;
+  for (const auto& [key, wanted, is] :
+       {std::tuple{"iops", wish.limits.iops, source.limits.iops},
+        std::tuple{"bw", wish.limits.bandwidth, source.limits.bytes_per_second}}) {
+    if (!any_limits && wanted == 0 && is != 0)
+      fields.fault(
+          fmt::format("{}: the volume begins with the limit of '{}', {}; give another, or "
+                      "lift it afterwards (VolumeUpdate)",
+                      key, shown_name(map, source), is));
+  }
+  return {.snapshot = source.id,
+          .name = wish.name,
+          .size_bytes = wish.size.value_or(0),
+          .limits = wish.limits.on(source.limits),
+          .tags = wish.tags};
+}
+
+// A clone for another template is a copy of all that `source` holds.
+void when_clone_fits(Context& context, const map::Volume& source, const std::string& home,
+                     bool force, std::function<void()> then) {
+  if (home == source.template_name) return then();
+  check_space(context.shared_from_this(), check_of_move(source.id, 0, home, force),
+              std::move(then));
+}
+
+void create_of_snapshot(Context& context, Fields& fields, const Wish& wish) {
+  const auto found = context.snapshot(wish.parent);
+  if (!found.ok()) return context.fail(found.error());
+  const map::CloneVolume clone = clone_of(fields, context.map(), wish, **found);
+  const std::string home =
+      home_of_clone(fields, context.map(), wish, **found, template_of_clones(**found));
+  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
+  when_clone_fits(
+      context, **found, home, wish.force,
+      [self = context.shared_from_this(), clone, home] { make_volume(*self, clone, "", home); });
+}
+
+// Of a volume as it is now. The snapshot between the two has done its work once the new volume is
+// there; that it goes by itself also holds when this service does not live to see it.
+void create_of_volume(Context& context, Fields& fields, const Wish& wish) {
+  const map::Map& map = context.map();
+  const auto found = context.volume(wish.base_on);
+  if (!found.ok()) return context.fail(found.error());
+  map::CloneVolume clone = clone_of(fields, map, wish, **found);
+  const std::string home = home_of_clone(fields, map, wish, **found, destination_of(map, **found));
+  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
+  if (!wish.name.empty() && map.find_volume(wish.name) != nullptr)
+    return context.fail(names::exists, fmt::format("volume '{}' exists already", wish.name));
+  map::OpenCut open;
+  open.created_ms = context.time_ms();
+  const std::string name = made_name(map, **found, open.created_ms, {});
+  const int64_t delete_at_s = (open.created_ms + base_snapshot_kept_ms) / 1000;
+  open.items.push_back({(*found)->id, name, {}, delete_at_s});
+  const auto make = [clone, name, home](Context& taken, const auto& snapshots) {
+    map::CloneVolume of_snapshot = clone;
+    of_snapshot.snapshot = snapshots.front();
+    make_volume(taken, of_snapshot, name, home);
+  };
+  when_clone_fits(
+      context, **found, home, wish.force,
+      [self = context.shared_from_this(), open, make] { take_snapshots(*self, open, make); });
+}
+
+// What else is asked for first: the move goes on for as long as it takes.
+void update_and_move(const ContextPtr& context, const map::UpdateVolume& update,
+                     const std::string& template_name, bool force) {
+  const auto start = [context, volume = update.volume, template_name, force](uint64_t) {
+    send_to_template(context, volume, template_name, force);
+  };
+  if (!update.rename && !update.size_bytes && !update.limits && update.tags.empty())
+    return start(0);
+  // Before anything is changed. A volume that is on its way is checked when that has been ended.
+  const bool unchecked = force || context->map().moves.contains(update.volume);
+  check_space(context, check_of_move(update.volume, 0, template_name, unchecked),
+              [context, update, start] { context->command(update, start); });
+}
+
+}  // namespace
+
+void volume_create(const ContextPtr& context) {
+  context->in_turn([context] {
+    Fields fields(context->json());
+    const Wish wish(fields);
+    if (!wish.base_on.empty()) return create_of_volume(*context, fields, wish);
+    if (!wish.parent.empty()) return create_of_snapshot(*context, fields, wish);
+    create_empty(*context, fields, wish);
+  });
+}
+
+void volume_update(const ContextPtr& context) {
+  context->in_turn([context] {
+    auto found = context->volume(context->argument(0));
+    if (!found.ok()) return context->fail(found.error());
+    const map::Volume& volume = **found;
+    map::UpdateVolume update;
+    update.volume = volume.id;
+    Fields fields(context->json());
+    // Drivers take the name away: it is called by its id then.
+    if (!context->careful() && fields.text("rename") == "")
+      update.rename = "";
+    else
+      update.rename = fields.name("rename", NameKind::volume);
+    const std::string& bound_for =
+        context->careful() ? volume.template_name : destination_of(context->map(), volume);
+    const auto* const target = wanted_template(fields, context->map(), Policy(fields), bound_for);
+    update.size_bytes = fields.size("size");
+    update.shrink_ok = fields.boolean("shrinkOk").value_or(false);
+    if (const auto add = fields.size("sizeAdd")) {
+      if (update.size_bytes) fields.fault("size and sizeAdd exclude each other");
+      update.size_bytes = volume.size_bytes + *add;
+      update.shrink_ok = false;  // its writer may have made it larger before this is agreed
+      if (*update.size_bytes > limits::volume_bytes_max)
+        fields.fault(
+            fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));
+    }
+    if (const LimitsWish limits(fields); !limits.empty()) update.limits = limits.on(volume.limits);
+    update.tags = fields.tags("tags");
+    const bool force = read_force(fields);
+    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+    if (target != nullptr && target->name != bound_for)
+      return update_and_move(context, update, target->name, force);
+    if (update.size_bytes || update.limits) return context->command_and_confirm(update);
+    context->command(update, [context](uint64_t) { context->reply_ok(); });
+  });
+}
+
+void volume_delete(const ContextPtr& context) {
+  delete_named(context, context->volume(context->argument(0)), context->argument(0), Kind::volume);
+}
+
+}  // namespace sp::api

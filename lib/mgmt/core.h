@@ -1,0 +1,50 @@
+// Core: what outlives the single request of an Api.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "api/volume_names.h"
+#include "mgmt/api.h"
+
+namespace sp::api {
+
+class Context;
+using ContextPtr = std::shared_ptr<Context>;
+
+// What all requests of one Api share. Contexts hold it, so that a completion of the Member that
+// comes after the Api is gone finds `closed`.
+struct Core : std::enable_shared_from_this<Core> {
+  Core(io::Host& host_in, member::Member& member_in, ApiOptions options_in)
+      : host(host_in), member(member_in), options(std::move(options_in)) {}
+  struct Wait {
+    ContextPtr context;
+    std::function<bool()> over;  // looks at the map
+    std::unique_ptr<io::Timer> deadline;
+  };
+  io::Host& host;
+  member::Member& member;
+  ApiOptions options;
+  bool closed = false;
+  uint32_t in_flight = 0;
+  std::deque<Wait> waits;
+  std::deque<std::function<void()>> changes;      // [0] runs; see Context::in_turn
+  std::set<VolumeId> expiring;                    // snapshots whose deletion Expiry has proposed
+  std::multiset<VolumeId> updating;               // those whose date is being changed
+  std::map<VolumeId, std::string> moves_waiting;  // and why
+  VolumeNames names;
+  // By number, those that are asked of the series; see series_fetch.h.
+  std::map<uint64_t, std::shared_ptr<void>> fetches;
+  uint64_t fetches_begun = 0;
+
+  bool active() const;    // this service is the active one, under a lease
+  bool in_place() const;  // it is the active one as far as its map goes
+  void look_at_waits();
+  void drop_waits();  // without an answer
+};
+
+}  // namespace sp::api

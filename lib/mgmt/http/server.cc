@@ -1,0 +1,264 @@
+#include "mgmt/http/server.h"
+
+#include <fmt/format.h>
+#include <httplib.h>
+#include <strings.h>
+
+#include <algorithm>
+#include <atomic>
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+
+#include "api/errors.h"
+#include "api/http_front.h"
+#include "mgmt/gate.h"
+#include "mgmt/http/relay.h"
+#include "mgmt/token.h"
+#include "platform/base/limits.h"
+
+namespace sp::api {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+// Each costs about 100 bytes and some time on the reactor's thread, however short its text is.
+constexpr size_t request_values_max = 500'000;
+// Longer than any request takes by itself: a wait, and the confirmation in front of it.
+constexpr auto answer_timeout = limits::api_wait_max + 2 * limits::api_confirm_timeout;
+
+// One request, between a thread of HTTP and the reactor.
+struct Exchange {
+  std::mutex mutex;
+  std::condition_variable answered;
+  std::optional<Response> response;
+};
+
+// "Storpool v1:TOKEN"; empty when it is something else.
+std::string token_of(const std::string& header) {
+  constexpr std::string_view scheme = "storpool v1:";
+  if (header.size() < scheme.size()) return "";
+  for (size_t i = 0; i < scheme.size(); ++i) {
+    if (std::tolower(static_cast<unsigned char>(header[i])) != scheme[i]) return "";
+  }
+  return header.substr(scheme.size());
+}
+
+// The commands of the first release do not have the header.
+bool is_careful(const httplib::Request& request) {
+  if (request.has_header(rules_header))
+    return request.get_header_value(rules_header) != driver_rules;
+  return request.get_header_value("User-Agent").starts_with("cpp-httplib/");
+}
+
+Response refusal(std::string_view name, const std::string& description) {
+  const ErrorKind& kind = *error_kind(name);
+  return {kind.http_status, error_body(kind, description)};
+}
+
+// No less than the values of a JSON text, without building them.
+size_t count_values(std::string_view json) {
+  size_t count = 1;
+  bool in_text = false;
+  for (size_t i = 0; i < json.size(); ++i) {
+    const char c = json[i];
+    if (c == '"') in_text = !in_text;
+    if (in_text && c == '\\') ++i;
+    if (!in_text && (c == ',' || c == '[' || c == '{')) ++count;
+  }
+  return count;
+}
+
+class LibraryServer : public HttpServer {
+ public:
+  LibraryServer(Post post, Handle handle, HttpOptions options)
+      : post_(std::move(post)),
+        handle_(std::make_shared<Handle>(std::move(handle))),
+        options_(std::move(options)) {}
+  ~LibraryServer() override {
+    stopping_ = true;
+    handle_.reset();
+    server_.close();
+  }
+
+  Status listen(const io::Address& address) {
+    server_.set_payload_max_length(limits::api_json_bytes_max);
+    server_.set_pre_routing_handler(
+        [this](const httplib::Request& request, httplib::Response& response) {
+          if (serve_page(request, response)) return Handled::Handled;
+          return refuse_unread(request, response);
+        });
+    server_.Get(".*", [this](const httplib::Request& request, httplib::Response& response) {
+      serve(request, request.get_param_value("json"), response);
+    });
+    server_.Post(".*", [this](const httplib::Request& request, httplib::Response& response,
+                              const httplib::ContentReader& read) {
+      std::string body;
+      bool fits = true;
+      const bool complete = read([&](const char* data, size_t size) {
+        fits = fits && body.size() + size <= limits::api_json_bytes_max;
+        if (fits) body.append(data, size);
+        return fits;
+      });
+      if (!fits || response.status == 413) return put(too_large(), response);
+      if (!complete)
+        return put(refusal(names::invalid_param, "the body could not be read"), response);
+      if (count_values(body) > request_values_max)
+        return put(refusal(names::too_large,
+                           fmt::format("a body has at most {} JSON values", request_values_max)),
+                   response);
+      serve(request, std::move(body), response);
+    });
+    server_.set_error_handler([](const httplib::Request&, httplib::Response& response) {
+      if (!response.body.empty()) return;
+      const bool large = response.status == 413 || response.status == 414;
+      const int status = response.status;
+      put(refusal(large           ? names::too_large
+                  : status == 404 ? names::no_such_call
+                                  : names::invalid_param,
+                  fmt::format("HTTP status {}", status)),
+          response);
+      response.status = status;
+    });
+    const auto ended = [this](Error error) {
+      if (options_.ended)
+        post_([ended = options_.ended, error = std::move(error)] { ended(error); });
+    };
+    // Chunks have heads of their own.
+    const auto bound = server_.open(address, {.threads = limits::api_http_threads,
+                                              .body_bytes_max = 2 * limits::api_json_bytes_max,
+                                              .floating = options_.floating,
+                                              .accept_patience = options_.accept_patience,
+                                              .ended = ended});
+    if (!bound.ok())
+      return Error(Code::exists, fmt::format("cannot listen on {}: is it in use, or not an "
+                                             "address of this host? Ports below 1024 need root",
+                                             address.text()));
+    address_ = *bound;
+    return {};
+  }
+  io::Address address() const override { return address_; }
+
+ private:
+  using Handled = httplib::Server::HandlerResponse;
+
+  bool serve_page(const httplib::Request& request, httplib::Response& response) const {
+    if (!options_.page || (request.method != "GET" && request.method != "HEAD")) return false;
+    std::optional<PageFile> file = page_file(*options_.page, request.path);
+    if (!file) return false;
+    response.status = file->status;
+    response.set_header("Content-Type", file->type);
+    for (const auto& [name, value] : page_headers) response.set_header(name, value);
+    response.body = std::move(file->body);
+    return true;
+  }
+
+  // What is refused before the body is read: the library would read all of it first.
+  Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {
+    const std::string coding = request.get_header_value("Transfer-Encoding");
+    const std::string token = token_of(request.get_header_value("Authorization"));
+    if (options_.gate ? !options_.gate->admit(token, request.remote_addr)
+                      : !options_.token.empty() && !same_secret(token, options_.token))
+      put(refusal(names::not_authorised, std::string(no_valid_token)), response);
+    else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")
+      put(refusal(names::wrong_method, "calls are made by GET and POST"), response);
+    else if (request.method == "POST" && request.is_multipart_form_data())
+      put(refusal(names::invalid_param, "the body is a multipart form: send JSON as it is"),
+          response);
+    else if (request.get_header_value<uint64_t>("Content-Length") > limits::api_json_bytes_max)
+      put(too_large(), response);
+    else if (!coding.empty() && strcasecmp(coding.c_str(), "chunked") != 0)
+      put(refusal(names::not_supported, "of transfer codings only 'chunked' is understood"),
+          response);
+    else
+      return Handled::Unhandled;
+    response.set_header("Connection", "close");
+    return Handled::Handled;
+  }
+
+  static Response too_large() {
+    return refusal(names::too_large,
+                   fmt::format("a body has at most {} bytes", limits::api_json_bytes_max));
+  }
+
+  static void put(Response answer, httplib::Response& response) {
+    response.status = answer.status;
+    response.set_header("Content-Type", "application/json");
+    response.body = std::move(answer.body);
+  }
+
+  // Careful clients know all addresses, and find the active service themselves.
+  void serve(const httplib::Request& request, std::string json, httplib::Response& response) {
+    Request asked{request.method,      request.path,
+                  std::move(json),     token_of(request.get_header_value("Authorization")),
+                  request.remote_addr, is_careful(request)};
+    asked.by_default = !asked.careful && !request.has_header(rules_header);
+    const bool passed_on = request.has_header(passed_on_header);
+    if (passed_on)
+      asked.from = fmt::format(
+          "{} by way of {}", request.get_header_value(passed_on_header).substr(0, 64), asked.from);
+    Response answer = ask_here(asked);
+    if (!answer.active.empty() && !asked.careful && !answer.careful && !passed_on)
+      answer =
+          relay_.pass_on(asked, request.target, std::move(answer), [&] { return ask_here(asked); });
+    put(std::move(answer), response);
+  }
+
+  Response ask_here(const Request& request) {
+    struct Posted {
+      std::weak_ptr<Handle> handle;
+      Request request;
+      std::shared_ptr<Exchange> exchange;
+    };
+    const auto exchange = std::make_shared<Exchange>();
+    auto posted = std::make_unique<Posted>();
+    posted->handle = weak_handle_;
+    posted->request = request;
+    posted->exchange = exchange;
+    if (!stopping_) {
+      post_([posted = std::move(posted)] {
+        const auto handle = posted->handle.lock();
+        if (handle == nullptr) return;
+        (*handle)(std::move(posted->request), [exchange = posted->exchange](Response answer) {
+          const std::lock_guard lock(exchange->mutex);
+          exchange->response = std::move(answer);
+          exchange->answered.notify_one();
+        });
+      });
+    }
+    const auto deadline = std::chrono::steady_clock::now() + answer_timeout;
+    std::unique_lock lock(exchange->mutex);
+    while (!exchange->response && !stopping_ && std::chrono::steady_clock::now() < deadline)
+      exchange->answered.wait_for(lock, 100ms);
+    if (exchange->response) return std::move(*exchange->response);
+    if (request.method != "POST")
+      return refusal(names::try_again, "this management service is stopping");
+    return refusal(
+        names::timeout,
+        "this management service is stopping: the change may have been made; look before "
+        "you repeat it");
+  }
+
+  Post post_;
+  std::shared_ptr<Handle> handle_;
+  std::weak_ptr<Handle> weak_handle_ =
+      handle_;  // for other threads: handle_ itself belongs to the reactor's
+  std::atomic<bool> stopping_ = false;
+  Relay relay_{stopping_};
+  const HttpOptions options_;
+  HttpFront server_;
+  io::Address address_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<HttpServer>> HttpServer::start(const io::Address& address, Post post,
+                                                      Handle handle, HttpOptions options) {
+  auto server =
+      std::make_unique<LibraryServer>(std::move(post), std::move(handle), std::move(options));
+  SP_CHECK(server->listen(address));
+  return std::unique_ptr<HttpServer>(std::move(server));
+}
+
+}  // namespace sp::api

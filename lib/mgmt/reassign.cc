@@ -1,0 +1,111 @@
+#include "mgmt/reassign.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "cluster/map/target_rules.h"
+#include "mgmt/in_use.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr auto offer_answered_within = std::chrono::seconds(20);
+
+using Attachments = std::vector<map::Attachment>;
+
+// Other rights are another device.
+bool loses_device(const map::Reassignment& change, const map::Attachment& row) {
+  const auto in = [&](const std::vector<ClientId>& list) {
+    return std::find(list.begin(), list.end(), row.client) != list.end();
+  };
+  if (in(change.read_write)) return row.rights != map::Rights::read_write;
+  if (in(change.read_only)) return row.rights != map::Rights::read_only;
+  return change.detach_all || in(change.detach);
+}
+
+Attachments to_be_offered(const map::Map& map, const map::ReassignBeside& wish) {
+  Attachments rows;
+  for (const map::Reassignment& change : wish.volumes) {
+    if (wish.forced.contains(change.volume)) continue;
+    for (auto at = map.attachments.lower_bound({change.volume, 0});
+         at != map.attachments.end() && at->first.first == change.volume; ++at) {
+      if (loses_device(change, at->second) && is_up(map, at->second.client))
+        rows.push_back(at->second);
+    }
+  }
+  return rows;
+}
+
+// What has become of it; null: it is gone.
+const map::Attachment* still_there(const map::Map& map, const map::Attachment& offered) {
+  const map::Attachment* const row = map.attachment(offered.volume, offered.client);
+  return row != nullptr && row->generation == offered.generation ? row : nullptr;
+}
+
+bool all_have_answered(const map::Map& map, const Attachments& offered) {
+  return std::none_of(offered.begin(), offered.end(), [&](const map::Attachment& one) {
+    const map::Attachment* const row = still_there(map, one);
+    return row != nullptr && row->state == map::AttachmentState::offered && is_up(map, row->client);
+  });
+}
+
+// Empty: nobody has declined. Drivers look for "is open at".
+std::string declined_text(const map::Map& map, const Attachments& offered) {
+  for (const map::Attachment& one : offered) {
+    const map::Attachment* const row = still_there(map, one);
+    if (row == nullptr || row->leaves()) continue;
+    return fmt::format(
+        "'{}' is open at client {}{}{}, and stays attached: close it there, or use force",
+        shown_name(map, map.volumes.at(row->volume)), row->client,
+        row->device.empty() ? "" : ", as ", row->device);
+  }
+  return "";
+}
+
+void agree(const ContextPtr& context, const map::Command& command, std::function<void()> then) {
+  context->command(command, [context, then = std::move(then)](uint64_t index) {
+    context->confirm(index, then);
+  });
+}
+
+}  // namespace
+
+void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
+              std::function<void()> then) {
+  // The state refuses these too, but not by the name that drivers know.
+  for (const map::Reassignment& change : wish.volumes) {
+    const bool takes =
+        !change.read_write.empty() || change.detach_all ||
+        std::ranges::count(change.detach, owner_of(context->map(), change.volume)) > 0;
+    if (takes && refuse_exported(*context, change.volume)) return;
+  }
+  if (context->careful() || context->map().cluster.feature_level < map::level_of_clouds) {
+    if (!wish.forced.empty() && wish.forced.size() != wish.volumes.size())
+      return context->fail(
+          names::invalid_param,
+          "force must be the same for all volumes of one request: make two requests");
+    return agree(context, map::Reassign{wish.volumes, !wish.forced.empty()}, std::move(then));
+  }
+  const auto offered = std::make_shared<const Attachments>(to_be_offered(context->map(), wish));
+  if (offered->empty()) return agree(context, wish, std::move(then));
+  if (!context->may_wait()) return;
+  map::OfferDetach offer;
+  for (const map::Attachment& row : *offered)
+    offer.volumes.push_back({.volume = row.volume, .detach = {row.client}});
+  context->command(offer, [context, offered, wish, then = std::move(then)](uint64_t) {
+    // The Context outlives the wait.
+    Context* const raw = context.get();
+    context->wait([raw, offered] { return all_have_answered(raw->map(), *offered); },
+                  offer_answered_within,
+                  [raw, offered, wish, then](bool) {
+                    const std::string open = declined_text(raw->map(), *offered);
+                    if (!open.empty()) return raw->fail(names::in_use, open);
+                    agree(raw->shared_from_this(), wish, then);
+                  });
+  });
+}
+
+}  // namespace sp::api

@@ -1,0 +1,19 @@
+// Reassign: how a request changes who has volumes attached.
+//
+// A careful one is one command (map::Reassign): it refuses a second writer, and what is open is
+// detached when it is closed. Any other one adds writers, and detaches now or not at all, in two
+// steps. The clients that are to lose a device are offered to give it up. When one of them
+// declines, the request fails with `busy` and attaches nothing. Else all of it is agreed; a client
+// that has not answered, as it does not run, detaches when it can.
+#pragma once
+#include <functional>
+
+#include "mgmt/calls.h"
+
+namespace sp::api {
+
+// Runs `then` when the change is agreed and in force on all servers; else fails the request.
+void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
+              std::function<void()> then);
+
+}  // namespace sp::api

@@ -1,0 +1,21 @@
+// One question to the series, by HTTP/1.0 over io::Net: the reactor never waits for them.
+//
+// Bounds: series_fetches_max at a time, series_patience for each, series_bytes_max of an answer.
+// Thread rule: the Core's reactor. `done` runs in a later turn, or never when the Api ends before.
+#pragma once
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "mgmt/core.h"
+
+namespace sp::api {
+
+constexpr size_t series_fetches_max = 16, series_bytes_max = 4u << 20;
+constexpr auto series_patience = std::chrono::seconds(20);
+
+// Gives the body of the answer, whatever its status is. Code::unreachable: nothing listens there.
+void fetch_series(Core& core, const io::Address& address, const std::string& target,
+                  std::function<void(Result<std::string>)> done);
+
+}  // namespace sp::api

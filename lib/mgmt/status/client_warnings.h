@@ -1,0 +1,13 @@
+// What sp-status warns of for the sake of applications: volumes that are attached, and served by
+// nobody.
+#pragma once
+#include "api/findings.h"
+#include "cluster/map/map.h"
+
+namespace sp::api {
+
+void client_warnings(const map::Map& map, Findings& findings);
+// Volumes that are attached to this node, but for those of processes that end with it.
+std::vector<std::string> attached_to(const map::Map& map, NodeId node);
+
+}  // namespace sp::api

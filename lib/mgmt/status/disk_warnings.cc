@@ -1,0 +1,98 @@
+#include "mgmt/status/disk_warnings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "api/fields.h"
+#include "cluster/map/lineage.h"
+#include "platform/base/units.h"
+
+namespace sp::api {
+
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+
+// Beyond these a server wants to do without the disk (serve/disk_judge.h), and may not.
+constexpr microseconds solid_latency = milliseconds(200), turning_latency = milliseconds(1000);
+constexpr uint64_t repairs_worth_saying = 100;
+constexpr int64_t day_ms = 24 * 3600 * 1000;
+constexpr int64_t scrub_late_ms = 45 * day_ms;
+constexpr size_t ranges_shown_max = 5;
+
+void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now_ms,
+                  std::vector<std::string>& late, Findings& findings) {
+  const std::string who = fmt::format("disk {} on node {}", disk.id, disk.server.node);
+  const microseconds latency(static_cast<int64_t>(news.latency_us));
+  if (latency >= (disk.solid_state ? solid_latency : turning_latency))
+    findings.warn(FindingCode::disk_errors,
+                  fmt::format("{} is slow: nearly all of its requests take {}; it is taken out and "
+                              "tested once the others have enough copies",
+                              who, format_duration(latency)));
+  if (news.blocks_repaired >= repairs_worth_saying)
+    findings.warn(FindingCode::disk_errors,
+                  fmt::format("{}: {} blocks were damaged, and are mended: replace it before it "
+                              "fails",
+                              who, news.blocks_repaired));
+  // Never verified in full, it counts from the beginning.
+  const int64_t last_ms = news.scrub_ended_ms != 0 ? news.scrub_ended_ms : news.scrub_begun_ms;
+  if (last_ms != 0 && now_ms - last_ms > scrub_late_ms) late.push_back(std::to_string(disk.id));
+}
+
+// A volume or snapshot whose newest content the layer is, or who has written it.
+std::string who_has(const map::Map& map, VolumeId layer) {
+  VolumeId id = map.lineages.contains(layer) ? 0 : layer;
+  for (const auto& [volume, lineage] : map.lineages)
+    if (lineage.layer == layer) id = volume;
+  auto found = map.volumes.find(id);
+  if (found == map.volumes.end()) found = map.volumes.find(map::writer_of(map, layer));
+  if (found == map.volumes.end()) return "what a deleted volume has left";
+  return (map::is_snapshot(map, found->first) ? "snapshot " : "volume ") +
+         shown_name(map, found->second);
+}
+
+void find_lost(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+               Findings& findings) {
+  std::set<std::tuple<VolumeId, uint64_t, uint64_t>> ranges;  // several copies tell of the same
+  for (const auto& service : reports)
+    for (const wire::LostRange& lost : service.report.news.lost)
+      ranges.emplace(lost.layer, lost.offset, lost.length);
+  size_t shown = 0;
+  for (const auto& [layer, offset, length] : ranges) {
+    if (shown++ == ranges_shown_max) break;
+    findings.critical(FindingCode::data_lost,
+                      fmt::format("{}, {} at {}: no copy has it whole", who_has(map, layer),
+                                  format_size(length), offset));
+  }
+  if (ranges.size() > ranges_shown_max)
+    findings.critical(FindingCode::data_lost, fmt::format("{} more ranges are lost likewise",
+                                                          ranges.size() - ranges_shown_max));
+}
+
+}  // namespace
+
+void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                   int64_t now_ms, Findings& findings) {
+  std::vector<std::string> late;
+  for (const auto& service : reports) {
+    for (const wire::DiskNews& news : service.report.news.disks) {
+      const auto disk = map.disks.find(news.disk);
+      if (disk != map.disks.end() && map.disk_serves(news.disk) &&
+          disk->second.server == service.service)
+        look_at_disk(disk->second, news, now_ms, late, findings);
+    }
+  }
+  if (!late.empty())
+    findings.warn(FindingCode::scrub_late,
+                  fmt::format("disk{} {} {} not been verified in full for {} days: look at "
+                              "'sp-scrub status'",
+                              late.size() == 1 ? "" : "s", some_of(late),
+                              late.size() == 1 ? "has" : "have", scrub_late_ms / day_ms));
+  find_lost(map, reports, findings);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,119 @@
+// SpStatus: disks.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mgmt/down_reasons.h"
+#include "mgmt/room.h"
+#include "mgmt/status/parts.h"
+#include "platform/base/limits.h"
+
+namespace sp::api {
+
+namespace {
+
+struct Filling {
+  uint64_t percent = 0;
+  bool of_objects = false;  // a little in each of very many pieces of 4 MiB
+};
+
+Filling filling_of(const member::DiskReport& report) {
+  const auto percent = [](uint64_t used, uint64_t total) {
+    return total == 0 ? 0 : used * 100 / total;
+  };
+  const uint64_t blocks = percent(report.blocks_used, report.blocks_total);
+  const uint64_t objects = percent(report.objects_used, report.objects_total);
+  return {std::max(blocks, objects), objects > blocks};
+}
+
+// Those whose node or server is down are said with that one, those that know a newer state
+// together.
+void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings& findings) {
+  const DownReason reason = why_down(map, reports, id);
+  const NodeId node = map.disks.at(id).server.node;
+  const auto care = map.disk_care.find(id);
+  if (care != map.disk_care.end() && care->second.trial == map::Trial::out)
+    findings.warn(
+        FindingCode::disk_tested,
+        fmt::format("disk {} on node {} is out and is tested: {}", id, node, reason.text));
+  else if (reason.cause == DownCause::retired)
+    findings.warn(FindingCode::disk_retired,
+                  fmt::format("disk {} on node {} was retired: {}", id, node, reason.text));
+  else if (reason.cause == DownCause::device || reason.cause == DownCause::refused)
+    findings.warn(
+        reason.cause == DownCause::device ? FindingCode::disk_down : FindingCode::disk_refused,
+        fmt::format("disk {} on node {} is down: {}", id, node, reason.text));
+}
+
+void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
+  for (const bool full : {true, false}) {
+    std::vector<std::string> names;
+    uint64_t percent = 0;
+    bool of_objects = true;
+    for (const auto& [id, disk] : filling) {
+      if ((disk.percent >= limits::fill_percent_critical) != full) continue;
+      names.push_back(std::to_string(id));
+      percent = std::max(percent, disk.percent);
+      of_objects = of_objects && disk.of_objects;
+    }
+    if (names.empty()) continue;
+    const bool one = names.size() == 1;
+    const std::string which = fmt::format("disk{} {} {} {}{} % full{}", one ? "" : "s",
+                                          some_of(names), one ? "is" : "are", one ? "" : "up to ",
+                                          percent, of_objects ? " of objects" : "");
+    if (full)
+      findings.critical(FindingCode::disk_full,
+                        which + " and take" + (one ? "s" : "") +
+                            " no writes: they wait until volumes or snapshots are deleted, or "
+                            "disks added");
+    else
+      findings.warn(FindingCode::disk_full, which);
+  }
+  if (!filling.empty())
+    findings.warn(FindingCode::disk_full,
+                  "what frees how much space: run sp-volume space, and sp-snap space");
+}
+
+}  // namespace
+
+std::string with_disks(const map::Map& map, const std::function<bool(const map::Disk&)>& chosen) {
+  std::vector<std::string> names;
+  for (const auto& [id, disk] : map.disks)
+    if (disk.failure.empty() && chosen(disk)) names.push_back(std::to_string(id));
+  if (names.empty()) return "";
+  return fmt::format(", with disk{} {}", names.size() == 1 ? "" : "s", some_of(names));
+}
+
+FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Findings& findings) {
+  std::map<DiskId, Filling> filling;
+  uint64_t up = 0, capacity = 0, used = 0;
+  std::map<DiskId, const member::DiskReport*> usage;
+  for (const auto& service : reports) {
+    for (const auto& disk : service.report.disks) usage[disk.disk] = &disk;
+  }
+  for (const auto& [id, disk] : map.disks) {
+    if (!map.disk_serves(id)) {
+      find_down(map, reports, id, findings);
+      continue;
+    }
+    ++up;
+    capacity += disk.capacity_bytes;
+    const auto report = usage.find(id);
+    if (report == usage.end()) continue;
+    used += report->second->blocks_used * limits::block_bytes;
+    const Filling of_disk = filling_of(*report->second);
+    if (of_disk.percent >= limits::fill_percent_warning) filling[id] = of_disk;
+  }
+  find_full(filling, findings);
+  put_counts(json, "disks", up, map.disks.size());
+  json.key("space")
+      .begin_object()
+      .put_number("capacity", capacity)
+      .put_number("used", used)
+      .end_object();
+  FullDisks full;
+  for (const auto& [id, disk] : filling) full[id] = disk.percent;
+  return full;
+}
+
+}  // namespace sp::api

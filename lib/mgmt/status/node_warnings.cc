@@ -1,0 +1,142 @@
+#include "mgmt/status/node_warnings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+
+#include "cluster/map/fault_sets.h"
+#include "cluster/wire/handshake.h"
+#include "platform/base/units.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr int64_t clock_difference_ms_worth_saying = 1000;
+
+void add_clocks(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                const wire::ClusterTime& time, Findings& findings) {
+  const bool dates =
+      !map.trash.empty() || std::any_of(map.lineages.begin(), map.lineages.end(),
+                                        [](const auto& row) { return row.second.delete_at_s > 0; });
+  for (const auto& report : reports) {
+    const int64_t ahead_ms = report.node.clock_ahead_ms;
+    const auto node = map.nodes.find(report.service.node);
+    if (std::abs(ahead_ms) > clock_difference_ms_worth_saying && node != map.nodes.end())
+      findings.warn(FindingCode::clock_wrong,
+                    fmt::format("the clock of node {} ({}) is {} {} the cluster's time: set it, "
+                                "and keep it right by NTP",
+                                node->first, node->second.name,
+                                format_duration(std::chrono::milliseconds(std::abs(ahead_ms))),
+                                ahead_ms > 0 ? "ahead of" : "behind"));
+    if (report.node.dates_wait_ms != 0 && dates)
+      findings.warn(
+          FindingCode::clock_wrong,
+          fmt::format(
+              "the clocks of most nodes have leapt: snapshots stay beyond their time to live "
+              "for {} more, or until the clocks are back",
+              format_duration(std::chrono::milliseconds(report.node.dates_wait_ms))));
+  }
+  if (time.now_ms < 0)
+    findings.warn(
+        FindingCode::clock_wrong,
+        "the clocks of most nodes are behind the last time that the cluster knew: until they are "
+        "set no snapshot gets a time to live");
+  if (time.now_ms == 0 && dates)
+    findings.warn(FindingCode::upgrade,
+                  "snapshots stay beyond their time to live until the beacons of most nodes, and "
+                  "the one that leads, are upgraded");
+}
+
+void add_doubles(const std::vector<member::ServiceReport>& reports, Findings& findings) {
+  std::set<std::pair<ServiceId, std::string>> said;  // every node may see the same
+  for (const auto& report : reports) {
+    for (const wire::Double& one : report.node.doubles) {
+      const std::string host = one.refused.substr(0, one.refused.rfind(':'));
+      if (!said.emplace(one.service, host).second) continue;
+      const bool node = one.service.kind == ServiceKind::beacon;
+      findings.warn(FindingCode::node_twice,
+                    fmt::format("{} {} at {} and at {}: the second one is refused; was its host "
+                                "copied? Give it a node "
+                                "number of its own, or stop it",
+                                node ? fmt::format("node {}", one.service.node)
+                                     : wire::service_text(one.service),
+                                node ? "answers" : "runs", one.taken, one.refused));
+    }
+  }
+}
+
+using Where = std::vector<std::string>;  // the fault set of each disk
+
+// Whether each copy can have one of its own.
+bool has_fault_sets(const map::Map& map, const map::AllocationGroup& group, const Where& where) {
+  const auto row = map.templates.find(group.template_name);
+  if (row == map.templates.end() || !group.warning.empty()) return false;
+  std::set<std::string> sets;
+  for (const std::string* name :
+       {&row->second.place_all, &row->second.place_tail, &row->second.place_head}) {
+    const auto placement = map.placement_groups.find(*name);
+    if (placement == map.placement_groups.end()) continue;
+    for (const DiskId disk : placement->second.disks) sets.insert(where[disk]);
+  }
+  return sets.size() >= group.copies;
+}
+
+void add_crowded_sets(const map::Map& map, Findings& findings) {
+  Where where(limits::disks_max);
+  for (const auto& [id, disk] : map.disks) where[id] = map::fault_set_of(map, id);
+  std::set<GroupId> judged;
+  for (const auto& [id, group] : map.groups)
+    if (has_fault_sets(map, group, where)) judged.insert(id);
+  const auto is_crowded = [&where](const std::vector<DiskId>& disks) {
+    for (size_t i = 1; i < disks.size(); ++i)
+      for (size_t j = 0; j < i; ++j)
+        if (where[disks[i]] == where[disks[j]]) return true;
+    return false;
+  };
+  uint64_t moving = 0, staying = 0;
+  for (const auto& [id, set] : map.sets) {
+    if (!judged.contains(id.group) || !is_crowded(set.acting)) continue;
+    ++(is_crowded(set.target) ? staying : moving);
+  }
+  constexpr const char* text =
+      "{} disk sets have two copies in one node or fault set, as a drive has moved there: {}";
+  if (moving > 0)
+    findings.warn(
+        FindingCode::copies_crowded,
+        fmt::format(text, moving, "one failure may stop them until the copies have moved"));
+  if (staying > 0)
+    findings.warn(FindingCode::copies_crowded,
+                  fmt::format(text, staying, "'sp-node raise-level' has them placed anew"));
+}
+
+// Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop
+// of a server holds up writes; of more it is what was left of an emergency.
+void add_lowered_templates(const map::Map& map, Findings& findings) {
+  for (const auto& [id, group] : map.groups) {
+    if (group.min_copies > 1 || group.copies < 2) continue;
+    const std::string text = fmt::format("template {} takes writes with one copy left, of {}",
+                                         group.template_name, group.copies);
+    if (group.copies == 2)
+      findings.note(FindingCode::min_copies, text);
+    else
+      findings.warn(FindingCode::min_copies,
+                    text + fmt::format(": once all is well again, sp-template update {} "
+                                       "--min-copies 2",
+                                       group.template_name));
+  }
+}
+
+}  // namespace
+
+void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                   const wire::ClusterTime& time, Findings& findings) {
+  add_clocks(map, reports, time, findings);
+  add_doubles(reports, findings);
+  add_crowded_sets(map, findings);
+  add_lowered_templates(map, findings);
+}
+
+}  // namespace sp::api

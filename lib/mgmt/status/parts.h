@@ -1,0 +1,49 @@
+// The parts of the answer of SpStatus: each writes its members, and adds what it finds.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/findings.h"
+#include "api/value.h"
+#include "cluster/map/map.h"
+#include "cluster/member/member.h"
+
+namespace sp::api {
+
+class Context;
+
+using Reports = std::vector<member::ServiceReport>;
+// Disks that are nearly full or full, in per cent.
+using FullDisks = std::map<DiskId, uint64_t>;
+
+std::string service_text(ServiceId id);  // "server 1 on node 2"
+void put_counts(Json& json, std::string_view name, uint64_t up, uint64_t all);
+
+// Of reports that could not be had.
+void find_why_no_quorum(const map::Map& map, const Result<Reports>& reports, Findings& findings);
+// status/disks.cc
+// ", with disks 1, 2": those of them that are there no more, and have not failed.
+std::string with_disks(const map::Map& map, const std::function<bool(const map::Disk&)>& chosen);
+FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Findings& findings);
+// status/data.cc
+void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& findings);
+void put_waiting(Json& json, const map::Map& map, const Reports& reports, const FullDisks& full,
+                 Findings& findings);
+// status/bands.cc
+void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+               Findings& findings);
+// status/figures.cc
+void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
+
+void status_acknowledge(const std::shared_ptr<Context>& context);  // SpAcknowledge
+
+// The calls for sp-stat.
+void status_figures(const std::shared_ptr<Context>& context);
+void space_figures(const std::shared_ptr<Context>& context);
+
+}  // namespace sp::api

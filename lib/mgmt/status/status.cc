@@ -1,0 +1,257 @@
+// SpStatus: one screen of health. Severity: "ok", "warning" (redundancy or spare capacity is
+// reduced), "critical" (something does not serve).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/acknowledged.h"
+#include "api/fields.h"
+#include "cluster/map/target_rules.h"
+#include "mgmt/calls.h"
+#include "mgmt/drive_states.h"
+#include "mgmt/erasure.h"
+#include "mgmt/settings.h"
+#include "mgmt/status/client_warnings.h"
+#include "mgmt/status/disk_warnings.h"
+#include "mgmt/status/node_warnings.h"
+#include "mgmt/status/parts.h"
+#include "mgmt/status/planned_warnings.h"
+#include "mgmt/status/state_warnings.h"
+#include "mgmt/status/target_warnings.h"
+#include "mgmt/target_views.h"
+
+namespace sp::api {
+
+std::string service_text(ServiceId id) {
+  if (const ClientId client = client_of(id.node, id.instance);
+      id.kind == ServiceKind::client && protocol_at(client))
+    return "target service " + map::target_text(client);
+  switch (id.kind) {
+    case ServiceKind::beacon: return fmt::format("beacon on node {}", id.node);
+    case ServiceKind::server: return fmt::format("server {} on node {}", id.instance, id.node);
+    case ServiceKind::client: return fmt::format("client on node {}", id.node);
+    case ServiceKind::mgmt: return fmt::format("management on node {}", id.node);
+  }
+  SP_UNREACHABLE();
+}
+
+void put_counts(Json& json, std::string_view name, uint64_t up, uint64_t all) {
+  json.key(name).begin_object().put_number("up", up).put_number("all", all).end_object();
+}
+
+void find_why_no_quorum(const map::Map& map, const Result<Reports>& reports, Findings& findings) {
+  const bool lost = !reports.ok() && reports.error().code() == Code::damaged;
+  std::string text = map.index == 0 ? "no cluster map yet, and no quorum" : "no quorum";
+  if (!reports.ok()) text += ": " + reports.error().message();
+  if (map.index != 0) text += "; what is shown is the last that was known";
+  findings.critical(lost ? FindingCode::state_lost : FindingCode::no_quorum, std::move(text));
+}
+
+namespace {
+
+constexpr size_t warnings_shown_max = 200;
+
+void put_cluster(Json& json, Context& context, bool quorum) {
+  const map::Cluster& cluster = context.map().cluster;
+  json.key("cluster")
+      .begin_object()
+      .put("name", cluster.name)
+      .put("id", fmt::format("{:016x}", cluster.id))
+      .put_number("index", context.map().index);
+  json.put_number("incarnation", cluster.incarnation).put_boolean("quorum", quorum);
+  json.put_number("featureLevel", cluster.feature_level);
+  const wire::ClusterTime time = context.member().time();
+  json.key("time").number(time.now_ms / 1000).key("dueTime").number(time.due_ms / 1000);
+  json.put_number("activeMgmt", cluster.active_mgmt ? cluster.active_mgmt->node : 0).end_object();
+}
+
+void put_nodes(Json& json, const map::Map& map, int64_t now_ms, Findings& findings) {
+  uint64_t up = 0, voting = 0, voting_up = 0;
+  for (const auto& [id, node] : map.nodes) {
+    up += node.up;
+    voting += node.voting;
+    voting_up += node.voting && node.up;
+    if (node.up || is_expected_down(map, id, now_ms)) continue;
+    const std::vector<std::string> volumes = attached_to(map, id);
+    findings.warn(
+        FindingCode::node_down,
+        fmt::format("node {} ({}) is down{}{}", id, node.name,
+                    with_disks(map, [id = id](const auto& disk) { return disk.server.node == id; }),
+                    volumes.empty() ? "" : "; it has attached " + some_of(volumes)));
+  }
+  put_counts(json, "nodes", up, map.nodes.size());
+  put_counts(json, "voters", voting_up, voting);
+  if (voting > 2 && voting_up <= voting / 2 + 1 && voting_up < voting)
+    findings.warn(FindingCode::node_down,
+                  "quorum hangs on every voting node that is up: one more lost stops the cluster");
+}
+
+void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& findings) {
+  uint64_t up[5] = {}, all[5] = {};
+  for (const auto& [id, service] : map.services) {
+    // A command or import that ran once is nothing that is missing.
+    if (id.kind == ServiceKind::client && id.instance > 1 && !service.up) continue;
+    if (map::protocol_of(service)) continue;  // put_targets
+    ++all[static_cast<size_t>(id.kind)];
+    up[static_cast<size_t>(id.kind)] += service.up;
+    const auto node = map.nodes.find(id.node);
+    if (is_expected_down(map, id.node, now_ms)) continue;
+    if (!service.up && id.kind != ServiceKind::client && node != map.nodes.end() && node->second.up)
+      findings.warn(FindingCode::service_down,
+                    service_text(id) + " is down" +
+                        with_disks(map, [id = id](const auto& disk) { return disk.server == id; }));
+  }
+  put_counts(json, "servers", up[2], all[2]);
+  put_counts(json, "clients", up[3], all[3]);
+  put_counts(json, "mgmt", up[4], all[4]);
+  client_warnings(map, findings);
+}
+
+void put_volumes(Json& json, const map::Map& map) {
+  uint64_t snapshots = 0, size = 0;
+  for (const auto& [id, volume] : map.volumes) {
+    if (map::is_in_trash(map, id)) continue;
+    const bool snapshot = map::is_snapshot(map, id);
+    snapshots += snapshot;
+    if (!snapshot) size += volume.size_bytes;
+  }
+  json.key("volumes")
+      .begin_object()
+      .put_number("all", map.volumes.size() - map.trash.size() - snapshots)
+      .put_number("attached", map.attachments.size())
+      .put_number("size", size)
+      .put_number("snapshots", snapshots)
+      .end_object();
+}
+
+void put_tasks(Json& json, const map::Map& map, const Reports& reports) {
+  json.key("tasks").begin_array();
+  for (const auto& service : reports) {
+    for (const auto& task : service.report.tasks) {
+      json.begin_object()
+          .put("kind", "recovery")
+          .put_number("disk", task.disk)
+          .put_number("objectsAll", task.objects_all);
+      json.put_number("objectsCompleted", task.objects_completed)
+          .put_number("objectsInFlight", task.objects_in_flight);
+      json.put_number("bytesMoved", task.bytes_moved).end_object();
+    }
+  }
+  for (const auto& [disk, task] : column_tasks(map, reports)) {
+    json.begin_object().put("kind", "columns").put_number("disk", disk);
+    json.put_number("columns", task.columns).put_number("objectsAll", task.stripes_all);
+    json.put_number("objectsCompleted", task.stripes_made)
+        .put_number("bytesMoved", task.bytes_made);
+    json.put("waitsFor", task.waits_for).end_object();
+  }
+  for (const auto& [volume, move] : map.moves)  // more of them: SpVolumesMoving
+    json.begin_object()
+        .put("kind", "move")
+        .put("volume", shown_name(map, map.volumes.at(volume)))
+        .end_object();
+  json.end_array();
+}
+
+void put_findings(Json& json, const Findings& findings) {
+  Severity worst = Severity::note;
+  json.key("warnings").begin_array();
+  size_t shown = 0;
+  for (const Severity severity : {Severity::critical, Severity::warning, Severity::note}) {
+    for (const Finding& finding : findings.all()) {
+      if (finding.severity != severity) continue;
+      worst = std::max(worst, severity);
+      if (++shown > warnings_shown_max) continue;
+      json.begin_object().put("severity", severity_text(severity)).put("text", finding.text);
+      json.put("code", code_text(finding.code)).end_object();
+    }
+  }
+  json.end_array().put("severity", worst == Severity::note ? "ok" : severity_text(worst));
+}
+
+const Reports& known_reports(const Result<Reports>& reports) {
+  static const Reports none;
+  return reports.ok() ? *reports : none;
+}
+
+// All members but the findings, into an open object.
+Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>& reports) {
+  const map::Map& map = context->map();
+  const bool quorum =
+      map.index != 0 && context->host().clock.now() < context->member().lease_until();
+  const Reports& known = known_reports(reports);
+  Findings findings;
+  if (!quorum)
+    find_why_no_quorum(map, reports, findings);
+  else if (!reports.ok())
+    findings.warn(FindingCode::network, "no reports of services: " + reports.error().message());
+  if (quorum && !map.cluster.active_mgmt)
+    findings.warn(FindingCode::service_down, "no management service is active");
+  put_cluster(json, *context, quorum);
+  const int64_t now_ms = context->time_ms();
+  put_nodes(json, map, now_ms, findings);
+  put_services(json, map, now_ms, findings);
+  put_targets(json, map, known, now_ms, findings);
+  const FullDisks full = put_disks(json, map, known, findings);
+  const DriveStates drives(map, known);
+  drives.put_summary(json);
+  put_sets(json, map, now_ms, findings);
+  put_bands(json, map, known, now_ms, findings);
+  put_volumes(json, map);
+  put_tasks(json, map, known);
+  put_waiting(json, map, known, full, findings);
+  if (quorum) {
+    planned_warnings(map, known, now_ms, findings);
+    node_warnings(map, known, context->member().time(), findings);
+    state_warnings(map, known, findings);
+    disk_warnings(map, known, context->time_ms(), findings);
+    drives.find(findings);
+  }
+  return findings;
+}
+
+void report_status(const ContextPtr& context, const Result<Reports>& reports, bool figures) {
+  Json json;
+  const Findings findings =
+      with_acknowledged(put_parts(json.begin_object(), context, reports),
+                        pairs_of(context->map(), acknowledged_bucket), context->time_ms());
+  put_findings(json, findings);
+  if (figures) put_figures(json, *context, known_reports(reports), findings);
+  json.end_object();
+  context->reply(json.take());
+}
+
+void ask_for_status(const ContextPtr& context, bool figures) {
+  if (!context->member().connected())
+    return report_status(context,
+                         Error(Code::unreachable, service_text(context->self()) + " waits for " +
+                                                      context->member().waits_for()),
+                         figures);
+  context->reports(
+      [context, figures](Context::Reports reports) { report_status(context, reports, figures); });
+}
+
+}  // namespace
+
+void status_summary(const ContextPtr& context) { ask_for_status(context, false); }
+void status_figures(const ContextPtr& context) { ask_for_status(context, true); }
+
+void status_acknowledge(const ContextPtr& context) {
+  context->reports([context](const Context::Reports& reports) {
+    if (!reports.ok()) return context->fail(reports.error());
+    Json unused;
+    const auto made =
+        acknowledge(context->json(), put_parts(unused.begin_object(), context, reports),
+                    pairs_of(context->map(), acknowledged_bucket), context->time_ms());
+    if (!made.ok()) return context->fail(made.error());
+    const auto answer = [context, done = *made] {
+      Json json;
+      json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
+      done.put(json);
+      context->reply(json.end_object().take());
+    };
+    made->changes.empty() ? answer()
+                          : put_pairs(context, acknowledged_bucket, made->changes, answer);
+  });
+}
+
+}  // namespace sp::api

@@ -1,0 +1,122 @@
+#include "mgmt/status/target_warnings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "api/fields.h"
+#include "cluster/map/target_rules.h"
+#include "mgmt/status/planned_warnings.h"
+#include "mgmt/target_views.h"
+
+namespace sp::api {
+
+namespace {
+
+using NamesByGroup = std::map<std::string, std::vector<std::string>>;
+
+std::vector<ClientId> services_of_shares(const map::Map& map) {
+  std::vector<ClientId> services;
+  for (const auto& [id, service] : map.services)
+    if (map::protocol_of(service) == map::Protocol::nfs && !map.shares.empty())
+      services.push_back(client_of(id.node, id.instance));
+  return services;
+}
+
+bool target_runs(const map::Map& map, ClientId client) {
+  const auto protocol = protocol_at(client);
+  return protocol && map::target_is_up(map, *protocol, client);
+}
+
+// An export that no host may use keeps nobody waiting.
+void find_unserved(const map::Map& map, Findings& findings) {
+  NamesByGroup unserved;
+  for (const auto& [volume, row] : map.exports)
+    if (row.owner == 0 && (row.open || !row.hosts.empty()))
+      unserved[row.group].push_back(shown_name(map, map.volumes.at(volume)));
+  for (const auto& [group, volumes] : unserved) {
+    const std::vector<ClientId> homes = homes_of(map, group);
+    const bool full = std::ranges::any_of(homes, [&](ClientId id) { return target_runs(map, id); });
+    const std::string cure = homes.empty() ? "give a node a portal: sp-target add-portal --node"
+                             : full
+                                 ? "its services are full; give one more of them a portal"
+                                 : fmt::format("start sp-{} on a node with one of its portals",
+                                               map::name_of(map.target_groups.at(group).protocol));
+    findings.critical(FindingCode::export_unserved,
+                      fmt::format("nobody serves {} of target group {}, and hosts wait: {}",
+                                  some_of(volumes), group, cure));
+  }
+  std::vector<std::string> shares;
+  for (const auto& [volume, row] : map.shares)
+    if (row.owner == 0) shares.push_back(row.name);
+  if (!shares.empty())
+    findings.critical(FindingCode::export_unserved,
+                      fmt::format("nobody serves the share{} {}, and hosts wait: start sp-nfs",
+                                  shares.size() == 1 ? "" : "s", some_of(shares)));
+}
+
+// `services`: all that could serve `what`. Who has only one has chosen so.
+void find_alone(const map::Map& map, const std::string& what, const std::vector<ClientId>& services,
+                int64_t now_ms, Findings& findings) {
+  std::vector<ClientId> up;
+  bool planned = true;
+  for (const ClientId client : services) {
+    if (target_runs(map, client))
+      up.push_back(client);
+    else
+      planned = planned && is_expected_down(map, service_of_client(client).node, now_ms);
+  }
+  if (up.size() != 1) return;
+  findings.add(planned ? Severity::note : Severity::warning, FindingCode::target_alone,
+               fmt::format("only {} serves {}: hosts wait when it stops",
+                           map::target_text(up.front()), what));
+}
+
+// A fixed portal is away with its service, which is said already.
+void find_loose_portals(const map::Map& map, const std::set<std::string>& in_use,
+                        Findings& findings) {
+  NamesByGroup loose;
+  for (const auto& [address, portal] : map.portals)
+    if (portal.holder == 0 && !portal.fixed) loose[portal.group].push_back(address);
+  for (const auto& [group, addresses] : loose)
+    findings.add(in_use.contains(group) ? Severity::warning : Severity::note,
+                 FindingCode::portal_down,
+                 fmt::format("nobody answers at {}: no service of target group {} is up",
+                             some_of(addresses), group));
+}
+
+}  // namespace
+
+void put_targets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+                 Findings& findings) {
+  std::set<std::string> in_use;
+  for (const auto& [volume, row] : map.exports)
+    if (row.open || !row.hosts.empty()) in_use.insert(row.group);
+  const std::vector<ClientId> of_shares = services_of_shares(map);
+  std::set<ClientId> needed(of_shares.begin(), of_shares.end());
+  for (const auto& [address, portal] : map.portals)
+    if (portal.home != 0) needed.insert(portal.home);
+  uint64_t up = 0;
+  for (const ClientId client : needed) {
+    const NodeId id = service_of_client(client).node;
+    const auto node = map.nodes.find(id);
+    if (target_runs(map, client))
+      ++up;
+    else if (node != map.nodes.end() && node->second.up && !is_expected_down(map, id, now_ms))
+      findings.warn(FindingCode::service_down, fmt::format("target service {} on node {} is down",
+                                                           map::target_text(client), id));
+  }
+  put_counts(json, "targets", up, needed.size());
+  find_unserved(map, findings);
+  find_loose_portals(map, in_use, findings);
+  for (const std::string& group : in_use)
+    find_alone(map, "target group " + group, homes_of(map, group), now_ms, findings);
+  find_alone(map, "the shares", of_shares, now_ms, findings);
+  const TargetReports targets(map, reports);
+  for (const auto& [service, report] : targets.all())
+    for (const wire::TargetTrouble& trouble : report->news.target.troubles)
+      findings.warn(FindingCode::target_trouble, map::target_text(service) + ": " + trouble.text);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,149 @@
+#include "mgmt/usage.h"
+
+#include <fmt/format.h>
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "access/client/servers.h"
+#include "cluster/wire/usage_messages.h"
+#include "platform/base/limits.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr uint8_t protocol_without_coding = 8;
+constexpr size_t sets_asked_max = 16;  // at a time
+constexpr auto pause = std::chrono::milliseconds(30);
+
+class Count final : public UsageCount {
+ public:
+  Count(io::Host& host, member::Member& member, std::shared_ptr<client::Servers> servers)
+      : host_(host), member_(member), servers_(std::move(servers)) {}
+
+  void ask(Done done) override {
+    next_.push_back(std::move(done));
+    if (asked_.empty()) begin();
+  }
+  void map_changed() override { servers_->map_changed(member_.map()); }
+
+ private:
+  struct Walk {  // through the objects of one set
+    SetId set;
+    ObjectId after;
+  };
+  using Rows = std::vector<wire::Usage>;
+
+  void begin() {
+    asked_ = std::exchange(next_, {});
+    usage_ = {};
+    trouble_since_.reset();
+    for (const auto& [id, row] : member_.map().sets) waiting_.push_back({id, {}});
+    open_ = 1;
+    for (size_t i = 0; i < sets_asked_max; ++i) next_set();
+    host_.reactor.post([this, alive = std::weak_ptr<char>(alive_)] {
+      if (alive.lock()) ended();
+    });
+  }
+
+  void next_set() {
+    if (waiting_.empty()) return;
+    const Walk walk = waiting_.front();
+    waiting_.pop_front();
+    ++open_;
+    go_on(walk);
+  }
+
+  void ended() {
+    if (--open_ > 0) return;
+    const std::vector<Done> asked = std::exchange(asked_, {});
+    const Usage usage = std::exchange(usage_, {});
+    if (!next_.empty()) begin();
+    for (const Done& done : asked) done(usage);
+  }
+
+  void go_on(const Walk& walk) {
+    const map::Map& map = member_.map();
+    const auto row = map.sets.find(walk.set);
+    if (row == map.sets.end()) return set_done();  // with its template
+    const DiskId disk = row->second.acting.front();
+    const map::Service* const server = map.server_of(disk);
+    if (server == nullptr || !map.disk_serves(disk))
+      return again(walk, fmt::format("disk {} is not up", disk));
+    wire::Message message;
+    message.type = wire::MessageType::ask_usage;
+    message.body = wire::encode(wire::AskUsage{walk.set, row->second.epoch, walk.after});
+    servers_->request(
+        *server, 0, std::move(message),
+        [this, walk, alive = std::weak_ptr<char>(alive_)](const Result<wire::Message>& reply) {
+          if (alive.lock()) answered(walk, reply);
+        });
+  }
+
+  void answered(Walk walk, const Result<wire::Message>& message) {
+    if (!message.ok())
+      return again(walk, message.error().message(), message.error().code() == Code::refused);
+    auto reply = wire::decode<wire::UsageReply>(message->body);
+    // That of an older server ends before the list of what is coded.
+    if (!reply) reply = wire::decode<wire::UsageReply>(message->body, protocol_without_coding);
+    if (!reply) return again(walk, "a malformed answer");
+    if (reply->status != wire::DataStatus::ok) return again(walk, reply->text);
+    const auto add = [](std::map<VolumeId, uint64_t>& to, const Rows& rows) {
+      uint64_t all = 0;
+      for (const wire::Usage& row : rows) {
+        const uint64_t bytes = uint64_t{row.blocks} * limits::block_bytes;
+        to[row.id] += bytes;
+        all += bytes;
+      }
+      return all;
+    };
+    const uint64_t held = add(usage_.held, reply->held);
+    usage_.groups[walk.set.group] += held;
+    usage_.sets[walk.set] += held;
+    add(usage_.alone, reply->alone);
+    add(usage_.coded, reply->coded.layers);
+    if (reply->last) return set_done();
+    walk.after = reply->next;
+    go_on(walk);
+  }
+
+  // All sets in trouble are waited for together: where half of them are down the answer comes soon.
+  void again(const Walk& walk, const std::string& why, bool hopeless = false) {
+    const io::Instant now = host_.clock.now();
+    if (!trouble_since_) trouble_since_ = now;
+    if (hopeless || now - *trouble_since_ >= limits::usage_patience) {
+      usage_.missing =
+          fmt::format("disk set {} of group {}: {}", walk.set.index, walk.set.group, why);
+      return set_done();
+    }
+    host_.reactor.later(pause, [this, walk, alive = std::weak_ptr<char>(alive_)] {
+      if (alive.lock()) go_on(walk);
+    });
+  }
+
+  void set_done() {
+    next_set();
+    ended();
+  }
+
+  io::Host& host_;
+  member::Member& member_;
+  std::shared_ptr<client::Servers> servers_;
+  std::vector<Done> asked_, next_;  // answered by the count that runs, and by the one after it
+  std::deque<Walk> waiting_;
+  size_t open_ = 0;  // walks, and one while they are being started
+  Usage usage_;
+  std::optional<io::Instant> trouble_since_;  // of this count
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace
+
+std::unique_ptr<UsageCount> UsageCount::make(io::Host& host, member::Member& member,
+                                             std::shared_ptr<client::Servers> servers) {
+  return std::make_unique<Count>(host, member, std::move(servers));
+}
+
+}  // namespace sp::api

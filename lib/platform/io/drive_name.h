@@ -1,0 +1,27 @@
+// The name of a disk on an NVMe drive: nvme:SERIAL[:NAMESPACE][/PARTITION]. A plain value.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "platform/base/result.h"
+
+namespace sp::io {
+
+constexpr std::string_view direct_prefix = "nvme:";
+constexpr std::string_view model_prefix = "model:";
+constexpr size_t drive_serial_bytes_max = 20;
+
+struct DriveName {
+  std::string serial;
+  uint32_t space = 1;
+  uint32_t partition = 0;  // 0: the whole namespace
+
+  std::string text() const;
+  bool operator==(const DriveName&) const = default;
+};
+
+// Code::invalid says what is wrong with it.
+Result<DriveName> parse_drive_name(std::string_view path);
+
+}  // namespace sp::io

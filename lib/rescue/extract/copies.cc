@@ -1,0 +1,72 @@
+#include "rescue/extract/copies.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "platform/base/planted.h"
+
+namespace sp::bare {
+
+namespace {
+
+struct Candidate {
+  const BareDisk* disk = nullptr;
+  store::SetRecord record;
+  bool is_complete = false;
+  Version newest;
+
+  auto rank() const { return std::tuple(is_complete, !record.recovering, record.epoch, newest); }
+};
+
+std::string listed(const std::vector<DiskId>& disks, const Disks& here) {
+  std::string text;
+  for (const DiskId disk : disks)
+    if (disk != 0 && here.find(disk) == nullptr)
+      text += (text.empty() ? "disk " : ", ") + std::to_string(disk);
+  return text;
+}
+
+std::string columns_away(const Disks& disks, SetId set) {
+  const auto coding = disks.map->codings.find(set.group);
+  if (coding == disks.map->codings.end()) return {};
+  const auto band = disks.map->bands.find(map::column_of_set(set, coding->second.data).band);
+  return band == disks.map->bands.end() ? "" : listed(band->second.columns, disks);
+}
+
+}  // namespace
+
+Copies copies_of(const Disks& disks, SetId set) {
+  std::vector<Candidate> candidates;
+  uint32_t epoch = 0;
+  for (const BareDisk& disk : disks.disks) {
+    const auto record = disk.store ? disk.store->set_record(set) : std::nullopt;
+    if (!record) continue;
+    candidates.push_back({&disk, *record, false, disk.store->decided_to(set)});
+    if (!record->recovering) epoch = std::max(epoch, record->epoch);
+  }
+  const map::DiskSet* row = nullptr;
+  if (disks.map)
+    if (const auto found = disks.map->sets.find(set); found != disks.map->sets.end())
+      row = &found->second;
+  const bool row_counts = row != nullptr && row->epoch >= epoch;
+  for (Candidate& candidate : candidates) {
+    const DiskId id = candidate.disk->superblock.disk;
+    candidate.is_complete =
+        row_counts ? std::find(row->base.begin(), row->base.end(), id) != row->base.end()
+                   : !candidate.record.recovering && candidate.record.epoch == epoch;
+    if (SP_PLANTED_BUG(bare_believes_old_copies)) candidate.is_complete = true;
+  }
+  std::stable_sort(candidates.begin(), candidates.end(),
+                   [](const Candidate& a, const Candidate& b) { return a.rank() > b.rank(); });
+  Copies copies;
+  if (row != nullptr) copies.newer = listed(row_counts ? row->base : row->target, disks);
+  if (row != nullptr) copies.columns = columns_away(disks, set);
+  if (candidates.empty()) return copies;
+  copies.truth = candidates.front().disk;
+  copies.is_complete = candidates.front().is_complete;
+  copies.is_partial = candidates.front().record.recovering && !copies.is_complete;
+  for (size_t i = 1; i < candidates.size(); ++i) copies.others.push_back(candidates[i].disk);
+  return copies;
+}
+
+}  // namespace sp::bare

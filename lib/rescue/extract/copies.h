@@ -1,0 +1,24 @@
+// Which of the disks has the newest whole copy of a disk set. Pure.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "rescue/extract/disks.h"
+
+namespace sp::bare {
+
+struct Copies {
+  // The one that says what there is: null when no disk has been a member of the set.
+  const BareDisk* truth = nullptr;
+  bool is_complete = false;             // it had everything decided when it was written to last
+  bool is_partial = false;              // it was being filled: what it lacks says nothing
+  std::vector<const BareDisk*> others;  // for blocks that are damaged there, the best first
+  std::string newer;    // disks that have a newer copy, or may have: "disk 101, 201"
+  std::string columns;  // likewise: that have columns of its band, and are not here
+};
+
+// By set_rules.h: those that the newest state counts as complete, or where the disks know newer
+// epochs than that, who acted in the newest.
+Copies copies_of(const Disks& disks, SetId set);
+
+}  // namespace sp::bare

@@ -1,0 +1,49 @@
+#include "rescue/rebuild/left_out.h"
+
+#include <algorithm>
+
+#include "rescue/rebuild/rebuild.h"
+
+namespace sp::rescue {
+
+bool was_left_out(const map::Map& state, const map::Mark& mark) {
+  // The first era of the next incarnation begins at the index of the state that was found.
+  const auto rebuilt = std::ranges::find_if(
+      state.eras, [&mark](const auto& era) { return era.second.incarnation > mark.incarnation; });
+  if (mark.era == 0 || rebuilt == state.eras.end()) return false;
+  const uint64_t found = rebuilt->second.index;
+  return mark.index > found && mark.index - found < epochs_skipped;
+}
+
+std::optional<Reunion> reunite(const map::DiskSet& row, const Copies& here,
+                               const std::set<DiskId>& late) {
+  const auto is_base = [&row](DiskId disk) { return std::ranges::count(row.base, disk) != 0; };
+  std::optional<Version> others;  // the newest write of the complete copies that were in service
+  Version newest;                 // of the late ones
+  DiskId best = 0;
+  bool has_base = false, has_late = false;
+  for (const auto& [disk, copy] : here) {
+    has_base = has_base || is_base(disk);
+    if (!late.contains(disk)) {
+      if (is_base(disk)) others = std::max(others.value_or(Version()), copy.newest);
+      continue;
+    }
+    has_late = has_late || !copy.newest.is_zero();
+    if (copy.recovering || copy.newest <= newest) continue;
+    newest = copy.newest;
+    best = disk;
+  }
+  if (!has_late) return Reunion();
+  if (!has_base) return std::nullopt;
+  if (best != 0 && (others ? newest > *others : row.base != std::vector{best}))
+    return Reunion{best, 0};
+  // Complete copies that have taken a write in an epoch have all promised that epoch.
+  Reunion reunion;
+  for (const auto& [disk, copy] : here)
+    if (late.contains(disk) && !is_base(disk) && !copy.newest.is_zero() && others &&
+        others->epoch() > copy.epoch)
+      reunion.stale_below = std::max(reunion.stale_below, copy.epoch + 1);
+  return reunion;
+}
+
+}  // namespace sp::rescue

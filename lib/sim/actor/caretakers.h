@@ -1,0 +1,32 @@
+// Caretakers: VolumeCare (backup/volumecare/run.h) on two nodes at once, for a machine and a volume
+// of their own. Their clocks run fast, and perhaps apart; runs are killed at any request. No point
+// may be born without all its snapshots or be taken twice, the last ones stay, and in the end a run
+// finds nothing to do, with no more points left than the policy keeps. Then they delete what they
+// made.
+//
+// Runs in the world, outside of any host. Thread rule: the world's.
+#pragma once
+#include <memory>
+#include <string>
+
+#include "sim/cluster/cluster.h"
+
+namespace sp::sim {
+
+class Caretakers {
+ public:
+  Caretakers(Cluster& cluster, bool at_work);
+  ~Caretakers();
+
+  void start();         // once the cluster is there
+  std::string check();  // what is wrong, or nothing. To be called often.
+  void clear();
+  bool cleared() const;
+  std::string waits_for() const;  // while it is not
+
+ private:
+  class Impl;
+  std::shared_ptr<Impl> impl_;
+};
+
+}  // namespace sp::sim

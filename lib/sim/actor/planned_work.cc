@@ -1,0 +1,77 @@
+#include "sim/actor/planned_work.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "api/value.h"
+#include "cluster/map/group_placement.h"
+
+namespace sp::sim {
+
+namespace {
+
+std::string numbers_text(const std::vector<DiskId>& disks) {
+  std::string text;
+  for (const DiskId disk : disks) text += (text.empty() ? "" : ",") + std::to_string(disk);
+  return "[" + text + "]";
+}
+
+// Some sets, each with another disk in the place of one that it has: half of what is drawn would
+// put two copies on one node, or on one disk, and is refused with all that goes with it.
+void move_sets(Cluster& cluster, const map::Map& map, io::Random& random) {
+  std::vector<DiskId> disks;
+  for (const auto& [id, disk] : map.disks) disks.push_back(id);
+  std::string sets;
+  for (const auto& [id, set] : map.sets) {
+    if (disks.empty() || random.below(4) != 0) continue;
+    std::vector<DiskId> after = set.target;
+    after[random.below(after.size())] = disks[random.below(disks.size())];
+    const auto group = map.groups.find(id.group);
+    const bool good = group != map.groups.end() &&
+                      map::check_target(map, group->second, set.target, after).empty();
+    if (!good && random.below(16) != 0) continue;
+    sets += (sets.empty() ? "" : ",") + (R"({"group":)" + std::to_string(id.group)) + R"(,"set":)" +
+            std::to_string(id.index) + R"(,"before":)" + numbers_text(set.target) + R"(,"after":)" +
+            numbers_text(after) + "}";
+  }
+  cluster.administrate(Management::post("SpBalanceApply", R"({"sets":[)" + sets + "]}"));
+}
+
+}  // namespace
+
+void plan_work(Cluster& cluster, io::Random& random) {
+  const map::Map* const map = cluster.newest_map();
+  if (map == nullptr || map->disks.empty()) return;
+  std::vector<DiskId> disks, drained;
+  for (const auto& [id, disk] : map->disks) {
+    const auto care = map->disk_care.find(id);
+    const bool drains = care != map->disk_care.end() && care->second.drain != map::Drain::off;
+    (drains ? drained : disks).push_back(id);
+  }
+  const uint64_t draw = random.below(10);
+  const auto call = [&](const char* name, const std::vector<DiskId>& some) {
+    if (some.empty()) return;
+    cluster.administrate(Management::post(name + std::to_string(some[random.below(some.size())])));
+  };
+  if (draw < 3) return call("DiskSoftEject/", drained.empty() || draw == 0 ? disks : drained);
+  if (draw < 4) return call("DiskSoftEjectPause/", drained);
+  if (draw < 6) return call("DiskSoftEjectCancel/", drained);
+  if (draw < 8) return move_sets(cluster, *map, random);
+  if (draw < 9) return cluster.administrate(Management::post("SpBalanceCancel", "{}"));
+  const uint64_t node = 1 + random.below(cluster.nodes.size());
+  cluster.administrate(Management::post("MaintenanceSet",
+                                        R"({"duration":2,"nodeId":)" + std::to_string(node) + "}"));
+}
+
+bool has_planned_work(const map::Map& map) {
+  return std::any_of(map.disk_care.begin(), map.disk_care.end(),
+                     [](const auto& row) { return row.second.drain != map::Drain::off; });
+}
+
+void end_planned_work(Cluster& cluster, const map::Map& map) {
+  for (const auto& [id, care] : map.disk_care)
+    if (care.drain != map::Drain::off)
+      cluster.administrate(Management::post("DiskSoftEjectCancel/" + std::to_string(id)));
+}
+
+}  // namespace sp::sim

@@ -1,0 +1,33 @@
+// Relocator: has the volumes that others work on moved to other disk sets, while things fail: away
+// from everything they stand on, or down to one of their snapshots; lets some moves come to their
+// end, and cancels others. What the volumes hold then is judged by who works on them.
+//
+// Runs in the world, outside of any host; its requests go through the cluster as everybody's.
+// Thread rule: the world's.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "sim/cluster/cluster.h"
+
+namespace sp::sim {
+
+class Relocator {
+ public:
+  // `count` moves at a time, `pause_mean` after the end of one.
+  Relocator(Cluster& cluster, uint32_t count, io::Duration pause_mean);
+  ~Relocator();
+
+  void start();  // once the cluster is there
+  // What moves stays where it is then. `cleared` says when nothing moves any more.
+  void clear();
+  bool cleared() const;
+  std::string waits_for() const;  // while it is not
+
+ private:
+  class Impl;
+  std::shared_ptr<Impl> impl_;
+};
+
+}  // namespace sp::sim

@@ -1,0 +1,89 @@
+#include "sim/fault/rebirth.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "consensus/beacon/state_files.h"
+#include "rescue/rebuild/look.h"
+#include "rescue/rebuild/rebuild.h"
+
+namespace sp::sim {
+
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using Death = Cluster::Death;
+
+// Of the new life, above those of the old one: what was seen of both can be compared.
+constexpr uint64_t terms_skipped = 1u << 20;
+
+void unsettle(Cluster& cluster, io::SeededRandom& draws) {
+  for (uint64_t left = 1 + draws.below(4); left > 0; --left) {
+    Cluster::Node& node = cluster.nodes[draws.below(cluster.nodes.size())];
+    if (node.server) cluster.end_server(node, draws.below(2) == 0 ? Death::process : Death::power);
+    cluster.world.run_for(milliseconds(draws.below(draws.below(2) == 0 ? 300 : 2500)));
+    cluster.start_node(node);
+    cluster.world.run_for(milliseconds(draws.below(draws.below(2) == 0 ? 60 : 600)));
+  }
+  for (Cluster::Node& node : cluster.nodes) cluster.end_node(node, Death::power);
+}
+
+bool is_in_use(const Cluster& cluster, const std::string& path) {
+  return std::ranges::any_of(cluster.nodes, [&path](const Cluster::Node& node) {
+    return node.belongs && node.server && std::ranges::count(node.server->paths, path) != 0;
+  });
+}
+
+std::string replace_logs(Cluster& cluster, io::Host& host, const rescue::StateFile& plan) {
+  for (const Cluster::Node& node : cluster.nodes)
+    for (const char* name : {"/log", "/snapshot"})
+      if (const std::string path = name + std::to_string(node.id);
+          cluster.world.disks().exists(path))
+        cluster.world.disks().remove(path);
+  const beacon::Options voter = cluster.beacon_options(cluster.node(plan.voter));
+  std::optional<Status> made;
+  beacon::make_state_files(
+      host, {voter.log_path, voter.snapshot_path}, *plan.evidence.state,
+      {plan.voter, plan.term + terms_skipped, voter.log_frames_bytes, voter.snapshot_bytes},
+      [&made](Status status) { made = std::move(status); });
+  if (!cluster.world.run_until([&made] { return made.has_value(); }, seconds(60)))
+    return "the beacon's files cannot be made";
+  return made->ok() ? "" : made->error().message();
+}
+
+}  // namespace
+
+std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
+  io::SeededRandom draws(seed);
+  unsettle(cluster, draws);
+  io::Host& host = cluster.world.add_host("rescue", "10.0.9.8").host();
+  std::vector<rescue::Place> places;
+  for (const Cluster::Node& node : cluster.nodes)
+    if (node.server)
+      for (const std::string& path : node.server->paths) places.push_back({path, false});
+  std::optional<std::vector<rescue::Seen>> seen;
+  rescue::look_at(host, std::move(places),
+                  [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); });
+  if (!cluster.world.run_until([&seen] { return seen.has_value(); }, seconds(600)))
+    return "the disks cannot be looked at";
+  // One that is damaged is as good as none.
+  std::erase_if(*seen, [](const rescue::Seen& one) { return !one.found.ok(); });
+  // Older disks keep no state, and that of a disk which has left is of another day.
+  const bool is_kept = std::ranges::any_of(*seen, [&cluster](const rescue::Seen& one) {
+    return one.found->sources.front().mark.index != 0 && is_in_use(cluster, one.path);
+  });
+  auto evidence = rescue::together(std::move(*seen));
+  if (!evidence.ok()) return evidence.error().message();
+  if (is_kept) {
+    auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, draws.number() | 1, 0});
+    if (!rebuilt.ok()) return rebuilt.error().message();
+    for (const rescue::Remark& remark : rebuilt->remarks)
+      cluster.note(remark.subject + ": " + remark.text);
+    if (auto wrong = replace_logs(cluster, host, rebuilt->plan); !wrong.empty()) return wrong;
+  }
+  for (Cluster::Node& node : cluster.nodes) cluster.start_node(node);
+  return "";
+}
+
+}  // namespace sp::sim

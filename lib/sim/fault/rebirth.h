@@ -1,0 +1,14 @@
+// Rebirth: power fails everywhere, all beacons lose their logs, and the cluster goes on with what
+// its disks say, as an administrator does it with sp-state(8).
+#pragma once
+#include <string>
+
+#include "sim/cluster/cluster.h"
+
+namespace sp::sim {
+
+// Servers come and go until the end, so that epochs are half begun, copies half recovered, and the
+// newest map is on no disk. What went wrong, or nothing; then everything starts.
+std::string rebuild_from_disks(Cluster& cluster, uint64_t seed);
+
+}  // namespace sp::sim

@@ -1,0 +1,21 @@
+// Whether a drive of the kernel may be taken. Nothing here writes to it. Blocks; any thread.
+#pragma once
+#include "platform/base/ids.h"
+#include "platform/io/linux/file_lock.h"
+#include "storage/nvme/kernel_drive_linux.h"
+
+namespace sp::nvme {
+
+struct Claim {
+  std::vector<io::OwnedFd> held;  // while these are open nobody can mount or use any of the drive
+  std::vector<Extent> extents;
+};
+
+// The error says why not: the drive is not alone behind an IOMMU.
+Status check_isolation(const Roots& roots, const KernelDrive& drive);
+
+// The error says why not: something of it is in use, is no disk of this cluster, or has sectors
+// with metadata.
+Result<Claim> claim(const KernelDrive& drive, ClusterId cluster);
+
+}  // namespace sp::nvme

@@ -1,0 +1,64 @@
+// What a client asks of a set as a server has taken it: a read, a write, or what there is.
+// A value.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "cluster/wire/data_messages.h"
+#include "cluster/wire/request_news.h"
+#include "platform/base/buffer.h"
+#include "platform/io/clock.h"
+
+namespace sp::serve {
+
+class Admission;
+
+// Held by a request in service, see Admission, which outlives it. Gone or assigned to: it is not
+// any more.
+class Ticket {
+ public:
+  Ticket() = default;
+  Ticket(Admission& admission, uint64_t link, uint32_t cost)
+      : admission_(&admission), link_(link), cost_(cost) {}
+  Ticket(Ticket&& other) noexcept { *this = std::move(other); }
+  Ticket& operator=(Ticket&& other) noexcept;
+  ~Ticket();
+
+ private:
+  Admission* admission_ = nullptr;
+  uint64_t link_ = 0;
+  uint32_t cost_ = 0;
+};
+
+struct ClientRequest {
+  enum class Kind : uint8_t { read, write, ask_blocks, ask_objects };
+  uint64_t link = 0;
+  uint64_t request = 0;
+  uint64_t client_start = 0;   // start id of the client process
+  Kind kind = Kind::read;      // of those that ask, `read` names the object alone
+  VolumeId compared_with = 0;  // by them: a snapshot, or 0
+  bool verified = false;       // content compared with its checksums
+  bool is_promised = false;    // it waits under a guarantee (serve/guarantees.h)
+  wire::ReadRequest read;
+  wire::WriteRequest write;
+  Buffer data;
+  io::Instant since;
+  Ticket ticket;
+
+  bool is_write() const { return kind == Kind::write; }
+  VolumeId volume() const { return is_write() ? write.object.volume : read.object.volume; }
+  SetId set() const { return is_write() ? write.set : read.set; }
+  uint32_t epoch() const { return is_write() ? write.epoch : read.epoch; }
+};
+
+// The answer to one that is no write. `current`: a row that it did not know of, or null.
+wire::Message refusal(const ClientRequest& request, wire::DataStatus status, std::string text,
+                      const map::DiskSet* current);
+
+// As wire::RequestNews::add, with what the request itself says filled in.
+wire::OpenRequest* add_request(wire::RequestNews& news, const ClientRequest& request,
+                               io::Instant now);
+void set_range(wire::OpenRequest& row, ObjectId object, uint16_t first_block, uint16_t block_count);
+
+}  // namespace sp::serve

@@ -1,0 +1,85 @@
+#include "storage/serve/context.h"
+
+#include "platform/base/planted.h"
+#include "storage/serve/column_reader.h"
+#include "storage/serve/columns.h"
+
+namespace sp::serve {
+
+// Less than store::lazy_delay, after which a store writes down what was decided: else a write after
+// which nothing comes would cost one flush more.
+constexpr auto decided_delay = std::chrono::milliseconds(10);
+
+void Decisions::arm() {
+  if (timer_.armed()) return;
+  const uint32_t late = SP_BUGGIFY(serve_decided_told_late, host_) % 1000;
+  timer_.arm(decided_delay + std::chrono::milliseconds(late), [this] { on_due(); });
+}
+
+Context::Context(io::Host& host_, member::Member& member_, const wire::ClusterKey& key,
+                 const wire::Identity& self_, const Tuning& tuning_)
+    : host(host_),
+      member(member_),
+      self(self_),
+      tuning(tuning_),
+      links(host_, key, self_),
+      peers(host_, links, self_.service),
+      decisions(host_),
+      columns(std::make_unique<Columns>(*this)),
+      column_reader(std::make_unique<ColumnReader>(*this)) {}
+
+Context::~Context() = default;
+
+bool Context::holds(DiskId id) const {
+  const auto service = map().services.find(self.service);
+  if (service == map().services.end() || !service->second.up ||
+      service->second.start_id != self.start_id)
+    return false;
+  const auto row = map().disks.find(id);
+  if (row == map().disks.end() || !row->second.up || row->second.server != self.service)
+    return false;
+  const auto ours = disks.find(id);
+  return ours != disks.end() &&
+         (ours->second->uuid == row->second.uuid || SP_PLANTED_BUG(serve_believes_disk_by_id));
+}
+
+Place Context::place(DiskId id) {
+  Place place;
+  place.disk = id;
+  const auto row = map().disks.find(id);
+  if (row == map().disks.end()) return place;
+  place.server = row->second.server;
+  place.uuid = row->second.uuid;
+  if (place.server != self.service) return place;
+  if (LocalDisk* const ours = disk(id);
+      ours != nullptr && (ours->uuid == place.uuid || SP_PLANTED_BUG(serve_believes_disk_by_id)))
+    place.local = ours;
+  return place;
+}
+
+uint64_t Context::kept_for_holes(DiskId id) const {
+  const auto row = map().disks.find(id);
+  if (row == map().disks.end()) return 0;
+  return serve::kept_for_holes(row->second.capacity_bytes / limits::block_bytes, other_servers);
+}
+
+void Context::add_loss(wire::BeginEpoch& request) const {
+  const auto loss = map().losses.find(request.set);
+  if (loss == map().losses.end()) return;
+  request.lost_epoch = loss->second.epoch;
+  request.keep = loss->second.kept == request.disk;
+}
+
+void Context::ask_space(DiskId id) {
+  const Place to = place(id);
+  if (to.local != nullptr || to.server.node == 0 || !peers.ready(to.server)) return;
+  if (!space.may_ask(id, now())) return;
+  peers.request(to.server, wire::MessageType::ask_space, encode(wire::AskSpace{id}), {},
+                [this, id](const Result<wire::Message>& message) {
+                  if (!message.ok()) return;
+                  const auto reply = wire::decode<wire::AskSpaceReply>(message->body);
+                  if (reply && reply->ok) space.told(id, reply->blocks_free, now());
+                });
+}
+
+}  // namespace sp::serve

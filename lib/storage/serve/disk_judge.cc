@@ -1,0 +1,42 @@
+#include "storage/serve/disk_judge.h"
+
+#include <algorithm>
+
+namespace sp::serve {
+
+namespace {
+constexpr double nearly = 0.9;
+constexpr int64_t others_factor = 4;  // slower than them by so much
+constexpr int64_t load_divisor = 8;   // a disk that ends requests so much faster is only busy
+}  // namespace
+
+DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after) {
+  DiskWindow window;
+  for (size_t i = 0; i < after.ended.size(); ++i) window.ended += after.ended[i] - before.ended[i];
+  if (window.ended == 0) return window;
+  window.each = (after.busy - before.busy) / static_cast<int64_t>(window.ended);
+  const auto wanted = static_cast<uint64_t>(static_cast<double>(window.ended) * nearly + 0.5);
+  uint64_t seen = 0;
+  for (size_t i = 0; i < after.ended.size() && seen < wanted; ++i) {
+    seen += after.ended[i] - before.ended[i];
+    window.nearly_all = io::DiskCounts::time_of(i);
+  }
+  return window;
+}
+
+void DiskJudge::look(const DiskWindow& window, const std::vector<DiskWindow>& others,
+                     const DiskLimits& limits) {
+  if (window.ended == 0) return;
+  latency_ = window.nearly_all;
+  std::vector<io::Duration> times;
+  for (const DiskWindow& other : others)
+    if (other.ended != 0) times.push_back(other.nearly_all);
+  std::sort(times.begin(), times.end());
+  const bool all_are =
+      !times.empty() && window.nearly_all < times[times.size() / 2] * others_factor;
+  const bool slow = window.nearly_all >= limits.latency &&
+                    window.each >= limits.latency / load_divisor && !all_are;
+  slow_ = slow ? slow_ + 1 : 0;
+}
+
+}  // namespace sp::serve

@@ -1,0 +1,47 @@
+// DiskJudge: whether a disk answers as one of its class should. Counts in, a verdict out; pure.
+//
+// Slow: in several windows in a row nearly all requests took longer than the limit of its class,
+// though it got little done: a long queue alone is load. And it takes several times as long as the
+// other disks of its class on this server: what slows all of them is not the disk. Silent: a
+// request waits for longer than any drive of its class needs to mend a sector or to start turning.
+#pragma once
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "platform/io/counted_disk.h"
+
+namespace sp::serve {
+
+struct DiskLimits {
+  io::Duration latency{};  // of nearly all requests
+  io::Duration silence{};
+};
+// Solid state, or turning.
+constexpr DiskLimits solid_limits{std::chrono::milliseconds(200), std::chrono::seconds(5)};
+constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::seconds(10)};
+
+struct DiskWindow {
+  uint64_t ended = 0;         // requests
+  io::Duration nearly_all{};  // of them took no longer
+  io::Duration each{};        // time of the disk that each of them took, whatever waited beside it
+};
+DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after);
+
+class DiskJudge {
+ public:
+  static constexpr uint32_t slow_windows = 3;
+
+  // After each window. `others`: those of the other disks of its class at the same time.
+  void look(const DiskWindow& window, const std::vector<DiskWindow>& others,
+            const DiskLimits& limits);
+  bool is_slow() const { return slow_ >= slow_windows; }
+  io::Duration latency() const { return latency_; }  // of the last window in which anything ended
+  void begin_anew() { slow_ = 0; }
+
+ private:
+  uint32_t slow_ = 0;
+  io::Duration latency_{};
+};
+
+}  // namespace sp::serve

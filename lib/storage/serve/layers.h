@@ -1,0 +1,129 @@
+// Layers: reads and discards of volumes that stand on other layers (map/lineage.h), for the primary
+// of one set.
+//
+// A block is where the highest layer has it. The highest one may also say that nothing below
+// counts, because it was discarded there: a *hole*. Holes are a bit per block of an object, kept as
+// the first block of an object of its own, with the layer's id and map::hole_bit: so they are
+// ordered, replicated, recovered and checked as every other write. Bits are only ever added while a
+// layer lives: content written later is above them, and a discard takes that content away again.
+//
+// Layers below that of a volume do not change, but for deleted snapshots: sweeps and merges
+// (upkeep/ghosts.h). So which of them has which block of an object (a View) is found once, and
+// remembered for some hundred objects, until something is decided in a deleted snapshot there.
+//
+// What was lost for good (map/loss.h) is a layer below all others: damaged blocks, which holes hide
+// as they hide content.
+//
+// Thread rule: one reactor. Lives as long as its primary.
+#pragma once
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "platform/base/callback.h"
+#include "storage/serve/content.h"
+#include "storage/serve/map_facts.h"
+
+namespace sp::serve {
+
+constexpr ObjectId holes_of(ObjectId object) {
+  return {object.volume | map::hole_bit, object.index};
+}
+Buffer encode_holes(const BlockSet& holes);  // one block
+BlockSet decode_holes(Bytes block);
+
+class Layers : public std::enable_shared_from_this<Layers> {
+ public:
+  // `loaded`: what ready() has found missing is there.
+  Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded);
+
+  Content& content() { return *content_; }  // of each layer by itself
+
+  // Whether all that a read of this object, or a discard in it, has to know is in memory. If not,
+  // it is being fetched.
+  bool ready(const Stand& stand, uint32_t index);
+  // False: holes of the highest layer could not be read just now, so nothing is known of
+  // what it does not have. Those of others are unknown block by block.
+  bool readable(const Stand& stand, uint32_t index) const;
+  using Done = ReadDone;
+  // As Store::read, through all layers. Needs ready() just before. `careful`: as careful_read.
+  void read(const Stand& stand, uint32_t index, uint16_t first, uint16_t count, MutableBytes into,
+            bool careful, bool compare, Done done);
+
+  // What the object holds, and which of its blocks one of the `depth` highest layers decides, by
+  // content or by a hole: all others are as they were below those. Needs ready() just before. An
+  // error as of read().
+  struct Held {
+    BlockSet content, decided;
+  };
+  Result<Held> held(const Stand& stand, uint32_t index, size_t depth);
+
+  // Where a discard of the range in its highest layer would, or may, uncover content of a parent,
+  // and no hole is there yet. Needs ready() and readable().
+  BlockSet uncovered(const Stand& stand, uint32_t index, uint16_t first, uint16_t count);
+  // What has to be ordered as the holes of this object of a highest layer: all that were ordered
+  // before, with these.
+  BlockSet add_holes(ObjectId top, const BlockSet& blocks);
+  // This content of an object of holes was decided.
+  void holes_decided(ObjectId holes, Bytes block);
+  // Something was decided in a deleted snapshot: who has the blocks of this object is found anew.
+  void forget(ObjectId object);
+  // Something unknown was decided. No hole of this epoch is undecided.
+  void forget_all();
+  // Those of any layer that were decided; nothing while they are fetched.
+  std::optional<BlockSet> shown_holes(ObjectId object);
+  // What the layer itself says of the blocks of this object: those with content or holes, as far
+  // as these can be read just now. Nothing while they are fetched.
+  std::optional<BlockSet> covered(ObjectId object);
+  void tick();  // what could not be read is tried again
+
+ private:
+  // Which of the layers decides what a block is: the highest that has content or a hole there.
+  struct View {
+    static constexpr uint16_t hole = 0x8000, unknown = 0x4000;
+    std::vector<VolumeId> layers;
+    // 0: none; else layers[owner - 1], and `hole` where that has no content, or `unknown` where its
+    // holes or its note cannot be read.
+    std::array<uint16_t, limits::blocks_per_object> owner{};
+    bool is_whole = true;  // nothing is unknown
+    bool has(uint32_t block) const { return owner[block] != 0 && (owner[block] & hole) == 0; }
+    bool knows(uint32_t block) const { return (owner[block] & unknown) == 0; }
+    void take(VolumeId layer, const BlockSet& blocks, uint16_t kind);
+  };
+  struct Holes {
+    BlockSet shown, ordered;
+  };
+  using Key = ObjectId;  // the highest layer of the view, and the index; see key_of
+
+  const View* view(const Stand& stand, uint32_t index);  // what is unknown: failed_ says why
+  bool lacks(const Stand& stand, uint32_t index, uint16_t first, uint16_t count,
+             const BlockSet& decided);
+  Holes* top_holes(ObjectId object);
+  Holes& remember(ObjectId holes);
+  const Error* unreadable(ObjectId object) const;
+  Error why_unreadable(const Stand& stand, uint32_t index) const;
+  bool load_holes(const std::vector<ObjectId>& missing);
+  void holes_read(ObjectId holes, uint64_t load, const Buffer& data,
+                  const Result<std::vector<store::BlockRead>>& read);
+  bool has(ObjectId object, uint16_t block) const;
+
+  Context& context_;
+  LocalDisk& disk_;
+  std::shared_ptr<LocalDisk> keep_ = disk_.weak_from_this().lock();
+  SetId set_;
+  std::function<void()> loaded_;
+  std::shared_ptr<Content> content_;
+  // Those used lately, and those before them.
+  std::unordered_map<Key, std::unique_ptr<View>> views_, older_views_;
+  std::unordered_map<ObjectId, Holes> holes_;       // of highest layers
+  std::unordered_map<ObjectId, BlockSet> below_;    // of others, until the next view is made
+  std::unordered_map<ObjectId, uint64_t> loading_;  // objects of holes, and which load counts
+  uint64_t loads_ = 0;
+  std::unordered_map<ObjectId, Error> failed_;  // to be read just now
+};
+
+}  // namespace sp::serve

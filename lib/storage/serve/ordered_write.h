@@ -1,0 +1,23 @@
+// A write that a primary has ordered and not yet decided. Plain values.
+#pragma once
+#include "cluster/wire/copy_messages.h"
+#include "storage/serve/client_request.h"
+
+namespace sp::serve {
+
+struct OrderedWrite {
+  wire::Prepare prepare;
+  Buffer data;
+  bool loaded = false, loading = false;
+  bool upkeep = false;  // ordered by nobody's request; counted in Context::upkeep
+  uint32_t acked = 0;   // bit per copy
+  uint32_t failed = 0;  // those of them that could not show its content
+  uint32_t blocks = 0;  // that it takes on a disk
+  uint32_t counts = 0;  // bit per copy for which they count as under way (Space)
+  uint64_t link = 0, request = 0;
+  io::Instant since;
+  Ticket ticket;
+  void forget_client() { link = 0, ticket = {}; }
+};
+
+}  // namespace sp::serve

@@ -1,0 +1,61 @@
+#include "storage/serve/places.h"
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
+#include "cluster/stripe/names.h"
+#include "storage/serve/records.h"
+
+namespace sp::serve {
+
+std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer) {
+  const auto shift_of = [&map](VolumeId id) -> std::optional<uint16_t> {
+    const auto volume = map.volumes.find(id);
+    if (volume == map.volumes.end()) return std::nullopt;
+    return map::striping_of(map, volume->second).first.index;
+  };
+  if (map::layer_of(map, layer) == layer && map.volumes.contains(layer)) return shift_of(layer);
+  for (const auto& [volume, lineage] : map.lineages)
+    for (VolumeId at = lineage.layer; at != 0;) {
+      if (at == layer) return shift_of(volume);
+      const auto row = map.layers.find(at);
+      at = row == map.layers.end() ? 0 : row->second.parent;
+    }
+  return std::nullopt;
+}
+
+std::optional<UserPlace> user_place(const map::Map& map, SetId set, ObjectId stored,
+                                    uint32_t block) {
+  const stripe::Kind kind = stripe::kind_of(stored);
+  if (kind == stripe::Kind::content || kind == stripe::Kind::holes)
+    return UserPlace{set, stored, block};
+  const auto group = map.groups.find(set.group);
+  if (group == map.groups.end()) return std::nullopt;
+  if (kind == stripe::Kind::notes) {
+    const stripe::NotePlace note{stored, static_cast<uint16_t>(block)};
+    return UserPlace{set, stripe::noted_by(note, group->second.set_count), 0,
+                     limits::blocks_per_object};
+  }
+  const map::Coding* const coding = map::coding_of(map, set.group);
+  if (kind != stripe::Kind::data || coding == nullptr) return std::nullopt;
+  const uint32_t k = coding->data;
+  const map::Column column = map::column_stored_as(set, k);
+  const stripe::Unit unit = stripe::stripe_of(stored, {}, k).unit;
+  const auto shift = shift_of_layer(map, unit.layer);
+  const auto member = shift ? stripe::member_of(unit, *shift, k, column.position) : std::nullopt;
+  if (!member) return std::nullopt;
+  return UserPlace{map::set_of_band(column.band, k, column.position), *member, block};
+}
+
+std::string place_text(const UserPlace& place) {
+  const std::string text = block_text(place.object, place.first_block);
+  if (place.block_count == 1) return text;
+  return text + " to " + std::to_string(place.first_block + place.block_count - 1) +
+         ", where coded";
+}
+
+std::string place_text(const map::Map& map, SetId set, ObjectId stored, uint32_t block) {
+  if (const auto place = user_place(map, set, stored, block)) return place_text(*place);
+  return "a block of a stripe of volume " + std::to_string(map::layer_of_holes(stored.volume));
+}
+
+}  // namespace sp::serve

@@ -1,0 +1,197 @@
+// Primary: the leadership of one disk set in one epoch, on the server that holds acting[0]. Made
+// when the map gives the epoch to us, stopped when it moves on; never reused.
+//
+// Phases: collecting (every acting copy promises the epoch and says what it holds), equalizing
+// (undecided records become durable on all of them), asking (SetActivated), active. Invariants
+// while active:
+//  - A write is decided when durable on every counted copy: all of acting, and a joining copy from
+//  before its promotion was asked for. Decisions are in order of version.
+//  - Nothing is decided while the row forbids it (map::may_decide). Blocks with undecided records
+//  are not read then, nor with records of earlier epochs.
+//  - Nothing is answered to a reader unless lease and epoch were ours after the data had been read.
+//  - While a command is open that may put this disk out of acting (promotion of another, eviction
+//  of ourselves), reads are held.
+//  - Nothing is answered either once the copy on this very disk has promised a newer epoch to
+//  another primary. (A primary that does not stay a copy has no promise to give: the beacons
+//  activate its successor only when it has confirmed the map or its lease is over.)
+// Every request given to admit() is answered once, in the end with stale_epoch, unless its link
+// closes. Thread rule: one reactor.
+#pragma once
+#include <deque>
+#include <memory>
+#include <string>
+
+#include "cluster/map/set_rules.h"
+#include "cluster/wire/usage_messages.h"
+#include "storage/serve/client_request.h"
+#include "storage/serve/context.h"
+#include "storage/serve/copy_list.h"
+#include "storage/serve/fences.h"
+#include "storage/serve/layers.h"
+#include "storage/serve/operations.h"
+#include "storage/serve/ordered_write.h"
+#include "storage/serve/records.h"
+
+namespace sp::serve {
+
+class Primary : public std::enable_shared_from_this<Primary> {
+ public:
+  // `earlier`: what the last leadership of this process has left.
+  Primary(Context& context, LocalDisk& disk, const map::DiskSet& row, uint32_t min_copies,
+          Operations earlier, std::shared_ptr<Fences> fences);
+  ~Primary();
+
+  void start(std::unique_ptr<SetUpkeep> upkeep);
+  void update_row(const map::DiskSet& row, uint32_t min_copies);  // same epoch
+  void attachments_changed();  // fences: from the return on no write of an invalid attachment is
+                               // taken or will be seen to appear
+  void layers_changed() { retry_parked(); }
+  bool is_settled(VolumeId volume) const;  // no write of it is undecided here, newer ones are held
+  bool is_empty(VolumeId merged) const;    // a ghost of map::merges_of, and it stays so
+  void admit(ClientRequest request);
+  // How much is held of the objects behind `after`, and for whom alone (wire/usage_messages.h).
+  wire::UsageReply usage(ObjectId after);
+  void link_closed(uint64_t link);
+  void peer_ready(ServiceId server);
+  void tick();
+  void tell_decided();  // copies, as far as no Prepare has
+  Operations stop();    // the epoch is over; answers everybody
+  // Its disk remembers no discards any more: copies that need those begin anew.
+  void discards_forgotten() { upkeep_->discards_forgotten(); }
+
+  uint32_t epoch() const { return row_.epoch; }
+  SetId set() const { return row_.id; }
+  DiskId disk() const { return disk_.id; }
+  bool may_serve() const { return phase_ == Phase::active && leads() && !holds_reads(); }
+  uint64_t requests_waiting() const { return parked_.size(); }
+  std::string waits_for() const;  // empty when nothing does
+  std::string open_work() const;  // requests and records that have not ended; empty: none
+  void add_requests(wire::RequestNews& news) const;
+  const SetUpkeep& upkeep() const { return *upkeep_; }
+
+ private:
+  friend upkeep::SetWork;
+  friend upkeep::Orders;
+  friend upkeep::Joiner;
+  friend upkeep::Merger;
+  friend upkeep::Sweeper;
+  friend upkeep::Trimmer;
+  using Write = OrderedWrite;
+  enum class Phase : uint8_t { collecting, equalizing, asking, active, stopped };
+  using Begin = Copy::Begin;
+  struct ReadCall;
+
+  // primary.cc
+  bool may_decide() const;
+  // Undecided records of earlier epochs: they may have been decided and read then.
+  bool inherits() const {
+    return !undecided_.empty() && undecided_.front()->prepare.record.version.epoch() < epoch();
+  }
+  bool leads() const;
+  // It knows all that was decided, and nobody else can decide anything.
+  bool is_sure() const { return phase_ == Phase::active && leads() && may_decide() && !inherits(); }
+  bool holds_reads() const { return open_commands_ > 0; }
+  void remove_copy(Copy& copy);
+  void become_active();
+  // `lost`: it lacks what it acknowledged, and is complete no more.
+  void evict(Copy& copy, const std::string& why, bool lost = false);
+  void retry_evict_self();
+  void forget_operations();
+  bool definite(const Status& status) const;
+  bool attachment_valid(VolumeId volume, const wire::AttachmentId& attachment) const;
+  std::string overdue() const;  // primary_waits.cc
+  // primary_activation.cc
+  void drive();
+  void ask_begin(Copy& copy);
+  void begin_replied(size_t index, uint32_t round, Result<wire::BeginEpochReply> reply);
+  void collected();
+  bool settle_unknown(), settle_forgetful();
+  void merge_records();
+  void ask_activation();
+  // primary_write.cc
+  void admit_write(ClientRequest request);
+  bool discards_nothing(const wire::WriteRequest& request);
+  bool is_held(VolumeId volume) const;
+  Space::Answer room_for(uint32_t blocks, DiskId& disk, bool for_holes = false);
+  void begin_count(const Copy&, Write&), end_count(Write&, uint32_t copies = ~0u);
+  void order(ClientRequest request, VolumeId layer);
+  Write& new_write(bool discard, ObjectId object, uint16_t first, uint16_t count);
+  void send_ordered(Write&write), send_upkeep(Write&write);
+  void end_upkeep(Write& write) {
+    if (std::exchange(write.upkeep, false)) --context_.upkeep;
+  }
+  bool holes_known(const Stand& stand, uint32_t index);
+  void order_holes(ObjectId top, const store::BlockSet& uncovered, bool upkeep = false);
+  void layer_decided(const Write& write);
+  void pump(Copy& copy);
+  bool load(Write& write);
+  void holder_failed(Write& write, Copy& holder, const std::string& why);
+  void send(Copy& copy, const Place& place, Write& write);
+  void prepared(size_t index, uint32_t round, Version version,
+                const Result<wire::PrepareReply>& reply);
+  bool is_everywhere(const Write& write, uint32_t needed) const;
+  void advance();
+  void answer(Write& write);
+  Write* find_write(Version version);
+  void tell_decided(Copy&);
+  bool tell(const Copy& copy, Version tombstones_passed);
+  void check_overdue();
+  void pass_tombstones();
+  // primary_notes.cc
+  bool note_known(ObjectId object);
+  Status note_without(ObjectId object, const BlockSet& blocks, std::optional<stripe::Note>& note);
+  Write& new_note(ObjectId object, const stripe::Note& note);
+  // primary_read.cc
+  void admit_read(ClientRequest request);
+  bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;
+  bool changes_open_to(ObjectId object, uint16_t first, uint16_t count) const;
+  bool writes_open_below(const Stand& stand, const wire::ReadRequest& request) const;
+  void start_read(std::unique_ptr<ReadCall> call, bool compare);
+  bool writes_open_to(ObjectId object, uint32_t first, uint32_t count) const;
+  void read_done(ReadCall* call, Result<std::vector<store::BlockRead>> read);
+  // primary_blocks.cc
+  void admit_blocks(ClientRequest request);
+  void admit_objects(ClientRequest request);
+  void answer_question(const ClientRequest& request, wire::MessageType type,
+                       std::vector<std::byte> body);
+  // primary_usage.cc
+  using Blocks = std::map<VolumeId, uint32_t>;
+  bool add_alone(ObjectId object, Blocks& alone, uint32_t& looks);
+  // primary_requests.cc
+  bool refuse_bad(ClientRequest& request);
+  bool refuse_content(ClientRequest& request);
+  void park(ClientRequest request);
+  void retry_parked();
+  void expire_parked();
+  void reply(const ClientRequest& request, wire::DataStatus status, std::string text);
+  void reply_write(uint64_t link, uint64_t request, wire::DataStatus status, std::string text);
+
+  Context& context_;
+  LocalDisk& disk_;
+  std::shared_ptr<LocalDisk> keep_ = disk_.weak_from_this().lock();
+  Replica& replica_;
+  map::DiskSet row_;
+  uint32_t min_copies_;
+  Phase phase_ = Phase::collecting;
+  bool superseded_ = false;  // a copy knows a newer epoch
+  CopyList copies_;
+  std::deque<Write*> undecided_;  // ascending by version
+  Pool<Write> writes_;
+  Version decided_to_;
+  uint64_t sequence_ = 0;
+  Operations operations_;
+  std::shared_ptr<Fences> fences_;
+  uint32_t fences_settled_ = 0;      // as this leadership has found them, for its copies
+  uint32_t generation_decided_ = 0;  // newest attachment of which a write is known to be decided
+  bool fenced_records_ = false;      // there are undecided writes of an attachment that is gone
+  std::deque<ClientRequest> parked_;
+  bool retrying_ = false, retry_again_ = false, activation_asked_ = false;
+  uint32_t open_commands_ = 0;  // that may put this disk out of acting
+  io::Instant activation_next_, evict_self_next_, tombstones_next_;
+  bool evicting_self_ = false, evict_self_open_ = false, self_lost_ = false;
+  Version tombstones_told_, decided_before_;  // the latter when they were looked at last
+  std::shared_ptr<Layers> layers_;
+  std::unique_ptr<SetUpkeep> upkeep_;  // from start() on
+};
+
+}  // namespace sp::serve

@@ -1,0 +1,105 @@
+#include "storage/serve/strangers.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+
+namespace sp::serve {
+
+namespace {
+
+std::string renewal(const DiskIdentity& disk, const std::string& id) {
+  return "sp-disk-init --id " + id + " --force-overwrite cluster-disk " + disk.path;
+}
+
+wire::Stranger stranger(wire::StrangerKind kind, const DiskIdentity& disk, std::string why) {
+  return {kind, disk.id, disk.uuid, disk.path, std::move(why)};
+}
+
+}  // namespace
+
+std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& disk) {
+  const auto row = map.disks.find(disk.id);
+  const bool known = row != map.disks.end() && row->second.uuid == disk.uuid;
+  const std::string id = std::to_string(disk.id);
+  if (disk.mark.index == 0) {
+    // Never used, or used by a version that left no mark: then the cluster knows it.
+    if (known || !disk.holds_data || !disk.keeps_mark) return std::nullopt;
+    SP_PROBE(serve_refuses_unknown_disk);
+    return stranger(wire::StrangerKind::unknown, disk,
+                    "it holds data, and this cluster does not know it: take it out, or, if nothing "
+                    "of it is needed, make it anew: " +
+                        renewal(disk, id));
+  }
+  if (map::kinship(map, disk.mark) == map::Kinship::past) return std::nullopt;
+  const bool same_life = std::any_of(disk.eras.begin(), disk.eras.end(), [&map](const auto& era) {
+    const auto row = map.eras.find(era.first);
+    return row != map.eras.end() && row->second.id == era.second;
+  });
+  if (same_life || (known && disk.eras.empty())) {
+    SP_PROBE(serve_refuses_disk_of_newer_state);
+    return stranger(wire::StrangerKind::newer_state, disk,
+                    fmt::format("it has served under a newer state of this cluster (index {}) than "
+                                "the one that the beacons have (index {}), which is of an older "
+                                "day. Put the newer logs of the beacons back, or rebuild the state "
+                                "from all disks and a beacon's log: sp-state rebuild",
+                                disk.mark.index, map.index));
+  }
+  SP_PROBE(serve_refuses_disk_of_other_life);
+  return stranger(
+      wire::StrangerKind::other_life, disk,
+      "it is of an earlier life of this cluster, which was made anew since. If that was "
+      "a mistake, sp-state rebuild brings the earlier one back. What it "
+      "holds can be read by sp-disk-read; to use it here make it anew: " +
+          renewal(disk, id));
+}
+
+std::optional<wire::Stranger> find_double(const map::Map& map, ServiceId self,
+                                          const DiskIdentity& disk) {
+  const auto row = map.disks.find(disk.id);
+  if (row == map.disks.end()) return std::nullopt;
+  const map::Disk& known = row->second;
+  if (known.uuid == disk.uuid && (known.server == self || !known.up)) return std::nullopt;
+  const std::string id = std::to_string(disk.id);
+  const std::string where = (known.device.empty() ? "a disk" : known.device) + " on node " +
+                            std::to_string(known.server.node);
+  if (known.uuid == disk.uuid)
+    return stranger(wire::StrangerKind::twice, disk,
+                    "disk " + id + " is in use as " + where + ", and this is a copy of it: take " +
+                        "it out, or give it a number of its own: " + renewal(disk, "NUMBER"));
+  return stranger(
+      wire::StrangerKind::twice, disk,
+      "disk " + id + " is " + where + (known.up ? "" : ", which is down") +
+          ", and this is another one: give it a number of its own: " + renewal(disk, "NUMBER") +
+          ", or, if that one is gone for good, first " + "'sp-disk forget " + id + "'");
+}
+
+wire::Stranger of_other_cluster(const DiskIdentity& disk, ClusterId cluster) {
+  return stranger(wire::StrangerKind::other_cluster, disk,
+                  fmt::format("it belongs to another cluster, {:016x}: take it out, or, if nothing "
+                              "of it is needed, make it anew: {}",
+                              cluster, renewal(disk, std::to_string(disk.id))));
+}
+
+wire::Stranger beside(const DiskIdentity& disk, const std::string& used) {
+  return stranger(
+      wire::StrangerKind::twice, disk,
+      fmt::format("{} is used as disk {}, and this device carries the same number: take "
+                  "it out, or give it a number of its own: {}",
+                  used, disk.id, renewal(disk, "NUMBER")));
+}
+
+bool is_better(const map::Map& map, const DiskIdentity& one, const DiskIdentity& other) {
+  const auto rank = [&map](const DiskIdentity& disk) {
+    const auto row = map.disks.find(disk.id);
+    const bool known = row != map.disks.end() && row->second.uuid == disk.uuid;
+    return std::tuple(known, disk.mark.incarnation, disk.mark.era, disk.mark.index, disk.marked_ms);
+  };
+  return rank(one) > rank(other);
+}
+
+}  // namespace sp::serve

@@ -1,0 +1,296 @@
+// Disks of a server: opening, registering, giving up, and clearing away what the map does not want
+// on them.
+#include <algorithm>
+
+#include "platform/io/counted_disk.h"
+#include "storage/disk/superblock.h"
+#include "storage/serve/columns.h"
+#include "storage/serve/kept_sums.h"
+#include "storage/server/server_impl.h"
+#include "storage/upkeep/scrubber.h"
+
+namespace sp::server {
+
+namespace {
+
+struct Opening {
+  std::function<void(Result<OpenedDisk>)> done;
+  store::Options store_options;
+  OpenedDisk opened;
+  std::unique_ptr<io::Disk> disk;
+};
+
+// From here on no program of this cluster is too old for such a disk.
+constexpr uint32_t level_of_disk_format_3 = 9;
+constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
+
+void open_store(io::Host& host, const std::shared_ptr<Opening>& work) {
+  store::Store::open(host, io::count(std::move(work->disk), work->opened.counts, &host.clock),
+                     work->store_options, [work](Result<std::unique_ptr<store::Store>> store) {
+                       if (store.ok())
+                         work->opened.store = std::move(store).value();
+                       else
+                         work->opened.broken = std::move(store).error();
+                       work->done(std::move(work->opened));
+                     });
+}
+
+}  // namespace
+
+void open_formatted_disk(io::Host& host, const std::string& path,
+                         const store::Options& store_options,
+                         std::function<void(Result<OpenedDisk>)> done) {
+  io::OpenOptions options;
+  auto opened = host.disks.open(path, options);
+  auto work = std::make_shared<Opening>();
+  work->done = std::move(done);
+  work->store_options = store_options;
+  if (!opened.ok()) {
+    auto error = std::make_shared<Error>(std::move(opened).error());
+    host.reactor.post([work, error] { work->done(*error); });
+    return;
+  }
+  work->disk = std::move(opened).value();
+  disk::read_superblock(host, *work->disk, [&host, work](Result<disk::Superblock> superblock) {
+    if (!superblock.ok()) return work->done(std::move(superblock).error());
+    work->opened.counts = std::make_shared<io::DiskCounts>();
+    work->opened.id = superblock->disk;
+    work->opened.cluster = superblock->cluster;
+    work->opened.uuid = superblock->uuid;
+    work->opened.superblock = *superblock;
+    disk::read_state_copy(*work->disk, *superblock, [&host, work](Result<disk::StateCopy> copy) {
+      if (copy.ok()) work->opened.copy = std::move(copy).value();
+      open_store(host, work);
+    });
+  });
+}
+
+// One that another process has in use is waited for: disks go from one server of a node to another,
+// and nobody has to know in which order the two are started.
+void ServerImpl::open_disks() {
+  opening_ = static_cast<uint32_t>(options_.disk_paths.size());
+  opened_at_ = context_.now();
+  options_.store.disk_minor_newest = options_.self.versions.disk_minor_newest;
+  const auto open = [this](const auto& again, const std::string& path, bool waits) -> void {
+    auto done = [this, again, path, waits,
+                 weak = std::weak_ptr<char>(alive_)](Result<OpenedDisk> disk) {
+      if (!weak.lock()) return;
+      if (disk.ok() || disk.error().code() != Code::refused) return opened(path, std::move(disk));
+      if (!waits)
+        host_.log.error("disk cannot be opened yet",
+                        {{"path", path}, {"why", disk.error().message()}});
+      const auto once_more = std::make_shared<std::function<void()>>([again, path, weak] {
+        if (weak.lock()) again(again, path, true);
+      });
+      host_.reactor.later(pause_while_in_use, [once_more] { (*once_more)(); });
+    };
+    if (options_.open_disk)
+      options_.open_disk(host_, path, std::move(done));
+    else
+      open_formatted_disk(host_, path, options_.store, std::move(done));
+  };
+  for (const std::string& path : options_.disk_paths) open(open, path, false);
+}
+
+void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
+  --opening_;
+  if (!opened.ok()) {
+    host_.log.error("disk cannot be opened", {{"path", path}, {"why", opened.error().message()}});
+    // Which disk it is only its path tells (mgmt/down_reasons.h).
+    strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, opened.error().message()};
+  } else if (opened->cluster != options_.self.cluster) {
+    refuse_disk(of_other_cluster(identity_of(path, *opened), opened->cluster));
+  } else if (opened->store == nullptr) {
+    std::string why = why_useless(*opened->broken, opened->id, path);
+    host_.log.error("disk cannot be opened", {{"path", path}, {"disk", opened->id}, {"why", why}});
+    broken_[opened->id].why = std::move(why);
+    broken_[opened->id].path = path;
+  } else {
+    DiskIdentity identity = identity_of(path, *opened);
+    candidates_.emplace(path, Candidate{std::move(identity), std::move(opened).value()});
+  }
+  take_candidates();
+}
+
+void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
+  auto disk = std::make_shared<LocalDisk>();
+  disk->id = opened.id;
+  disk->uuid = opened.uuid;
+  disk->store = std::move(opened.store);
+  if (opened.superblock) {
+    disk->keeper = std::make_unique<StateKeeper>(host_, context_.state_feed, *disk->store,
+                                                 *opened.superblock, opened.copy);
+    disk->keeper->on_caught_up = [this, id = disk->id] {
+      for (auto& [set, primary] : primaries_)
+        if (primary->disk() == id) primary->layers_changed();
+    };
+  }
+  map::Disk& row = disk->row;
+  row.id = disk->id;
+  row.server = options_.self.service;
+  row.up = true;
+  row.uuid = disk->uuid;
+  row.capacity_bytes = disk->store->stats().blocks_total * limits::block_bytes;
+  row.device = path;
+  if (options_.describe_disk) options_.describe_disk(path, row);
+  disk->counts = std::move(opened.counts);
+  if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
+  broken_.erase(disk->id);
+  // Replicas of all sets it knows: they hold the promised epochs.
+  for (const auto& record : disk->store->sets())
+    if (!map::is_column(record.set)) disk->replica(host_, record.set);
+  host_.log.info("disk opened",
+                 {{"disk", disk->id}, {"path", path}, {"sets", disk->replicas.size()}});
+  context_.disks.emplace(disk->id, std::move(disk));
+  for (const auto& [set, set_row] : context_.map().sets) update_set(set);
+  keeper_.disk_opened();
+  register_disks();
+}
+
+// With the commands that bring it back, where its content cannot be trusted any more.
+std::string ServerImpl::why_useless(const Error& error, DiskId id, const std::string& path) const {
+  if (error.code() != Code::damaged) return error.message();
+  const std::string service = "sp-serve@" + std::to_string(options_.self.service.instance);
+  return error.message() +
+         ". Make it anew while its peers serve (sp-status), and it is filled from them: "
+         "systemctl stop " +
+         service + "; sp-disk-init --id " + std::to_string(id) +
+         " --force-overwrite cluster-disk " + path + "; systemctl start " + service;
+}
+
+void ServerImpl::register_disks() {
+  std::vector<map::Disk> list;
+  for (const auto& [id, disk] : context_.disks) {
+    if (!disk->failed) list.push_back(disk->row);
+  }
+  context_.member.update_disks(std::move(list));
+}
+
+void ServerImpl::check_disks() {
+  bool fewer = false;
+  for (auto& [id, disk] : context_.disks) {
+    if (!disk->failed && disk->store->failure().has_value()) {
+      disk->failed = fewer = true;
+      host_.log.error(
+          "disk has failed and is given up",
+          {{"disk", id}, {"why", why_useless(*disk->store->failure(), id, disk->row.device)}});
+      for (auto it = primaries_.begin(); it != primaries_.end();) {
+        if (it->second->disk() != id) {
+          ++it;
+          continue;
+        }
+        operations_[it->first] = it->second->stop();
+        it = primaries_.erase(it);
+      }
+    }
+    if (!disk->failed && context_.map().cluster.feature_level >= level_of_disk_format_3)
+      disk->store->raise_format();
+    if (disk->failed && !failure_known(*disk) && !disk->failure_in_flight) tell_failure(*disk);
+  }
+  // Registered again as it was, after a connection was lost, it would be up again.
+  if (fewer) register_disks();
+  for (auto& [id, disk] : broken_) tell_broken(id, disk);
+}
+
+// The map says why one of ours is down that was never opened.
+void ServerImpl::tell_broken(DiskId id, BrokenDisk& disk) {
+  const auto row = context_.map().disks.find(id);
+  if (disk.telling || row == context_.map().disks.end() || row->second.up ||
+      row->second.server != options_.self.service || !row->second.failure.empty())
+    return;
+  const auto self = context_.map().services.find(options_.self.service);
+  if (self == context_.map().services.end() || self->second.start_id != options_.self.start_id)
+    return;
+  disk.telling = true;
+  context_.member.command(map::DiskFailed{id, options_.self.start_id, disk.why},
+                          [this, id, weak = std::weak_ptr<char>(alive_)](const Result<uint64_t>&) {
+                            if (!weak.lock()) return;
+                            if (const auto at = broken_.find(id); at != broken_.end())
+                              at->second.telling = false;
+                          });
+}
+
+// What was agreed is no more once this process was declared down and has come back.
+bool ServerImpl::failure_known(const LocalDisk& disk) const {
+  const auto row = context_.map().disks.find(disk.id);
+  if (row == context_.map().disks.end()) return true;
+  if (row->second.server != options_.self.service) return true;
+  return !row->second.up && !row->second.failure.empty();
+}
+
+void ServerImpl::tell_failure(LocalDisk& disk) {
+  disk.failure_in_flight = true;
+  const std::string why = why_useless(*disk.store->failure(), disk.id, disk.row.device);
+  map::Command command = map::DiskFailed{disk.id, options_.self.start_id, why};
+  // It is tested, and comes back.
+  if (context_.map().cluster.feature_level >= map::level_of_care)
+    command =
+        map::TakeDiskOut{disk.id, options_.self.start_id, why, false, true, host_.clock.wall_ms()};
+  context_.member.command(command, [keep = disk.shared_from_this()](const Result<uint64_t>&) {
+    keep->failure_in_flight = false;
+  });
+}
+
+void ServerImpl::sweep() {
+  if (context_.map().index == 0) return;
+  const std::vector<VolumeId> deleted = std::exchange(deleted_, {});
+  for (auto& [id, disk] : context_.disks) {
+    if (disk->failed || !context_.holds(id)) continue;
+    sweep_sets(*disk);
+    context_.columns->sweep(*disk);
+    sweep_volumes(*disk, deleted);
+    choose_sums(context_, *disk);
+  }
+}
+
+void ServerImpl::sweep_sets(LocalDisk& disk) {
+  for (const auto& record : disk.store->sets()) {
+    if (map::is_column(record.set)) continue;
+    const map::DiskSet* row = context_.row(record.set);
+    Replica& replica = disk.replica(host_, record.set);
+    if (row == nullptr) {
+      // Unknown because deleted, not because our map is behind: ids are never used again.
+      if (record.set.group > context_.map().cluster.group_last) continue;
+      if (context_.map().groups.count(record.set.group) != 0) continue;
+    } else {
+      const auto lists = {&row->acting, &row->recovering, &row->base, &row->target};
+      const bool member = std::any_of(lists.begin(), lists.end(), [&](const auto* list) {
+        return std::find(list->begin(), list->end(), disk.id) != list->end();
+      });
+      // A primary may know a newer row than we do, which has us in again. What earlier processes
+      // were told is older than the row that knows of this one.
+      if (member || row->revision <= replica.revision()) continue;
+    }
+    if (!removing_sets_.emplace(disk.id, record.set).second) continue;
+    host_.log.info("set is removed from a disk",
+                   {{"disk", disk.id}, {"group", record.set.group}, {"set", record.set.index}});
+    replica.remove(row == nullptr ? UINT64_MAX : row->revision,
+                   [this, id = disk.id, set = record.set](Status) {
+                     removing_sets_.erase({id, set});
+                   });
+  }
+}
+
+// `deleted`: volumes and layers, just now; and what was deleted while this server was away, some at
+// a time.
+void ServerImpl::sweep_volumes(LocalDisk& disk, const std::vector<VolumeId>& deleted) {
+  for (const VolumeId id : deleted)
+    for (const VolumeId layer : {id, id | map::hole_bit})
+      if (disk.store->volumes(layer - 1, 1) == std::vector<VolumeId>{layer})
+        remove_if_deleted(disk, layer);
+  constexpr size_t count_max = 5000;
+  const auto volumes = disk.store->volumes(disk.swept_to, count_max);
+  for (const VolumeId volume : volumes) remove_if_deleted(disk, volume);
+  disk.swept_to = volumes.size() < count_max ? 0 : volumes.back();
+}
+
+void ServerImpl::remove_if_deleted(LocalDisk& disk, VolumeId volume) {
+  if (!context_.map().is_deleted(volume)) return;
+  if (!removing_volumes_.emplace(disk.id, volume).second) return;
+  disk.store->remove_volume(volume, [this, id = disk.id, volume](Status) {
+    removing_volumes_.erase({id, volume});
+    if ((volume & map::hole_bit) != 0) keeper_.layer_removed(id);
+  });
+}
+
+}  // namespace sp::server

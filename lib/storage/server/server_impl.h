@@ -1,0 +1,143 @@
+// ServerImpl: the parts of a Server put together. For the server*.cc files only.
+#pragma once
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "storage/serve/admission.h"
+#include "storage/serve/context.h"
+#include "storage/serve/detours.h"
+#include "storage/serve/disk_guard.h"
+#include "storage/serve/primary.h"
+#include "storage/serve/strangers.h"
+#include "storage/server/server.h"
+#include "storage/upkeep/coder.h"
+#include "storage/upkeep/keeper.h"
+
+namespace sp::server {
+
+using namespace serve;  // NOLINT(google-build-using-namespace)
+
+class ServerImpl final : public Server {
+ public:
+  ServerImpl(io::Host& host, ServerOptions options, member::Member& member);
+  ~ServerImpl() override;
+  Status listen();
+  void open_disks();
+  Context& context() { return context_; }  // for tests that speak as this server
+  const upkeep::Coder& coder() const { return coder_; }
+
+  void map_changed(const std::vector<map::Change>& changes) override;
+  member::Report make_report() override;
+  void describe(meter::Snapshot& snapshot) override;
+  io::Address address() const override { return context_.links.address(); }
+  bool all_opened() const override { return opening_ == 0 && candidates_.empty(); }
+  std::vector<DiskId> disks() const override;
+  const Counters& counters() const override { return context_.counters; }
+  store::Store* store(DiskId disk) override;
+  void each_served(const std::function<void(SetId)>& visit) const override;
+  std::string open_work() const override;
+  void digest(DiskId disk, SetId set, Callback<void(wire::DigestReply)> done) override;
+  void save_indexes(Callback<void(Status)> done) override;
+
+ private:
+  // server_disks.cc
+  void opened(const std::string& path, Result<OpenedDisk> disk);
+  void take_in(const std::string& path, OpenedDisk disk);
+  struct BrokenDisk {
+    std::string why, path;
+    bool telling = false;  // the cluster
+  };
+  std::string why_useless(const Error& error, DiskId id, const std::string& path) const;
+  void tell_broken(DiskId id, BrokenDisk& disk);
+  void register_disks();
+  void check_disks();
+  bool failure_known(const LocalDisk& disk) const;  // the map says so
+  void tell_failure(LocalDisk& disk);
+  void sweep();  // removes what the map does not want here any more
+  void sweep_sets(LocalDisk& disk);
+  void sweep_volumes(LocalDisk& disk, const std::vector<VolumeId>& deleted);
+  void remove_if_deleted(LocalDisk& disk, VolumeId volume);
+  // server_candidates.cc
+  static DiskIdentity identity_of(const std::string& path, const OpenedDisk& disk);
+  void refuse_disk(wire::Stranger stranger);
+  void take_candidates();
+  void report_strangers(member::Report& report);
+  // server_care.cc
+  void open_anew(DiskId id, const DiskGuard::Opened& done);
+  static bool is_at_rest(const std::shared_ptr<LocalDisk>& disk);
+  void care_for_disks();
+  void keep_state();  // in the copies on the disks
+  void report_care(member::Report& report) const;
+  // server_sets.cc
+  void update_peers();
+  void update_set(SetId set);
+  upkeep::SetWork* work_of(SetId set);
+  void report_coding(member::Report& report);
+  void fence(const std::vector<map::Change>& changes);
+  Fences& fences_of(SetId set);
+  void settle_fences(const wire::Decided& told);
+  uint64_t settled_index();
+  wire::MergedReport merged();
+  // server_figures.cc
+  wire::RequestNews open_requests() const;
+  // server_dispatch.cc
+  void handle(const Links::Peer& from, wire::Message message);
+  void handle_client(const Links::Peer& from, wire::Message message);
+  void serve_client(ClientRequest request);
+  void answer_digest(const Links::Peer& from, const wire::Message& message);
+  void answer_check(const Links::Peer& from, const wire::Message& message);
+  void answer_usage(const Links::Peer& from, const wire::Message& message);
+  void answer_retrim(const Links::Peer& from, const wire::Message& message);
+  void answer_statistics(const Links::Peer& from, uint64_t request);
+  void handle_copy(const Links::Peer& from, wire::Message message);
+  void refuse_other_disk(uint64_t link, uint64_t request, const LocalDisk& disk);
+  void refuse(const ClientRequest& request);
+  void prepare(uint64_t link, const wire::Message& message);
+  void link_closed(uint64_t link, const Error& why);
+  template <class T>
+  void answer(uint64_t link, uint64_t request, wire::MessageType type, const T& body,
+              Buffer data = {});
+  void tick();
+  void bound_discards(LocalDisk& disk);
+  void report_lost(const LocalDisk& disk, member::Report& report) const;
+
+  io::Host& host_;
+  ServerOptions options_;
+  Admission admission_;  // outlives all requests
+  // Outlived by nothing that stores call back into: pools and primaries go after the disks.
+  std::map<SetId, Operations> operations_;  // that leaderships have left to the next one here
+  Context context_;
+  DiskGuard guard_;
+  Detours detours_;
+  upkeep::Coder coder_;
+  upkeep::Keeper keeper_{context_};
+  std::map<SetId, std::shared_ptr<Primary>> primaries_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  uint32_t opening_ = 0;
+  io::Instant opened_at_;  // when opening began
+  struct Candidate {
+    DiskIdentity identity;
+    OpenedDisk disk;
+  };
+  std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
+  std::map<std::string, wire::Stranger> strangers_;
+  std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
+  std::map<DiskId, BrokenDisk> broken_;          // could not be opened
+  uint64_t fenced_index_ = 0, settled_index_ = 0;
+  std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
+      attachments_;               // as last seen: generation, and whether losing it fences
+  uint32_t generation_seen_ = 0;  // newest attachment generation given out, by the last map
+  std::map<SetId, std::shared_ptr<Fences>> fences_;
+  uint32_t ticks_ = 0;
+  SetId ticked_first_;
+  std::set<std::pair<DiskId, VolumeId>> removing_volumes_;
+  std::vector<VolumeId> deleted_;  // volumes and layers, since the last sweep
+  std::set<SetId> led_;            // whose primary the map has here
+  std::set<std::pair<DiskId, SetId>> removing_sets_;
+  io::Timer tick_timer_;
+};
+
+}  // namespace sp::server

@@ -1,0 +1,255 @@
+// What a server makes of the map: peers, leaderships, fences.
+#include <algorithm>
+
+#include "cluster/map/field_codec.h"
+#include "cluster/map/rows.h"
+#include "platform/base/probe.h"
+#include "storage/server/server_impl.h"
+#include "storage/upkeep/set_work.h"
+
+namespace sp::server {
+
+void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
+  bool peers = changes.empty(), all_sets = changes.empty(), fences = changes.empty();
+  bool layers = changes.empty(), groups = changes.empty();
+  std::vector<SetId> sets;
+  for (const map::Change& change : changes) {
+    if (!change.row && (change.table == map::Table::volume || change.table == map::Table::layer))
+      if (const auto id = map::decode_value<VolumeId>(change.key)) deleted_.push_back(*id);
+    switch (change.table) {
+      case map::Table::service:
+        // Clients come and go with each command.
+        if (const auto id = map::decode_value<ServiceId>(change.key);
+            id && id->kind != ServiceKind::server)
+          break;
+        [[fallthrough]];
+      case map::Table::disk: peers = all_sets = true; break;
+      case map::Table::group: groups = all_sets = true; break;
+      case map::Table::cluster:
+      case map::Table::volume:
+      case map::Table::attachment: fences = true; break;
+      case map::Table::set:
+        // A node that comes back changes a thousand of them, one after the other.
+        if (const auto id = map::decode_value<SetId>(change.key)) sets.push_back(*id);
+        break;
+      case map::Table::layer:
+      case map::Table::lineage:
+      case map::Table::cut:
+      case map::Table::move: layers = true; break;
+      default: break;
+    }
+  }
+  context_.state_feed.map_changed(changes);
+  context_.facts.map_changed(context_.map(), changes);
+  keeper_.map_changed(changes);
+  if (groups)
+    for (auto& [set, known] : fences_) known->lost_track();
+  if (peers) update_peers();
+  if (all_sets) {
+    std::vector<SetId> gone;
+    for (const auto& [set, primary] : primaries_) {
+      if (context_.row(set) == nullptr) gone.push_back(set);
+    }
+    for (const SetId set : gone) update_set(set);
+    led_.clear();
+    for (const auto& [set, row] : context_.map().sets) update_set(set);
+  } else {
+    for (const SetId set : sets) update_set(set);
+  }
+  if (fences) fence(changes);
+  if (layers)
+    for (auto& [set, primary] : primaries_) primary->layers_changed();
+  fenced_index_ = context_.map().index;
+  take_candidates();
+}
+
+// From the return on no write of an attachment that is gone is taken, and none that was taken is
+// seen to appear. The index says so at once, whatever state the sets are in: leases and activations
+// elsewhere wait for it.
+void ServerImpl::fence(const std::vector<map::Change>& changes) {
+  const map::Map& map = context_.map();
+  std::set<map::AttachmentKey> keys;  // of those that may have changed
+  for (const map::Change& change : changes) {
+    if (change.table != map::Table::attachment) continue;
+    if (const auto key = map::decode_value<map::AttachmentKey>(change.key)) keys.insert(*key);
+  }
+  if (changes.empty()) {
+    for (const auto& [key, row] : map.attachments) keys.insert(key);
+    for (const auto& [key, row] : attachments_) keys.insert(key);
+  }
+  std::set<uint32_t> newer;                         // generations
+  std::vector<std::pair<VolumeId, uint32_t>> lost;  // with the generation of the writer
+  for (const map::AttachmentKey& key : keys) {
+    const auto row = map.attachments.find(key);
+    const bool there = row != map.attachments.end();
+    const uint32_t generation = there ? row->second.generation : 0;
+    if (generation > generation_seen_) newer.insert(generation);
+    // Also one that was being detached: whether its client had ended all its writes, or was lost
+    // meanwhile, nobody says.
+    const auto before = attachments_.find(key);
+    if (before != attachments_.end() && before->second.second && before->second.first != generation)
+      lost.emplace_back(key.first, before->second.first);
+    if (there)
+      attachments_[key] = {generation, row->second.rights == map::Rights::read_write};
+    else
+      attachments_.erase(key);
+  }
+  const uint32_t newest = map.cluster.generation_last, ended = ended_count(map);
+  const uint32_t seen = std::exchange(generation_seen_, newest);
+  // Some came and went between two maps: who they were, and what they wrote, is not known here.
+  if (newest - seen != newer.size()) {
+    SP_PROBE(serve_fence_not_seen);
+    for (auto& [set, known] : fences_) known->add_unknown(ended, seen + 1);
+  }
+  // What one command has attached came with its fences; of several the order is not known.
+  const uint32_t before = map.index == fenced_index_ + 1 ? seen : newest;
+  for (const auto& [volume, generation] : lost)
+    for (auto& [set, known] : fences_) known->add(ended, volume, generation, before);
+  for (auto& [set, primary] : primaries_) primary->attachments_changed();
+}
+
+Fences& ServerImpl::fences_of(SetId set) {
+  auto& known = fences_[set];
+  if (!known) known = std::make_shared<Fences>();
+  return *known;
+}
+
+// Our map may be behind the primary's, and not have the set yet. An earlier epoch may be of a state
+// that was rebuilt since.
+void ServerImpl::settle_fences(const wire::Decided& told) {
+  const map::DiskSet* const row = context_.row(told.set);
+  if (row != nullptr ? row->epoch <= told.epoch
+                     : told.set.group > context_.map().cluster.group_last)
+    fences_of(told.set).settle(told.fences_settled);
+}
+
+// The newest map of which all cuts are settled at the sets that are led here, as far as is known.
+uint64_t ServerImpl::settled_index() {
+  const map::Map& map = context_.map();
+  if (map.index == 0) return settled_index_;  // it was dropped, and the next one is on its way
+  for (const auto& [id, cut] : map.cuts) {
+    for (const VolumeId volume : cut.volumes) {
+      const GroupId group = map.volumes.at(volume).group;
+      for (auto at = led_.lower_bound({group, 0}); at != led_.end() && at->group == group; ++at) {
+        const auto primary = primaries_.find(*at);
+        if (primary == primaries_.end() || !primary->second->is_settled(volume))
+          return settled_index_;
+      }
+    }
+  }
+  return settled_index_ = fenced_index_;
+}
+
+// Which of the ghosts that are merged, and of what lies behind the end of volumes, hold nothing any
+// more at the sets that are led here.
+wire::MergedReport ServerImpl::merged() {
+  const map::Map& map = context_.map();
+  wire::MergedReport report{map.index, {}};
+  std::map<GroupId, std::vector<VolumeId>> left;
+  for (const map::Merge& merge : context_.facts.merges(map))
+    left[merge.group].push_back(merge.from);
+  for (const auto& [volume, trim] : map.trims)
+    left[map.volumes.at(volume).group].push_back(trim.id);
+  for (const auto& [group, coding] : map.codings)
+    if (coding.ending != 0) left[group].push_back(coding.ending);
+  for (auto& [group, layers] : left) {
+    bool leads = false;
+    for (auto at = led_.lower_bound({group, 0});
+         at != led_.end() && at->group == group && !layers.empty(); ++at) {
+      leads = true;
+      const auto primary = primaries_.find(*at);
+      std::erase_if(layers, [&](VolumeId layer) {
+        return primary == primaries_.end() || !primary->second->is_empty(layer);
+      });
+    }
+    // Nobody asks who leads none of its sets, and there is room for so many only.
+    if (leads) report.layers.insert(report.layers.end(), layers.begin(), layers.end());
+  }
+  std::sort(report.layers.begin(), report.layers.end());
+  return report;
+}
+
+void ServerImpl::update_peers() {
+  for (const auto& [id, service] : context_.map().services) {
+    if (id.kind != ServiceKind::server || id == options_.self.service) continue;
+    context_.peers.set_address(id, service.address, service.start_id);
+  }
+  context_.peers.keep_only([this](ServiceId id) { return context_.map().services.contains(id); });
+  std::set<ServiceId> others;
+  for (const auto& [id, disk] : context_.map().disks) {
+    if (disk.server != options_.self.service) others.insert(disk.server);
+  }
+  context_.other_servers = static_cast<uint32_t>(others.size());
+}
+
+void ServerImpl::update_set(SetId set) {
+  const map::DiskSet* row = context_.row(set);
+  const map::Service* const leader = row == nullptr || row->acting.empty()
+                                         ? nullptr
+                                         : context_.map().server_of(row->acting.front());
+  if (leader != nullptr && leader->id == options_.self.service)
+    led_.insert(set);
+  else
+    led_.erase(set);
+  const auto found = primaries_.find(set);
+  const auto group = context_.map().groups.find(set.group);
+  const uint32_t min_copies = group == context_.map().groups.end() ? 2 : group->second.min_copies;
+  if (row != nullptr) {
+    const auto is_ours = [&](DiskId disk) {
+      const map::Service* const server = context_.map().server_of(disk);
+      return server != nullptr && server->id == options_.self.service;
+    };
+    const bool here =
+        std::ranges::any_of(row->base, is_ours) || std::ranges::any_of(row->recovering, is_ours);
+    fences_of(set).follow(context_.map(), *row, min_copies, here);
+  }
+  if (found != primaries_.end()) {
+    const bool over = row == nullptr || row->epoch != found->second->epoch() ||
+                      row->acting.empty() || row->acting.front() != found->second->disk();
+    if (!over) {
+      const auto keep = found->second;
+      keep->update_row(*row, min_copies);
+      return;
+    }
+    const auto ended = found->second;
+    primaries_.erase(found);
+    operations_[set] = ended->stop();
+  }
+  if (row == nullptr) {
+    operations_.erase(set);
+    fences_.erase(set);
+    return;
+  }
+  const DiskId first = row->acting.empty() ? DiskId{0} : row->acting.front();
+  LocalDisk* const disk = context_.disk(first);
+  // An epoch that is activated already was led by somebody who is no more; the map will move on.
+  if (disk != nullptr && !row->activated && context_.holds(first) && primaries_.count(set) == 0) {
+    auto primary = std::make_shared<Primary>(context_, *disk, *row, min_copies,
+                                             std::exchange(operations_[set], {}), fences_.at(set));
+    primaries_.emplace(set, primary);
+    primary->start(std::make_unique<upkeep::SetWork>(*primary, coder_.pace()));
+  }
+}
+
+upkeep::SetWork* ServerImpl::work_of(SetId set) {
+  const auto found = primaries_.find(set);
+  return found == primaries_.end() ? nullptr : &upkeep::SetWork::of(*found->second);
+}
+
+void ServerImpl::report_coding(member::Report& report) {
+  for (const auto& [group, coding] : context_.map().codings) {
+    wire::CodedNews news{.group = group, .trouble = coder_.trouble(group)};
+    for (auto at = primaries_.lower_bound({group, 0});
+         at != primaries_.end() && at->first.group == group; ++at)
+      upkeep::SetWork::of(*at->second).census().add_to(news);
+    if (news.sets > 0) report.news.coding.groups.push_back(std::move(news));
+  }
+}
+
+void ServerImpl::each_served(const std::function<void(SetId)>& visit) const {
+  for (const auto& [set, primary] : primaries_) {
+    if (primary->may_serve()) visit(set);
+  }
+}
+
+}  // namespace sp::server

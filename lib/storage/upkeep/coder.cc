@@ -1,0 +1,129 @@
+#include "storage/upkeep/coder.h"
+
+#include <algorithm>
+
+#include "platform/base/probe.h"
+#include "storage/upkeep/set_work.h"
+
+namespace sp::upkeep {
+
+namespace {
+constexpr size_t queued_max = 16384, resting_max = 1024;
+constexpr uint32_t surveys_of_tick = 32;
+constexpr io::Duration unit_rest_first = std::chrono::milliseconds(100);
+constexpr const char* not_led = "a disk set of the band is not led by that server";
+}  // namespace
+
+Coder::Coder(Context& context, std::function<SetWork*(SetId)> find)
+    : context_(context), find_(std::move(find)), pace_(context) {
+  Exchange& exchange = context.exchange;
+  exchange.listen<wire::Propose>([this](const wire::Propose& told) {
+    for (const wire::Proposal& proposal : told.units) add({told.set, proposal});
+    begin_more();
+  });
+  exchange.serve<wire::Lend>([this](const wire::Lend& request, const Buffer&, const auto& answer) {
+    if (SetWork* const work = find_(request.set)) return work->lend(request, answer);
+    answer({.text = not_led}, {});
+  });
+  exchange.listen<wire::Seal>([this](const wire::Seal& told) {
+    if (SetWork* const work = find_(told.set)) work->loans().seal(told);
+  });
+  exchange.serve<wire::ListStripes>(
+      [this](const wire::ListStripes& request, const Buffer&, const auto& answer) {
+        if (SetWork* const work = find_(request.set))
+          return answer(work->loans().list(request), {});
+        answer({.text = not_led}, {});
+      });
+}
+
+void Coder::add(const Task& task) {
+  const auto rest = resting_.find(task);
+  if (rest != resting_.end() && context_.now() < rest->second.until) return;
+  if (queued_.size() < queued_max && !makers_.contains(task) && queued_.insert(task).second)
+    queues_[task.first.group].push_back(task);
+}
+
+void Coder::tick() {
+  const io::Instant now = context_.now();
+  pace_.tick();
+  surveys_ = surveys_of_tick;
+  for (const auto& [task, maker] : decltype(makers_)(makers_)) maker->tick();
+  for (auto& [task, rest] : resting_)
+    if (now >= rest.until && std::exchange(rest.waits, false)) add(task);
+  std::erase_if(resting_, [&](const auto& entry) {
+    return now - entry.second.until > context_.tuning.coder_rest_max &&
+           !queued_.contains(entry.first) && !makers_.contains(entry.first);
+  });
+  std::erase_if(troubles_, [&](const auto& trouble) {
+    return std::ranges::none_of(
+        resting_, [&](const auto& rest) { return rest.first.first.group == trouble.first; });
+  });
+  begin_more();
+}
+
+// Groups take turns. What waits of one that is paused, or coded no more, goes.
+void Coder::begin_more() {
+  for (size_t idle = 0; idle < queues_.size();) {
+    if (surveys_ == 0 || makers_.size() >= context_.tuning.stripes_at_a_time) return;
+    auto next = queues_.upper_bound(served_last_);
+    if (next == queues_.end()) next = queues_.begin();
+    served_last_ = next->first;
+    const map::Coding* const coding = map::coding_of(context_.map(), served_last_);
+    const bool codes = coding != nullptr && coding->ending == 0 && coding->bytes_per_second > 0;
+    if (codes && !pace_.may_move(served_last_)) {
+      ++idle;
+      continue;
+    }
+    idle = 0;
+    const Task task = next->second.front();
+    next->second.pop_front();
+    if (next->second.empty()) queues_.erase(next);
+    queued_.erase(task);
+    if (codes) begin(task);
+  }
+}
+
+void Coder::begin(const Task& task) {
+  const map::Map& map = context_.map();
+  const auto& [set, proposal] = task;
+  const uint32_t k = map::coding_of(map, set.group)->data;
+  const SetId id = stripe::band_of(set.group, proposal.unit, k, map.groups.at(set.group).set_count);
+  const map::Band* const band = map::band_of(map, id);
+  SetWork* const work = find_(set);
+  if (work == nullptr || band == nullptr || stripe::coder_set(id, k) != set ||
+      map.is_deleted(proposal.unit.layer) || !map::why_not_whole(map, *band).empty())
+    return;
+  const Version number = work->next_number();
+  if (number.is_zero()) return;
+  --surveys_;
+  const auto maker = std::make_shared<StripeMaker>(
+      context_, pace_, *band, proposal, number,
+      [this, task](bool made, const std::string& why_not) { ended(task, made, why_not); });
+  makers_.emplace(task, maker);
+  maker->start();
+}
+
+void Coder::ended(const Task& task, bool made, const std::string& why_not) {
+  makers_.erase(task);
+  if (made) troubles_.erase(task.first.group);
+  if (why_not.empty()) {
+    if (resting_.erase(task) != 0) troubles_.erase(task.first.group);
+  } else if (resting_.size() < resting_max || resting_.contains(task)) {
+    SP_PROBE(upkeep_stripe_given_up);
+    Rest& rest = resting_[task];
+    const io::Duration longest = context_.tuning.coder_rest_max;
+    // One that is refused once, as an object was being written, is no trouble.
+    if (rest.pause > io::Duration::zero()) troubles_[task.first.group] = why_not;
+    rest.waits = rest.pause < longest;
+    rest.pause = std::min(std::max(rest.pause * 2, unit_rest_first), longest);
+    rest.until = context_.now() + rest.pause;
+  }
+  begin_more();
+}
+
+std::string Coder::trouble(GroupId group) const {
+  const auto found = troubles_.find(group);
+  return found == troubles_.end() ? "" : found->second;
+}
+
+}  // namespace sp::upkeep

@@ -1,0 +1,154 @@
+#include "storage/upkeep/trimmer.h"
+
+#include <algorithm>
+
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+
+namespace sp::upkeep {
+
+namespace {
+constexpr uint32_t looks_max = 4;  // into the store, with one tick
+constexpr uint32_t objects_looked_at = 64;
+constexpr size_t layers_looked_at = 1024;  // of all objects together, with one tick
+constexpr uint32_t tries_max = 50;         // of one object, one each tick
+constexpr io::Duration rest = std::chrono::milliseconds(500);
+}  // namespace
+
+void Trimmer::tick() {
+  const map::Map& map = primary_.context_.map();
+  if (map.trims.empty()) {
+    over_.clear();
+    resting_.clear();
+    at_ = {};
+    return;
+  }
+  const auto known = map.trims.find(at_.volume);
+  if (known == map.trims.end() || known->second.id != at_.id) at_ = {};
+  // A layer that has been merged is out of its chain.
+  if (at_.id != 0 && primary_.context_.volume(at_.volume).stand.below != stand_.below) begin_pass();
+  if (at_.id == 0 && !choose()) return;
+  if (primary_.decided_to_ >= ordered_to_) look();
+}
+
+bool Trimmer::choose() {
+  const map::Map& map = primary_.context_.map();
+  for (const auto& [volume, trim] : map.trims) {
+    if (SP_PLANTED_BUG(serve_trims_nothing)) over_.insert(trim.id);
+    const map::Volume& row = map.volumes.at(volume);
+    if (row.group != primary_.set().group || over_.count(trim.id) != 0) continue;
+    const auto resting = resting_.find(trim.id);
+    if (resting != resting_.end() && primary_.context_.now() < resting->second) continue;
+    at_ = trim;
+    end_ = row.end() / limits::block_bytes;
+    begin_pass();
+    return true;
+  }
+  return false;
+}
+
+// What was ordered before the map said where the end is, is to be seen.
+void Trimmer::begin_pass() {
+  stand_ = primary_.context_.volume(at_.volume).stand;
+  layers_ = stand_.below;
+  layers_.push_back(stand_.layer);
+  std::sort(layers_.begin(), layers_.end());
+  ordered_to_ = orders_.ordered_to();
+  layer_ = 0;
+  cursor_ = {};
+  batch_.clear();
+  tries_ = 0;
+  found_ = failed_ = false;
+  lowered_ = merger_.lowered(layers_);
+}
+
+void Trimmer::end_pass() {
+  // Lower layers come first: what a merge has moved into them meanwhile was perhaps not seen.
+  if (lowered_ != merger_.lowered(layers_)) found_ = true;
+  if (!found_) {
+    SP_PROBE(serve_trim_over);
+    over_.insert(at_.id);
+    at_ = {};
+  } else if (failed_) {
+    resting_[at_.id] = primary_.context_.now() + rest;
+    at_ = {};
+  } else {
+    begin_pass();
+  }
+}
+
+void Trimmer::look() {
+  // Each object is looked for in all of the layers.
+  size_t objects = std::max<size_t>(layers_looked_at / layers_.size(), 1);
+  for (uint32_t looks = 0; looks < looks_max; ++looks) {
+    if (batch_.empty() && !find_next()) return end_pass();
+    for (; !batch_.empty(); --objects) {
+      if (objects == 0) return;
+      const ObjectId object = batch_.back();
+      const Step step = orders_.room() == 0 ? Step::later : trim(object.index);
+      if (step == Step::later && (orders_.room() == 0 || ++tries_ < tries_max)) return;
+      if (step != Step::done) found_ = failed_ = true;
+      tries_ = 0;
+      cursor_ = object;
+      batch_.pop_back();
+    }
+  }
+}
+
+// The next objects of a layer in which the volume had something behind its end, the last one first;
+// perhaps none yet. False: there are no more.
+bool Trimmer::find_next() {
+  if (layer_ == layers_.size()) return false;
+  const VolumeId layer = layers_[layer_];
+  const auto first = static_cast<uint32_t>(end_ / limits::blocks_per_object);
+  const ObjectId before = first == 0 ? ObjectId{layer - 1, UINT32_MAX} : ObjectId{layer, first - 1};
+  const auto objects =
+      orders_.content().changed_objects({}, std::max(cursor_, before), objects_looked_at);
+  for (const ObjectId object : objects)
+    if (object.volume == layer) batch_.push_back(object);
+  std::reverse(batch_.begin(), batch_.end());
+  if (!batch_.empty()) return true;
+  // What the store has behind that tells which layer is the next one with anything.
+  if (objects.empty()) return false;
+  const auto next = std::lower_bound(layers_.begin(), layers_.end(), objects.front().volume);
+  layer_ = static_cast<size_t>(next - layers_.begin());
+  cursor_ = {};
+  return true;
+}
+
+Trimmer::Step Trimmer::trim(uint32_t index) {
+  Layers& layers = *primary_.layers_;
+  const uint64_t start = uint64_t{index} * limits::blocks_per_object;
+  const auto first = static_cast<uint16_t>(end_ > start ? end_ - start : 0);
+  const auto count = static_cast<uint16_t>(limits::blocks_per_object - first);
+  if (count == 0) return Step::done;
+  const ObjectId top{stand_.layer, index};
+  // Nobody can read there: its own content may go before the holes are written.
+  Content& content = orders_.content();
+  if (!content.ready(top)) return Step::later;
+  if (content.unreadable(top) != nullptr || content.present(top, first, count).any()) {
+    found_ = true;
+    const Space::Answer room = orders_.uncode(top, run_of(first, count));
+    if (room != Space::Answer::enough)
+      return room == Space::Answer::full ? Step::failed : Step::later;
+    primary_.send_upkeep(primary_.new_write(true, top, first, count));
+    ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
+  }
+  if (stand_.below.empty()) return Step::done;
+  if (!layers.ready(stand_, index)) return Step::later;
+  // Holes that no copy has whole: where all of the object goes they need not be known.
+  const bool knows = layers.readable(stand_, index);
+  if (!knows && first > 0) return Step::failed;
+  const store::BlockSet uncovered =
+      knows ? layers.uncovered(stand_, index, first, count) : ~store::BlockSet();
+  if (uncovered.none()) return Step::done;
+  found_ = true;
+  DiskId disk = 0;
+  if (primary_.room_for(1, disk, true) != Space::Answer::enough) return Step::failed;
+  if (orders_.room() == 0) return Step::later;
+  primary_.order_holes(top, uncovered, true);
+  ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
+  return Step::done;
+}
+
+}  // namespace sp::upkeep

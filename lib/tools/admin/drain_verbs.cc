@@ -1,0 +1,60 @@
+#include "tools/admin/drain_verbs.h"
+
+#include <fmt/format.h>
+
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
+#include "tools/cli/background_work.h"
+#include "tools/cli/exit_code.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr char columns[] =
+    "id DISK number, softEject DRAINED, empty EMPTY boolean, setsLeft SETS_LEFT number, "
+    "bytesLeft BYTES_LEFT size, secondsLeft SECONDS_LEFT number, columnsLeft COLUMNS_LEFT number";
+
+int drain(Remote& remote, const DrainValues& v) {
+  if (v.disk.empty()) return remote.list("SpDisksDraining", columns);
+  const char* const call = v.pause    ? "DiskSoftEjectPause/"
+                           : v.cancel ? "DiskSoftEjectCancel/"
+                                      : "DiskSoftEject/";
+  const char* const done = v.pause    ? "disk {} keeps what has not left it"
+                           : v.cancel ? "disk {} is in use again"
+                                      : "disk {} is being drained; see sp-disk drain";
+  return remote.change(call + api::path_part(v.disk), v.force ? R"({"force":true})" : "{}",
+                       fmt::format(fmt::runtime(done), v.disk));
+}
+
+}  // namespace
+
+void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
+  auto& draining =
+      options.verb("drain", "Move all data off a disk. The disk stays in use meanwhile.");
+  draining
+      .optional_argument("DISK", v.disk,
+                         "Number of the disk. Without it, show the progress of all drains.")
+      .flag("--pause", v.pause, "Pause the drain. Data that has not moved stays on the disk.")
+      .flag("--cancel", v.cancel, "Cancel the drain, and use the disk again.")
+      .flag("--force", v.force, "Proceed even if disks would become too full.");
+  const auto wait = add_wait_flag(draining, "the disk is empty");
+  draining.check([&v, wait]() -> Status {
+    if (*wait && (v.pause || v.cancel))
+      return Error(Code::invalid, "--wait excludes --pause and --cancel");
+    if (v.pause && v.cancel) return Error(Code::invalid, "--pause or --cancel, not both");
+    if (v.force && (v.pause || v.cancel))
+      return Error(Code::invalid, "--force is for the beginning of a drain");
+    if (v.disk.empty())
+      return v.pause || v.cancel || v.force || *wait ? Status(Error(Code::invalid, "name the DISK"))
+                                                     : Status();
+    auto number = parse_number(v.disk, limits::disks_max - 1);
+    return number.ok() ? Status() : std::move(number).error().with("DISK");
+  });
+  draining.run([&remote, &v, wait] {
+    const int code = drain(remote, v);
+    return *wait && code == exit_done ? await_drain(remote, v.disk) : code;
+  });
+}
+
+}  // namespace sp::cli

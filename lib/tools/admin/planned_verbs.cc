@@ -1,0 +1,78 @@
+#include "tools/admin/planned_verbs.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "tools/cli/exit_code.h"
+
+namespace sp::cli {
+
+namespace {
+
+int check_stop(Remote& remote, const PlannedValues& v) {
+  const auto found = remote.get("SpNodeCheckStop/" + api::path_part(v.node));
+  if (!found.ok()) return remote.failed(found.error());
+  const api::Value& data = *found;
+  const bool may = data["mayStop"].boolean_or_false();
+  if (remote.output.format == Format::json) {
+    fmt::print("{}\n", api::to_json(data));
+    return may ? exit_done : exit_transient;
+  }
+  fmt::print("node {} {}\n", data["nodeId"].integer_or_zero(),
+             may ? "may be stopped now" : "may not be stopped yet");
+  for (const auto& reason : data["reasons"].elements())
+    fmt::print("  {}\n", reason.text_or_empty());
+  for (const auto& note : data["notes"].elements()) fmt::print("note: {}\n", note.text_or_empty());
+  return may ? exit_done : exit_transient;
+}
+
+// The number of the node, which may be given by name.
+Result<int64_t> number_of(Remote& remote, const std::string& node) {
+  const auto nodes = remote.get("SpNodesList");
+  if (!nodes.ok()) return nodes.error();
+  for (const auto& [id, row] : nodes->members())
+    if ((id == node || row["name"].text_or_empty() == node) &&
+        row["status"].text_or_empty() != "removed")
+      return row["id"].integer_or_zero();
+  return Error(Code::not_found, "node '" + node + "' does not belong to the cluster");
+}
+
+int maintain(Remote& remote, const PlannedValues& v) {
+  const auto id = number_of(remote, v.node);
+  if (!id.ok()) return remote.failed(id.error());
+  api::Json json;
+  json.begin_object().key("nodeId").number(*id);
+  if (v.end)
+    return remote.change("MaintenanceComplete", json.end_object().take(),
+                         fmt::format("maintenance of node {} is over", *id));
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(v.time).count();
+  json.key("duration").number(seconds).put("description", v.description);
+  if (v.force) json.put_boolean("force", true);
+  return remote.change("MaintenanceSet", json.end_object().take(),
+                       fmt::format("node {} is in maintenance", *id));
+}
+
+}  // namespace
+
+void add_planned_verbs(Options& options, Remote& remote, PlannedValues& v) {
+  auto& checking = options.verb(
+      "check-stop", "Check whether a node can be stopped safely now. If not, print the reasons.");
+  checking.argument("NODE", v.node, "Number or name of the node.");
+  checking.run([&remote, &v] { return check_stop(remote, v); });
+  auto& working = options.verb("maintenance", "Start or end the planned maintenance of a node.");
+  working.argument("NODE", v.node, "Number or name of the node.")
+      .duration("--for", v.time, "Start a maintenance that lasts at most this time, such as 2h.")
+      .text("--description", "TEXT", v.description,
+            "Reason for the maintenance, shown to other administrators.")
+      .flag("--end", v.end, "End the maintenance.")
+      .flag("--force", v.force, "Start the maintenance even if volumes or the quorum are at risk.");
+  working.check([&v]() -> Status {
+    if (v.end == (v.time.count() > 0))
+      return Error(Code::invalid, "give --for with a time, or --end when it is over");
+    return {};
+  });
+  working.run([&remote, &v] { return maintain(remote, v); });
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,142 @@
+#include "tools/check/facts.h"
+
+#include <algorithm>
+
+#include "backup/volumecare/coverage.h"
+#include "backup/volumecare/run.h"
+#include "tools/dr/readiness.h"
+#include "tools/replicate/verbs.h"
+#include "tools/vcctl/cluster.h"
+
+namespace sp::check {
+
+namespace {
+
+constexpr int64_t late_after_slots = 3;
+
+api::Value record_in(const vcctl::Bucket& bucket, const std::string& key) {
+  auto record = api::parse_json(bucket.value(key));
+  return record.ok() ? std::move(record).value() : api::Value();
+}
+
+void add_entities(const care::Estate& estate, CareFacts& facts) {
+  facts.entities = estate.entities.size();
+  for (const auto& [name, entity] : estate.entities) {
+    const care::Policy* const policy = estate.policy_of(entity);
+    if (policy == nullptr || !entity.problem.empty()) continue;
+    ++facts.with_policy;
+    const care::Series* const own = estate.series(name);
+    const care::Point* const newest = own == nullptr ? nullptr : care::newest_whole(*own);
+    const int64_t age_s =
+        facts.now_s - (newest != nullptr ? newest->time_s : entity.volumes[0].created_s);
+    if (age_s > late_after_slots * policy->every_s)
+      facts.late.push_back({care::shown_entity(estate, name), age_s});
+  }
+  for (care::Problem& problem : care::problems_of(estate))
+    facts.problems.push_back({care::shown_entity(estate, problem.entity), std::move(problem.text)});
+  for (care::Problem& lapse : care::lapses_of(estate))
+    facts.lapses.push_back({care::shown_entity(estate, lapse.entity), std::move(lapse.text)});
+}
+
+// Whether anything is sent there.
+bool add_sent(const care::Estate& estate, const std::string& site, CareFacts& facts) {
+  const size_t before = facts.lags.size();
+  for (const care::SiteLag& lag : care::lags_at(estate, site, facts.now_s))
+    facts.lags.push_back({site, care::shown_entity(estate, lag.series->front().entity), false,
+                          lag.lag_s, lag.objective_s});
+  if (const care::Row* const backup = care::oldest_backup_for(estate, site))
+    facts.lags.push_back({site, care::shown_volume(*backup), false, facts.now_s - backup->created_s,
+                          care::backup_late_after_s, true});
+  return facts.lags.size() > before;
+}
+
+void add_received(const care::Estate& estate, const std::string& site, CareFacts& facts) {
+  std::optional<CareFacts::Lag> least;
+  for (const auto& [id, series] : estate.points) {
+    // What runs here, as after a fail-over, gets nothing from there.
+    if (id.site != site || id.earlier != 0 || estate.entities.contains(id.entity)) continue;
+    const care::Point* const point = care::newest_whole(series);
+    if (point == nullptr || point->has_tag(care::tag::fetched) || point->has_tag(care::tag::ended))
+      continue;
+    const care::Policy* const policy = estate.config.find(point->policy);
+    if (policy == nullptr) continue;
+    const CareFacts::Lag lag{site, care::shown_entity(estate, id.entity), true,
+                             facts.now_s - std::min(point->time_s, point->arrived_s),
+                             policy->objective_s};
+    if (!least || lag.lag_s - lag.objective_s < least->lag_s - least->objective_s) least = lag;
+  }
+  if (least) facts.lags.push_back(*least);
+}
+
+// Returns the sites that they name.
+std::set<std::string> add_plans(const care::Estate& estate, const vcctl::Bucket& bucket,
+                                CareFacts& facts) {
+  std::set<std::string> peers;
+  for (const std::string& name : sites::plans_in(bucket.pairs)) {
+    const auto ledger = sites::ledger_of(bucket.pairs, name);
+    if (!ledger.ok()) {
+      facts.problems.push_back({"plan " + name, ledger.error().message()});
+      continue;
+    }
+    const api::Value tested = record_in(bucket, "tested." + name);
+    CareFacts::Plan plan{name,
+                         !ledger->owns() && !ledger->is_superseded(),
+                         tested["time"].integer_or_zero(),
+                         ledger->plan.test_every_s,
+                         tested["passed"].boolean_or_false(),
+                         ledger->term.site,
+                         ledger->is_superseded()};
+    if (ledger->is_superseded())
+      for (const dr::Member& member : dr::live_members(estate, *ledger))
+        for (const care::Row& volume : member.alive->volumes)
+          plan.attached_unowned += estate.attached.contains(volume.global_id) ? 1 : 0;
+    plan.risks = dr::risks_of(estate, *ledger, facts.now_s);
+    peers.insert(ledger->peer());
+    facts.plans.push_back(std::move(plan));
+  }
+  return peers;
+}
+
+}  // namespace
+
+Result<CareFacts> look_at_care(cli::Remote& remote) {
+  vcctl::Cluster cluster(remote);
+  return look_at_care(cluster);
+}
+
+Result<CareFacts> look_at_care(vcctl::Cluster& cluster) {
+  CareFacts facts;
+  auto view = cluster.look();
+  if (!view.ok() && view.error().code() == Code::invalid) {  // plans do not depend on policies
+    facts.problems.push_back({"", view.error().message()});
+    view = cluster.look(care::Config());
+  }
+  if (!view.ok()) return view.error();
+  SP_TRY(const vcctl::Bucket lock, cluster.read(keeper::lock_bucket));
+  SP_TRY(const vcctl::Bucket states, cluster.read(station::state_bucket));
+  SP_TRY(const vcctl::Bucket plans, cluster.read(sites::dr_bucket));
+  facts.now_s = view->now.host_s;
+  facts.configured = view->configured;
+  facts.rows = view->estate.rows;
+  if (facts.problems.empty()) add_entities(view->estate, facts);
+  if (const api::Value run = record_in(lock, keeper::last_run_key); !run.is_null())
+    facts.last_run =
+        CareFacts::Run{run["time"].integer_or_zero(), run["braked"].integer_or_zero() != 0,
+                       run["error"].text_or_empty()};
+  for (const auto& [name, site] : view->sites) {
+    const api::Value state = record_in(states, name);
+    facts.sites.push_back({name, add_sent(view->estate, name, facts),
+                           state["heard"].integer_or_zero(), state["error"].text_or_empty()});
+    const api::Value bad = record_in(states, station::bad_copies_key(name));
+    for (const auto& [what, text] : bad.members())
+      facts.sites.back().bad_copies.push_back(text.text_or_empty());
+    add_received(view->estate, name, facts);
+  }
+  std::set<std::string> named = add_plans(view->estate, plans, facts);
+  named.merge(care::wanted_sites(view->estate));
+  for (const std::string& name : named)
+    if (!view->sites.contains(name)) facts.unknown_sites.push_back(name);
+  return facts;
+}
+
+}  // namespace sp::check

@@ -1,0 +1,141 @@
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <netdb.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+
+#include "tools/check/outside.h"
+
+namespace sp::check {
+
+namespace {
+
+constexpr size_t answer_bytes_max = 64 << 20, state_bytes_max = 64 << 10;
+
+class Descriptor {
+ public:
+  explicit Descriptor(int fd) : fd_(fd) {}
+  Descriptor(const Descriptor&) = delete;
+  Descriptor& operator=(const Descriptor&) = delete;
+  ~Descriptor() {
+    if (fd_ >= 0) ::close(fd_);
+  }
+  int fd() const { return fd_; }
+
+ private:
+  int fd_;
+};
+
+Error system_failure(const std::string& what, int number = errno) {
+  const bool late = number == EAGAIN || number == EINPROGRESS;
+  return Error(Code::io, fmt::format("{}: {}", what, std::strerror(late ? ETIMEDOUT : number)));
+}
+
+Result<std::string> read_all(int fd, const std::string& what, size_t bytes_max) {
+  std::string text;
+  char piece[16384];
+  while (text.size() <= bytes_max) {
+    const ssize_t size = ::read(fd, piece, sizeof piece);
+    if (size == 0) return text;
+    if (size < 0) return system_failure(what);
+    text.append(piece, static_cast<size_t>(size));
+  }
+  return Error(Code::invalid, fmt::format("{}: more than {} bytes", what, bytes_max));
+}
+
+bool write_all(int fd, const std::string& text) {
+  return ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+}
+
+}  // namespace
+
+// HTTP/1.0, so that the answer has no chunks and ends with the connection.
+Result<std::string> http_get(const std::string& address, const std::string& path,
+                             std::chrono::milliseconds timeout) {
+  const size_t colon = address.rfind(':');
+  std::string host = address.substr(0, colon);
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  const addrinfo hints{.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &hints, &found) != 0)
+    return Error(Code::invalid, address + " is not IP:PORT");
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> peer(found, ::freeaddrinfo);
+  const Descriptor socket(::socket(peer->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const timeval patience{timeout.count() / 1000, timeout.count() % 1000 * 1000 + 1};
+  for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
+    ::setsockopt(socket.fd(), SOL_SOCKET, option, &patience, sizeof patience);
+  const std::string request = fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n\r\n", path, address);
+  if (::connect(socket.fd(), peer->ai_addr, peer->ai_addrlen) != 0 ||
+      ::send(socket.fd(), request.data(), request.size(), MSG_NOSIGNAL) < 0)
+    return system_failure(address);
+  SP_TRY(const std::string answer, read_all(socket.fd(), address, answer_bytes_max));
+  const size_t body = answer.find("\r\n\r\n");
+  if (body == std::string::npos || !answer.starts_with("HTTP/1.") || answer.substr(8, 4) != " 200")
+    return Error(Code::failed,
+                 fmt::format("{} answers '{}'", address,
+                             answer.substr(0, std::min<size_t>(answer.find('\r'), 60))));
+  return answer.substr(body + 4);
+}
+
+Status send_mail(const std::string& sendmail, const std::string& to, const std::string& mail) {
+  const Descriptor input(::memfd_create("mail", MFD_CLOEXEC));
+  if (!write_all(input.fd(), mail) || ::lseek(input.fd(), 0, SEEK_SET) != 0)
+    return system_failure("write the mail");
+  posix_spawn_file_actions_t actions;
+  ::posix_spawn_file_actions_init(&actions);
+  ::posix_spawn_file_actions_adddup2(&actions, input.fd(), STDIN_FILENO);
+  std::string words[] = {sendmail, "-oi", "--", to};
+  char* const arguments[] = {words[0].data(), words[1].data(), words[2].data(), words[3].data(),
+                             nullptr};
+  pid_t child = 0;
+  const int failure = ::posix_spawnp(&child, arguments[0], &actions, nullptr, arguments, environ);
+  ::posix_spawn_file_actions_destroy(&actions);
+  if (failure != 0)
+    return system_failure(sendmail, failure).with("install a mail program, such as msmtp-mta");
+  int status = 0;
+  if (::waitpid(child, &status, 0) != child) return system_failure(sendmail);
+  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
+  return Error(Code::failed, sendmail + " has not taken the mail; the next run tries again");
+}
+
+Result<std::string> read_state(const std::string& path) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.fd() >= 0) return read_all(file.fd(), path, state_bytes_max);
+  if (errno == ENOENT) return std::string();
+  return system_failure(path);
+}
+
+Status write_state(const std::string& path, const std::string& text) {
+  std::string fresh = path + '.' + std::string(6, 'X');  // mkostemp fills them in
+  const Descriptor file(::mkostemp(fresh.data(), O_CLOEXEC));
+  if (file.fd() < 0) return system_failure(path);
+  if (write_all(file.fd(), text) && ::rename(fresh.c_str(), path.c_str()) == 0) return {};
+  const Error error = system_failure(path);
+  ::unlink(fresh.c_str());
+  return error;
+}
+
+std::string host_name() {
+  char name[256] = {};
+  ::gethostname(name, sizeof name - 1);
+  return name;
+}
+
+void without_notices(const std::function<void()>& work) {
+  const Descriptor kept(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3));
+  const Descriptor nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  if (kept.fd() >= 0) ::dup2(nowhere.fd(), STDERR_FILENO);
+  work();
+  if (kept.fd() >= 0) ::dup2(kept.fd(), STDERR_FILENO);
+}
+
+}  // namespace sp::check

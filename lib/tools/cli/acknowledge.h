@@ -1,0 +1,18 @@
+// Acknowledged warnings (api/acknowledged.h) for sp-status. During an upgrade the active management
+// service may know nothing of them: then the command uses their bucket itself.
+#pragma once
+#include <chrono>
+#include <string>
+
+#include "tools/cli/remote.h"
+
+namespace sp::cli {
+
+// Prints the outcome, and returns the exit code. `length`: negative for the usual one.
+int acknowledge(Remote& remote, const std::string& code, std::chrono::milliseconds length);
+
+// Whether this answer of SpStatus leaves nothing to wait for: all its warnings are acknowledged, or
+// are of templates that an administrator has set to take writes with one copy.
+bool is_settled(Remote& remote, const api::Value& status);
+
+}  // namespace sp::cli

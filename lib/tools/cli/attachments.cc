@@ -1,0 +1,124 @@
+#include "tools/cli/attachments.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string_view>
+
+#include "api/client.h"
+
+namespace sp::cli {
+
+namespace {
+
+// Those with '@' are; about the others management is asked.
+Result<bool> is_snapshot(Remote& remote, const std::string& name) {
+  if (name.find('@') != std::string::npos) return true;
+  const auto found = remote.get("Snapshot/" + api::path_part(name));
+  if (found.ok()) return true;
+  const Code code = found.error().code();
+  if (code == Code::not_found || code == Code::invalid) return false;
+  return found.error();
+}
+
+}  // namespace
+
+Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared) {
+  for (const auto& name : names) {
+    if (!perhaps_snapshots) break;
+    SP_TRY(const bool is_one, is_snapshot(remote, name));
+    if (is_one) snapshots.insert(name);
+  }
+  if (!shared) return {};
+  SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
+  SP_TRY(const api::Value services, remote.get("ServicesList"));
+  for (const api::Value& row : attached.elements()) {
+    // One that has gone, or is about to, would be given the volume anew.
+    const std::string client = row["client"].text_or_empty();
+    const std::string state = row["state"].text_or_empty();
+    const bool stays = (state == "ready" || state == "requested") &&
+                       services["clients"][client]["status"].text_or_empty() == "running";
+    if (!stays || row["rights"].text_or_empty() != "rw") continue;
+    const std::string volume = row["volume"].text_or_empty();
+    const std::string id = "~" + row["globalId"].text_or_empty();
+    for (const auto& name : names)
+      if (volume == name || id == name)
+        writers[name].push_back(static_cast<ClientId>(row["client"].integer_or_zero()));
+  }
+  return {};
+}
+
+Status Reassignment::check_detach(Remote& remote, ClientId client) const {
+  SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
+  for (const auto& name : names) {
+    std::string others, exported;
+    bool here = false;
+    for (const api::Value& row : attached.elements()) {
+      if (row["volume"].text_or_empty() != name && "~" + row["globalId"].text_or_empty() != name)
+        continue;
+      exported += row["export"].text_or_empty();
+      here = here || row["client"].integer_or_zero() == client;
+      others += (others.empty() ? "" : ", ") + row["client"].text_or_empty();
+    }
+    if (!here && !exported.empty())
+      return Error(Code::refused,
+                   fmt::format("'{}' is not attached to client {}, but {}: 'sp-target unexport' or "
+                               "'sp-share delete' ends that",
+                               name, client, exported));
+    if (!here && !others.empty())
+      return Error(Code::not_found,
+                   fmt::format("'{}' is not attached to client {}, but to {}: name that with "
+                               "--client",
+                               name, client, others));
+  }
+  return {};
+}
+
+Result<api::Value> Reassignment::attach_own(Remote& remote, ClientId client,
+                                            const char* rights) const {
+  SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
+  Reassignment left{.force = true};
+  for (const api::Value& row : attached.elements()) {
+    if (row["client"].integer_or_zero() != client) continue;
+    left.names.push_back("~" + row["globalId"].text_or_empty());
+    if (row["snapshot"].boolean_or_false()) left.snapshots.insert(left.names.back());
+  }
+  if (!left.names.empty())
+    SP_CHECK(checked(remote.post("VolumesReassign", left.json(client, "detach"))));
+  return remote.post("VolumesReassign", json(client, rights));
+}
+
+std::string Reassignment::json(ClientId client, const char* what) const {
+  api::Json json;
+  json.begin_array();
+  for (const auto& name : names) {
+    std::vector<ClientId> clients;
+    const auto known = writers.find(name);
+    if (known != writers.end() && std::string_view(what) == "rw") clients = known->second;
+    if (std::find(clients.begin(), clients.end(), client) == clients.end())
+      clients.push_back(client);
+    json.begin_object()
+        .put(snapshots.count(name) != 0 ? "snapshot" : "volume", name)
+        .put_boolean("force", force)
+        .put_numbers(what, clients)
+        .end_object();
+  }
+  return json.end_array().take();
+}
+
+int Reassignment::change(Remote& remote, ClientId client, const char* what) const {
+  const bool detaches = std::string_view(what) == "detach";
+  const Status there = detaches ? check_detach(remote, client) : Status();
+  if (!there.ok()) return remote.failed(there.error());
+  api::Json wish;
+  wish.begin_object().key("reassign").raw(json(client, what));
+  // The service gives up first, and says what is missing. 0 would be not to wait.
+  wish.put_number("attachTimeout",
+                  static_cast<uint64_t>(std::max<int64_t>(remote.timeout.count() / 1000 - 1, 1)))
+      .end_object();
+  return remote.change("VolumesReassignWait", wish.take(),
+                       fmt::format("{} {} client {}", fmt::join(names, ", "),
+                                   detaches ? "detached from" : "attached to", client));
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,35 @@
+// Attachments: what commands that change them ask the control API.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "platform/base/ids.h"
+#include "tools/cli/remote.h"
+
+namespace sp::cli {
+
+struct Reassignment {
+  std::vector<std::string> names;
+  std::set<std::string> snapshots;  // of them
+  // Clients that keep a volume read-write beside the one that gets it; by its name.
+  std::map<std::string, std::vector<ClientId>> writers;
+  bool force = false;
+
+  // Asks management which of the names are snapshots, and who writes to them. Not needed for what
+  // is attached for writing: nobody writes to a snapshot, and the answer tells.
+  Status look_up(Remote& remote, bool perhaps_snapshots, bool shared);
+  // Of those that are to be detached there: Code::not_found names the one that others have. What
+  // nobody has is as it is to be.
+  Status check_detach(Remote& remote, ClientId client) const;
+  // Attaches them to this very process. What an earlier one with its number had, and was killed,
+  // is given back before.
+  Result<api::Value> attach_own(Remote& remote, ClientId client, const char* rights) const;
+  // The request of VolumesReassign: `what` is "rw", "ro" or "detach".
+  std::string json(ClientId client, const char* what) const;
+  // Attaches or detaches, and waits until it is so on the client. The exit code.
+  int change(Remote& remote, ClientId client, const char* what) const;
+};
+
+}  // namespace sp::cli

@@ -1,0 +1,231 @@
+#include "tools/cli/config.h"
+
+#include <arpa/inet.h>
+#include <fmt/format.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+
+#include "platform/base/bytes.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
+#include "tools/cli/text_file.h"
+
+namespace sp::cli {
+
+namespace {
+
+bool is_hex(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
+}
+bool is_visible(char c) { return c > 0x20 && c < 0x7f; }
+
+std::string quoted(std::string_view text) {
+  std::string out = "\"";
+  for (const char c : text) {
+    if (c == '"' || c == '\\') out += '\\';
+    if (static_cast<unsigned char>(c) < 0x20)
+      out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
+    else
+      out += c;
+  }
+  return out + "\"";
+}
+
+std::string show_room_wait(io::Duration wait) {
+  if (wait == io::Duration::max()) return "forever";
+  return fmt::format("{}us", std::chrono::duration_cast<std::chrono::microseconds>(wait).count());
+}
+
+Result<NodeConfig> known_node(const Config& config, uint64_t id, std::string_view said_by) {
+  const auto at = config.nodes.find(static_cast<NodeId>(id));
+  if (id > limits::nodes_max || at == config.nodes.end())
+    return Error(Code::invalid,
+                 fmt::format("node {} ({}) is not in {}: add [node.{}] or name another", id,
+                             said_by, config.path, id));
+  return at->second;
+}
+
+// "node1" of "node1.example.org".
+std::string_view short_name(std::string_view name) { return name.substr(0, name.find('.')); }
+
+// Names of hosts have no case: RFC 4343.
+bool is_same_host(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && strncasecmp(a.data(), b.data(), a.size()) == 0;
+}
+
+}  // namespace
+
+std::string config_path(const std::string& option) {
+  if (!option.empty()) return option;
+  const char* environment = std::getenv("SP_CONFIG");
+  return environment != nullptr && *environment != '\0' ? environment : "/etc/sp/sp.toml";
+}
+
+Result<Config> load_config(const std::string& path) {
+  auto text = read_text(path, Secrecy::open);
+  if (!text.ok()) {
+    return Error(text.error().code(),
+                 text.error().message() +
+                     "; name the configuration with --config or SP_CONFIG, see sp.toml(5)");
+  }
+  return parse_config(*text, path);
+}
+
+std::string show_config(const Config& config) {
+  std::string out = fmt::format(
+      "[cluster]\nname = {}\nid = \"{:016x}\"\nkey_file = {}\n\n[api]\nport = {}\n"
+      "keep_deleted = \"{}ms\"\n",
+      quoted(config.cluster_name), config.cluster_id, quoted(config.key_file), config.api_port,
+      config.keep_deleted.count());
+  if (!config.token_file.empty())
+    out += fmt::format("token_file = {}\n", quoted(config.token_file));
+  if (config.careful_by_default)
+    out +=
+        fmt::format("default_rules = \"{}\"\n", *config.careful_by_default ? "careful" : "driver");
+  if (!config.floating_address.empty())
+    out += fmt::format("floating_address = {}\n", quoted(config.floating_address));
+  out += fmt::format(
+      "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
+      config.web, config.stat_port, quoted(config.second_series.text()),
+      quoted(config.minute_series.text()));
+  for (const auto& [id, node] : config.nodes) {
+    out +=
+        fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n", id,
+                    quoted(node.name), quoted(node.address), node.beacon_port, node.api_port);
+    out += fmt::format("stat_port = {}\n", node.stat_port);
+    if (!node.fault_set.empty()) out += fmt::format("fault_set = {}\n", quoted(node.fault_set));
+    out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
+                       node.mgmt, quoted(node.state_dir), quoted(node.block_dir));
+    out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
+    for (const auto& [instance, server] : node.servers) {
+      out += fmt::format(
+          "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
+          instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
+      if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
+      out += fmt::format("spin = \"{}us\"\nsums_memory = \"{}\"\ndisks = [", server.spin.count(),
+                         server.sums_memory);
+      for (size_t i = 0; i < server.disks.size(); ++i)
+        out += (i == 0 ? "" : ", ") + quoted(server.disks[i]);
+      out += "]\n";
+    }
+  }
+  return out;
+}
+
+// A host may call itself by its full name and be known by the short one, or the other way round.
+// Two full names are two hosts.
+Result<NodeConfig> node_named(const Config& config, const std::string& host) {
+  std::vector<const NodeConfig*> alike, in_other_case;
+  for (const auto& [id, node] : config.nodes) {
+    if (node.name == host) return node;
+    if (node.name == short_name(host) || short_name(node.name) == host) alike.push_back(&node);
+    if (is_same_host(node.name, host) || is_same_host(node.name, short_name(host)) ||
+        is_same_host(short_name(node.name), host))
+      in_other_case.push_back(&node);
+  }
+  if (alike.empty()) alike = in_other_case;
+  if (alike.size() == 1) return *alike.front();
+  const std::string why = alike.empty() ? fmt::format("no node of {} is named", config.path)
+                                        : fmt::format("nodes {} and {} of {} are both named nearly",
+                                                      alike[0]->id, alike[1]->id, config.path);
+  return Error(Code::invalid, fmt::format("{} {} as this host is: say which node this is with "
+                                          "--node N or SP_NODE",
+                                          why, quoted(host)));
+}
+
+Result<io::Duration> parse_room_wait(std::string_view text) {
+  if (text == "forever") return io::Duration::max();
+  SP_TRY(const std::chrono::microseconds wait, parse_duration(text));
+  constexpr std::chrono::hours longest(24 * 365 * 100);  // beyond it nanoseconds overflow
+  return wait < longest ? io::Duration(wait) : io::Duration::max();
+}
+
+Result<NodeConfig> own_node(const Config& config, uint16_t option) {
+  if (option != 0) return known_node(config, option, "--node");
+  if (const char* environment = std::getenv("SP_NODE");
+      environment != nullptr && *environment != '\0') {
+    auto id = parse_number(environment, limits::nodes_max);
+    if (id.ok()) return known_node(config, *id, "SP_NODE");
+    auto named = node_named(config, environment);
+    return named.ok() ? named : std::move(id).error().with("SP_NODE");
+  }
+  char host[256] = {};
+  gethostname(host, sizeof host - 1);
+  return node_named(config, host);
+}
+
+Result<std::array<std::byte, 32>> load_key(const Config& config) {
+  auto text = read_text(config.key_file, Secrecy::secret);
+  if (!text.ok()) return std::move(text).error().with("cluster key");
+  const Line line = first_line(*text);
+  std::array<std::byte, 32> key{};
+  if (from_hex(line.text, key)) return key;
+  // Nobody is told to make another one: a node with a key of its own is cut off.
+  const std::string wrong = first_wrong(line.text, is_hex);
+  const std::string why =
+      line.number == 0 ? fmt::format("{} is empty", config.key_file)
+      : wrong.empty() ? fmt::format("line {} of {} has {} hex digits", line.number, config.key_file,
+                                    line.text.size())
+                      : fmt::format("line {} of {} has {}", line.number, config.key_file, wrong);
+  return Error(Code::invalid,
+               fmt::format("cluster key: {}: it has to be the 64 hex digits that all "
+                           "nodes of the cluster have, copy the file of another node",
+                           why));
+}
+
+namespace {
+
+Result<std::string> token_in(const std::string& path) {
+  auto text = read_text(path, Secrecy::secret);
+  if (!text.ok()) return std::move(text).error().with("API token");
+  Line line = first_line(*text);
+  const std::string wrong = first_wrong(line.text, is_visible);
+  const std::string why = line.number == 0 ? "is empty"
+                          : wrong.empty()  ? fmt::format("has {} characters", line.text.size())
+                                           : fmt::format("has {}", wrong);
+  if (line.text.size() < 8 || line.text.size() > 256 || !wrong.empty())
+    return Error(Code::invalid,
+                 fmt::format("API token: {} {}: it must hold 8 to 256 printable characters without "
+                             "spaces",
+                             path, why));
+  return std::move(line.text);
+}
+
+}  // namespace
+
+Result<std::string> load_token(const Config& config) {
+  if (config.token_file.empty())
+    return Error(Code::invalid,
+                 fmt::format("{} names no API token: set token_file in [api]", config.path));
+  return token_in(config.token_file);
+}
+
+Result<std::string> load_second_token(const Config& config) {
+  auto token = token_in(config.token_file + ".second");
+  if (!token.ok() && token.error().code() == Code::not_found) return std::string();
+  return token;
+}
+
+std::vector<io::Address> beacon_addresses(const Config& config, NodeId first) {
+  std::vector<io::Address> addresses;
+  if (const auto own = config.nodes.find(first); own != config.nodes.end())
+    addresses.push_back({own->second.address, own->second.beacon_port});
+  for (const auto& [id, node] : config.nodes) {
+    if (id != first) addresses.push_back({node.address, node.beacon_port});
+  }
+  return addresses;
+}
+
+std::vector<io::Address> mgmt_addresses(const Config& config) {
+  std::vector<io::Address> addresses;
+  for (const auto& [id, node] : config.nodes) {
+    if (node.mgmt) addresses.push_back({node.address, node.api_port});
+  }
+  return addresses;
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,65 @@
+#include "tools/cli/lost_config.h"
+
+#include "cluster/map/map.h"
+#include "tools/cli/config.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr const char* comments =
+    "# Made from the agreed state of the cluster. Before you use it:\n"
+    "#  - The secrets are not in it. Copy key_file and token_file from a node that has them. If\n"
+    "#    none has, make new ones, the same on all nodes (umask 077):\n"
+    "#      openssl rand -hex 32 >/etc/sp/key; openssl rand -hex 16 >/etc/sp/token\n"
+    "#  - state_dir, block_dir, wait_for_room and table_memory are the usual ones. Where they "
+    "were\n"
+    "#    others, write them in: the beacon looks for beacon.log in state_dir.\n";
+
+NodeConfig node_of(const map::Node& row) {
+  NodeConfig node;
+  node.id = row.id;
+  node.name = row.name;
+  node.fault_set = row.fault_set;
+  node.voting = row.voting;
+  if (const auto address = io::Address::parse(row.address); address.ok()) {
+    node.address = address->host;
+    node.beacon_port = address->port;
+  }
+  return node;
+}
+
+}  // namespace
+
+std::string lost_config(const map::Map& map, const std::map<DiskId, std::string>& found) {
+  Config config;
+  config.cluster_name = map.cluster.name;
+  config.cluster_id = map.cluster.id;
+  config.key_file = "/etc/sp/key";
+  config.token_file = "/etc/sp/token";
+  for (const auto& [id, row] : map.nodes) config.nodes[id] = node_of(row);
+  for (const auto& [id, service] : map.services) {
+    const auto node = config.nodes.find(id.node);
+    const auto address = io::Address::parse(service.address);
+    if (node == config.nodes.end() || !address.ok()) continue;
+    if (id.kind == ServiceKind::mgmt) {
+      node->second.mgmt = true;
+      node->second.api_port = config.api_port = address->port;
+    } else if (id.kind == ServiceKind::server) {
+      ServerConfig& server = node->second.servers[id.instance];
+      server.instance = id.instance;
+      server.port = address->port;
+    }
+  }
+  for (const auto& [id, disk] : map.disks) {
+    const auto node = config.nodes.find(disk.server.node);
+    if (node == config.nodes.end()) continue;
+    const auto server = node->second.servers.find(disk.server.instance);
+    const auto here = found.find(id);
+    if (server != node->second.servers.end())
+      server->second.disks.push_back(here == found.end() ? disk.device : here->second);
+  }
+  return comments + show_config(config);
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,402 @@
+#include "tools/cli/remote.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <ctime>
+
+#include "platform/base/units.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/progress.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr const char* for_good = R"({"now":true})";  // of what deletes
+
+// A column made of one member of the API's objects.
+struct Field {
+  enum class Kind { text, number, size, boolean, numbers, time, tags, up, percent, milliseconds };
+  std::string key, title;
+  Kind kind = Kind::text;
+  std::string member;  // where its value is, "stored.free" within another; else by its key
+  const api::Value& of(const api::Value& object) const {
+    if (member.empty()) return object[key];
+    static const api::Value none(std::string("-")), unknown(std::string("unknown"));
+    const size_t dot = member.find('.');
+    const api::Value& outer = object[member.substr(0, dot)];
+    const api::Value& inner = outer[member.substr(dot + 1)];
+    return outer.is_null() ? none : inner.is_null() ? unknown : inner;
+  }
+};
+
+Field::Kind kind_of(std::string_view word) {
+  constexpr std::pair<std::string_view, Field::Kind> kinds[] = {
+      {"", Field::Kind::text},           {"number", Field::Kind::number},
+      {"size", Field::Kind::size},       {"boolean", Field::Kind::boolean},
+      {"numbers", Field::Kind::numbers}, {"time", Field::Kind::time},
+      {"tags", Field::Kind::tags},       {"up", Field::Kind::up},
+      {"percent", Field::Kind::percent}, {"milliseconds", Field::Kind::milliseconds}};
+  for (const auto& [name, kind] : kinds) {
+    if (name == word) return kind;
+  }
+  SP_UNREACHABLE();
+}
+
+// "member TITLE kind, member TITLE": see columns.h.
+std::vector<Field> fields_of(std::string_view text) {
+  std::vector<Field> fields;
+  while (!text.empty()) {
+    const size_t end = std::min(text.find(", "), text.size());
+    std::string_view entry = text.substr(0, end);
+    text.remove_prefix(std::min(end + 2, text.size()));
+    std::string_view words[3];
+    for (auto& word : words) {
+      const size_t space = std::min(entry.find(' '), entry.size());
+      word = entry.substr(0, space);
+      entry.remove_prefix(std::min(space + 1, entry.size()));
+    }
+    const size_t equal = words[0].find('=');
+    fields.push_back(
+        {std::string(words[0].substr(0, equal)), std::string(words[1]), kind_of(words[2]),
+         equal == std::string_view::npos ? "" : std::string(words[0].substr(equal + 1))});
+  }
+  return fields;
+}
+
+std::string time_text(int64_t seconds) {
+  std::tm parts{};
+  const auto time = static_cast<std::time_t>(seconds);
+  if (seconds == 0 || gmtime_r(&time, &parts) == nullptr) return "-";
+  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", parts);
+}
+
+Cell cell_of(const api::Value& value, Field::Kind kind, Format format) {
+  std::string text;
+  switch (kind) {
+    case Field::Kind::text: return value.text_or_empty();
+    case Field::Kind::number:
+      if (value.real() != nullptr) return value.text_or_empty();
+      return value.text() != nullptr ? Cell(*value.text()) : Cell(value.integer_or_zero());
+    case Field::Kind::size:
+      return value.text() != nullptr
+                 ? Cell(*value.text())
+                 : Cell(Bytes64{static_cast<uint64_t>(value.integer_or_zero())});
+    case Field::Kind::percent:
+    case Field::Kind::milliseconds:
+      if (format != Format::table || value.integer() == nullptr) return value.text_or_empty();
+      return kind == Field::Kind::percent
+                 ? value.text_or_empty() + " %"
+                 : format_duration(std::chrono::milliseconds(*value.integer()));
+    case Field::Kind::up:
+      if (format != Format::table) return value.integer_or_zero();
+      return value.integer_or_zero() == -1;
+    case Field::Kind::boolean: return value.boolean_or_false();
+    case Field::Kind::time: return time_text(value.integer_or_zero());
+    case Field::Kind::numbers:
+      for (const auto& element : value.elements())
+        text += (text.empty() ? "" : ",") + element.text_or_empty();
+      return text;
+    case Field::Kind::tags:
+      for (const auto& [name, content] : value.members())
+        text += (text.empty() ? "" : ",") + name + "=" + content.text_or_empty();
+      return text;
+  }
+  SP_UNREACHABLE();
+}
+
+// The objects in an answer, whichever way it holds them.
+std::vector<const api::Value*> objects_in(const api::Value& data) {
+  std::vector<const api::Value*> objects;
+  for (const auto& element : data.elements()) objects.push_back(&element);
+  bool nested = !data.members().empty();
+  for (const auto& [name, member] : data.members()) nested = nested && member.object() != nullptr;
+  for (const auto& [name, member] : data.members()) {
+    if (nested) objects.push_back(&member);
+  }
+  if (!nested && !data.members().empty()) objects.push_back(&data);
+  return objects;
+}
+
+void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
+
+// The API begins a fault in a list with "element 0 (NAME): ". The user has written names, no list.
+Error without_element_number(const Error& error) {
+  const std::string& text = error.message();
+  const size_t open = text.find(" ("), close = text.find("): ");
+  if (!text.starts_with("element ") || close == std::string::npos || open > close) return error;
+  const std::string name = text.substr(open + 2, close - open - 2), rest = text.substr(close + 3);
+  const bool is_named = name.empty() || rest.find("'" + name + "'") != std::string::npos;
+  return Error(error.code(), is_named ? rest : name + ": " + rest);
+}
+
+}  // namespace
+
+Status check_same(const api::Value& asked, const api::Value& there) {
+  for (const auto& [key, value] : asked.members()) {
+    const api::Value& same = there[key].is_null() ? there[key + "Name"] : there[key];
+    const std::string wanted = value.text_or_empty(), is = same.text_or_empty();
+    if (!wanted.empty() && !wanted.starts_with('~') && !same.is_null() && wanted != is)
+      return Error(Code::exists,
+                   fmt::format("it exists already, and {} is '{}', not '{}'", key, is, wanted));
+  }
+  return {};
+}
+
+void Confirmation::add(Options& verb, const std::string& name) {
+  verb.optional_argument("AGAIN", repeated, "The same name or number again, as confirmation.");
+  verb.flag("--yes", yes, "Confirm without repeating the name or number.");
+  verb.flag("--dry-run", dry_run, "Print what would be done, and change nothing.");
+  verb.check([this, &name]() -> Status {
+    if (!repeated.empty() && repeated != name)
+      return Error(Code::invalid,
+                   fmt::format("'{}' and '{}' differ: nothing was done", name, repeated));
+    if (repeated.empty() && !yes && !dry_run)
+      return Error(Code::invalid, fmt::format("repeat '{}' as confirmation, or give --yes", name));
+    return {};
+  });
+}
+
+Remote::Remote(Options& options) : options_(options) {
+  cluster_.add(options);
+  options.duration("--timeout", given_timeout_,
+                   "How long to retry a request and wait for its result (default 60s).");
+  options.check([this]() -> Status {
+    if (given_timeout_.count() >= 0) timeout = given_timeout_;
+    return {};
+  });
+  output.add(options);
+}
+
+std::chrono::milliseconds Remote::patience() const {
+  return given_timeout_.count() >= 0 ? given_timeout_ : std::chrono::minutes(10);
+}
+
+int Remote::failed(const Error& error) const { return fail(options_.program(), error); }
+
+Result<api::Client*> Remote::client() {
+  if (!client_) {
+    SP_TRY(const Config config, cluster_.load());
+    SP_TRY(std::string token, load_token(config));
+    api::ClientOptions options{mgmt_addresses(config), std::move(token), timeout};
+    for (const auto& [id, node] : config.nodes) {
+      if (node.mgmt) options.names.push_back(fmt::format("node {}", id));
+    }
+    options.token_file = config.token_file;
+    options.notice = [program = options_.program()](const std::string& text) {
+      clear_progress();
+      std::fputs(fmt::format("{}: {}\n", program, text).c_str(), stderr);
+    };
+    client_.emplace(std::move(options));
+  }
+  return &*client_;
+}
+
+Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
+  SP_TRY(api::Client * client, this->client());
+  return client->get(call, members);
+}
+
+Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
+  SP_TRY(api::Client * client, this->client());
+  auto answer = client->post(call, json);
+  if (!answer.ok()) return without_element_number(answer.error());
+  return answer;
+}
+
+int Remote::print(const api::Value& data, const char* columns_text, bool upright,
+                  const std::function<bool(const api::Value&)>& chosen) {
+  if (output.format == Format::json && !chosen && data.array() == nullptr) {
+    print_line(api::to_json(data));
+    return exit_done;
+  }
+  const auto objects = objects_in(data);
+  const auto fields = fields_of(columns_text);
+  if (output.format == Format::json) {  // one by one: lists have tens of megabytes
+    std::string before = "[";
+    for (const auto* object : objects) {
+      if (chosen && !chosen(*object)) continue;
+      std::fputs((before + api::to_json(*object)).c_str(), stdout);
+      before = ",";
+    }
+    print_line(before == "[" ? "[]" : "]");
+    return exit_done;
+  }
+  if (upright && output.format == Format::table && objects.size() == 1) {
+    Table table({{"field", "FIELD"}, {"value", "VALUE"}});
+    for (const auto& field : fields)
+      table.add(
+          {field.key, cell_text(cell_of(field.of(*objects.front()), field.kind, output.format),
+                                output.exact)});
+    OutputOptions plain = output;
+    plain.no_header = true;
+    table.print(plain);
+    return exit_done;
+  }
+  std::vector<Column> columns;
+  for (const auto& field : fields) columns.push_back({field.key, field.title});
+  Table table(std::move(columns));
+  for (const auto* object : objects) {
+    if (chosen && !chosen(*object)) continue;
+    std::vector<Cell> row;
+    for (const auto& field : fields)
+      row.push_back(cell_of(field.of(*object), field.kind, output.format));
+    table.add(std::move(row));
+  }
+  table.print(output);
+  return exit_done;
+}
+
+int Remote::list(const std::string& call, const char* columns_text,
+                 const std::function<bool(const api::Value&)>& chosen) {
+  std::vector<std::string> shown;
+  if (output.format != Format::json)
+    for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
+  const auto data = get(call, shown);
+  return data.ok() ? print(*data, columns_text, false, chosen) : failed(data.error());
+}
+
+int Remote::list_named(const std::string& call, const char* columns_text, const std::string& name) {
+  if (name.empty()) return list(call, columns_text);
+  const auto data = get(call);
+  if (!data.ok()) return failed(data.error());
+  const auto is_it = [&](const api::Value& row) {
+    return row["name"].text_or_empty() == name || "~" + row["globalId"].text_or_empty() == name;
+  };
+  const auto objects = objects_in(*data);
+  if (std::none_of(objects.begin(), objects.end(),
+                   [&](const api::Value* row) { return is_it(*row); }))
+    return failed(Error(Code::not_found, fmt::format("'{}' does not exist", name)));
+  return print(*data, columns_text, false, is_it);
+}
+
+int Remote::list_inside(const std::string& call, const char* member, const char* columns_text) {
+  const auto data = get(call);
+  return data.ok() ? print((*data)[member], columns_text) : failed(data.error());
+}
+
+int Remote::print_pairs(const api::Value& object, const char* key, const char* value) {
+  if (output.format == Format::json) return print(object, "");
+  const auto title = [](std::string text) {
+    for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    return text;
+  };
+  Table table({{key, title(key)}, {value, title(value)}});
+  for (const auto& [name, content] : object.members()) table.add({name, content.text_or_empty()});
+  table.print(output);
+  return exit_done;
+}
+
+int Remote::show(const std::string& call, const char* columns_text) {
+  const auto data = get(call);
+  return data.ok() ? print(*data, columns_text, true, nullptr) : failed(data.error());
+}
+
+int Remote::change(const std::string& call, const std::string& json, const std::string& done) {
+  return told(post(call, json), done);
+}
+
+int Remote::told(const Result<api::Value>& data, const std::string& done) const {
+  if (!data.ok()) return failed(data.error());
+  if (output.format == Format::json)
+    print_line(api::to_json(*data));
+  else
+    print_line(done);
+  if (const std::string note = (*data)["note"].text_or_empty(); !note.empty())
+    fmt::print(stderr, "note: {}\n", note);
+  return exit_done;
+}
+
+int Remote::create(const std::string& call, const std::string& json, const std::string& done,
+                   const std::string& describe, bool exist_ok) {
+  const auto made = post(call, json);
+  if (made.ok() || !exist_ok || made.error().code() != Code::exists) return told(made, done);
+  return told(same_as(describe, json, made.error()), "exists already, as asked for");
+}
+
+Result<api::Value> Remote::same_as(const std::string& describe, const std::string& json,
+                                   const Error& exists) {
+  auto row = get(describe);
+  const auto asked = api::parse_json(json);
+  if (!row.ok() || !asked.ok()) return exists;  // something else has the name
+  const auto found = objects_in(*row);
+  if (!found.empty()) SP_CHECK(check_same(*asked, *found.front()));
+  return row;
+}
+
+int Remote::change_text(const std::string& call, const char* member, const std::string& value,
+                        const std::string& done) {
+  api::Json json;
+  return change(call, json.begin_object().put(member, value).end_object().take(), done);
+}
+
+// An older management service does not know of another way.
+Status Remote::remove_leftover(const std::string& volume) {
+  const std::string call = "VolumeDelete/" + api::path_part(volume);
+  const auto gone = post(call, for_good);
+  if (gone.ok()) return {};
+  if (gone.error().code() != Code::invalid) return gone.error();
+  const auto again = post(call, "");
+  return again.ok() ? Status() : Status(again.error());
+}
+
+int Remote::destroy(const Confirmation& confirmation, const std::string& describe,
+                    const std::string& call, const std::string& what) {
+  if (!confirmation.dry_run) return change(call, confirmation.now ? for_good : "", what);
+  const auto there = get(describe);
+  if (!there.ok()) return failed(there.error());
+  const auto found = objects_in(*there);
+  const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();
+  const auto attached = id.empty() ? Result<api::Value>(api::Value()) : get("SpAttachmentsList");
+  if (!attached.ok()) return failed(attached.error());
+  for (const api::Value& row : attached->elements()) {
+    if (row["globalId"].text_or_empty() != id || row["state"].text_or_empty() == "gone") continue;
+    const std::string how =
+        row["export"].is_null()
+            ? fmt::format("attached to client {}; detach it first", row["client"].text_or_empty())
+            : row["export"].text_or_empty() + "; end that first";
+    return failed(Error(Code::refused, row["volume"].text_or_empty() + " is " + how));
+  }
+  print_line("would do: " + what);
+  return exit_done;
+}
+
+Status checked_name(api::NameKind kind, const std::string& name) {
+  std::string wrong = api::check_name(kind, name);
+  return wrong.empty() ? Status() : Status(Error(Code::invalid, std::move(wrong)));
+}
+
+Result<SizeChange> parse_size_change(const std::string& text) {
+  const bool relative = text.starts_with('+');
+  SP_TRY(const uint64_t bytes, parse_room(std::string_view(text).substr(relative)));
+  return SizeChange{relative, bytes};
+}
+
+void put_limit(api::Json& json, const char* key, const std::optional<uint64_t>& limit) {
+  if (limit && *limit == 0)
+    json.put(key, "-");
+  else if (limit)
+    json.put_number(key, *limit);
+}
+
+Status put_tags(api::Json& json, const std::vector<std::string>& tags) {
+  json.begin_object();
+  for (const auto& tag : tags) {
+    const size_t equal = tag.find('=');
+    if (equal == std::string::npos || equal == 0)
+      return Error(Code::invalid, fmt::format("'{}' is not a tag: write NAME=VALUE", tag));
+    json.put(tag.substr(0, equal), tag.substr(equal + 1));
+  }
+  json.end_object();
+  return {};
+}
+
+Status check_tags(const std::vector<std::string>& tags) {
+  api::Json json;
+  return put_tags(json, tags);
+}
+
+}  // namespace sp::cli

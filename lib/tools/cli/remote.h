@@ -1,0 +1,117 @@
+// Remote: what commands that front the control API have in common: finding and asking the
+// management service, printing its answers, confirming what destroys.
+//
+//   cli::Options options("sp-volume", "...");
+//   cli::Remote remote(options);                       // adds --config, --timeout, --json and the
+//   like options.verb("list", "...").run([&] { return remote.list("VolumesList",
+//   cli::columns::volumes); }); return options.execute(argc, argv);
+//
+// All methods return the exit code, after printing the answer to stdout or the error to stderr.
+#pragma once
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/client.h"
+#include "api/fields.h"
+#include "tools/cli/columns.h"
+#include "tools/cli/options.h"
+#include "tools/cli/output.h"
+
+namespace sp::cli {
+
+// Repeating the name, --yes, --dry-run: for verbs that destroy.
+struct Confirmation {
+  std::string repeated;
+  bool yes = false, dry_run = false;
+  bool now = false;  // for good, where it could be had back
+  // `name` is what the verb destroys.
+  void add(Options& verb, const std::string& name);
+};
+
+class Remote {
+ public:
+  explicit Remote(Options& options);
+
+  // Prints the objects of an answer: an array, an object of objects, or one object. `chosen`: those
+  // to print, by members that have a column.
+  int list(const std::string& call, const char* columns,
+           const std::function<bool(const api::Value&)>& chosen = nullptr);
+  // Of a list, only the object of that name (all when it is empty); Code::not_found.
+  int list_named(const std::string& call, const char* columns, const std::string& name);
+  // The list that is a member of the answer.
+  int list_inside(const std::string& call, const char* member, const char* columns);
+  // What was asked for already.
+  int print(const api::Value& data, const char* columns, bool upright = false,
+            const std::function<bool(const api::Value&)>& chosen = nullptr);
+  // The members of an object, one a line.
+  int print_pairs(const api::Value& object, const char* key, const char* value);
+  // One object, its fields below each other.
+  int show(const std::string& call, const char* columns);
+  // Proposes a change and prints `done` when it is confirmed (with --json: the answer).
+  int change(const std::string& call, const std::string& json, const std::string& done);
+  // change() that makes what `describe` (a GET) then shows. `exist_ok`: it may be there already,
+  // as it is asked for: after an answer that was lost a script repeats it.
+  int create(const std::string& call, const std::string& json, const std::string& done,
+             const std::string& describe, bool exist_ok);
+  // A change of one member, a text.
+  int change_text(const std::string& call, const char* member, const std::string& value,
+                  const std::string& done);
+  // Asks `describe` (a GET) first; prints what would be done with --dry-run and stops there.
+  int destroy(const Confirmation& confirmation, const std::string& describe,
+              const std::string& call, const std::string& what);
+
+  // For good: nobody wants it back. What was not asked for by name, as half an import.
+  Status remove_leftover(const std::string& volume);
+
+  // `members`: as of api::Client::get.
+  Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {});
+  Result<api::Value> post(const std::string& call, const std::string& json);
+  // What `describe` shows, if it is as `json` asks for; else Code::exists.
+  Result<api::Value> same_as(const std::string& describe, const std::string& json,
+                             const Error& exists);
+  int told(const Result<api::Value>& data, const std::string& done) const;  // as change() ends
+  int failed(const Error& error) const;
+  Result<Config> config() const { return cluster_.load(); }
+  Result<NodeConfig> own(const Config& config) const { return cluster_.own(config); }
+
+  OutputOptions output;
+  std::chrono::milliseconds timeout{60'000};
+  // How long what copies data may stand still: --timeout where it is given. Else longer, as what
+  // was copied so far would be lost to a restart of a server.
+  std::chrono::milliseconds patience() const;
+
+ private:
+  Result<api::Client*> client();
+
+  Options& options_;
+  ClusterOptions cluster_;
+  std::chrono::milliseconds given_timeout_{-1};
+  std::optional<api::Client> client_;
+};
+
+// Code::exists for what a request asks for and `there` does not have; what that does not show is
+// not compared.
+Status check_same(const api::Value& asked, const api::Value& there);
+
+// A new size, or "+SIZE" to grow by.
+struct SizeChange {
+  bool relative = false;
+  uint64_t bytes = 0;
+};
+Result<SizeChange> parse_size_change(const std::string& text);
+// Code::invalid for a name that nothing of this kind can have.
+Status checked_name(api::NameKind kind, const std::string& name);
+
+template <class T>
+Status checked(Result<T> result) {
+  return result.ok() ? Status() : Status(std::move(result).error());
+}
+// A limit of the API: a number, "-" for 0 (none); nothing when not given.
+void put_limit(api::Json& json, const char* key, const std::optional<uint64_t>& limit);
+// {"a":"1"} of {"a=1"}; Code::invalid for a text without '='.
+Status put_tags(api::Json& json, const std::vector<std::string>& tags);
+Status check_tags(const std::vector<std::string>& tags);
+
+}  // namespace sp::cli

@@ -1,0 +1,137 @@
+#include "tools/cli/snapshots.h"
+
+#include <fmt/format.h>
+
+#include "backup/volumecare/point.h"
+#include "tools/cli/exit_code.h"
+
+namespace sp::cli {
+
+namespace {
+
+std::string call_of(const char* call, const std::string& name) {
+  return std::string(call) + "/" + api::path_part(name);
+}
+
+// Into a list of what VolumesGroupSnapshot takes. A name of a snapshot does not begin with what
+// ids ('~') and some names ('#') of volumes begin with.
+void put_target(api::Json& json, const std::string& target) {
+  const size_t at = target.find('@');
+  json.begin_object().put("volume", target.substr(0, at));
+  const bool marked = target.starts_with('~') || target.starts_with('#');
+  if (at != std::string::npos) json.put("name", target.substr(marked ? 1 : 0));
+  json.end_object();
+}
+
+}  // namespace
+
+void Stay::add(Options& verb) {
+  verb.duration("--delete-after", delete_after,
+                "Delete the snapshot automatically after this time.");
+  verb.flag("--bind", bind,
+            "Delete the snapshot automatically with the last volume that is based on it.");
+  verb.check([this]() -> Status {
+    if (!bind || delete_after.count() == 0) return {};
+    return Error(Code::invalid, "--bind and --delete-after exclude each other");
+  });
+}
+
+void Stay::put(api::Json& json) const {
+  if (bind)
+    json.put_boolean("bind", true);
+  else if (delete_after.count() > 0)
+    json.put_number("deleteAfter", static_cast<uint64_t>(delete_after.count() + 999) / 1000);
+}
+
+void SnapshotOptions::add(Options& verb) {
+  verb.list("--tag", "NAME=VALUE", tags, "Add a tag. May be repeated.");
+  stay.add(verb);
+  verb.check([this] { return check_tags(tags); });
+}
+
+Status check_targets(const std::vector<std::string>& targets) {
+  for (const auto& target : targets) {
+    const size_t at = target.find('@');
+    if (at == 0 || at == target.size() - 1)
+      return Error(
+          Code::invalid,
+          fmt::format("'{}': write VOLUME@NAME, or VOLUME alone for a name that is made", target));
+  }
+  return {};
+}
+
+std::vector<std::string> volumes_of(const std::vector<std::string>& targets) {
+  std::vector<std::string> volumes;
+  for (const auto& target : targets) volumes.push_back(target.substr(0, target.find('@')));
+  return volumes;
+}
+
+std::string group_snapshot(const std::vector<std::string>& targets,
+                           const SnapshotOptions& options) {
+  api::Json json;
+  json.begin_object().key("volumes").begin_array();
+  for (const auto& target : targets) put_target(json, target);
+  json.end_array();
+  if (!options.tags.empty()) (void)put_tags(json.key("tags"), options.tags);  // checked before
+  options.stay.put(json);
+  return json.end_object().take();
+}
+
+int freeze_volume(Remote& remote, const std::string& volume,
+                  std::chrono::milliseconds delete_after) {
+  api::Json json;
+  Stay{delete_after}.put(json.begin_object());
+  return remote.change(call_of("VolumeFreeze", volume), json.end_object().take(),
+                       fmt::format("volume {} is a snapshot now", volume));
+}
+
+int take_snapshots(Remote& remote, const std::vector<std::string>& targets,
+                   const SnapshotOptions& options) {
+  const auto data = remote.post("VolumesGroupSnapshot", group_snapshot(targets, options));
+  return data.ok() ? remote.print((*data)["snapshots"], columns::snapshots_taken)
+                   : remote.failed(data.error());
+}
+
+int delete_snapshots(Remote& remote, const std::vector<std::string>& names,
+                     const Confirmation& confirmation) {
+  int code = exit_done;
+  for (const auto& name : names) {
+    const int one =
+        remote.destroy(confirmation, call_of("Snapshot", name), call_of("SnapshotDelete", name),
+                       fmt::format("snapshot {} deleted", name));
+    if (code == exit_done) code = one;
+  }
+  return code;
+}
+
+int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
+  api::Json json;
+  stay.put(json.begin_object());
+  if (stay.is_for_good()) json.put_number("deleteAfter", uint64_t{0});
+  const char* const until = stay.bind            ? " while a volume stands on it"
+                            : stay.is_for_good() ? ""
+                                                 : " for a while";
+  // Retention deletes a recovery point that has no date, unless it is held.
+  const auto there = remote.get(call_of("Snapshot", name));
+  if (!there.ok()) return remote.failed(there.error());
+  const api::Value& tags = there->elements().at(0)["tags"];
+  const bool holds = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null() &&
+                     tags[care::tag::hold].is_null();
+  if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
+  return remote.change(call_of("SnapshotUpdate", name), json.end_object().take(),
+                       fmt::format("snapshot {} is kept{}{}", name, until,
+                                   holds ? "; its point is held until 'sp-vcctl release'" : ""));
+}
+
+int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot,
+              bool dry_run) {
+  const std::string what = fmt::format("volume {} is as in snapshot {}", volume, snapshot);
+  if (!dry_run)
+    return remote.change_text(call_of("VolumeRevert", volume), "toSnapshot", snapshot, what);
+  // Both are looked up, so that a wrong name shows before it counts.
+  const auto there = remote.get(call_of("Volume", volume));
+  if (!there.ok()) return remote.failed(there.error());
+  return remote.destroy({.dry_run = true}, call_of("Snapshot", snapshot), "", what);
+}
+
+}  // namespace sp::cli

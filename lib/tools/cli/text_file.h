@@ -1,0 +1,32 @@
+// Text files that people write: sp.toml, keys and tokens. As editors save them: with a byte order
+// mark, in UTF-16, with blanks around and ends of lines of any kind.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "platform/base/result.h"
+
+namespace sp::cli {
+
+enum class Secrecy : uint8_t { open, secret };
+
+// The whole of a small file, in UTF-8. One with a secret must not be open to others.
+Result<std::string> read_text(const std::string& path, Secrecy secrecy);
+std::string text_of(std::string_view bytes);  // the same for what was read
+
+// The first line with something in it, without blanks around it, and its number; 0: there is none.
+struct Line {
+  std::string text;
+  uint32_t number = 0;
+};
+Line first_line(std::string_view text);
+
+// For a message that quotes input: a carriage return would overwrite its beginning on a terminal.
+std::string with_returns_shown(std::string_view message);
+
+// The first character of the line that `good` refuses, for a message: "'x' at column 3"; empty when
+// there is none. Quotes nothing else, as the line is a secret.
+std::string first_wrong(std::string_view line, bool (*good)(char));
+
+}  // namespace sp::cli

@@ -1,0 +1,22 @@
+// WholeFile: where a command writes a file: beside it, so that what has its name stays until the
+// new one is whole. Pipes, devices and standard output are written to as they are.
+#pragma once
+#include <string>
+
+#include "platform/base/result.h"
+
+namespace sp::replicate {
+
+class WholeFile {
+ public:
+  // Code::exists for a file that is there, unless `replace`.
+  static Result<WholeFile> of(const std::string& file, bool replace);
+  const std::string& path() const { return part_.empty() ? file_ : part_; }
+  // The file has its name from now on; or nothing is left of it.
+  Status end(bool whole) const;
+
+ private:
+  std::string file_, part_;  // empty: `file_` itself is written to
+};
+
+}  // namespace sp::replicate

@@ -1,0 +1,170 @@
+#include "tools/dr/choice.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "backup/volumecare/lookup.h"
+#include "backup/volumecare/times.h"
+#include "platform/base/planted.h"
+#include "platform/base/units.h"
+
+namespace sp::dr {
+
+namespace {
+
+// 0: no plan has brought its volumes up.
+uint64_t term_of(const care::Point& point, const std::string& plan) {
+  uint64_t term = 0;
+  for (const care::Row& row : point.snapshots)
+    if (const auto number = parse_number(row.tag(care::tag::term), INT64_MAX);
+        number.ok() && row.tag(sites::dr_tag::plan) == plan)
+      term = std::max(term, *number);
+  return term;
+}
+
+bool has_left_by_plan(const care::Series& series, const Ledger& ledger) {
+  return std::ranges::any_of(series, [&](const care::Point& point) {
+    return point.snapshots[0].tag(care::tag::retired) == ledger.plan.name;
+  });
+}
+
+// Away from home a machine of this cluster may have the name of one of the plan. It belongs to the
+// plan if the plan has brought it up here, or has moved it away from here.
+bool may_come_up(const care::Point& point, bool has_left, const Ledger& ledger) {
+  const bool ours =
+      point.site.empty() && (ledger.is_home() || has_left || term_of(point, ledger.plan.name) != 0);
+  return (ours || point.site == ledger.peer()) && point.whole() &&
+         !point.has_tag(care::tag::fetched) && point.snapshots[0].delete_at_s == 0;
+}
+
+void put_in_order(Members& members) { std::ranges::stable_sort(members, {}, &Member::group); }
+
+std::map<std::string, const care::Point*> newest_points(const care::Estate& estate,
+                                                        const Ledger& ledger,
+                                                        const std::string& until) {
+  const auto rank = [&](const care::Point& point) {
+    const bool blind = SP_PLANTED_BUG(dr_takes_last_arrival);
+    return std::pair(blind ? 0 : term_of(point, ledger.plan.name), point.serial);
+  };
+  std::map<std::string, std::vector<const care::Point*>> usable;
+  for (const auto& [id, series] : estate.points) {
+    const bool has_left = has_left_by_plan(series, ledger);
+    for (const care::Point& point : series)
+      if (may_come_up(point, has_left, ledger) &&
+          (until.empty() || care::time_text(point.time_s) <= until))
+        usable[id.entity].push_back(&point);
+  }
+  // A machine that was made under the name of a deleted one has none of that one's terms.
+  std::map<std::string, const care::Point*> newest;
+  for (const auto& [entity, points] : usable) {
+    const care::Point*& best = newest[entity];
+    for (const care::MachinePoints& machine : care::machines_among(points)) {
+      const care::Point* const own = *std::ranges::max_element(
+          machine.points, {}, [&](const care::Point* point) { return rank(*point); });
+      if (best == nullptr || own->time_s > best->time_s) best = own;
+    }
+  }
+  return newest;
+}
+
+// What the owner runs; nothing: it has not said.
+std::optional<std::set<std::string>> running_there(const care::Estate& estate,
+                                                   const Ledger& ledger) {
+  if (!ledger.owns() || !ledger.is_at(Phase::running)) return ledger.heard.members;
+  std::set<std::string> entities;
+  for (const Member& member : live_members(estate, ledger)) entities.insert(member.entity);
+  return entities;
+}
+
+}  // namespace
+
+Members live_members(const care::Estate& estate, const Ledger& ledger) {
+  Members members;
+  for (const auto& [name, entity] : estate.entities)
+    if (const auto group = group_of(ledger.plan, name, entity.volumes))
+      members.push_back({name, *group, &entity});
+  put_in_order(members);
+  return members;
+}
+
+Choice choose(const care::Estate& estate, const Ledger& ledger, const std::string& until,
+              bool with_gone) {
+  const auto running = running_there(estate, ledger);
+  std::set<std::string> missing = running.value_or(std::set<std::string>());
+  for (const auto& [selector, group] : ledger.plan.selectors)
+    if (!selector.starts_with("tag:")) missing.insert(selector);
+  Choice choice;
+  for (const auto& [entity, point] : newest_points(estate, ledger, until)) {
+    const auto group = group_of(ledger.plan, entity, point->snapshots);
+    if (!group) continue;
+    if (running && !running->contains(entity) && !with_gone &&
+        !ledger.plan.selectors.contains(entity)) {
+      choice.gone.push_back(entity);
+      continue;
+    }
+    // What runs under its name is another machine, of which nothing has arrived yet.
+    if (running && running->contains(entity) && !with_gone && !point->site.empty() &&
+        point->has_tag(care::tag::gone))
+      continue;
+    missing.erase(entity);
+    for (const std::string& selector : selectors_of(ledger.plan, entity, point->snapshots))
+      missing.erase(selector);
+    choice.members.push_back({entity, *group, nullptr, point});
+  }
+  choice.missing.assign(missing.begin(), missing.end());
+  put_in_order(choice.members);
+  return choice;
+}
+
+Members points_tagged(const care::Estate& estate, const Ledger& ledger, const std::string& key,
+                      const std::string& value) {
+  const auto has_it = [&](const care::Row& row) { return !value.empty() && row.tag(key) == value; };
+  Members members;
+  for (const auto& [id, series] : estate.points)
+    for (const care::Point& point : series)
+      if ((id.site.empty() || id.site == ledger.peer()) &&
+          std::ranges::any_of(point.snapshots, has_it))
+        members.push_back({id.entity, group_of(ledger.plan, id.entity, point.snapshots).value_or(0),
+                           nullptr, &point});
+  put_in_order(members);
+  return members;
+}
+
+std::string name_here(const Ledger& ledger, const care::Row& snapshot) {
+  std::string name = care::volume_name_of(snapshot);
+  const std::string& prefix = ledger.plan.prefix;
+  if (name.empty() || !snapshot.tags.contains(care::tag::from)) return name;
+  if (!ledger.is_home()) return prefix + name;
+  return name.starts_with(prefix) && name != prefix ? name.substr(prefix.size()) : name;
+}
+
+std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& ledger,
+                                   const Members& members) {
+  std::set<std::string> names;
+  for (const auto& [name, entity] : estate.entities)
+    for (const care::Row& volume : entity.volumes) names.insert(volume.name);
+  std::vector<std::string> found;
+  for (const Member& member : members) {
+    if (const auto alive = estate.entities.find(member.entity); alive != estate.entities.end()) {
+      found.push_back(fmt::format("{} has a volume here already, {}: delete it, or change its tags",
+                                  member.entity, care::shown_volume(alive->second.volumes[0])));
+      continue;
+    }
+    for (const care::Row& snapshot : member.point->snapshots) {
+      const std::string name = name_here(ledger, snapshot);
+      if (name.empty()) continue;
+      if (std::string wrong = api::check_name(api::NameKind::volume, name); !wrong.empty())
+        found.push_back(std::move(wrong));
+      else if (!names.insert(name).second)
+        found.push_back(
+            fmt::format("the name {} is taken: rename that volume, or give the plan a "
+                        "'prefix'",
+                        name));
+    }
+  }
+  return found;
+}
+
+}  // namespace sp::dr

@@ -1,0 +1,47 @@
+// Which machines a plan means at this site, and from which points they would come up. Pure.
+// Results point into the Estate, which outlives them.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "backup/sites/dr_ledger.h"
+#include "backup/volumecare/estate.h"
+
+namespace sp::dr {
+
+using sites::Ledger;
+using sites::Phase;
+
+// Of the last points before a switch; the value is Term::mark.
+constexpr char final_tag[] = "vc-final";
+
+struct Member {
+  std::string entity;
+  size_t group = 0;
+  const care::Entity* alive = nullptr;
+  const care::Point* point = nullptr;
+};
+using Members = std::vector<Member>;  // in the order in which they start
+
+Members live_members(const care::Estate& estate, const Ledger& ledger);
+
+struct Choice {
+  Members members;                   // each with a point
+  std::vector<std::string> missing;  // that the plan means, and of which there is none
+  std::vector<std::string> gone;     // that have one, and that the owner does not run any more
+};
+// Of each entity the newest whole point: of the highest term, and there by serial. So what an old
+// site took or sent after it was superseded never wins. `until`: as time_text(); empty: any.
+Choice choose(const care::Estate& estate, const Ledger& ledger, const std::string& until = "",
+              bool with_gone = false);
+// The points, of here or of the other site, that have a snapshot with this tag.
+Members points_tagged(const care::Estate& estate, const Ledger& ledger, const std::string& key,
+                      const std::string& value);
+
+// Of the volume that is made of a snapshot here; empty: it has none.
+std::string name_here(const Ledger& ledger, const care::Row& snapshot);
+// Why the volumes of these members cannot be made.
+std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& ledger,
+                                   const Members& members);
+
+}  // namespace sp::dr

@@ -1,0 +1,99 @@
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <filesystem>
+#include <thread>
+
+#include "tools/dr/hooks.h"
+
+namespace sp::dr {
+
+namespace {
+
+Result<pid_t> spawn_hook(const Hook& hook) {
+  std::vector<const char*> arguments{hook.path.c_str()}, environment;
+  for (const std::string& argument : hook.arguments) arguments.push_back(argument.c_str());
+  for (const std::string& setting : hook.environment) environment.push_back(setting.c_str());
+  for (char** ours = environ; *ours != nullptr; ++ours) {
+    const std::string_view name(*ours, std::strcspn(*ours, "=") + 1);
+    const auto replaces = [name](const std::string& setting) { return setting.starts_with(name); };
+    if (std::ranges::none_of(hook.environment, replaces)) environment.push_back(*ours);
+  }
+  arguments.push_back(nullptr);
+  environment.push_back(nullptr);
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  sigset_t ignored;
+  sigemptyset(&ignored);
+  sigaddset(&ignored, SIGPIPE);
+  posix_spawnattr_setsigdefault(&attributes, &ignored);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
+  pid_t child = 0;
+  const int number =
+      posix_spawn(&child, hook.path.c_str(), &files, &attributes,
+                  const_cast<char**>(arguments.data()), const_cast<char**>(environment.data()));
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&files);
+  if (number == 0) return child;
+  return Error(Code::failed, fmt::format("cannot be run: {}", std::strerror(number)));
+}
+
+Status wait_for_hook(pid_t child, io::Duration timeout, const std::function<Status()>& meanwhile) {
+  using namespace std::chrono_literals;
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  int status = 0;
+  for (auto pause = 1ms;; pause = std::min(pause + 1ms, 100ms)) {
+    const pid_t ended = waitpid(child, &status, WNOHANG);
+    if (ended == child) break;
+    if (ended < 0) return Error(Code::failed, fmt::format("was lost: {}", std::strerror(errno)));
+    Status goes_on = meanwhile();
+    if (goes_on.ok() && std::chrono::steady_clock::now() >= deadline)
+      goes_on = Error(Code::timed_out, "took longer than the plan's hook-timeout, and was killed");
+    if (!goes_on.ok()) {
+      kill(-child, SIGKILL);
+      waitpid(child, &status, 0);
+      return goes_on;
+    }
+    std::this_thread::sleep_for(pause);
+  }
+  if (WIFSIGNALED(status))
+    return Error(Code::failed, fmt::format("was ended by signal {}", WTERMSIG(status)));
+  if (WEXITSTATUS(status) == 0) return {};
+  return Error(Code::failed, fmt::format("failed with {}", WEXITSTATUS(status)));
+}
+
+}  // namespace
+
+std::string hook_path(const std::string& config_path, const std::string& name) {
+  return std::filesystem::path(config_path).parent_path() / "dr" / name;
+}
+
+Status check_hook(const std::string& path) {
+  std::error_code ignored;
+  if (access(path.c_str(), X_OK) == 0 && std::filesystem::is_regular_file(path, ignored)) return {};
+  return Error(Code::not_found, fmt::format("the hook {} is not there, or cannot be run", path));
+}
+
+Status run_hook(const Hook& hook, const std::function<Status()>& meanwhile) {
+  const auto child = spawn_hook(hook);
+  Status status = child.ok() ? wait_for_hook(*child, hook.timeout, meanwhile) : child.error();
+  if (status.ok()) return {};
+  const size_t shown = std::min<size_t>(hook.arguments.size(), 3);
+  return Error(status.error().code(),
+               fmt::format("'{} {}' {}", hook.path,
+                           fmt::join(hook.arguments.data(), hook.arguments.data() + shown, " "),
+                           status.error().message()));
+}
+
+}  // namespace sp::dr

@@ -1,0 +1,332 @@
+// A plan leaves this site: sp-dr rejoin after a fail-over, and the first half of a switch.
+//
+// A site at which a plan does not run has none of its volumes, so nothing there can start its
+// machines by mistake. It keeps the points that both sites have: differences go on from them.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/stream/catalogue.h"
+#include "backup/volumecare/sections.h"
+#include "backup/volumecare/times.h"
+#include "platform/base/units.h"
+#include "tools/dr/verbs.h"
+
+namespace sp::dr {
+
+namespace {
+
+constexpr int64_t lost_kept_s = 30 * 86400;
+constexpr int last_points_tries_max = 3;
+
+std::string lost_name(const care::Row& volume, int64_t term) {
+  const bool named = !volume.name.empty() && volume.name[0] != '#' && volume.name[0] != '~';
+  return replicate::name_beside(named ? volume.name : volume.global_id,
+                                fmt::format("@lost-{}", term));
+}
+
+// Nothing is merged: what this site has written since the common point stays for a while.
+Status keep_what_is_lost(Site& site, const Member& member) {
+  care::Take take;
+  for (const care::Row& volume : member.alive->volumes)
+    take.items.push_back({volume.global_id, lost_name(volume, site.ledger().work.term)});
+  const Status taken = site.cluster().change(keeper::take_point(take, {}, lost_kept_s));
+  const bool begun = member.alive->volumes[0].tags.contains(care::tag::moving);
+  if (taken.ok() || (begun && taken.error().code() == Code::exists)) return {};
+  return taken;
+}
+
+Status pin_bases(Site& site, const care::Estate& estate, const Members& members) {
+  const std::string base = care::tag::base + site.ledger().peer();
+  std::vector<const care::Point*> points;
+  for (const Member& member : members)
+    for (const care::Point* const point : care::all_points(estate, member.entity))
+      if (point->has_tag(base) && !point->earlier) points.push_back(point);
+  return site.pin(estate, points, fmt::format("left-{}", site.ledger().work.term), true);
+}
+
+// Their newest points here need not go to the other site. The tag also tells retention that the
+// volumes live on there, so it comes before they are deleted.
+Status retire_points(Site& site, const Members& members) {
+  SP_TRY(const keeper::View view, site.cluster().look());
+  for (const Member& member : members) {
+    const care::Series* const series = view.estate.series(member.entity);
+    if (series != nullptr && !series->front().has_tag(care::tag::retired))
+      SP_CHECK(site.cluster().change(
+          keeper::tag_snapshot(series->front().snapshots[0], {{care::tag::retired, site.name()}})));
+  }
+  return {};
+}
+
+// The volumes go by the trash.
+Status let_go(Site& site, const care::Estate& estate, const Members& members) {
+  SP_CHECK(pin_bases(site, estate, members));
+  SP_CHECK(site.mark(members, true));
+  SP_CHECK(retire_points(site, members));
+  for (const Member& member : members) {
+    if (site.ledger().work.how == "rejoin") SP_CHECK(keep_what_is_lost(site, member));
+    for (const care::Row& volume : member.alive->volumes)
+      SP_CHECK(site.cluster().change(keeper::delete_volume(volume.global_id, false)));
+  }
+  sites::Work work = site.ledger().work;
+  work.term = site.ledger().term.number;
+  work.phase = Phase::standby;
+  work.ended_s = site.now_s();
+  return site.write_step(work);
+}
+
+// Of the plan, or marked by it: the volume that the plan names may be deleted already.
+Members leaving_members(Site& site, const care::Estate& estate) {
+  Members members = live_members(estate, site.ledger());
+  for (const auto& [name, entity] : estate.entities)
+    if (entity.volumes.back().tag(care::tag::moving) == site.name() &&
+        !group_of(site.ledger().plan, name, entity.volumes))
+      members.push_back({name, 0, &entity});
+  return members;
+}
+
+bool is_marked(const Site& site, const Member& member) {
+  return std::ranges::any_of(member.alive->volumes, [&](const care::Row& volume) {
+    return volume.tag(care::tag::moving) == site.name();
+  });
+}
+
+Status end_switch(Site& site) {
+  SP_TRY(const keeper::View view, site.cluster().look());
+  Members members = leaving_members(site, view.estate);
+  std::erase_if(members, [&](const Member& member) { return !is_marked(site, member); });
+  return let_go(site, view.estate, members);
+}
+
+Status rejoin_now(Site& site, const Values& v) {
+  const Ledger& ledger = site.ledger();
+  if (!ledger.owns() && !ledger.heard.members)
+    return Error(Code::transient, fmt::format("{} has not brought the plan up yet: finish the "
+                                              "fail-over there first",
+                                              ledger.peer()));
+  SP_CHECK(site.check_hook(ledger.plan.vm));
+  SP_TRY(const keeper::View view, site.cluster().look());
+  const Members all = leaving_members(site, view.estate);
+  Members members;
+  std::string lost;
+  api::Json names;
+  names.begin_array();
+  for (const Member& member : all) {
+    if (!ledger.heard.members || !ledger.heard.members->contains(member.entity)) {
+      warn(fmt::format("{} keeps its volumes: {} does not run it", member.entity, ledger.peer()));
+      continue;
+    }
+    members.push_back(member);
+    for (const care::Row& volume : member.alive->volumes) {
+      lost += " " + lost_name(volume, ledger.work.term);
+      names.text(lost_name(volume, ledger.work.term));
+    }
+  }
+  if (!v.dry_run) {
+    if (ledger.work.phase != Phase::leaving)
+      SP_CHECK(site.write_step(
+          {ledger.work.here, ledger.work.term, Phase::leaving, "rejoin", "", site.now_s()}));
+    SP_CHECK(site.stop(site.machines_of(all), "real"));
+    SP_CHECK(let_go(site, view.estate, members));
+  }
+  print_state(site, v,
+              fmt::format("{} stands by for plan {}{}{}", ledger.work.here, site.name(),
+                          lost.empty() ? "" : "; what it had stays for 30 days in", lost),
+              "\"lost\":" + names.end_array().take());
+  return {};
+}
+
+// What would end a switch half way is found while the machines still run.
+Status check_departure(Site& site, const keeper::View& view, const Members& members) {
+  const Ledger& ledger = site.ledger();
+  const auto refuse = [](const std::string& why) { return Error(Code::refused, why); };
+  if (ledger.heard.sum != ledger.plan.sum)
+    return refuse(
+        fmt::format("{} has not the same plan: 'sp-dr set {}' there", ledger.peer(), site.name()));
+  if (ledger.heard.phase != Phase::standby)
+    return refuse(
+        fmt::format("{} does not stand by: 'sp-dr rejoin {}' there", ledger.peer(), site.name()));
+  if (members.empty()) return Error(Code::not_found, "the plan has no machine here");
+  for (const Member& member : members) {
+    const care::Policy* const policy = view.estate.config.find(member.alive->policy);
+    if (policy == nullptr || std::ranges::count(policy->remotes, ledger.peer()) == 0 ||
+        (!member.alive->problem.empty() && !is_marked(site, member)))
+      return refuse(fmt::format("the points of {} do not go to {}: see 'sp-dr check {}'",
+                                member.entity, ledger.peer(), site.name()));
+    for (const care::Row& volume : member.alive->volumes)
+      if (ledger.plan.vm.empty() && view.estate.attached.contains(volume.global_id))
+        return refuse(
+            fmt::format("{} is attached, and the plan has no 'vm' to stop its machine: "
+                        "stop it, and detach or unexport",
+                        care::shown_volume(volume)));
+  }
+  return site.check_hook(ledger.plan.vm);
+}
+
+// Takes a point of each, and sends it. True: the other site has all of these as its newest.
+Result<bool> send_fresh(Site& site, const std::string& mark, uint64_t& bytes) {
+  SP_TRY(const keeper::View view, site.cluster().look());
+  sites::RunOptions options;
+  std::set<std::pair<std::string, std::string>> awaited;  // entity, slot
+  for (const Member& member : live_members(view.estate, site.ledger())) {
+    if (!mark.empty() && !is_marked(site, member))
+      return Error(Code::transient, member.entity + " has come into the plan meanwhile");
+    SP_TRY(const care::Take take,
+           site.cluster().take_now(view, *member.alive, {{final_tag, mark}}));
+    options.entities.push_back(member.entity);
+    awaited.emplace(member.entity, take.slot);
+  }
+  if (options.entities.empty()) return Error(Code::not_found, "the plan has no machine here");
+  SP_CHECK(site.call_peer([&](Peer& peer) -> Status {
+    const sites::Report report = peer.send(options);
+    for (const sites::Outcome& outcome : report.outcomes) bytes += outcome.bytes;
+    SP_CHECK(report.status());
+    SP_TRY(std::vector<care::Row> rows, peer.list({.which = "newest"}));
+    for (const auto& [id, series] : care::points_of(std::move(rows)))
+      if (series[0].whole() && series[0].snapshots[0].tag(final_tag) == mark)
+        awaited.erase({id.entity, series[0].slot});
+    return {};
+  }));
+  return awaited.empty();
+}
+
+Status check_still_ours(const Site& site) {
+  if (site.ledger().owns()) return {};
+  return Error(Code::refused, fmt::format("{} has taken the plan over meanwhile: 'sp-dr rejoin {}'",
+                                          site.ledger().peer(), site.name()));
+}
+
+// Stops the machines, sends their last points, and writes the term that gives them away.
+Status hand_over(Site& site, uint64_t& bytes) {
+  sites::Work work = site.ledger().work;
+  if (work.phase != Phase::stopping) {
+    SP_CHECK(send_fresh(site, "", bytes));  // most of it goes while the machines run
+    SP_CHECK(check_still_ours(site));
+    work = {work.here, work.term, Phase::stopping, "switch", "", site.now_s()};
+    SP_CHECK(site.write_step(work));
+  }
+  SP_TRY(const keeper::View view, site.cluster().look());
+  const Members members = live_members(view.estate, site.ledger());
+  SP_CHECK(site.stop(site.machines_of(members), "real"));
+  SP_CHECK(site.mark(members, true));
+  for (int tries = 0; tries < last_points_tries_max; ++tries) {
+    // Each try has its own points: who knows what was written since an earlier one.
+    const std::string mark = fmt::format("{}.{}.{}", work.term, site.cluster().wall_ms(), tries);
+    SP_TRY(const bool there, send_fresh(site, mark, bytes));
+    SP_CHECK(check_still_ours(site));
+    if (!there) continue;
+    work.phase = Phase::leaving;
+    return site.write_step(work, sites::Term{work.term + 1, site.ledger().peer(), mark,
+                                             static_cast<int64_t>(members.size())});
+  }
+  return Error(Code::transient, "other points keep overtaking the last ones");
+}
+
+Status depart(Site& site, const Values& v) {
+  const Ledger& ledger = site.ledger();
+  const std::string there =
+      fmt::format("sp-dr switch {} --to {} --yes", site.name(), ledger.peer());
+  uint64_t bytes = 0;
+  if (ledger.owns() || ledger.work.phase == Phase::standby) {
+    if (!v.dry_run) SP_CHECK(site.call_peer());
+  }
+  if (ledger.owns()) {
+    if (ledger.work.term != ledger.term.number || ledger.work.phase == Phase::making)
+      return Error(Code::refused,
+                   fmt::format("the plan has not come up here yet: 'sp-dr switch {} --to {}'",
+                               site.name(), ledger.work.here));
+    SP_TRY(const keeper::View view, site.cluster().look());
+    SP_CHECK(check_departure(site, view, live_members(view.estate, ledger)));
+    if (Status over = v.dry_run ? Status() : hand_over(site, bytes); !over.ok())
+      return !ledger.is_at(Phase::stopping)
+                 ? over
+                 : Error(over.error().code(),
+                         over.error().message() +
+                             "\nthe switch is not finished: give the same command "
+                             "again, or with --abort to run here again");
+  } else if (ledger.is_superseded() &&
+             (ledger.work.phase != Phase::leaving || ledger.work.how != "switch")) {
+    return check_still_ours(site);
+  }
+  if (ledger.work.phase == Phase::leaving && !v.dry_run) {
+    const Status told = site.call_peer();
+    SP_CHECK(end_switch(site));
+    SP_CHECK(told);
+  }
+  const bool is_up =
+      ledger.heard.phase == Phase::running && ledger.heard.work_term == ledger.term.number;
+  print_state(site, v,
+              is_up ? fmt::format("plan {} runs at {}", site.name(), ledger.peer())
+                    : fmt::format("plan {} is handed over, {} sent; at {} this starts it: {}",
+                                  site.name(), format_size(bytes), ledger.peer(), there),
+              fmt::format("\"sent\":{}", bytes));
+  return {};
+}
+
+Status abort_switch(Site& site, const Values& v) {
+  const Ledger& ledger = site.ledger();
+  if (ledger.owns() && ledger.is_at(Phase::stopping) && !v.dry_run)
+    SP_CHECK(site.write_step({ledger.work.here, ledger.work.term, Phase::starting, "abort"}));
+  if (ledger.owns() && (ledger.is_at(Phase::stopping) || ledger.work.how == "abort"))
+    return come_up(site, v);
+  return Error(Code::refused,
+               fmt::format("no switch can be taken back: the plan is {} here", state_text(ledger)));
+}
+
+Status await_offer(Site& site, const Values& v) {
+  // The other site tells when it hands over; asking is for when that was lost.
+  if (!site.ledger().owns() && !v.dry_run)
+    if (const Status asked = site.call_peer(); !asked.ok()) warn(asked.error().message());
+  for (const io::Instant deadline = site.cluster().now() + v.wait; !site.ledger().owns();) {
+    if (site.cluster().now() >= deadline)
+      return Error(Code::transient,
+                   fmt::format("plan {} runs at {}: give the same command there first", site.name(),
+                               site.ledger().peer()));
+    site.pause(std::chrono::milliseconds(100));
+    SP_CHECK(site.read());
+  }
+  return {};
+}
+
+}  // namespace
+
+Status rejoin(vcctl::Cluster& cluster, const Values& v) {
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
+  return site.locked(v.dry_run, [&]() -> Status {
+    const Ledger& ledger = site.ledger();
+    const bool by_switch = ledger.work.phase == Phase::leaving && ledger.work.how == "switch";
+    if (by_switch && !v.dry_run) SP_CHECK(end_switch(site));
+    if (ledger.work.phase == Phase::standby || by_switch) {
+      print_state(site, v, fmt::format("{} stands by for plan {}", ledger.work.here, site.name()));
+      return {};
+    }
+    SP_CHECK(site.call_peer());
+    if (ledger.owns() && ledger.work.term == ledger.term.number)
+      return Error(Code::refused,
+                   fmt::format("plan {} runs here, and {} has not taken it over: there "
+                               "is nothing to rejoin",
+                               site.name(), ledger.peer()));
+    return rejoin_now(site, v);
+  });
+}
+
+Status switch_site(vcctl::Cluster& cluster, const Values& v) {
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
+  const auto& both = site.ledger().plan.sites;
+  const std::string to = v.to.empty() ? both[0] : v.to;
+  if (std::ranges::count(both, to) == 0)
+    return Error(Code::invalid, fmt::format("--to: {} is neither {} nor {}", care::in_quotes(to),
+                                            both[0], both[1]));
+  const bool comes = to == site.ledger().work.here && !v.abort;
+  if (comes) SP_CHECK(await_offer(site, v));
+  return site.locked(v.dry_run, [&]() -> Status {
+    if (v.abort) return abort_switch(site, v);
+    if (!comes) return depart(site, v);
+    if (!site.ledger().owns()) return check_still_ours(site);
+    if (site.ledger().is_at(Phase::running) && v.to.empty())
+      warn(fmt::format("the plan is at home; --to {} moves it away", site.ledger().peer()));
+    return take_over(site, v);
+  });
+}
+
+}  // namespace sp::dr

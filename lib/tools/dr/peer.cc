@@ -1,0 +1,51 @@
+#include "tools/dr/peer.h"
+
+#include <algorithm>
+
+#include "backup/sites/dr_talk.h"
+#include "tools/replicate/station.h"
+
+namespace sp::dr {
+
+namespace {
+
+constexpr auto hello_patience = std::chrono::seconds(20);
+
+class StationPeer final : public Peer {
+ public:
+  StationPeer(std::unique_ptr<station::Station> station, std::unique_ptr<sites::Caller> caller,
+              io::Duration timeout)
+      : station_(std::move(station)), caller_(std::move(caller)), timeout_(timeout) {}
+
+  Status talk_of_terms() override {
+    caller_->link().set_patience(timeout_);
+    const auto talked = station_->wait<Result<sites::Superseded>>(
+        [this](auto give) { sites::talk_of_terms(*caller_, give); });
+    caller_->link().set_patience(sites::link_patience);
+    if (!talked.ok()) return talked.error();
+    return {};
+  }
+  sites::Report send(sites::RunOptions options) override {
+    return station_->send(*caller_, std::move(options));
+  }
+  Result<std::vector<care::Row>> list(const sites::Listing& listing) override {
+    return station_->list(*caller_, listing);
+  }
+
+ private:
+  std::unique_ptr<station::Station> station_;
+  std::unique_ptr<sites::Caller> caller_;  // goes before the Station
+  io::Duration timeout_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Peer>> dial_by_station(vcctl::Cluster& cluster, const std::string& site) {
+  const io::Duration timeout = cluster.remote().timeout;
+  SP_TRY(auto station, station::Station::open(cluster.remote(), "sp-dr"));
+  SP_TRY(auto caller, station->connect(site, std::min<io::Duration>(timeout, hello_patience)));
+  return std::unique_ptr<Peer>(
+      std::make_unique<StationPeer>(std::move(station), std::move(caller), timeout));
+}
+
+}  // namespace sp::dr

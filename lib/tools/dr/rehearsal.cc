@@ -1,0 +1,114 @@
+// sp-dr test: the machines of a plan come up on clones, which get no points and go afterwards.
+// The tags of the clones say all that is needed to end a test that was interrupted.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/stream/catalogue.h"
+#include "tools/dr/verbs.h"
+#include "tools/vcctl/restored_limits.h"
+
+namespace sp::dr {
+
+namespace {
+
+constexpr char test_plan_tag[] = "sp-test", test_entity_tag[] = "sp-test-of",
+               test_group_tag[] = "sp-test-group";
+
+// In the order in which they start.
+Result<std::vector<Machine>> test_machines(Site& site) {
+  SP_TRY(const api::Value list,
+         site.cluster().call(keeper::get("VolumesList", care::row_members())));
+  const auto& groups = site.ledger().plan.groups;
+  std::map<std::pair<ptrdiff_t, std::string>, Machine> found;
+  for (const api::Value& value : list.elements()) {
+    const care::Row row = care::row_of(value);
+    if (row.tag(test_plan_tag) != site.name()) continue;
+    const std::string entity = care::entity_from_tag(row.tag(test_entity_tag));
+    const std::string group(row.tag(test_group_tag));
+    Machine& machine = found[{std::ranges::find(groups, group) - groups.begin(), entity}];
+    machine.entity = entity, machine.group = group;
+    machine.volumes.push_back(row.name);
+    machine.ids.push_back(row.global_id);
+  }
+  std::vector<Machine> machines;
+  machines.reserve(found.size());
+  for (auto& [place, machine] : found) machines.push_back(std::move(machine));
+  return machines;
+}
+
+Status end_test(Site& site) {
+  SP_TRY(const std::vector<Machine> machines, test_machines(site));
+  SP_CHECK(site.stop(machines, "test"));
+  for (const Machine& machine : machines)
+    for (const std::string& id : machine.ids)
+      SP_CHECK(site.cluster().change(keeper::delete_volume(id, true)));
+  return {};
+}
+
+Status begin_test(Site& site, const Members& members) {
+  for (const Member& member : members) {
+    const care::Tags tags = {{care::tag::policy, care::no_policy},
+                             {test_plan_tag, site.name()},
+                             {test_entity_tag, care::entity_tag(member.entity)},
+                             {test_group_tag, site.ledger().plan.groups[member.group]}};
+    for (const care::Row& snapshot : member.point->snapshots) {
+      std::string name = name_here(site.ledger(), snapshot);
+      if (name.empty()) name = snapshot.tag(care::tag::volume);
+      const auto clone = [&](const care::Row& row) {
+        return site.cluster().change(
+            keeper::clone_snapshot(row, replicate::name_beside(name, "-drtest"), tags));
+      };
+      SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
+    }
+  }
+  SP_TRY(const std::vector<Machine> machines, test_machines(site));
+  return site.start(machines, "test");
+}
+
+Status rehearse(Site& site, const Values& v) {
+  SP_CHECK(site.check_hook(site.ledger().plan.vm));
+  if (!v.dry_run) SP_CHECK(end_test(site));
+  if (v.end) {
+    print_state(site, v, fmt::format("the test of plan {} is over", site.name()));
+    return {};
+  }
+  const int64_t begun_s = site.now_s();
+  SP_TRY(const keeper::View view, site.cluster().look());
+  SP_TRY(const Choice choice, choose_as_asked(view.estate, site.ledger(), v));
+  if (!v.dry_run) {
+    const Status started = begin_test(site, choice.members);
+    const Status ended = v.keep ? Status() : end_test(site);
+    api::Json json;
+    json.begin_object().key("time").number(begun_s).put_boolean("passed",
+                                                                started.ok() && ended.ok());
+    SP_CHECK(site.read());
+    SP_CHECK(site.write({{"tested." + site.name(), json.end_object().take()}}));
+    if (!started.ok() && !ended.ok()) warn(ended.error().message());
+    SP_CHECK(started);
+    SP_CHECK(ended);
+  }
+  print_points(
+      site, v, choice.members, begun_s,
+      fmt::format(
+          "plan {} passed its test{}", site.name(),
+          v.keep ? fmt::format("; 'sp-dr test {} --end' deletes the clones", site.name()) : ""));
+  return {};
+}
+
+}  // namespace
+
+Tested tested_of(const Site& site) {
+  const auto record = api::parse_json(site.bucket().value("tested." + site.name()));
+  if (!record.ok()) return {};
+  return {(*record)["time"].integer_or_zero(), (*record)["passed"].boolean_or_false()};
+}
+
+Status test(vcctl::Cluster& cluster, const Values& v) {
+  SP_TRY(Site site, Site::open(cluster, v.plan));
+  // Not the plan's lock: a fail-over does not wait for a test.
+  const auto work = [&] { return rehearse(site, v); };
+  return v.dry_run ? work() : cluster.locked(work, "dr-test." + site.name());
+}
+
+}  // namespace sp::dr

@@ -1,0 +1,115 @@
+#include "tools/exports/attach_serving.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "access/attach/presenters.h"
+#include "access/iscsi/server.h"
+#include "access/nvmf/server.h"
+#include "access/target/lone.h"
+#include "platform/base/client_id.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/identity.h"
+
+using namespace sp;
+
+namespace {
+
+Result<io::Address> address_of(const Serving& serving) {
+  const bool nvme = !serving.nvmf.empty();
+  const std::string& text = nvme ? serving.nvmf : serving.iscsi;
+  const auto ip = map::Network::parse(map::ip_of(text + ':'));
+  if (text.find('/') == std::string::npos) {
+    if (ip) return io::Address{ip->ip(), static_cast<uint16_t>(nvme ? 4420 : 3260)};
+    if (auto address = io::Address::parse(text); address.ok()) return address;
+  }
+  return Error(Code::invalid,
+               fmt::format("{}: '{}' is no address: write IP, IP:PORT or [IPV6]:PORT",
+                           nvme ? "--nvmf" : "--iscsi", text));
+}
+
+Status check(const Serving& serving) {
+  if (!serving.socket.empty() + !serving.nvmf.empty() + !serving.iscsi.empty() > 1)
+    return Error(Code::invalid, "give one of --socket, --nvmf and --iscsi");
+  if (!serving.socket.empty() && !serving.socket.starts_with('/'))
+    return Error(Code::invalid, "--socket: give an absolute path");
+  if (!serving.wait_for_room.empty() && !serving.is_asked_for())
+    return Error(Code::invalid,
+                 "--wait-for-room goes with --socket, --nvmf or --iscsi; for "
+                 "devices see sp.toml(5)");
+  if (serving.is_asked_for() && serving.socket.empty()) SP_CHECK(address_of(serving));
+  return {};
+}
+
+// `options` has what all three protocols need.
+Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
+                                    target::Lone::Options options, const std::string& names) {
+  const wire::Identity self = options.member.self;
+  if (!serving.socket.empty()) {
+    SP_TRY(auto service,
+           attach::NbdService::start(daemon.host(), std::move(options.member), serving.socket,
+                                     options.id_text, options.ended, options.room_wait));
+    daemon.show(self.cluster, self.service, service->follower.get());
+    daemon.ready(names + " on " + serving.socket);
+    return std::shared_ptr<void>(std::move(service));
+  }
+  options.protocol = serving.nvmf.empty() ? map::Protocol::iscsi : map::Protocol::nvmf;
+  options.make_front = serving.nvmf.empty() ? iscsi::make_server : nvmf::make_server;
+  SP_TRY(options.address, address_of(serving));
+  SP_TRY(auto service, target::Lone::start(daemon.host(), std::move(options)));
+  daemon.show(self.cluster, self.service, service.get());
+  daemon.ready(names + " on " + serving.nvmf + serving.iscsi);
+  return std::shared_ptr<void>(std::move(service));
+}
+
+void tell(cli::Format format, const std::string& name, const std::string& url) {
+  if (format == cli::Format::json)
+    fmt::print("{{\"volume\": {}, \"url\": {}}}\n", cli::json_quoted(name), cli::json_quoted(url));
+  else
+    fmt::print("{}\t{}\n", name, url);
+  std::fflush(stdout);
+}
+
+}  // namespace
+
+void Serving::add(cli::Options& options) {
+  options.text("--socket", "PATH", socket,
+               "Serve the volumes over NBD on this Unix socket until the command is stopped.");
+  options.text(
+      "--nvmf", "ADDRESS", nvmf,
+      "Serve the volumes over NVMe/TCP at IP[:PORT], without authentication (default port 4420).");
+  options.text(
+      "--iscsi", "ADDRESS", iscsi,
+      "Serve the volumes over iSCSI at IP[:PORT], without authentication (default port 3260).");
+  options.text("--wait-for-room", "DURATION", wait_for_room,
+               "Time that writes wait when disks are full, or 'forever'. Needs --socket, --nvmf or "
+               "--iscsi (default: wait_for_room in sp.toml).");
+  daemon.add(options);
+  options.check([this] { return check(*this); });
+}
+
+int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* rights,
+                 const cli::Config& config, const cli::NodeConfig& node) const {
+  const auto instance = cli::claim_client_instance(config, node.id);
+  if (!instance.ok()) return remote.failed(instance.error());
+  const ClientId client = client_of(node.id, *instance);
+  const auto attached = asked.attach_own(remote, client, rights);
+  if (!attached.ok()) return remote.failed(attached.error());
+  const auto start = [&](cli::Daemon& running) -> Result<std::shared_ptr<void>> {
+    target::Lone::Options options{.name = asked.names.front(), .id_text = api::global_id};
+    SP_TRY(options.member,
+           cli::member_options(running.host(), config, node, ServiceKind::client, *instance, {}));
+    SP_TRY(options.room_wait, cli::room_wait(node, wait_for_room));
+    options.shown = std::bind_front(tell, remote.output.format);
+    options.ended = [&running](Error why) { running.finish(std::move(why)); };
+    return serve(running, *this, std::move(options),
+                 fmt::format("{}", fmt::join(asked.names, ", ")));
+  };
+  const int code = cli::run_daemon("sp-attach", daemon, start);
+  // By force: nothing of this process is left that could confirm. Without it they are free as well.
+  cli::let_signals_end();
+  asked.force = true;
+  const auto detached = remote.post("VolumesReassign", asked.json(client, "detach"));
+  return code != cli::exit_done || detached.ok() ? code : remote.failed(detached.error());
+}

@@ -1,0 +1,155 @@
+// Exports: made, ended, and given to other services.
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "api/target_words.h"
+#include "tools/cli/exit_code.h"
+#include "tools/exports/verbs.h"
+
+namespace sp::targetctl {
+
+namespace {
+
+constexpr char move_columns[] = "volume VOLUME, protocol PROTOCOL, from FROM, to TO";
+
+void warn(const std::string& text) {
+  std::fputs(fmt::format("sp-target: warning: {}\n", text).c_str(), stderr);
+}
+
+std::string joined(const api::Value& list) {
+  std::string text;
+  for (const api::Value& one : list.elements())
+    text += (text.empty() ? "" : " ") + one.text_or_empty();
+  return text;
+}
+
+bool has_hosts(const api::Value& row) {
+  return row["allHosts"].boolean_or_false() || !row["hosts"].elements().empty();
+}
+
+// What a host needs to reach it.
+std::string export_text(const api::Value& row) {
+  const auto text = [&row](const char* key) { return row[key].text_or_empty(); };
+  const bool nvme = text("protocol") == "nvmf";
+  std::string lines =
+      fmt::format("{} is exported{} by group {}{}\n", text("volume"),
+                  row["readOnly"].boolean_or_false() ? " read-only" : "", text("group"),
+                  text("owner").empty() ? "" : ", at " + text("owner"));
+  const auto add = [&lines](const char* what, const std::string& value) {
+    lines += fmt::format("  {:<10} {}\n", what, value.empty() ? "-" : value);
+  };
+  add(nvme ? "NQN" : "IQN", text("name"));
+  add(nvme ? "NSID" : "LUN", text("number"));
+  add("UUID", text("uuid"));
+  add("sectors", fmt::format("512 bytes, in physical blocks of {}", text("physicalBlock")));
+  add("addresses", joined(row["addresses"]));
+  add("hosts", row["allHosts"].boolean_or_false() ? "all" : joined(row["hosts"]));
+  return lines;
+}
+
+// An export without owner is served as soon as a service is up; one with an owner should be now.
+int judge(cli::Remote& remote, const api::Value& answer) {
+  for (const api::Value& trouble : answer["troubles"].elements()) warn(trouble.text_or_empty());
+  int code = cli::exit_done;
+  for (const api::Value& row : answer["exports"].elements()) {
+    const auto text = [&row](const char* key) { return row[key].text_or_empty(); };
+    if (text("owner").empty())
+      warn(
+          fmt::format("no service is up that could serve {}: start sp-{} on a node with a portal "
+                      "of group {}",
+                      text("volume"), text("protocol"), text("group")));
+    else if (!row["serving"].boolean_or_false())
+      code = remote.failed(
+          Error(Code::timed_out,
+                fmt::format("{} is given to {} {}, which does not serve it yet; see sp-status",
+                            text("volume"), text("protocol"), text("owner"))));
+  }
+  return code;
+}
+
+// False: it is for people, and still to be printed.
+bool print_for_programs(cli::Remote& remote, const api::Value& answer) {
+  if (remote.output.format == cli::Format::table) return false;
+  const bool json = remote.output.format == cli::Format::json;
+  remote.print(json ? answer : answer["exports"], export_columns);
+  return true;
+}
+
+void begin_request(api::Json& json, const Values& v) {
+  json.begin_object().put_boolean("allHosts", v.all_hosts).put_boolean("force", v.force);
+  put_texts(json, "volumes", v.volumes);
+  put_texts(json, "hosts", v.hosts);
+}
+
+}  // namespace
+
+Status check_export(const Values& v) {
+  if (v.read_only && v.read_write)
+    return Error(Code::invalid, "--read-only and --read-write exclude each other");
+  return v.to.empty() ? Status() : cli::checked(api::parse_service(v.to));
+}
+
+int export_volumes(cli::Remote& remote, const Values& v) {
+  api::Json json;
+  begin_request(json, v);
+  if (!v.group.empty()) json.put("group", v.group);
+  if (v.read_only || v.read_write) json.put_boolean("readOnly", v.read_only);
+  if (!v.physical_block.empty()) json.key("physicalBlock").raw(v.physical_block);
+  const auto answer = remote.post("SpTargetExport", json.end_object().take());
+  if (!answer.ok()) return remote.failed(answer.error());
+  const bool printed = print_for_programs(remote, *answer);
+  for (const api::Value& row : (*answer)["exports"].elements()) {
+    if (!printed) std::fputs(export_text(row).c_str(), stdout);
+    if (!has_hosts(row))
+      warn(fmt::format("no host may use {} yet: export it again with --host or --all-hosts",
+                       row["volume"].text_or_empty()));
+  }
+  return judge(remote, *answer);
+}
+
+int unexport(cli::Remote& remote, const Values& v) {
+  api::Json json;
+  begin_request(json, v);
+  const auto answer = remote.post("SpTargetUnexport", json.end_object().take());
+  if (!answer.ok()) return remote.failed(answer.error());
+  if (print_for_programs(remote, *answer)) return cli::exit_done;
+  const auto& left = (*answer)["exports"].elements();
+  if (left.empty())
+    for (const std::string& volume : v.volumes) std::puts((volume + " is unexported").c_str());
+  for (const api::Value& row : left) {
+    const std::string to = row["allHosts"].boolean_or_false() ? "all hosts"
+                           : has_hosts(row)                   ? joined(row["hosts"])
+                                            : "no host; unexport without options ends that";
+    std::puts(fmt::format("{} stays exported, to {}", row["volume"].text_or_empty(), to).c_str());
+  }
+  return cli::exit_done;
+}
+
+int move_export(cli::Remote& remote, const Values& v) {
+  api::Json json;
+  json.begin_object();
+  if (const auto to = api::parse_service(v.to); to.ok()) {
+    json.put_number("node", to->node);
+    if (to->instance != 0) json.put_number("instance", to->instance);
+  }
+  const auto answer =
+      remote.post("SpTargetMove/" + api::path_part(v.volume), json.end_object().take());
+  if (!answer.ok()) return remote.failed(answer.error());
+  if (!print_for_programs(remote, *answer)) {
+    const auto& rows = (*answer)["exports"].elements();  // of a share none
+    const std::string at = rows.empty() ? "moved" : "at " + rows[0]["owner"].text_or_empty();
+    std::puts(fmt::format("{} is {}", v.volume, at).c_str());
+  }
+  return judge(remote, *answer);
+}
+
+int balance(cli::Remote& remote, const Values& v) {
+  if (v.dry_run) return remote.list("SpTargetBalance", move_columns);
+  const auto answer = remote.post("SpTargetBalance", "");
+  if (!answer.ok()) return remote.failed(answer.error());
+  remote.print((*answer)["moves"], move_columns);
+  return judge(remote, *answer);
+}
+
+}  // namespace sp::targetctl

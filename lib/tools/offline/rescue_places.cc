@@ -1,0 +1,56 @@
+#include "tools/offline/rescue_places.h"
+
+#include <sys/stat.h>
+
+#include <chrono>
+#include <fstream>
+#include <iostream>
+
+#include "platform/io/linux/real_host.h"
+#include "storage/nvme/offline_linux.h"
+#include "tools/cli/whole_file.h"
+
+namespace sp {
+
+Result<std::vector<rescue::Seen>> look_at_places(const std::string& program,
+                                                 const std::vector<std::string>& paths) {
+  SP_TRY(const auto real, io::RealHost::create({.name = program, .log_least = LogLevel::error}));
+  std::vector<std::string> devices = paths;
+  SP_CHECK(nvme::use_offline_paths(devices));
+  std::optional<std::vector<rescue::Seen>> seen;
+  rescue::look_at(real->host(), rescue::places_of(devices),
+                  [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); });
+  real->run_until([&seen] { return seen.has_value(); }, std::chrono::hours(24 * 365));
+  // Under the names that were given: those go into sp.toml.
+  for (rescue::Seen& one : *seen)
+    if (const auto at = std::find(devices.begin(), devices.end(), one.path); at != devices.end())
+      one.path = paths[static_cast<size_t>(at - devices.begin())];
+  return std::move(*seen);
+}
+
+Result<rescue::Evidence> evidence_of(const std::string& program,
+                                     const std::vector<std::string>& paths) {
+  SP_TRY(auto seen, look_at_places(program, paths));
+  return rescue::together(std::move(seen));
+}
+
+int64_t now_ms() {
+  using namespace std::chrono;
+  return duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count();
+}
+
+Status write_state_file(const std::string& path, bool overwrite, const rescue::StateFile& file) {
+  SP_TRY(const auto target, replicate::WholeFile::of(path, overwrite));
+  const std::vector<std::byte> bytes = rescue::encode(file);
+  std::ofstream named;
+  const mode_t mask = umask(S_IRWXG | S_IRWXO);  // the secrets of hosts are in it
+  if (target.path() != "-") named.open(target.path(), std::ios::binary);
+  umask(mask);
+  std::ostream& out = target.path() == "-" ? std::cout : named;
+  out.write(as_text(bytes).data(), static_cast<std::streamsize>(bytes.size())).flush();
+  const bool written = out.good();
+  SP_CHECK(target.end(written));
+  return written ? Status() : Error(Code::io, path + ": not all of it could be written");
+}
+
+}  // namespace sp

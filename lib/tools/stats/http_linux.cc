@@ -1,0 +1,101 @@
+#include "tools/stats/http_linux.h"
+
+#include <httplib.h>
+
+#include <future>
+
+#include "api/http_front.h"
+
+namespace sp::stats {
+
+namespace {
+
+constexpr uint32_t http_threads = 16;
+
+class LibraryEndpoint final : public Endpoint {
+ public:
+  explicit LibraryEndpoint(Scrape scrape) : scrape_(std::move(scrape)) {
+    // Before the library reads a body, which nothing here has.
+    server_.set_pre_routing_handler(
+        [this](const httplib::Request& request, httplib::Response& response) {
+          answer(request, response);
+          return httplib::Server::HandlerResponse::Handled;
+        });
+  }
+
+  ~LibraryEndpoint() override { server_.close(); }
+
+  Status listen(const io::Address& address, std::function<void(Error)> ended) {
+    const auto bound = server_.open(
+        address, {.threads = http_threads, .keeps_alive = false, .ended = std::move(ended)});
+    if (bound.ok()) return {};
+    return Error(bound.error().code(),
+                 bound.error().message() + "; see stat_port in sp.toml(5), and --listen");
+  }
+
+ private:
+  // With a length that it is told, the library does not compress: that costs more than a scrape.
+  static void send(httplib::Response& response, std::string text, const char* type) {
+    const auto body = std::make_shared<const std::string>(std::move(text));
+    response.set_content_provider(
+        body->size(), type, [body](size_t offset, size_t size, httplib::DataSink& sink) {
+          return offset <= body->size() && size <= body->size() - offset &&
+                 sink.write(body->data() + offset, size);
+        });
+  }
+
+  void answer(const httplib::Request& request, httplib::Response& response) const {
+    const auto refuse = [&](int status, const std::string& why) {
+      response.status = status;
+      send(response, why + "\n", "text/plain");
+    };
+    if (request.method != "GET" && request.method != "HEAD") return refuse(405, "ask by GET");
+    if (request.path != "/metrics") return refuse(404, "sp-stat answers at /metrics");
+    const auto parts = Parts::parse(request.get_param_value("parts"));
+    if (!parts.ok()) return refuse(400, parts.error().message());
+    if (request.get_header_value("Accept").find("application/openmetrics-text") ==
+        std::string::npos)
+      return send(response, scrape_(*parts, Dialect::prometheus),
+                  "text/plain; version=0.0.4; charset=utf-8");
+    send(response, scrape_(*parts, Dialect::open_metrics),
+         "application/openmetrics-text; version=1.0.0; charset=utf-8");
+  }
+
+  const Scrape scrape_;
+  api::HttpFront server_;
+};
+
+Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::seconds patience) {
+  httplib::Client client(address.host, address.port);
+  client.set_connection_timeout(patience.count());
+  client.set_read_timeout(patience.count());
+  client.set_write_timeout(patience.count());
+  const httplib::Result answer = client.Get("/metrics?parts=local");
+  if (!answer) return Error(Code::unreachable, "no answer at " + address.text());
+  auto samples = parse_exposition(answer->body);
+  if (samples.ok()) return samples;
+  return Error(Code::unreachable, "what answers at " + address.text() + " is no sp-stat");
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Endpoint>> Endpoint::start(const io::Address& address, Scrape scrape,
+                                                  std::function<void(Error)> ended) {
+  auto endpoint = std::make_unique<LibraryEndpoint>(std::move(scrape));
+  SP_CHECK(endpoint->listen(address, std::move(ended)));
+  return std::unique_ptr<Endpoint>(std::move(endpoint));
+}
+
+std::vector<Result<std::vector<Sample>>> scrape_all(const std::vector<io::Address>& addresses,
+                                                    std::chrono::seconds patience) {
+  std::vector<std::future<Result<std::vector<Sample>>>> asked;
+  asked.reserve(addresses.size());
+  for (const io::Address& address : addresses)
+    asked.push_back(std::async(std::launch::async, scrape_one, address, patience));
+  std::vector<Result<std::vector<Sample>>> answers;
+  answers.reserve(asked.size());
+  for (auto& one : asked) answers.push_back(one.get());
+  return answers;
+}
+
+}  // namespace sp::stats

@@ -1,0 +1,132 @@
+#include "cluster/map/global_id.h"
+#include "cluster/meter/names.h"
+#include "tools/stats/parts.h"
+
+namespace sp::stats {
+
+namespace {
+
+double of_ns(uint64_t ns) { return static_cast<double>(ns) / 1e9; }
+double of_ms(std::integral auto ms) { return static_cast<double>(ms) / 1e3; }
+
+void add_slow(Samples& out, const Labels& labels, const meter::Traffic& traffic) {
+  constexpr const char* bounds[] = {"0.01", "0.1", "1"};
+  static_assert(std::size(bounds) == meter::Traffic::slow_ns.size());
+  for (size_t i = 0; i < std::size(bounds); ++i)
+    out.add(Metric::volume_slow, labels.with("over", bounds[i]), traffic.slow[i]);
+}
+
+void add_volume(Samples& out, const Labels& service, ClusterId cluster,
+                const meter::Snapshot::Volume& volume) {
+  const meter::VolumeFigures& figures = volume.figures;
+  const std::string id = map::global_id_text(cluster, static_cast<VolumeId>(figures.volume));
+  const Labels labels = service.with("id", id);
+  if (figures.is_open != 0)
+    out.add(Metric::volume_open, labels.with("name", volume.name.empty() ? "~" + id : volume.name),
+            1);
+  out.add(Metric::volume_counting_since_seconds, labels, of_ms(figures.since_ms));
+  out.add(Metric::volume_read_ops, labels, figures.reads.operations);
+  out.add(Metric::volume_read_bytes, labels, figures.reads.bytes);
+  out.add(Metric::volume_read_seconds, labels, of_ns(figures.reads.ns));
+  out.add(Metric::volume_write_ops, labels, figures.writes.operations);
+  out.add(Metric::volume_write_bytes, labels, figures.writes.bytes);
+  out.add(Metric::volume_write_seconds, labels, of_ns(figures.writes.ns));
+  out.add(Metric::volume_discard_ops, labels, figures.discards);
+  out.add(Metric::volume_errors, labels, figures.errors);
+  add_slow(out, labels.with("op", "read"), figures.reads);
+  add_slow(out, labels.with("op", "write"), figures.writes);
+  out.add(Metric::volume_inflight, labels, figures.in_flight);
+  out.add(Metric::volume_oldest_request_seconds, labels, of_ms(figures.oldest_ms));
+}
+
+void add_client(Samples& out, const Labels& labels, ClusterId cluster,
+                const meter::Snapshot& snapshot) {
+  const meter::ServiceFigures& figures = snapshot.service;
+  uint64_t open = 0, oldest_ms = 0;
+  for (const meter::Snapshot::Volume& volume : snapshot.volumes) {
+    add_volume(out, labels, cluster, volume);
+    open += volume.figures.is_open;
+    oldest_ms = std::max(oldest_ms, volume.figures.oldest_ms);
+  }
+  out.add(Metric::client_volumes, labels, open);
+  out.add(Metric::client_read_bytes, labels, figures.bytes_read);
+  out.add(Metric::client_write_bytes, labels, figures.bytes_written);
+  out.add(Metric::client_latency_seconds, labels.with("op", "read"), figures.read_latencies);
+  out.add(Metric::client_latency_seconds, labels.with("op", "write"), figures.write_latencies);
+  out.add(Metric::client_oldest_request_seconds, labels, of_ms(oldest_ms));
+}
+
+void add_disk(Samples& out, const Labels& service, const meter::DiskFigures& disk) {
+  const Labels labels = service.with("disk", disk.disk);
+  out.add(Metric::disk_read_ops, labels, disk.reads);
+  out.add(Metric::disk_read_bytes, labels, disk.bytes_read);
+  out.add(Metric::disk_write_ops, labels, disk.writes);
+  out.add(Metric::disk_write_bytes, labels, disk.bytes_written);
+  out.add(Metric::disk_flush_ops, labels, disk.flushes);
+  out.add(Metric::disk_errors, labels, disk.errors);
+  out.add(Metric::disk_latency_seconds, labels, disk.latencies);
+  out.add(Metric::disk_inflight, labels, disk.in_flight);
+  out.add(Metric::disk_oldest_request_seconds, labels, of_ns(disk.oldest_ns));
+  out.add(Metric::disk_reads_without_sums, labels, disk.reads_without_sums);
+  out.add(Metric::disk_rounds, labels, disk.rounds);
+  out.add(Metric::disk_rounds_of_one_command, labels, disk.rounds_of_one_command);
+  out.add(Metric::disk_discarded_bytes, labels, disk.bytes_discarded);
+  out.add(Metric::disk_format_minor, labels, disk.format_minor);
+  out.add(Metric::disk_used_bytes, labels, disk.used_bytes);
+  out.add(Metric::disk_capacity_bytes, labels, disk.capacity_bytes);
+  out.add(Metric::disk_objects, labels, disk.objects);
+  out.add(Metric::disk_objects_limit, labels, disk.objects_max);
+  out.add(Metric::disk_memory_bytes, labels, disk.memory_bytes);
+  out.add(Metric::disk_blocks_repaired, labels, disk.blocks_repaired);
+}
+
+void add_server(Samples& out, const Labels& labels, const meter::Snapshot& snapshot) {
+  const meter::ServiceFigures& figures = snapshot.service;
+  out.add(Metric::server_read_ops, labels, figures.reads);
+  out.add(Metric::server_write_ops, labels, figures.writes);
+  out.add(Metric::server_requests_waiting, labels, figures.requests_waiting);
+  out.add(Metric::server_recovered_bytes, labels, figures.bytes_recovered);
+  out.add(Metric::server_blocks_repaired, labels, figures.blocks_repaired);
+  out.add(Metric::server_blocks_lost, labels, figures.blocks_lost);
+  for (const meter::DiskFigures& disk : snapshot.disks) add_disk(out, labels, disk);
+}
+
+void add_process(Samples& out, const Labels& labels, const meter::ServiceFigures& figures) {
+  out.add(Metric::service_start_time_seconds, labels, of_ms(figures.started_ms));
+  out.add(Metric::service_cpu_seconds, labels, of_ns(figures.cpu_ns));
+  out.add(Metric::service_memory_bytes, labels, figures.memory_bytes);
+  out.add(Metric::service_snapshot_seconds, labels, of_ns(figures.snapshots_ns));
+}
+
+}  // namespace
+
+Samples local_samples(const Labels& labels, ClusterId cluster, const LocalServices& services) {
+  Samples out;
+  out.add(Metric::stat_info, labels.with("version", SP_VERSION), 1);
+  for (const auto& [id, service] : services) {
+    const meter::ServiceName name = meter::name_of(id, service.is_target);
+    const Labels own = labels.with("service", name.name);
+    const meter::ServiceFigures figures =
+        service.snapshot ? service.snapshot->service : meter::ServiceFigures();
+    out.add(Metric::service_up, own.with("kind", name.kind), service.snapshot.has_value());
+    if (id.kind == ServiceKind::beacon) out.add(Metric::beacon_quorum, labels, figures.has_quorum);
+    if (id.kind == ServiceKind::mgmt)
+      out.add(Metric::mgmt_active, labels, figures.is_active != 0 && figures.has_quorum != 0);
+    if (!service.snapshot) continue;
+    add_process(out, own, figures);
+    if (id.kind == ServiceKind::server || id.kind == ServiceKind::client)
+      out.add(Metric::service_garbled_messages, own, figures.messages_garbled);
+    if (id.kind == ServiceKind::server) add_server(out, own, *service.snapshot);
+    if (id.kind == ServiceKind::client) add_client(out, own, cluster, *service.snapshot);
+    if (id.kind == ServiceKind::mgmt) {
+      out.add(Metric::mgmt_requests_pending, labels, figures.requests);
+      out.add(Metric::mgmt_oldest_request_seconds, labels, of_ns(figures.oldest_request_ns));
+    }
+    if (service.is_target) out.add(Metric::target_exports, own, figures.exports);
+    if (service.is_target && name.kind != "nfs")
+      out.add(Metric::target_sessions, own, figures.sessions);
+  }
+  return out;
+}
+
+}  // namespace sp::stats

@@ -1,0 +1,174 @@
+#include "tools/stats/top.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace sp::stats {
+
+namespace {
+
+// Counters are per second.
+struct Busy {
+  std::string name;
+  double reads = 0, writes = 0, bytes_read = 0, bytes_written = 0;
+  double ended = 0, seconds = 0;  // of the operations whose time is known
+  double open = 0, oldest_s = 0, cpu_s = 0;
+  double latency_s() const { return ended > 0 ? seconds / ended : 0; }
+};
+
+// A series, and the figure of a row that it adds to.
+struct Feed {
+  std::string_view series;
+  double Busy::*into;
+  std::string_view op{};  // only with this label
+};
+
+struct TopView {
+  std::string_view name;
+  const char* label;  // that tells the rows of a node apart
+  cli::Column column;
+  std::vector<Feed> feeds;
+};
+
+const TopView& view_named(const std::string& name) {
+  static const TopView views[] = {{"volumes",
+                                   "id",
+                                   {"volume", "VOLUME"},
+                                   {{"sp_volume_read_ops_total", &Busy::reads},
+                                    {"sp_volume_write_ops_total", &Busy::writes},
+                                    {"sp_volume_read_ops_total", &Busy::ended},
+                                    {"sp_volume_write_ops_total", &Busy::ended},
+                                    {"sp_volume_read_bytes_total", &Busy::bytes_read},
+                                    {"sp_volume_write_bytes_total", &Busy::bytes_written},
+                                    {"sp_volume_read_seconds_total", &Busy::seconds},
+                                    {"sp_volume_write_seconds_total", &Busy::seconds},
+                                    {"sp_volume_inflight", &Busy::open},
+                                    {"sp_volume_oldest_request_seconds", &Busy::oldest_s}}},
+                                  {"disks",
+                                   "disk",
+                                   {"disk", "DISK"},
+                                   {{"sp_disk_read_ops_total", &Busy::reads},
+                                    {"sp_disk_write_ops_total", &Busy::writes},
+                                    {"sp_disk_read_bytes_total", &Busy::bytes_read},
+                                    {"sp_disk_write_bytes_total", &Busy::bytes_written},
+                                    {"sp_disk_latency_seconds_count", &Busy::ended},
+                                    {"sp_disk_latency_seconds_sum", &Busy::seconds},
+                                    {"sp_disk_inflight", &Busy::open},
+                                    {"sp_disk_oldest_request_seconds", &Busy::oldest_s}}},
+                                  {"servers",
+                                   "service",
+                                   {"server", "SERVER"},
+                                   {{"sp_server_read_ops_total", &Busy::reads},
+                                    {"sp_server_write_ops_total", &Busy::writes},
+                                    {"sp_disk_read_bytes_total", &Busy::bytes_read},
+                                    {"sp_disk_write_bytes_total", &Busy::bytes_written},
+                                    {"sp_disk_latency_seconds_count", &Busy::ended},
+                                    {"sp_disk_latency_seconds_sum", &Busy::seconds},
+                                    {"sp_disk_inflight", &Busy::open},
+                                    {"sp_disk_oldest_request_seconds", &Busy::oldest_s},
+                                    {"sp_service_cpu_seconds_total", &Busy::cpu_s}}},
+                                  {"nodes",
+                                   "node",
+                                   {},
+                                   {{"sp_client_latency_seconds_count", &Busy::reads, "read"},
+                                    {"sp_client_latency_seconds_count", &Busy::writes, "write"},
+                                    {"sp_client_read_bytes_total", &Busy::bytes_read},
+                                    {"sp_client_write_bytes_total", &Busy::bytes_written},
+                                    {"sp_client_latency_seconds_count", &Busy::ended},
+                                    {"sp_client_latency_seconds_sum", &Busy::seconds},
+                                    {"sp_volume_inflight", &Busy::open},
+                                    {"sp_client_oldest_request_seconds", &Busy::oldest_s},
+                                    {"sp_service_cpu_seconds_total", &Busy::cpu_s}}}};
+  const auto* const found = std::ranges::find(views, name, &TopView::name);
+  SP_ASSERT(found != std::end(views));
+  return *found;
+}
+
+// By the label of the view.
+std::map<std::string, Busy> rows_of(const Interval& node, const TopView& view) {
+  const auto is_fed = [&](const Sample& sample) {
+    return std::ranges::count(view.feeds, sample.name, &Feed::series) > 0;
+  };
+  std::map<std::pair<std::string, std::map<std::string, std::string>>, double> before;
+  std::map<std::string, bool> had_answered;
+  for (const Sample& sample : node.before) {
+    if (is_fed(sample)) before[{sample.name, sample.labels}] = sample.value;
+    if (sample.name == "sp_service_up") had_answered[sample.label("service")] = sample.value != 0;
+  }
+  std::map<std::string, Busy> rows;
+  for (const Sample& sample : node.after) {
+    if (view.name == "volumes" && sample.name == "sp_volume_open")
+      rows[sample.label("id")].name = sample.label("name");
+    if (!is_fed(sample)) continue;
+    const std::string service = sample.label("service");
+    if (view.name == "servers" && !service.starts_with("server")) continue;
+    Busy& row = rows[sample.label(view.label)];
+    const double earlier = before[{sample.name, sample.labels}];
+    // Nobody knows how much of its counters is of this interval.
+    const bool was_silent = !had_answered.try_emplace(service, true).first->second;
+    const double rise = was_silent ? 0 : sample.value - (sample.value < earlier ? 0 : earlier);
+    for (const Feed& feed : view.feeds) {
+      if (feed.series != sample.name || (!feed.op.empty() && feed.op != sample.label("op")))
+        continue;
+      if (feed.into == &Busy::oldest_s)
+        row.oldest_s = std::max(row.oldest_s, sample.value);
+      else
+        row.*feed.into += feed.into == &Busy::open ? sample.value : rise / node.seconds;
+    }
+  }
+  return rows;
+}
+
+// What has not ended for long is slower than anything that has.
+double rank_of(const Busy& row, const std::string& sort) {
+  if (sort == "latency") return std::max(row.latency_s(), row.oldest_s);
+  return sort == "bytes" ? row.bytes_read + row.bytes_written : row.reads + row.writes;
+}
+
+uint64_t whole(double value) { return static_cast<uint64_t>(std::llround(std::max(value, 0.0))); }
+
+}  // namespace
+
+cli::Table top_table(const std::vector<Interval>& nodes, const TopChoice& choice) {
+  const TopView& view = view_named(choice.view);
+  const bool has_names = !view.column.key.empty();
+  const bool has_cpu = view.feeds.back().into == &Busy::cpu_s;
+  std::multimap<double, std::vector<cli::Cell>, std::greater<>> ranked;
+  for (const Interval& node : nodes) {
+    if (node.after.empty()) continue;
+    const std::string id = node.after.front().label("node");
+    for (const auto& [key, row] : rows_of(node, view)) {
+      const bool is_closed = view.name == "volumes" && row.name.empty();
+      if (is_closed && row.ended == 0) continue;
+      std::vector<cli::Cell> cells;
+      if (has_names) cells.emplace_back(is_closed ? "~" + key : row.name.empty() ? key : row.name);
+      cells.insert(cells.end(),
+                   {whole(std::strtod(id.c_str(), nullptr)), whole(row.reads), whole(row.writes),
+                    cli::Bytes64{whole(row.bytes_read)}, cli::Bytes64{whole(row.bytes_written)},
+                    whole(row.latency_s() * 1e6), whole(row.open), whole(row.oldest_s * 1e3)});
+      if (has_cpu) cells.emplace_back(whole(row.cpu_s * 100));
+      ranked.emplace(rank_of(row, choice.sort), std::move(cells));
+    }
+  }
+  std::vector<cli::Column> columns{
+      {"node", "NODE"},        {"reads", "READS/S"},        {"writes", "WRITES/S"},
+      {"readBytes", "READ/S"}, {"writeBytes", "WRITTEN/S"}, {"latencyUs", "LATENCY_US"},
+      {"inflight", "OPEN"},    {"oldestMs", "OLDEST_MS"}};
+  if (has_names) columns.insert(columns.begin(), view.column);
+  if (has_cpu) columns.push_back({"cpuPercent", "CPU_%"});
+  cli::Table table(std::move(columns));
+  for (auto& [rank, cells] : ranked)
+    if (table.rows() < choice.rows_max) table.add(std::move(cells));
+  return table;
+}
+
+std::vector<std::string> silent_services(const std::vector<Sample>& samples) {
+  std::vector<std::string> texts;
+  for (const Sample& sample : samples)
+    if (sample.name == "sp_service_up" && sample.value == 0)
+      texts.push_back(sample.label("service") + " on node " + sample.label("node") +
+                      " does not answer");
+  return texts;
+}
+
+}  // namespace sp::stats

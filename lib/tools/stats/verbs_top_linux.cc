@@ -1,0 +1,83 @@
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <thread>
+
+#include "tools/stats/http_linux.h"
+#include "tools/stats/verbs.h"
+
+namespace sp::stats {
+
+namespace {
+
+constexpr std::chrono::seconds node_patience{3};
+
+struct Round {
+  std::chrono::steady_clock::time_point begun;
+  std::vector<Result<std::vector<Sample>>> nodes;
+};
+
+Round ask_nodes(const cli::Config& config) {
+  std::vector<io::Address> addresses;
+  addresses.reserve(config.nodes.size());
+  for (const auto& [id, node] : config.nodes) addresses.push_back({node.address, node.stat_port});
+  // A node that hangs up does not end the command; the end of a pipe does.
+  const auto before = std::signal(SIGPIPE, SIG_IGN);
+  Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience)};
+  std::signal(SIGPIPE, before);
+  auto answer = round.nodes.begin();
+  for (const auto& [id, node] : config.nodes) {
+    Result<std::vector<Sample>>& samples = *answer++;
+    if (samples.ok() &&
+        (samples->empty() || samples->front().label("cluster") != config.cluster_name ||
+         samples->front().label("node") != std::to_string(id)))
+      samples = Error(Code::unreachable, "the sp-stat of another node answers at its address");
+    if (!samples.ok())
+      samples = Error(samples.error()).with(fmt::format("node {} ({}) is left out", id, node.name));
+  }
+  return round;
+}
+
+// False: no node has answered.
+bool show_between(Round& before, const Round& after, const TopOptions& options, bool redraws) {
+  const double seconds = std::chrono::duration<double>(after.begun - before.begun).count();
+  std::vector<Interval> intervals;
+  std::vector<std::string> remarks;
+  for (size_t i = 0; i < after.nodes.size(); ++i) {
+    if (!after.nodes[i].ok() || !before.nodes[i].ok()) {
+      remarks.push_back((after.nodes[i].ok() ? before.nodes[i] : after.nodes[i]).error().message());
+      continue;
+    }
+    for (std::string& text : silent_services(*after.nodes[i])) remarks.push_back(std::move(text));
+    intervals.push_back({std::move(*before.nodes[i]), *after.nodes[i], seconds});
+  }
+  const std::string table = top_table(intervals, options.choice).format(options.output);
+  // To the top left, and clear: ECMA-48.
+  const std::string text = (redraws ? "\x1b[H\x1b[2J" : "") + table;
+  std::fputs(text.c_str(), stdout);
+  std::fflush(stdout);
+  for (const std::string& remark : remarks) fmt::print(stderr, "sp-top: {}\n", remark);
+  return !intervals.empty();
+}
+
+}  // namespace
+
+Status show_top(const cli::Config& config, TopOptions options) {
+  const bool redraws =
+      !options.batch && options.output.format == cli::Format::table && isatty(STDOUT_FILENO) != 0;
+  if (!redraws && !options.batch && !options.count) options.count = 1;
+  Round before = ask_nodes(config);
+  bool has_answers = false;
+  for (uint64_t shown = 0; shown < options.count.value_or(UINT64_MAX); ++shown) {
+    std::this_thread::sleep_until(before.begun + options.interval);
+    Round after = ask_nodes(config);
+    has_answers = show_between(before, after, options, redraws);
+    if (std::ferror(stdout) != 0) return Error(Code::io, "cannot write to standard output");
+    before = std::move(after);
+  }
+  if (has_answers) return {};
+  return Error(Code::unreachable, "no node answers: run 'systemctl enable --now sp-stat' on each");
+}
+
+}  // namespace sp::stats

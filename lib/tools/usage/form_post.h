@@ -1,0 +1,21 @@
+// One question to a server of series: a form goes out by HTTP, and the whole answer comes back.
+// It blocks: for commands, not for a reactor.
+#pragma once
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "platform/base/result.h"
+#include "platform/io/net.h"
+
+namespace sp::usage {
+
+using Form = std::vector<std::pair<std::string, std::string>>;
+
+// Code::unreachable when nobody answers, or the answer stands still for `patience` or breaks off;
+// Code::failed with the server's words for a status other than 200.
+Result<std::string> post_form(const io::Address& server, const std::string& path, const Form& form,
+                              std::chrono::milliseconds patience);
+
+}  // namespace sp::usage

@@ -1,0 +1,266 @@
+#include "tools/usage/report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "tools/usage/digest.h"
+#include "tools/usage/timeline.h"
+
+namespace sp::usage {
+
+namespace {
+
+// Samples are read day by day for so many ids at a time, or for one volume with all its snapshots.
+constexpr size_t ids_a_call = 50;
+// Read beyond a day: a new volume may be written to before its name is told.
+constexpr int64_t minutes_ahead = 10;
+
+// A volume with its snapshots, by the id of the volume. A snapshot of none is a family by itself.
+using Families = std::map<std::string, std::set<std::string>>;
+
+// What is kept of a volume or snapshot from one day to the next.
+struct Carried {
+  std::optional<Labels> labels;
+  std::map<std::string, Reading> readings;
+  int64_t gaps_counted_to = 0;
+};
+
+struct Account {
+  Row row;
+  std::set<std::string> volumes;
+  bool named_by_volume = false;
+  std::vector<std::array<uint64_t, measure_count>> sums;  // of each minute of the day at hand
+
+  void close_day() {
+    for (const auto& sum : sums)
+      for (size_t i = 0; i < sum.size(); ++i)
+        row.space[i].peak_bytes = std::max(row.space[i].peak_bytes, sum[i]);
+    decltype(sums)().swap(sums);
+  }
+  void add(Measure measure, size_t minute_of_day, std::optional<uint64_t> bytes) {
+    Space& space = row.space[measure];
+    ++space.minutes_there;
+    if (!bytes) return;
+    ++space.minutes_known;
+    space.byte_minutes += static_cast<long double>(*bytes);
+    sums.resize(minutes_a_day);
+    sums[minute_of_day][measure] += *bytes;
+  }
+};
+
+class Bookkeeper {
+ public:
+  Bookkeeper(const Store& store, Report& report)
+      : store_(store),
+        report_(report),
+        period_(report.period),
+        digest_(store, report.grouping.by == By::tag ? report.grouping.tag : "", period_.end) {}
+
+  Status run() {
+    SP_CHECK(read_coverage());
+    // The day before tells where counters stood.
+    for (int64_t day = period_.begin - minutes_a_day; day < period_.end; day += minutes_a_day) {
+      day_ = {day, std::min(day + minutes_a_day, period_.end)};
+      SP_CHECK(read_day());
+    }
+    for (auto& [key, account] : accounts_) {
+      account.row.volumes = static_cast<int64_t>(account.volumes.size());
+      report_.rows.push_back(std::move(account.row));
+    }
+    std::sort(report_.rows.begin(), report_.rows.end(), [](const Row& a, const Row& b) {
+      return std::tie(a.name, a.id) < std::tie(b.name, b.id);
+    });
+    return {};
+  }
+
+ private:
+  size_t index(int64_t minute) const { return static_cast<size_t>(minute - period_.begin); }
+  bool in_period() const { return day_.begin >= period_.begin; }
+  Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
+
+  Status read_coverage() {
+    SP_TRY(const auto all, store_.read({R"(__name__="up",job="sp")",
+                                        R"(__name__="sp_part_age_seconds",part="space")"},
+                                       period_));
+    if (all.empty())
+      return Error(
+          Code::not_found,
+          fmt::format("the series have nothing of cluster {} from {} to {}: sp-watch "
+                      "enable begins them, and a report needs a whole minute",
+                      report_.cluster, minute_text(period_.begin), minute_text(period_.end)));
+    told_.assign(index(period_.end), false);
+    std::vector<bool> asked = told_, failed = told_;
+    for (const Series& series : all) {
+      const bool is_up = series.label("__name__") == "up";
+      for (const Sample& sample : series.samples) {
+        const size_t at = index(sample.ms / ms_a_minute);
+        (is_up ? asked : told_)[at] = true;
+        if (!is_up || sample.value != 0) continue;
+        failed[at] = true;
+        ++report_.silent_minutes[series.label("node")];
+      }
+    }
+    for (size_t at = 0; at < told_.size(); ++at) {
+      report_.space_minutes += told_[at] ? 1 : 0;
+      report_.operations_minutes += asked[at] && !failed[at] ? 1 : 0;
+    }
+    return {};
+  }
+
+  Result<Families> list_families() const {
+    SP_TRY(const auto all, store_.list({R"(__name__="sp_volume_info")",
+                                        R"(__name__="sp_volume_counting_since_seconds")"},
+                                       window()));
+    std::map<std::string, std::string> parents;
+    for (const auto& labels : all.elements()) {
+      auto& parent = parents[labels["id"].text_or_empty()];
+      if (labels["kind"].text_or_empty() == "snapshot")
+        parent = std::max(parent, labels["parent"].text_or_empty());
+    }
+    parents.erase("");
+    Families families;
+    for (const auto& [id, parent] : parents) families[parent.empty() ? id : parent].insert(id);
+    return families;
+  }
+
+  Status read_day() {
+    SP_TRY(auto families, list_families());
+    if (families.empty()) return {};
+    size_t all_ids = 0;
+    for (const auto& [head, ids] : families) all_ids += ids.size();
+    SP_CHECK(digest_.turn_to(day_, window(), all_ids));
+    while (!families.empty()) {
+      Families some;
+      for (size_t ids = 0; ids < ids_a_call && !families.empty();)
+        ids += some.insert(families.extract(families.begin())).position->second.size();
+      SP_CHECK(read_families(some));
+    }
+    for (auto& [key, account] : accounts_) account.close_day();
+    return {};
+  }
+
+  Status read_families(const Families& families) {
+    std::vector<std::string> wanted;
+    for (const auto& [head, ids] : families) wanted.insert(wanted.end(), ids.begin(), ids.end());
+    SP_TRY(const auto all, digest_.series_of(wanted));
+    std::map<std::string, std::vector<const Series*>> by_id;
+    for (const Series& series : all) by_id[series.label("id")].push_back(&series);
+    for (const auto& [head, ids] : families) {
+      const Timeline volume(window(), by_id[head]);
+      for (const auto& id : ids) {
+        if (id == head)
+          book(head, volume, id, volume);
+        else
+          book(head, volume, id, Timeline(window(), by_id[id]));
+      }
+      // Nothing else adds to this row today, and a day of sums takes 35 kB.
+      const auto own = accounts_.find(head);
+      if (report_.grouping.by == By::volume && own != accounts_.end()) own->second.close_day();
+    }
+    return {};
+  }
+
+  // A snapshot without the tag has that of its volume, while that exists.
+  const std::string& key_of(const std::string& head, const Timeline::Minute& volume,
+                            const Labels& labels, const std::string& tag) const {
+    if (report_.grouping.by == By::volume) return head;
+    if (report_.grouping.by == By::template_name) return labels.template_name;
+    return tag.empty() && volume.tag != nullptr ? *volume.tag : tag;
+  }
+
+  Account& account_of(const std::string& key) {
+    const auto [at, is_new] = accounts_.try_emplace(key);
+    if (is_new) (report_.grouping.by == By::volume ? at->second.row.id : at->second.row.name) = key;
+    return at->second;
+  }
+
+  void book(const std::string& head, const Timeline& volume, const std::string& id,
+            const Timeline& own) {
+    Carried& carried = carried_[id];
+    const auto done = own.operations(carried.readings, period_.begin - minutes_a_day, day_.end);
+    if (in_period()) {
+      book_space(head, volume, id, own, carried);
+      for (const auto& [minute, counts] : done) {
+        auto known = own.last_by(minute);
+        if (!known) known = carried.labels ? carried.labels : own.first_after(minute);
+        const Labels labels = known.value_or(Labels{});
+        Account& account = account_of(key_of(head, volume.at(minute), labels, labels.tag));
+        if (!labels.is_snapshot) account.volumes.insert(id);
+        if (account.row.name.empty()) name(account, labels, false);
+        for (size_t i = 0; i < counts.size(); ++i) account.row.counts[i] += counts[i];
+      }
+    }
+    if (auto labels = own.last_by(day_.end - 1)) carried.labels = std::move(labels);
+    // Snapshots come and go by the million.
+    if (id != head && carried.readings.empty() && carried.gaps_counted_to < day_.end)
+      carried_.erase(id);
+  }
+
+  // Where only snapshots are left of a volume, the row has the name of one of them.
+  void name(Account& account, const Labels& labels, bool of_volume) const {
+    if (report_.grouping.by != By::volume || (account.named_by_volume && !of_volume)) return;
+    account.named_by_volume = of_volume;
+    account.row.name = labels.name;
+    account.row.template_name = labels.template_name;
+  }
+
+  void book_space(const std::string& head, const Timeline& volume, const std::string& id,
+                  const Timeline& own, Carried& carried) {
+    const std::string no_tag;
+    const std::string* last_key = nullptr;
+    const Labels* last_labels = nullptr;
+    Account* account = nullptr;
+    for (int64_t minute = day_.begin; minute < day_.end; ++minute) {
+      const Timeline::Minute& seen = own.at(minute);
+      if (seen.labels == nullptr || !told_[index(minute)]) continue;
+      const auto& key =
+          key_of(head, volume.at(minute), *seen.labels, seen.tag ? *seen.tag : no_tag);
+      if (&key != last_key || seen.labels != last_labels) {
+        account = &account_of(key);
+        name(*account, *seen.labels, !seen.labels->is_snapshot);
+        if (!seen.labels->is_snapshot) account->volumes.insert(id);
+        last_key = &key;
+        last_labels = seen.labels;
+      }
+      const auto at = static_cast<size_t>(minute - day_.begin);
+      account->add(seen.labels->is_snapshot ? in_snapshots : stored, at, seen.stored);
+      if (!seen.labels->is_snapshot) account->add(provisioned, at, seen.provisioned);
+      account->row.minutes_in_gaps += gaps_around(minute, carried.gaps_counted_to);
+    }
+  }
+
+  // Minutes of the gaps that touch this one, and that were not counted before.
+  int64_t gaps_around(int64_t minute, int64_t& counted_to) const {
+    int64_t from = minute, to = minute + 1;
+    while (from > std::max(period_.begin, counted_to) && !told_[index(from - 1)]) --from;
+    while (to < period_.end && !told_[index(to)]) ++to;
+    counted_to = to;
+    return to - from - 1;
+  }
+
+  const Store& store_;
+  Report& report_;
+  const Period period_;
+  Digest digest_;
+  Period day_;
+  std::vector<bool> told_;  // for each minute of the period: space was told
+  std::map<std::string, Carried> carried_;
+  std::map<std::string, Account> accounts_;
+};
+
+}  // namespace
+
+Result<Report> make_report(const Store& store, const std::string& cluster, Period period,
+                           const Grouping& grouping) {
+  Report report;
+  report.cluster = cluster;
+  report.period = period;
+  report.grouping = grouping;
+  SP_CHECK(Bookkeeper(store, report).run());
+  return report;
+}
+
+}  // namespace sp::usage

@@ -1,0 +1,64 @@
+// Report: what volumes have used in a period, by volume, by the value of a tag, or by template.
+//
+// The unit is the minute of the clock. A sample of space stands for its minute and for no other, so
+// a gap adds nothing and shows in the coverage. Operations belong to the minute of the sample that
+// shows them first. Both go to the name, tag and template that the volume had in that minute. So
+// the days of a month add up to the month. sp-usage(8) has the rules in full.
+#pragma once
+#include <array>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tools/usage/period.h"
+#include "tools/usage/store.h"
+
+namespace sp::usage {
+
+enum class By { volume, tag, template_name };
+struct Grouping {
+  By by = By::volume;
+  std::string tag;
+};
+
+// Names of the counters, between "sp_volume_" and "_total".
+constexpr std::array<const char*, 5> counter_names{"read_ops", "write_ops", "read_bytes",
+                                                   "write_bytes", "discard_ops"};
+using Counts = std::array<uint64_t, counter_names.size()>;
+
+enum Measure : uint8_t { provisioned, stored, in_snapshots, measure_count };
+
+struct Space {
+  long double byte_minutes = 0;
+  uint64_t peak_bytes = 0;  // of the sum over the row, in one minute
+  // Summed over volumes or snapshots: minutes in which one was there, and had a figure.
+  int64_t minutes_there = 0, minutes_known = 0;
+};
+
+struct Row {
+  std::string id;    // by volume only
+  std::string name;  // of a volume its last one; empty: no such tag, no template, or not known
+  std::string template_name;  // by volume only: the last one
+  int64_t volumes = 0;
+  std::array<Space, measure_count> space;
+  // Minutes without any figure of space next to which a volume or snapshot was there, summed.
+  int64_t minutes_in_gaps = 0;
+  Counts counts{};
+};
+
+struct Report {
+  std::string cluster;
+  Period period;
+  Grouping grouping;
+  int64_t space_minutes = 0;                      // in which the cluster told of its space
+  int64_t operations_minutes = 0;                 // in which all nodes answered
+  std::map<std::string, int64_t> silent_minutes;  // by node
+  std::vector<Row> rows;                          // by name
+};
+
+// Code::not_found when the store has nothing at all of the period.
+Result<Report> make_report(const Store& store, const std::string& cluster, Period period,
+                           const Grouping& grouping);
+
+}  // namespace sp::usage

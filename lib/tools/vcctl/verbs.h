@@ -1,0 +1,33 @@
+// The verbs of sp-vcctl(8). Each prints what it has to say; an Error is the caller's to print.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "tools/vcctl/cluster.h"
+
+namespace sp::vcctl {
+
+struct Values {
+  std::string action, file;  // of `config`
+  std::string entity, point, reason, suffix = "-clone";
+  std::optional<uint64_t> if_version, days;
+  bool dry_run = false, yes = false, force = false, if_active = false;
+};
+
+Status check_config_words(const Values& values);  // needs no cluster
+Status config(Cluster& cluster, const Values& values);
+Status status(Cluster& cluster, const Values& values);
+Status plan(Cluster& cluster, const Values& values);
+Status run(Cluster& cluster, const Values& values);
+Status take(Cluster& cluster, const Values& values);
+Status hold(Cluster& cluster, const Values& values);
+Status release(Cluster& cluster, const Values& values);
+Status revert(Cluster& cluster, const Values& values);
+Status forget(Cluster& cluster, const Values& values);
+Status clone(Cluster& cluster, const Values& values);
+
+bool wants_json(Cluster& cluster);
+void warn(const std::string& text);  // to standard error
+
+}  // namespace sp::vcctl

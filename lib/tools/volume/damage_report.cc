@@ -1,0 +1,38 @@
+#include "tools/volume/damage_report.h"
+
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <fstream>
+
+#include "platform/base/units.h"
+#include "tools/cli/exit_code.h"
+
+namespace sp::replicate {
+
+int print_damage(const std::string& program, const std::string& name, const DamageMap& damage) {
+  using Kind = DamageMap::Kind;
+  const uint64_t lost = damage.bytes(Kind::lost), unknown = damage.bytes(Kind::unknown);
+  if (unknown > 0)
+    fmt::print(stderr,
+               "{}: {}: {} are written as zeros: no disk has anything there, and nothing tells "
+               "whether there was\n",
+               program, name, format_size(unknown));
+  if (lost == 0) return cli::exit_done;
+  fmt::print(stderr, "{}: {}: {} are whole, {} are lost and written as zeros\n", program, name,
+             format_size(damage.bytes(Kind::there)), format_size(lost));
+  return cli::fail(program, Error(Code::damaged, damage.lost_text()));
+}
+
+Status write_damage_map(const std::string& path, const DamageMap& damage,
+                        const std::string& program) {
+  std::ofstream file(path, std::ios::trunc);
+  file << damage.file(program);
+  file.close();
+  if (file) return {};
+  return Error(Code::io, fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+}  // namespace sp::replicate

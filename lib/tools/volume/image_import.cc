@@ -1,0 +1,114 @@
+// sp-volume import: a volume of a raw image. It gets its name when all of it is there.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/stream/fd_stream_linux.h"
+#include "backup/stream/image.h"
+#include "backup/stream/image_format.h"
+#include "platform/io/linux/real_host.h"
+#include "tools/cli/exit_code.h"
+#include "tools/volume/import_volume.h"
+#include "tools/volume/volume_work.h"
+
+namespace sp::replicate {
+
+namespace {
+
+constexpr uint64_t size_step = 1u << 30;  // of a volume whose image does not say how large it is
+
+uint64_t rounded_up(uint64_t size, uint64_t step) { return (size + step - 1) / step * step; }
+
+struct Importer {
+  Importer(cli::Remote& remote_, const ImageValues& values)
+      : remote(remote_), v(values), volume(remote_, values) {}
+  Result<std::shared_ptr<void>> start(cli::Daemon& daemon);
+  Status open(cli::Daemon& daemon, HeadReader::Headed headed);
+  void begin(client::Standalone& attached);
+  Status finish();
+
+  cli::Remote& remote;
+  const ImageValues& v;
+  ImportVolume volume;
+  uint64_t position = 0;
+  OpenedSource opened;
+  std::unique_ptr<HeadReader> head;
+  std::unique_ptr<VolumeWork> work;
+  std::unique_ptr<Importing> importing;
+};
+
+Result<std::shared_ptr<void>> Importer::start(cli::Daemon& daemon) {
+  SP_TRY(opened, open_source(daemon.host(), daemon.real().watcher(), v.file));
+  daemon.on_stop = [&daemon] { daemon.finish(Error(Code::interrupted, "interrupted")); };
+  head = std::make_unique<HeadReader>(
+      daemon.host(), std::move(opened.source), [this, &daemon](Result<HeadReader::Headed> headed) {
+        Status begun = headed.ok() ? open(daemon, std::move(*headed)) : headed.error();
+        if (!begun.ok()) daemon.finish(std::move(begun));
+      });
+  return std::shared_ptr<void>(nullptr, [this](void*) {
+    if (importing) position = importing->position();
+    importing.reset();
+    work.reset();
+    head.reset();
+    opened.source.reset();
+  });
+}
+
+// Nothing else goes on in this process yet: the calls may wait.
+Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
+  opened.source = std::move(headed.source);
+  const std::string command =
+      fmt::format("sp-volume import {} - --template {}{}", v.name, v.template_name,
+                  v.size ? fmt::format(" --size {}", *v.size) : "");
+  const Status raw =
+      v.raw ? Status()
+            : check_is_raw(headed.head, opened.tail, v.file == "-" ? "" : v.file, command);
+  // A pipe has no size. It may come from an export of a volume that holds such a file.
+  if (!raw.ok() && opened.size_bytes != 0) return raw;
+  if (!raw.ok())
+    fmt::print(stderr, "warning: it is imported as it is, but {}\n", raw.error().message());
+  const uint64_t known = std::max(opened.size_bytes, v.size.value_or(0));
+  SP_CHECK(volume.make(known == 0 ? size_step : rounded_up(known, limits::block_bytes)));
+  const WorkOptions options{.volume = volume.name(),
+                            .rights = map::Rights::read_write,
+                            .program = "sp-volume import",
+                            .size_bytes = opened.size_bytes};
+  SP_TRY(work, VolumeWork::start(
+                   daemon, remote, options, [this](client::Standalone& to) { begin(to); },
+                   [this] { return importing ? importing->position() : 0; }));
+  return {};
+}
+
+void Importer::begin(client::Standalone& attached) {
+  auto grow = [&attached, this](uint64_t size_bytes, Callback<void(Status)> done) {
+    map::UpdateVolume update;
+    update.volume = attached.member().map().find_volume(volume.name())->id;
+    update.size_bytes = rounded_up(2 * size_bytes, size_step);
+    attached.member().command(
+        update, [done = std::make_shared<Callback<void(Status)>>(std::move(done))](
+                    Result<uint64_t> grown) { done->call_once(cli::checked(std::move(grown))); });
+  };
+  importing = std::make_unique<Importing>(work->host(), attached.volume(), std::move(opened.source),
+                                          std::move(grow),
+                                          [this](Status done) { work->end(std::move(done)); });
+}
+
+Status Importer::finish() {
+  if (position == 0) return Error(Code::invalid, "the image is empty: nothing was made of it");
+  return volume.finish(rounded_up(std::max(position, v.size.value_or(0)), limits::block_bytes));
+}
+
+}  // namespace
+
+int import_image(cli::Remote& remote, const ImageValues& v) {
+  Importer importer(remote, v);
+  const int code =
+      run_work("sp-volume", [&](cli::Daemon& daemon) { return importer.start(daemon); });
+  if (code != cli::exit_done) return importer.volume.remove(code);
+  const Status finished = importer.finish();
+  if (!finished.ok()) return importer.volume.remove(remote.failed(finished.error()));
+  fmt::print("volume {} created of the image\n", v.name);
+  return code;
+}
+
+}  // namespace sp::replicate

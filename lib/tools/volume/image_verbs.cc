@@ -1,0 +1,98 @@
+#include "tools/volume/image_verbs.h"
+
+#include <fmt/format.h>
+
+#include "backup/stream/fd_stream_linux.h"
+#include "backup/stream/image.h"
+#include "backup/stream/lenient.h"
+#include "platform/io/linux/real_host.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/whole_file.h"
+#include "tools/volume/damage_report.h"
+#include "tools/volume/volume_work.h"
+
+namespace sp::replicate {
+
+namespace {
+
+struct Running {
+  std::unique_ptr<VolumeWork> work;
+  std::unique_ptr<Lenient> lenient;      // destroyed before it
+  std::unique_ptr<Exporting> exporting;  // destroyed first
+};
+
+int export_image(cli::Remote& remote, const ImageValues& v) {
+  const auto target = WholeFile::of(v.file, v.overwrite);
+  if (!target.ok()) return remote.failed(target.error());
+  const std::string part = api::path_part(v.name);
+  auto row = remote.get("Snapshot/" + part);
+  if (!row.ok() && row.error().code() == Code::not_found) row = remote.get("Volume/" + part);
+  if (!row.ok()) return remote.failed(row.error());
+  const api::Value& found = row->elements().empty() ? *row : row->elements().front();
+  const WorkOptions options{.volume = "~" + found["visibleVolumeId"].text_or_empty(),
+                            .program = "sp-volume export",
+                            .size_bytes = static_cast<uint64_t>(found["size"].integer_or_zero())};
+  DamageMap damage;
+  const auto work = [&](cli::Daemon& daemon) -> Result<std::shared_ptr<void>> {
+    SP_TRY(auto sink, open_sink(daemon.host(), daemon.real().watcher(), target->path(), true));
+    auto running = std::make_shared<Running>();
+    Running* const raw = running.get();
+    auto begin = [raw, &v, &damage,
+                  to = std::make_shared<std::unique_ptr<ByteSink>>(std::move(sink))](
+                     client::Standalone& attached) {
+      raw->lenient =
+          std::make_unique<Lenient>(raw->work->host(), attached.volume(), attached.volume());
+      if (!v.skip_damaged) raw->lenient->strict();
+      raw->exporting = std::make_unique<Exporting>(raw->work->host(), *raw->lenient, *raw->lenient,
+                                                   std::move(*to), [raw, &damage](Status done) {
+                                                     damage = raw->lenient->damage();
+                                                     raw->work->end(std::move(done));
+                                                   });
+    };
+    SP_TRY(raw->work, VolumeWork::start(daemon, remote, options, std::move(begin), [raw] {
+             return raw->exporting ? raw->exporting->position() : 0;
+           }));
+    return std::shared_ptr<void>(std::move(running));
+  };
+  const int code = run_work("sp-volume", work);
+  const Status settled = target->end(code == cli::exit_done);
+  if (code != cli::exit_done) return code;
+  if (!settled.ok()) return remote.failed(settled.error());
+  if (!v.map.empty())
+    if (const Status noted = write_damage_map(v.map, damage, "sp-volume"); !noted.ok())
+      return remote.failed(noted.error());
+  return print_damage("sp-volume", v.name, damage);
+}
+
+}  // namespace
+
+void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v) {
+  auto& out = options.verb("export", "Write the content of a volume or snapshot to a raw image.");
+  out.argument("NAME", v.name, "Name of the volume or snapshot, or ~ID.");
+  out.optional_argument("FILE", v.file, "File to write, or - for standard output (the default).");
+  out.flag("--overwrite", v.overwrite, "Replace the file if it exists.");
+  out.flag("--skip-damaged", v.skip_damaged,
+           "Write zeros for blocks that have no intact copy, and continue.");
+  out.text("--map", "PATH", v.map,
+           "With --skip-damaged: list the lost ranges in this file, as a ddrescue(1) map.");
+  out.check([&v]() -> Status {
+    if (v.map.empty() || v.skip_damaged) return {};
+    return Error(Code::invalid, "--map is for --skip-damaged");
+  });
+  out.run([&] { return export_image(remote, v); });
+  auto& in = options.verb("import", "Create a volume from a raw image.");
+  in.argument("NAME", v.name, "Name of the new volume.");
+  in.optional_argument("FILE", v.file, "Image to read, or - for standard input (the default).");
+  in.text("--template", "NAME", v.template_name, "Template that sets how the volume is stored.")
+      .required();
+  in.room("--size", v.size, "Size, such as 10G (default: the size of the image).");
+  in.flag("--raw", v.raw,
+          "Import the bytes as they are, even if the file looks like another image format.");
+  in.check([&v] { return cli::checked_name(api::NameKind::volume, v.name); });
+  in.run([&] { return import_image(remote, v); });
+  options.verb("sparsify", "Free the space of blocks that contain only zeros.")
+      .argument("NAME", v.name, "Name of the volume, or ~ID.")
+      .run([&] { return sparsify(remote, v.name); });
+}
+
+}  // namespace sp::replicate

@@ -1,0 +1,109 @@
+#include "tools/volume/landing_volume.h"
+
+#include <fmt/format.h>
+
+#include "tools/cli/exit_code.h"
+
+namespace sp::replicate {
+
+LandingVolume::LandingVolume(cli::Remote& remote, const StreamValues& values)
+    : remote_(remote), values_(values), name_(landing_name(values.snapshot)) {}
+
+Result<api::Value> LandingVolume::find() {
+  auto row = remote_.get("Volume/" + api::path_part(name_));
+  if (!row.ok() && row.error().code() == Code::not_found) return api::Value();
+  if (!row.ok() || row->elements().empty()) return row;
+  return row->elements().front();
+}
+
+Result<bool> LandingVolume::is_taken(const Head& head) {
+  const auto found = find_snapshot(remote_, values_.snapshot, false);
+  if (!found.ok() && found.error().code() == Code::not_found) return false;
+  if (!found.ok()) return found.error();
+  if (found->identity == head.snapshot) return true;
+  return Error(Code::exists, fmt::format("snapshot '{}' exists already", values_.snapshot));
+}
+
+Result<uint64_t> LandingVolume::land(const Head& head) {
+  SP_TRY(const bool taken, is_taken(head));
+  SP_TRY(const api::Value there, find());
+  // With its volume still there, a receiver ended right after it had taken the snapshot: what it
+  // had not noted comes once more, and then the volume goes.
+  if (taken && there.is_null())
+    return Error(Code::exists, fmt::format("snapshot '{}' exists already", values_.snapshot));
+  SP_TRY(const api::Value rows, remote_.get("SnapshotsList", snapshot_members()));
+  SP_TRY(const Landing landing, replicate::land(head, values_.snapshot, there, rows));
+  if (!landing.is_there) SP_CHECK(make(head, landing.base));
+  // A clone has the size of its base at first, also when its receiver ended before it was changed.
+  const auto size = static_cast<uint64_t>(there["size"].integer_or_zero());
+  if (landing.is_there ? size != head.size_bytes : !landing.base.empty())
+    SP_CHECK(resize(head.size_bytes));
+  return landing.complete_to;
+}
+
+Status LandingVolume::make(const Head& head, const std::string& base) {
+  api::Json json;
+  json.begin_object().put("name", name_);
+  if (base.empty())
+    json.put("template", values_.template_name.empty() ? head.template_name : values_.template_name)
+        .put_number("size", head.size_bytes);
+  else
+    json.put("parent", base);
+  json.key("tags").begin_object();
+  json.put(token_tag, Token{head.snapshot, head.base, 0}.text()).end_object();
+  const auto made = remote_.post("VolumeCreate", json.end_object().take());
+  if (made.ok()) return {};
+  return Error(made.error()).with("make a volume to receive in (--template says of which kind)");
+}
+
+// The base may be smaller, or larger: what was behind the end is in the stream when it is needed.
+Status LandingVolume::resize(uint64_t size_bytes) {
+  api::Json json;
+  json.begin_object().put_number("size", size_bytes).put_boolean("shrinkOk", true);
+  return cli::checked(
+      remote_.post("VolumeUpdate/" + api::path_part(name_), json.end_object().take()));
+}
+
+Status LandingVolume::mark(const Token& token) {
+  api::Json json;
+  json.begin_object().key("tags").begin_object().put(token_tag, token.text()).end_object();
+  return cli::checked(
+      remote_.post("VolumeUpdate/" + api::path_part(name_), json.end_object().take()));
+}
+
+int LandingVolume::print_mark() {
+  const auto there = find();
+  if (!there.ok()) return remote_.failed(there.error());
+  if (there->is_null())
+    return remote_.failed(
+        Error(Code::not_found,
+              fmt::format("nothing of '{}' is here: no stream of it broke off", values_.snapshot)));
+  fmt::print("{}\n", (*there)["tags"][token_tag].text_or_empty());
+  return cli::exit_done;
+}
+
+Status LandingVolume::become_snapshot(const Head& head) {
+  SP_TRY(const bool taken, is_taken(head));
+  if (!taken) SP_CHECK(take_snapshot(head));
+  return remote_.remove_leftover(name_);
+}
+
+Status LandingVolume::take_snapshot(const Head& head) {
+  api::Json json;
+  json.begin_object().key("volumes").begin_array().begin_object();
+  json.put("volume", name_).put("name", values_.snapshot).end_object().end_array();
+  auto tags = head.tags;
+  // A copy is no recovery point: retention would judge it, and delete it.
+  std::erase_if(tags, [](const auto& tag) { return tag.first.starts_with("vc-"); });
+  for (const auto& tag : values_.tags)  // checked before
+    tags.insert_or_assign(tag.substr(0, tag.find('=')), tag.substr(tag.find('=') + 1));
+  tags.insert_or_assign(origin_tag, head.snapshot);
+  json.key("tags").begin_object();
+  for (const auto& [name, value] : tags) json.put(name, value);
+  json.end_object();
+  if (const auto after = values_.delete_after.count(); after > 0)
+    json.put_number("deleteAfter", static_cast<uint64_t>(after + 999) / 1000);
+  return cli::checked(remote_.post("VolumesGroupSnapshot", json.end_object().take()));
+}
+
+}  // namespace sp::replicate

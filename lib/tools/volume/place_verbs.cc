@@ -1,0 +1,100 @@
+#include "tools/volume/place_verbs.h"
+
+#include <fmt/format.h>
+
+#include "tools/cli/background_work.h"
+
+namespace sp::cli {
+
+namespace {
+
+int resize(Remote& remote, const PlaceValues& v) {
+  const auto change = parse_size_change(v.size_text);  // checked before
+  api::Json json;
+  json.begin_object().put_number(change->relative ? "sizeAdd" : "size", change->bytes);
+  json.put_boolean("shrinkOk", v.shrink_ok).end_object();
+  return remote.change(v.call("VolumeUpdate"), json.take(),
+                       fmt::format("volume {} resized", v.name));
+}
+
+int move(Remote& remote, const PlaceValues& v) {
+  if (v.cancel)
+    return remote.change(v.call("SpVolumeMoveCancel"), "{}",
+                         fmt::format("volume {} stays where it is", v.name));
+  api::Json json;
+  v.pace.put(json.begin_object().put("template", v.template_name));
+  if (v.force) json.put_boolean("force", true);
+  return remote.change(v.call("SpVolumeMove"), json.end_object().take(),
+                       fmt::format("volume {} is moving; see sp-volume moving", v.name));
+}
+
+int rebase(Remote& remote, const PlaceValues& v) {
+  api::Json json;
+  json.begin_object();
+  if (!v.snapshot.empty()) json.put("parentName", v.snapshot);
+  v.pace.put(json);
+  if (v.force) json.put_boolean("force", true);
+  return remote.change(v.call("VolumeRebase"), json.end_object().take(),
+                       fmt::format("volume {} is being copied; see sp-volume moving", v.name));
+}
+
+int rebase_and_wait(Remote& remote, const PlaceValues& v) {
+  MoveGoal goal{"parentName", ""};
+  if (!v.snapshot.empty()) {  // it may be given as ~ID
+    const auto parent = remote.get("Snapshot/" + api::path_part(v.snapshot));
+    if (!parent.ok()) return remote.failed(parent.error());
+    for (const api::Value& row : parent->elements()) goal.value = row["name"].text_or_empty();
+  }
+  return await_move(remote, v.name, goal, [&] { return rebase(remote, v); });
+}
+
+}  // namespace
+
+std::string PlaceValues::call(const char* name_of_call) const {
+  return std::string(name_of_call) + "/" + api::path_part(name);
+}
+
+void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
+  const auto verb = [&](const char* name, const char* help) -> Options& {
+    return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
+  };
+  auto& resizing = verb("resize", "Change the size of a volume.");
+  resizing.argument("SIZE", v.size_text, "New size, or +SIZE to grow the volume by that amount.");
+  resizing.check([&v] { return checked(parse_size_change(v.size_text)); });
+  resizing.flag("--yes", v.shrink_ok,
+                "Allow the volume to shrink. Data beyond the new end is lost.");
+  resizing.run([&] { return resize(remote, v); });
+
+  auto& moving =
+      verb("move", "Move a volume to the disks of another template. The volume stays in use.");
+  moving.text("--template", "NAME", v.template_name, "Template to move the volume to.");
+  moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
+  moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
+  v.pace.add(moving, "of the copying");
+  const auto wait = add_wait_flag(moving, "the volume has moved");
+  moving.check([&v, wait]() -> Status {
+    if (v.cancel && *wait) return Error(Code::invalid, "--cancel excludes --wait");
+    if (v.cancel != v.template_name.empty())
+      return Error(Code::invalid, "give --template, or --cancel for a volume that is moving");
+    return {};
+  });
+  moving.run([&, wait] {
+    const auto start = [&] { return move(remote, v); };
+    return *wait ? await_move(remote, v.name, {"templateName", v.template_name}, start) : start();
+  });
+  auto& rebasing =
+      verb("rebase", "Copy the data of a volume, so that it does not depend on its snapshots.");
+  rebasing.text("--snapshot", "NAME", v.snapshot,
+                "Keep sharing data with this earlier snapshot, and copy only the rest.");
+  rebasing.flag("--force", v.force,
+                "Start even if the disks may lack the free space for the copy.");
+  v.pace.add(rebasing, "of the copying");
+  rebasing.run([&, wait = add_wait_flag(rebasing, "the volume is copied")] {
+    return *wait ? rebase_and_wait(remote, v) : rebase(remote, v);
+  });
+  options.verb("moving", "List the moves and rebases in progress.").run([&] {
+    return remote.list("SpVolumesMoving", columns::moves);
+  });
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,41 @@
+#include "tools/volume/space_verbs.h"
+
+#include "tools/cli/exit_code.h"
+
+namespace sp::cli {
+
+void add_volume_space(Options& options, Remote& remote, SpaceValues& v) {
+  auto& space = options.verb(
+      "space", "Show how much each volume stores, and how much deleting it would free.");
+  space.optional_argument("NAME", v.name, "Show only this volume.");
+  space.flag("--total", v.total,
+             "Show the totals of all volumes and snapshots, and the disk space that they use.");
+  space.check([&v]() -> Status {
+    if (!v.total || v.name.empty()) return {};
+    return Error(Code::invalid, "--total is of all volumes: leave out the name");
+  });
+  space.run([&remote, &v] {
+    if (v.total) return remote.show("SpSpaceTotal", columns::space_total);
+    return remote.list_named("VolumesSpace", columns::volume_space, v.name);
+  });
+}
+
+void add_snapshot_space(Options& options, Remote& remote, SpaceValues& v) {
+  auto& space = options.verb(
+      "space", "Show how much each snapshot stores, and how much deleting it would free.");
+  space.optional_argument("VOLUME", v.name,
+                          "Show only the snapshots of the volume with this name.");
+  space.run([&remote, &v] {
+    bool found = false;
+    const int code = remote.list("SnapshotsSpace", columns::snapshot_space, [&](const auto& row) {
+      const bool is_of = v.name.empty() || row["onVolume"].text_or_empty() == v.name;
+      found = found || is_of;
+      return is_of;
+    });
+    if (code != exit_done || found || v.name.empty()) return code;
+    const auto volume = remote.get("Volume/" + api::path_part(v.name));
+    return volume.ok() ? exit_done : remote.failed(volume.error());
+  });
+}
+
+}  // namespace sp::cli

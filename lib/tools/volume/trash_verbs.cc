@@ -1,0 +1,79 @@
+#include "tools/volume/trash_verbs.h"
+
+#include <fmt/format.h>
+
+#include "tools/cli/snapshots.h"
+
+namespace sp::cli {
+
+namespace {
+
+int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
+  api::Json json;
+  json.begin_object().put_boolean("snapshot", snapshot);
+  if (!v.name_new.empty()) json.put("name", v.name_new);
+  const std::string as = v.name_new.empty() ? "" : fmt::format(", as {}", v.name_new);
+  return remote.change(
+      "SpVolumeUndelete/" + api::path_part(v.name), json.end_object().take(),
+      fmt::format("{} {} is back{}", snapshot ? "snapshot" : "volume", v.name, as));
+}
+
+void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) {
+  verb.argument("NAME", v.name, "Name before the deletion, or ~ID.");
+  verb.text("--as", "NAME", v.name_new,
+            "Restore under this name, for example if the old name is in use.");
+  verb.run([&remote, &v, snapshot] { return undelete(remote, v, snapshot); });
+}
+
+int list(Remote& remote, bool snapshots) {
+  return remote.list("SpVolumesDeleted", columns::deleted, [snapshots](const api::Value& row) {
+    const bool* const is_one = row["snapshot"].boolean();
+    return is_one != nullptr && *is_one == snapshots;
+  });
+}
+
+}  // namespace
+
+void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
+  auto& deleting = options.verb(
+      "delete", "Move a volume to the trash, from which it can be restored for a limited time.");
+  deleting.argument("NAME", v.name, "Name of the volume, or ~ID.");
+  deleting.flag("--now", v.confirmation.now,
+                "Delete permanently. This also works on an entry of the trash.");
+  v.confirmation.add(deleting, v.name);
+  deleting.run([&] {
+    const std::string name = api::path_part(v.name);
+    return remote.destroy(v.confirmation, "Volume/" + name, "VolumeDelete/" + name,
+                          fmt::format("volume {} deleted", v.name));
+  });
+  options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {
+    return list(remote, false);
+  });
+  add_undelete(options.verb("undelete", "Restore a deleted volume from the trash."), remote, v,
+               false);
+}
+
+void add_snapshot_trash(Options& options, Remote& remote, TrashValues& v) {
+  auto& deleting = options.verb(
+      "delete", "Move snapshots to the trash, from which they can be restored for a limited time.");
+  deleting.arguments("SNAPSHOT", v.names, "Names of snapshots, or ~ID.");
+  deleting.flag("--now", v.confirmation.now,
+                "Delete permanently. This also works on an entry of the trash.");
+  deleting.flag("--yes", v.confirmation.yes, "Confirm the deletion.");
+  deleting.flag("--dry-run", v.confirmation.dry_run,
+                "Print what would be done, and change nothing.");
+  deleting.check([&v]() -> Status {
+    if (v.confirmation.yes || v.confirmation.dry_run) return {};
+    return Error(Code::invalid,
+                 "what only a deleted snapshot holds is lost before long: give --yes, or --dry-run "
+                 "to look first");
+  });
+  deleting.run([&] { return delete_snapshots(remote, v.names, v.confirmation); });
+  options.verb("deleted", "List the deleted snapshots that can be restored.").run([&] {
+    return list(remote, true);
+  });
+  add_undelete(options.verb("undelete", "Restore a deleted snapshot from the trash."), remote, v,
+               true);
+}
+
+}  // namespace sp::cli

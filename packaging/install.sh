@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# make install: programs, units, udev's rule, man pages and completions under $DESTDIR$PREFIX.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+root=${DESTDIR:-}${PREFIX:-/usr}
+build=${BUILD:-build}
+
+install -d "$root/sbin" "$root/lib/systemd/system" "$root/share/bash-completion/completions"
+for program in "$build"/bin/sp-*; do
+  install -m 755 "$program" "$root/sbin/"
+done
+for unit in packaging/systemd/*.service packaging/systemd/*.timer; do
+  install -m 644 "$unit" "$root/lib/systemd/system/"
+done
+install -D -m 644 packaging/systemd/90-storpool.rules "$root/lib/udev/rules.d/90-storpool.rules"
+install -D -m 644 packaging/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
+install -D -m 644 packaging/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
+# needrestart reads only /etc, which an installation into another prefix leaves as it is.
+if [ -n "${DESTDIR:-}" ] || [[ $root == /usr || $root == /usr/local ]]; then
+  install -D -m 644 packaging/needrestart.conf "${DESTDIR:-}/etc/needrestart/conf.d/sp.conf"
+fi
+# One folder for all units whose name begins so: systemd.unit(5).
+install -D -m 644 packaging/systemd/devices.conf "$root/lib/systemd/system/dev-storpool-.device.d/40-storpool.conf"
+install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-block-fuse-.mount.d/50-storpool.conf"
+install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-nfs-.mount.d/50-storpool.conf"
+for page in man/sp*.[1578]; do
+  section=${page##*.}
+  install -d "$root/share/man/man$section"
+  install -m 644 "$page" "$root/share/man/man$section/"
+done
+for program in "$build"/bin/sp-*; do
+  install -m 644 completions/sp.bash "$root/share/bash-completion/completions/$(basename "$program")"
+done
+install -m 755 cmd/sp.sh "$root/sbin/sp"
+install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"
+install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
+install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
+install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
+install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
+cp -r packaging/monitoring/. "$root/share/sp/"
+install -d "$root/share/doc/sp"
+install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"
+cp -r examples "$root/share/doc/sp/"
+echo "installed under ${root:-/}"

@@ -1,0 +1,58 @@
+#include "backup/stream/image_format.h"
+
+#include "rig.h"
+
+using namespace sp;
+using namespace sp::replicate;
+
+TEST_CASE("an image of another format is named, with the command that converts it") {
+  const auto said = [](std::string head, std::string tail, const char* file) {
+    head.resize(512), tail.insert(0, 512 - tail.size(), '\0');
+    const Status status =
+        check_is_raw(std::as_bytes(std::span(head)), std::as_bytes(std::span(tail)), file,
+                     "sp-volume import web1 - --template t");
+    return status.ok() ? "" : status.error().message();
+  };
+  CHECK_EQ(said("", "", "a.raw"), "");
+  CHECK_EQ(said("\xeb\x63\x90", std::string(512, 'x'), "a.raw"), "");
+  CHECK_EQ(
+      said(std::string("QFI\xfb\0\0\0\3", 8), "", "a b.qcow2"),
+      "a b.qcow2 is a QCOW2 image, not a raw image: qemu-img convert -f qcow2 -O raw 'a b.qcow2' "
+      "'a b.qcow2.raw', and import that (--raw takes it as it is)");
+  CHECK_EQ(
+      said("\x28\xb5\x2f\xfd", "", "a.zst"),
+      "a.zst is compressed by zstd, not a raw image: zstd -dc <a.zst | sp-volume import web1 - "
+      "--template t (--raw takes it as it is)");
+  CHECK_EQ(
+      said("\x28\xb5\x2f\xfd", "", ""),
+      "standard input is compressed by zstd, not a raw image: put 'zstd -dc |' before the command "
+      "(--raw takes it as it is)");
+  const std::string fixed_vhd = "conectix" + std::string(504, '\0');
+  CHECK_NE(said("\xeb\x63\x90", fixed_vhd, "a.vhd").find("convert -f vpc"), std::string::npos);
+}
+
+TEST_CASE("what was looked at of a source is still in it") {
+  for (const size_t size : {0, 5, 511, 512, 513, 3000})
+    for (const size_t most : {1, 100, 4096}) {
+      CAPTURE(size);
+      CAPTURE(most);
+      Rig rig;
+      Stream stream(size);
+      for (size_t i = 0; i < size; i++) stream[i] = std::byte(i % 251);
+      std::optional<HeadReader::Headed> headed;
+      HeadReader reader(rig.host, std::make_unique<MemorySource>(rig.host, stream, most),
+                        [&](Result<HeadReader::Headed> got) { headed = std::move(*got); });
+      REQUIRE(rig.world.run_until([&] { return headed.has_value(); }, std::chrono::seconds(1)));
+      CHECK_EQ(headed->head.size(), std::min<size_t>(size, 512));
+      Stream all;
+      for (size_t got = 1; got > 0;) {
+        Stream piece(700);
+        std::optional<size_t> read;
+        headed->source->read(piece, [&](Result<size_t> count) { read = *count; });
+        REQUIRE(rig.world.run_until([&] { return read.has_value(); }, std::chrono::seconds(1)));
+        got = *read;
+        all.insert(all.end(), piece.begin(), piece.begin() + static_cast<std::ptrdiff_t>(got));
+      }
+      CHECK(all == stream);
+    }
+}

@@ -1,0 +1,217 @@
+// What a program has decided is agreed late, after a user's change.
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+#include "api/errors.h"
+#include "api/fields.h"
+#include "backup/volumecare/run.h"
+#include "fake_member.h"
+
+namespace sp::api::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+struct LateBench : Bench {
+  explicit LateBench(uint32_t level = map::level_of_premises) {
+    member.row.cluster.feature_level = level;
+    replace_service();
+  }
+  // The new one knows nothing of what the old one has proposed.
+  void replace_service() {
+    ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, stored};
+    options.keep_deleted = 1h;
+    api = Api::make(host.host(), member, std::move(options));
+  }
+  // The next command is on its way, until agree().
+  void await_proposal() {
+    member.hold_commands = true;
+    const size_t before = member.commands.size();
+    REQUIRE(world.run_until([&] { return member.commands.size() > before; }, 2h));
+    member.hold_commands = false;
+  }
+  void agree() {
+    member.release();
+    settle();
+  }
+  std::string id_of(const std::string& name) const {
+    return global_id(member.row.cluster.id, member.named(name));
+  }
+};
+
+// Runs of VolumeCare, by a clock of their own.
+struct CaringBench : LateBench, keeper::Line {
+  explicit CaringBench(uint32_t level) : LateBench(level) {
+    data("POST", "KV/Create/volumecare");
+    keep_last(1);
+    for (const char* name : {"a", "b"})
+      data("POST", "VolumeCreate",
+           fmt::format(R"({{"name":"{}","template":"t3","size":4096,)"
+                       R"("tags":{{"cvm":"1","vc-policy":"p"}}}})",
+                       name));
+    run();
+    for (const auto& [id, row] : member.row.volumes)
+      if (map::is_snapshot(member.row, id)) first_point.push_back(id);
+    REQUIRE_EQ(first_point.size(), 2);
+  }
+  void keep_last(int count) {
+    data("POST", "KV/Set/volumecare",
+         fmt::format(R"({{"set":{{"config":"[policy:p]\nevery = 1h\nlast = {}\n"}}}})", count));
+  }
+  // `meanwhile`: between its look and its deletion.
+  keeper::Report run(std::function<void()> meanwhile = nullptr) {
+    ahead_ms += 3'600'000;
+    std::optional<keeper::Report> report;
+    keeper::Run running(*this, {});
+    running.start([&](keeper::Report made) { report = std::move(made); });
+    while (!report) {
+      REQUIRE(world.run_until([&] { return report || asked; }, 1min));
+      if (!asked) continue;
+      const auto [request, done] = *std::exchange(asked, std::nullopt);
+      if (meanwhile && request.path == "SpPurge") std::exchange(meanwhile, nullptr)();
+      const Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
+      const Value body = parse_json(answer.body).value();
+      if (answer.status == 200)
+        done(body["data"]);
+      else
+        done(Error(error_kind(body["error"]["name"].text_or_empty())->code, answer.body));
+    }
+    CHECK_EQ(report->ended_by ? report->ended_by->message() : "", "");
+    CHECK_EQ(report->problems.empty() ? "" : report->problems[0].text, "");
+    return *report;
+  }
+  size_t left_of_first() const {
+    return member.row.volumes.count(first_point[0]) + member.row.volumes.count(first_point[1]);
+  }
+
+  using Answered = std::function<void(Result<Value>)>;
+  void ask(keeper::Call request, Answered done) override { asked.emplace(request, done); }
+  void pause(io::Duration length, std::function<void()> then) override {
+    world.at(length, [box = std::make_shared<std::function<void()>>(then)] { (*box)(); });
+  }
+  std::string self() const override { return "test"; }
+  bool has_ended(const std::string&) const override { return false; }
+  io::Instant now() const override { return world.now(); }
+  int64_t wall_ms() const override { return 1'800'000'000'000 + ahead_ms; }
+
+  int64_t ahead_ms = 0;
+  std::optional<std::pair<keeper::Call, Answered>> asked;
+  std::vector<VolumeId> first_point;
+};
+
+}  // namespace
+
+TEST_CASE("late: a snapshot whose date was moved or removed outlives its expiry") {
+  for (const char* change : {R"({"deleteAfter":86400})", R"({"deleteAfter":0})"}) {
+    LateBench bench;
+    bench.data("POST", "VolumeSnapshot/beta", R"({"name":"s","deleteAfter":2})");
+    bench.await_proposal();
+    bench.replace_service();
+    bench.data("POST", "SnapshotUpdate/s", change);
+    bench.agree();
+    bench.world.run_for(5s);
+    CHECK_NE(bench.member.named("s"), 0);
+  }
+}
+
+TEST_CASE("late: a bound snapshot stays when its last volume was had back") {
+  LateBench bench;
+  bench.data("POST", "VolumeSnapshot/beta", R"({"name":"golden"})");
+  bench.data("POST", "SnapshotUpdate/golden", R"({"bind":true})");
+  bench.data("POST", "VolumeDelete/beta");
+  bench.await_proposal();
+  bench.data("POST", "SpVolumeUndelete/beta");
+  bench.agree();
+  CHECK_NE(bench.member.named("golden"), 0);
+}
+
+TEST_CASE("late: a deletion out of the trash spares what was had back") {
+  for (const bool by_request : {false, true}) {
+    LateBench bench;
+    bench.data("POST", "VolumeDelete/beta");
+    bench.member.hold_commands = true;
+    if (by_request) bench.start("POST", "VolumeDelete/beta", R"({"now":true})");
+    bench.world.run_for(by_request ? 1s : 3605s);
+    bench.member.hold_commands = false;
+    bench.data("POST", "SpVolumeUndelete/beta", R"({"name":"saved"})");
+    bench.agree();
+    CHECK_NE(bench.member.named("saved"), 0);
+  }
+}
+
+TEST_CASE("late: an addition to the size never makes a volume smaller") {
+  LateBench bench;
+  bench.member.hold_commands = true;
+  bench.start("POST", "VolumeUpdate/beta", R"({"sizeAdd":4096,"shrinkOk":true})");
+  bench.settle();
+  uint64_t& size_bytes = bench.member.row.volumes.at(bench.member.named("beta")).size_bytes;
+  size_bytes = 1u << 20;
+  bench.agree();
+  CHECK_EQ(size_bytes, 1u << 20);
+}
+
+TEST_CASE("late: retention spares all of a point that was pinned after it had looked") {
+  for (const uint32_t level : {map::level_of_premises - 1, map::level_of_premises}) {
+    CaringBench bench(level);
+    const std::string update =
+        "SnapshotUpdate/~" + global_id(bench.member.row.cluster.id, bench.first_point[0]);
+    const auto pin = [&] { bench.data("POST", update, R"({"tags":{"sp-base.dr.p":"1"}})"); };
+    CHECK(bench.run(pin).deleted.empty());
+    CHECK_EQ(bench.left_of_first(), 2);
+    bench.member.row.volumes.at(bench.first_point[0]).tags.erase("sp-base.dr.p");
+    CHECK_EQ(bench.run().deleted.size(), 2);
+    CHECK(std::ranges::none_of(bench.first_point, [&](VolumeId id) {
+      return bench.member.row.volumes.contains(id) && !map::is_in_trash(bench.member.row, id);
+    }));
+  }
+}
+
+TEST_CASE("late: retention deletes nothing by a policy that was replaced after it had looked") {
+  for (const uint32_t level : {map::level_of_premises - 1, map::level_of_premises}) {
+    CaringBench bench(level);
+    CHECK(bench.run([&] { bench.keep_last(5); }).deleted.empty());
+    CHECK_EQ(bench.left_of_first(), 2);
+  }
+}
+
+TEST_CASE("late: what a request has seen is held to the map again when it is agreed") {
+  for (const std::string call : {"SpPurge", "SpSnapshotRedate"}) {
+    LateBench bench;
+    bench.data("POST", "VolumeSnapshot/beta", R"({"name":"s"})");
+    const std::string seen =
+        fmt::format(R"({{"globalId":"{}","name":"s","snapshot":true}})", bench.id_of("s"));
+    bench.member.hold_commands = true;
+    const auto answer =
+        bench.start("POST", call,
+                    call == "SpPurge" ? R"({"volumes":[)" + seen + "]}"
+                                      : R"({"targetDeleteDate":9000000000,"seen":)" + seen + "}");
+    bench.settle();
+    const VolumeId id = bench.member.named("s");
+    bench.member.row.volumes.at(id).tags["sp-hold"] = "audit";
+    bench.agree();
+    REQUIRE(answer->has_value());
+    CHECK_NE((*answer)->body.find("versionMismatch"), std::string::npos);
+    CHECK_EQ(bench.member.named("s"), id);
+    CHECK_EQ(bench.member.row.lineages.at(id).delete_at_s, 0);
+  }
+}
+
+TEST_CASE("late: requests that do not say what was seen are refused") {
+  LateBench bench;
+  const std::string beta = fmt::format(R"({{"globalId":"{}","name":"beta"}})", bench.id_of("beta"));
+  for (const std::string& json : std::vector<std::string>{
+           "{}", R"({"volumes":[]})", R"({"volumes":["beta"]})", R"({"volumes":[{"name":"beta"}]})",
+           R"({"volumes":[)" + beta + "," + beta + "]}",
+           R"({"volumes":[)" + beta + R"(],"buckets":[1]})",
+           R"({"volumes":[)" + beta + R"(],"buckets":{"b":"x"}})"})
+    CHECK_EQ(bench.error("POST", "SpPurge", json), "invalidParam");
+  CHECK_EQ(bench.error("POST", "SpSnapshotRedate", R"({"targetDeleteDate":0,"seen":)" + beta + "}"),
+           "invalidParam");
+  CHECK(bench.member.commands.empty());
+  const VolumeId id = bench.member.named("beta");
+  bench.data("POST", "SpPurge", R"({"volumes":[)" + beta + "]}");
+  CHECK(map::is_in_trash(bench.member.row, id));
+}
+
+}  // namespace sp::api::test

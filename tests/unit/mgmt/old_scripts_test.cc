@@ -1,0 +1,196 @@
+// What keeps scripts and upgrades of older clusters working, and what the API tells of its changes.
+#include <fmt/format.h>
+
+#include "api/fields.h"
+#include "mgmt/audit.h"
+#include "mgmt/gate.h"
+#include "state_bench.h"
+
+namespace sp::api::test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+// Whether a request that names no rules is taken by the careful ones, which have this error name.
+bool is_careful_by_default(StateBench& bench) {
+  if (!bench.member.row.buckets.contains("b")) bench.agree(map::CreateBucket{"b"});
+  std::optional<Response> answer;
+  Request request{"POST", "/ctrl/1.0/KV/Set/b", R"({"runIfVersionIs":99,"set":{}})",
+                  "secret-token"};
+  request.by_default = true;
+  bench.api->handle(request, [&answer](Response response) { answer = std::move(response); });
+  bench.settle();
+  return mentions(answer.value(), "\"versionMismatch\"");
+}
+
+struct LogLines {
+  std::vector<std::string> all;
+  Log log{"mgmt", LogLevel::info,
+          [this](LogLevel, std::string_view line) { all.emplace_back(line); }};
+};
+
+}  // namespace
+
+TEST_CASE("a cluster keeps its default rules when its level is raised, unless sp.toml names some") {
+  StateBench old(7), young(8), told(7, {.careful_by_default = false});
+  CHECK(is_careful_by_default(old));
+  for (StateBench* const bench : {&old, &young, &told})
+    bench->post("SpFeatureLevelRaise", R"({"level":9})");
+  CHECK(is_careful_by_default(old));
+  CHECK_FALSE(is_careful_by_default(young));
+  CHECK_FALSE(is_careful_by_default(told));
+  StateBench asked(9, {.careful_by_default = true});
+  CHECK(is_careful_by_default(asked));
+}
+
+TEST_CASE("a level that is refused names the processes of another version") {
+  Bench bench;
+  bench.member.row.cluster.feature_level = 8;
+  for (auto& [id, service] : bench.member.row.services) service.version = "0.2.0";
+  const auto raise = [&bench] {
+    bench.member.refuse_next =
+        Error(Code::refused, "node 2 ('node2') supports levels up to 8 only");
+    return bench.call("POST", "SpFeatureLevelRaise", R"({"level":9})");
+  };
+  CHECK(mentions(raise(), "restart sp-beacon"));
+  bench.member.row.services.at({ServiceKind::client, 2, 1}).version = "0.1.0";
+  CHECK(mentions(raise(), "but sp-block on node 2 has 0.1.0"));
+}
+
+TEST_CASE_FIXTURE(StateBench, "a revert to another volume's snapshot keeps the old content") {
+  careful = false;
+  const VolumeId mine = create("mine", R"("template":"t","size":4096)");
+  create("other", R"("template":"t","size":4096)");
+  snapshot("mine", "own");
+  snapshot("other", "foreign");
+  post("VolumeRevert/mine", R"({"toSnapshot":"own"})");
+  CHECK(member.row.trash.empty());
+  const VolumeId content = map::layer_of(member.row, mine);
+  const Value answer = post("VolumeRevert/mine", R"({"toSnapshot":"foreign"})");
+  REQUIRE_EQ(member.row.trash.size(), 1);
+  const map::Trashed kept = member.row.trash.begin()->second;
+  CHECK_EQ(map::layer_of(member.row, kept.volume), content);
+  CHECK(answer["note"].text_or_empty().ends_with(kept.name));
+  post("SpVolumeUndelete/" + kept.name);
+  CHECK_EQ(member.row.lineages.at(kept.volume).delete_at_s, 0);
+  careful = true;
+  post("VolumeRevert/mine", R"({"toSnapshot":")" + kept.name + R"("})");
+  CHECK_EQ(map::parent_of(member.row, map::layer_of(member.row, mine)), content);
+  const size_t rows = member.row.volumes.size();
+  CHECK_EQ(error("POST", "VolumeRevert/mine", R"({"toSnapshot":"foreign"})"), "operationRefused");
+  CHECK_EQ(member.row.volumes.size(), rows);
+}
+
+TEST_CASE_FIXTURE(StateBench,
+                  "an acknowledged warning is a note until it changes or its time ends") {
+  member::ServiceReport& report = member.report_list.emplace_back();
+  report.service = state::test::server(1);
+  wire::DiskNews& news = report.report.news.disks.emplace_back();
+  news = {.disk = 10, .blocks_repaired = 100};
+  const auto severity = [this] {
+    const Value status = data("GET", "SpStatus");
+    for (const Value& row : status["warnings"].elements())
+      if (row["code"].text_or_empty() == "DISK-ERRORS") return row["severity"].text_or_empty();
+    return std::string();
+  };
+  CHECK_EQ(severity(), "warning");
+  post("SpAcknowledge", R"({"code":"DISK-ERRORS"})");
+  CHECK_EQ(severity(), "note");
+  ++news.blocks_repaired;
+  CHECK_EQ(severity(), "warning");
+  post("SpAcknowledge", R"({"code":"disk-errors","seconds":60})");
+  CHECK_EQ(severity(), "note");
+  SUBCASE("its time ends") { world.run_for(61s); }
+  SUBCASE("it is withdrawn") { post("SpAcknowledge", R"({"code":"DISK-ERRORS","seconds":0})"); }
+  CHECK_EQ(severity(), "warning");
+  CHECK_EQ(error("POST", "SpAcknowledge", R"({"code":"COPIES-MISSING"})"), "invalidParam");
+  CHECK_EQ(error("POST", "SpAcknowledge", R"({"code":"DRIVE-HOT"})"), "objectDoesNotExist");
+}
+
+TEST_CASE_FIXTURE(StateBench, "what empties the trash as a side effect says so") {
+  create("v", R"("template":"t","size":4096)");
+  for (int i = 0; i <= 64; ++i) {
+    snapshot("v", fmt::format("s{}", i));
+    CHECK_EQ(post(fmt::format("SnapshotDelete/s{}", i))["note"].text_or_empty(),
+             i < 64 ? "" : "gone from the trash for good: s0");
+  }
+  post("VolumeDelete/v");
+  CHECK(mentions(call("POST", "VolumeTemplateDelete/t"), "gone from the trash for good: v, s1"));
+}
+
+TEST_CASE_FIXTURE(StateBench, "a name that fits several things is answered with a list of them") {
+  for (int i = 0; i < 2; ++i) {
+    create("twice", R"("template":"t","size":4096)");
+    post("VolumeDelete/twice");
+  }
+  CHECK(mentions(call("POST", "VolumeDelete/twice", R"({"now":true})"), "name one by its id"));
+  create("v", R"("template":"t","size":4096)");
+  for (const char* name : {"one", "two"})
+    post("VolumeSnapshot/v",
+         fmt::format(R"({{"name":"{}","tags":{{"sp-origin":"far.b.5.100"}}}})", name));
+  CHECK(mentions(call("POST", "SnapshotDeleteById/far.b.5"), "name one of one, two"));
+  member.row.nodes.at(1).name = "2";
+  CHECK(mentions(call("GET", "SpNodeCheckStop/2"), "node 1 ('2'), node 2 ('n2')"));
+  CHECK_EQ(data("GET", "SpNodeCheckStop/02")["nodeId"].integer_or_zero(), 2);
+}
+
+TEST_CASE_FIXTURE(StateBench, "a snapshot is rebased on one below it, or on none") {
+  create("v", R"("template":"t","size":4096)");
+  for (const char* name : {"a", "b", "c", "d"}) snapshot("v", name);
+  const auto parent = [this](const std::string& name) {
+    return data("GET", "Snapshot/" + name).elements().at(0)["parentName"].text_or_empty();
+  };
+  post("SnapshotRebase/d", R"({"parentName":"b"})");
+  CHECK_EQ(parent("d"), "b");
+  post("SnapshotDelete/b");
+  CHECK_EQ(parent("d"), "a");
+  post("SnapshotRebase/d");
+  CHECK_EQ(parent("d"), "");
+  CHECK_EQ(parent("c"), "a");
+  CHECK_EQ(error("POST", "SnapshotRebase/c", R"({"parentName":"d"})"), "operationRefused");
+}
+
+TEST_CASE("the line of a change has no secret, no control character, and an end") {
+  LogLines lines;
+  const auto line_of = [&lines](const std::string& call, const std::string& json) {
+    audit_change(lines.log, {"POST", "/ctrl/1.0/" + call, json, "the-token", "10.0.0.7"},
+                 *parse_json(json), "ok", 12);
+    return lines.all.back();
+  };
+  CHECK_EQ(line_of("SpTargetHostAdd", R"({"name":"h","secret":"s1","targetSecret":["s2"]})"),
+           "mgmt: change from=10.0.0.7 call=SpTargetHostAdd outcome=ok generation=12 "
+           "arguments={name:h,secret:*,targetSecret:[*]}");
+  CHECK(line_of("iSCSIConfig", R"({"commands":[{"createInitiator":{"secret":"s"}}]})")
+            .ends_with("{commands:[{createInitiator:{secret:*}}]}"));
+  CHECK(line_of("KV/Set/b", R"({"set":{"a":"s"}})").ends_with("{set:{a:*}}"));
+  CHECK(line_of("VolumeCreate", R"({"name":"a\r\u001b"})").ends_with("{name:a??}"));
+  std::string many = "[0";
+  for (int i = 0; i < 5000; ++i) many += ",0";
+  CHECK_LT(line_of("VolumesReassign", many + "]").size(), 2200);
+}
+
+TEST_CASE("two tokens are valid at a time, and wrong ones cannot flood the log") {
+  Gate gate;
+  LogLines lines;
+  const io::Instant start;
+  gate.set_tokens("first-token", "second-token");
+  CHECK(gate.admit("first-token", "10.0.0.1"));
+  CHECK(gate.admit("second-token", "10.0.0.2"));
+  CHECK_FALSE(gate.admit("", "10.0.0.3"));
+  gate.report(lines.log, start);
+  CHECK(lines.all == std::vector<std::string>{"mgmt: wrong token from=10.0.0.3 requests=1",
+                                              "mgmt: second token used from=10.0.0.2 requests=1"});
+  gate.set_tokens("second-token", "");
+  CHECK_FALSE(gate.admit("first-token", "10.0.0.3"));
+  CHECK_FALSE(gate.admit("", "10.0.0.3"));
+  for (int i = 0; i < 1000; ++i) {
+    gate.admit("guess", fmt::format("10.1.{}.{}", i / 250, i % 250));
+    gate.report(lines.log, start + io::Duration(i * 50ms));
+  }
+  CHECK_EQ(lines.all.size(), 2 + Gate::addresses_max);
+  gate.report(lines.log, start + io::Duration(Gate::quiet_time));
+  CHECK_EQ(lines.all.back(), "mgmt: wrong token from=10.0.0.3 requests=2");
+}
+
+}  // namespace sp::api::test

@@ -1,0 +1,54 @@
+// A Bench whose commands are applied by the real state: four nodes with the disks 10, 11 to 40, 41
+// in placement group "ssd", template "t" on them, and an hour of trash.
+#pragma once
+#include "checks.h"
+#include "unit/consensus/state/world.h"
+
+namespace sp::api::test {
+
+struct StateBench : Bench {
+  explicit StateBench(uint32_t level = 9, Access access = {}) {
+    const ServiceId self{ServiceKind::mgmt, 1, 1};
+    agree(map::RaiseFeatureLevel{level});
+    agree(state::test::service_up(self, 7));
+    activate_sets();
+    member.other_rules = [this](const map::Command& command) {
+      const Status status = try_to_agree(command);
+      if (!member.row.cuts.empty() && !std::holds_alternative<map::CloseCut>(command))
+        member.command(map::CloseCut{member.row.cuts.begin()->first, true}, [](const auto&) {});
+      return status;
+    };
+    ApiOptions options{self, "secret-token", 7, stored, std::chrono::hours(1)};
+    options.access = std::move(access);
+    api = Api::make(host.host(), member, std::move(options));
+  }
+
+  void agree(const map::Command& command) { REQUIRE(try_to_agree(command).ok()); }
+  Status try_to_agree(const map::Command& command) {
+    const Status status = agreed.apply(command).status;
+    const uint64_t index = member.row.index;
+    member.row = agreed.map();
+    member.row.index = index;
+    return status;
+  }
+  void activate_sets() {
+    for (const auto& [id, set] : agreed.map().sets)
+      if (!set.activated) agreed.done(map::SetActivated{id, set.epoch});
+    member.row.sets = agreed.map().sets;
+  }
+  Value post(const std::string& path, const std::string& json = "") {
+    return data("POST", path, json);
+  }
+  VolumeId create(const std::string& name, const std::string& members) {
+    post("VolumeCreate", R"({"name":")" + name + R"(",)" + members + "}");
+    return member.named(name);
+  }
+  VolumeId snapshot(const std::string& volume, const std::string& name) {
+    post("VolumeSnapshot/" + volume, R"({"name":")" + name + R"("})");
+    return member.named(name);
+  }
+
+  state::test::World agreed{4, 64};
+};
+
+}  // namespace sp::api::test

@@ -1,0 +1,144 @@
+// Plans, terms, and the choice of points.
+#include <doctest/doctest.h>
+
+#include "tools/dr/choice.h"
+
+namespace sp::dr {
+namespace {
+
+Ledger ledger_at(const std::string& here, const std::string& more = "") {
+  const auto plan = sites::parse_plan(
+      "p",
+      "[plan:p]\nsites = a b\nstart = db web\ngroup.web = tag:app=shop\ngroup.db = cvm=2\n" + more,
+      "f");
+  return {*plan, {1, "a"}, {here, 1, here == "a" ? Phase::running : Phase::standby}};
+}
+
+struct Rows {
+  void point(const std::string& vm, const std::string& from, care::Tags tags = {}) {
+    const std::string serial = std::to_string(all.size() + 1);
+    tags.merge(care::Tags{{"app", "shop"},
+                          {care::tag::entity, "cvm:" + vm},
+                          {care::tag::slot, serial},
+                          {care::tag::time, serial},
+                          {care::tag::of, "1"},
+                          {care::tag::volume, vm},
+                          {care::tag::name, "v" + vm}});
+    if (!from.empty()) tags[care::tag::from] = from;
+    all.push_back({.serial = all.size() + 1, .tags = std::move(tags)});
+  }
+  // "entity@serial" of each, in the order of starting.
+  std::string chosen(const Ledger& ledger, const std::string& until = "", bool gone = false) const {
+    const care::Estate estate = care::estate_of({}, {}, all);
+    const Choice choice = choose(estate, ledger, until, gone);
+    std::string text;
+    for (const Member& member : choice.members)
+      text += member.entity + "@" + member.point->slot + " ";
+    for (const std::string& what : choice.missing) text += "missing " + what;
+    return text;
+  }
+  std::vector<care::Row> all;
+};
+
+void talk(const Ledger& from, Ledger& to, const std::set<std::string>& members = {}) {
+  api::Json json;
+  put_word(json, from, members);
+  take_word(to, *api::parse_json(json.take()), {"m1@5"});
+}
+
+TEST_CASE("a machine that has the name of a deleted one comes up, whatever term that one had") {
+  Rows rows;
+  rows.point("2", "a", {{sites::dr_tag::plan, "p"}, {care::tag::term, "3"}});
+  rows.point("2", "a", {{care::tag::volume, "another"}});
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 ");
+  CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
+}
+
+TEST_CASE("a machine that was made away from home comes up there again after it has left") {
+  Rows rows;
+  rows.point("2", "");
+  CHECK(rows.chosen(ledger_at("b")) == "missing cvm=2");
+  rows.point("2", "", {{care::tag::retired, "p"}});
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 ");
+  CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
+}
+
+TEST_CASE("a deleted machine does not come up for the one that runs under its name") {
+  Rows rows;
+  rows.point("2", "a", {{care::tag::gone, "1"}});
+  Ledger standby = ledger_at("b");
+  standby.heard.members = {"cvm=2"};
+  CHECK(rows.chosen(standby) == "missing cvm=2");
+  CHECK(rows.chosen(standby, "", true) == "cvm=2@1 ");
+}
+
+TEST_CASE("all faults of a plan are told at once, and a hook is never a command") {
+  const auto plan =
+      sites::parse_plan("p",
+                        "[plan:p]\nsites = a a\nstart = x y\ngroup.x = web1\n"
+                        "group.z = cvm=1\nvm = /bin/sh -c id\nfence = ../x\n[plan:q]\n",
+                        "f");
+  REQUIRE_FALSE(plan.ok());
+  CHECK(plan.error().message().starts_with("7 faults"));
+  for (int line = 2; line <= 8; ++line)
+    CHECK(plan.error().message().find("f:" + std::to_string(line) + ":") != std::string::npos);
+}
+
+TEST_CASE("the newest whole point of the other site comes up, group by group") {
+  Rows rows;
+  rows.point("1", "a");
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=1@1 missing cvm=2");
+  rows.point("2", "a");
+  rows.point("1", "a");
+  rows.point("1", "a", {{care::tag::of, "2"}});
+  rows.point("1", "a", {{care::tag::fetched, "1"}});
+  rows.point("1", "third");
+  rows.point("1", "");  // another machine, of the same name
+  CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 cvm=1@3 ");
+  CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:02Z") == "cvm=2@2 cvm=1@1 ");
+}
+
+TEST_CASE("what an old site takes after it was superseded never wins") {
+  Rows rows;
+  rows.point("2", "b", {{sites::dr_tag::plan, "p"}, {care::tag::term, "2"}});
+  rows.point("2", "");
+  Ledger home = ledger_at("a");
+  home.term = {2, "b"};
+  CHECK(rows.chosen(home) == "cvm=2@1 ");
+}
+
+TEST_CASE("a machine that its owner has deleted stays down, and one without a point is missed") {
+  Rows rows;
+  for (const char* vm : {"1", "2"}) rows.point(vm, "a");
+  Ledger standby = ledger_at("b");
+  talk(ledger_at("a"), standby, {"cvm=3"});
+  CHECK(rows.chosen(standby) == "cvm=2@2 missing cvm=3");
+  CHECK(rows.chosen(standby, "", true) == "cvm=2@2 cvm=1@1 missing cvm=3");
+}
+
+TEST_CASE("the higher term wins whoever speaks, unless it is a stranger's") {
+  Ledger home = ledger_at("a"), away = ledger_at("b");
+  away.term = {2, "b"};
+  talk(home, away);
+  CHECK(away.owns());
+  Ledger liar = away;
+  liar.term = {9, "c"};
+  talk(liar, home);
+  CHECK(home.owns());
+  talk(away, home);
+  CHECK(home.is_superseded());
+  care::Tags pairs{term_pair(home), work_pair(home), heard_pair(home)};
+  pairs["plan.p"] = "[plan:p]\nsites = a b\ngroup.g = cvm=1";
+  const auto read = sites::ledger_of(pairs, "p");
+  CHECK((read->is_superseded() && read->heard.at_term == 2 && read->heard.witnesses.size() == 1));
+}
+
+TEST_CASE("a prefix is put on away from home, and taken off at home") {
+  care::Row snapshot{.tags = {{care::tag::name, "web"}, {care::tag::from, "x"}}};
+  CHECK(name_here(ledger_at("b", "prefix = a-"), snapshot) == "a-web");
+  snapshot.tags[care::tag::name] = "a-web";
+  CHECK(name_here(ledger_at("a", "prefix = a-"), snapshot) == "web");
+}
+
+}  // namespace
+}  // namespace sp::dr

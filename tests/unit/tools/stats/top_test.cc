@@ -1,0 +1,65 @@
+#include "tools/stats/top.h"
+
+#include <doctest/doctest.h>
+
+#include "tools/stats/parts.h"
+
+using namespace sp;
+using namespace sp::stats;
+
+namespace {
+
+std::vector<Sample> scraped(const LocalService& block) {
+  const Samples samples =
+      local_samples(Labels().with("node", 3), 10, {{{ServiceKind::client, 3, 1}, block}});
+  return *parse_exposition(exposition({&samples}, Dialect::prometheus));
+}
+
+// Each write has 4096 bytes.
+meter::Snapshot::Volume written(const std::string& name, uint64_t writes, uint64_t us_each) {
+  return {{.volume = static_cast<uint64_t>(name[0] - 'a' + 1),
+           .is_open = 1,
+           .writes = {writes, writes * 4096, writes * us_each * 1000}},
+          name};
+}
+
+std::vector<Sample> with_volumes(std::vector<meter::Snapshot::Volume> volumes) {
+  return scraped({false, meter::Snapshot{.volumes = std::move(volumes)}});
+}
+
+std::string rows_shown(const Interval& interval, const TopChoice& choice = {}) {
+  cli::OutputOptions output;
+  output.format = cli::Format::tsv;
+  output.no_header = true;
+  return top_table({interval}, choice).format(output);
+}
+
+}  // namespace
+
+TEST_CASE("the busiest volume of the interval is first, whatever others did before") {
+  const Interval interval{with_volumes({written("a", 9000, 700), written("b", 10, 100)}),
+                          with_volumes({written("a", 9020, 700), written("b", 210, 100)}), 2};
+  const std::string a = "a\t3\t0\t10\t0\t40960\t700\t0\t0\n";
+  const std::string b = "b\t3\t0\t100\t0\t409600\t100\t0\t0\n";
+  CHECK_EQ(rows_shown(interval), b + a);
+  CHECK_EQ(rows_shown(interval, {.sort = "latency"}), a + b);
+  CHECK_EQ(rows_shown(interval, {.sort = "bytes", .rows_max = 1}), b);
+}
+
+TEST_CASE("a volume that hangs is the slowest, though nothing of it has ended") {
+  meter::Snapshot::Volume hung = written("b", 0, 0);
+  hung.figures.in_flight = 4;
+  hung.figures.oldest_ms = 9000;
+  CHECK_EQ(rows_shown({with_volumes({}), with_volumes({written("a", 5, 700), hung})},
+                      {.sort = "latency", .rows_max = 1}),
+           "b\t3\t0\t0\t0\t0\t0\t4\t9000\n");
+}
+
+TEST_CASE("a service that was started anew, or was silent, shows no leap") {
+  CHECK(rows_shown({with_volumes({written("a", 9000, 1)}), with_volumes({written("a", 7, 1)})})
+            .starts_with("a\t3\t0\t7\t"));
+  CHECK(
+      rows_shown({scraped({}), with_volumes({written("a", 9000, 1)})}).starts_with("a\t3\t0\t0\t"));
+  CHECK_EQ(silent_services(scraped({})),
+           std::vector<std::string>{"block on node 3 does not answer"});
+}
