@@ -11,7 +11,7 @@ COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
 DEPS := $(addprefix deps-,build demo deb watch format tidy test)
 
 .DEFAULT_GOAL := build
-.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile soak install deps help clean guest-test planted completions $(DEPS)
+.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
@@ -27,6 +27,8 @@ help:
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
 	@echo "make soak       SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
 	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs (GUEST=RUNNER: kernel drivers in another one)"
+	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
+	@echo "make cross-arm64  compile the programs for arm64"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
 	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
@@ -101,6 +103,12 @@ soak: deps-test build
 
 guest-test: deps-test build
 	$(Q)BUILD=$(BUILD) GUEST=$(GUEST) tests/system/guest.sh
+
+debian13:
+	$(Q)BUILD=$(BUILD) JOBS=$(JOBS) packaging/debian13.sh
+
+cross-arm64:
+	$(Q)BUILD=$(BUILD) JOBS=$(JOBS) packaging/cross-arm64.sh
 
 install: programs
 	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) packaging/install.sh

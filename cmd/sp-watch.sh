@@ -36,7 +36,7 @@ say() { echo "sp-watch: $*" >&2; }
 fail() { say "$2"; exit "$1"; }
 
 here=$(dirname "$(readlink -f "$0")")
-share=$here/share
+share=${here%/*}/packaging/monitoring
 [ -d "$share" ] || share=${here%/*}/share/sp
 export SP_CONFIG=${SP_CONFIG:-/etc/sp/sp.toml}
 etc=$(dirname "$(realpath -m "$SP_CONFIG")")/watch

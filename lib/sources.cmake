@@ -9,9 +9,9 @@ function(sp_require_files who folder)
   endforeach()
 endfunction()
 
-# sp_folder_sources(RESULT FOLDER): FOLDER/*.cc, of which there is at least one.
+# sp_folder_sources(RESULT FOLDER): the *.cc in FOLDER and below it, of which there is at least one.
 function(sp_folder_sources result folder)
-  file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)
   if(NOT sources)
     message(FATAL_ERROR "${folder}/*.cc matches no file")
   endif()

@@ -1,11 +1,12 @@
-# sp_together(TARGET [APART file...]): compiles the sources of a target some at a time, as one unit. Most of a build is spent on the same
+# sp_together(TARGET [APART path...] [OVERLOADS name...]): compiles the sources of a target some at a time, as one unit. Most of a build is spent on the same
 # headers and the same templates, so this takes a third of the time. -DSP_TOGETHER=OFF compiles each by itself.
 #
 # Sources that define the same name outside of any class never meet, so no overload can change its meaning. A source is in the unit that a hash
 # of its name says, or in the next one without such a name: a new file leaves the other units to ccache. APART: sources whose own names or macros
-# collide with headers of others. After a name was added that a neighbour has, cmake has to run again.
+# collide with headers of others. OVERLOADS: functions of which a header declares all overloads, so that their definitions may meet.
+# After a name was added that a neighbour has, cmake has to run again.
 option(SP_TOGETHER "compile the sources of a folder some at a time" ON)
-set(sp_sources_per_unit 9)
+set(sp_sources_per_unit 16)
 
 function(sp_own_names source result)
   file(READ ${source} text)
@@ -23,7 +24,7 @@ function(sp_own_names source result)
 endfunction()
 
 function(sp_together target)
-  cmake_parse_arguments(T "" "" "APART" ${ARGN})
+  cmake_parse_arguments(T "" "" "APART;OVERLOADS" ${ARGN})
   if(NOT SP_TOGETHER)
     return()
   endif()
@@ -33,10 +34,11 @@ function(sp_together target)
   math(EXPR units "(${count} + ${sp_sources_per_unit} - 1) / ${sp_sources_per_unit}")
   foreach(source ${sources})
     get_filename_component(file ${source} NAME)
-    if(file IN_LIST T_APART)
+    if(source IN_LIST T_APART)
       continue()
     endif()
     sp_own_names(${source} names)
+    list(REMOVE_ITEM names "" ${T_OVERLOADS})
     string(MD5 hash ${file})
     string(SUBSTRING ${hash} 0 6 hash)
     foreach(step RANGE ${count})

@@ -36,7 +36,8 @@ follow_policy() { # package, its root
 libraries() {
   mkdir -p "$stage/debian"
   echo 'Source: sp' >"$stage/debian/control"
-  (cd "$stage" && dpkg-shlibdeps -O --warnings=0 "$@") | sed 's/^shlibs:Depends=//'
+  echo "libsp $release sp" >"$stage/debian/shlibs.local"
+  (cd "$stage" && dpkg-shlibdeps -O --warnings=0 -l"$stage/sp/usr/lib/sp" -xsp "$@") | sed 's/^shlibs:Depends=//'
 }
 
 pack() { # package, the script that installs it
@@ -45,7 +46,7 @@ pack() { # package, the script that installs it
   follow_policy "$1" "$root"
   while read -r file; do
     if [ "$(head -c 4 "$file")" = $'\x7fELF' ]; then programs+=("$file"); fi
-  done < <(find "$root/usr/sbin" -type f)
+  done < <(find "$root/usr/sbin" "$root/usr/lib" -type f)
   strip --remove-section=.comment --remove-section=.note "${programs[@]}"
   mkdir "$root/DEBIAN"
   depends=$(libraries "${programs[@]}")

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# make install: programs, units, udev's rule, man pages and completions under $DESTDIR$PREFIX.
+# make install: the library, programs, units, udev's rule, man pages and completions under $DESTDIR$PREFIX.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/.."
 root=${DESTDIR:-}${PREFIX:-/usr}
 build=${BUILD:-build}
 
 install -d "$root/sbin" "$root/lib/systemd/system" "$root/share/bash-completion/completions"
+# The library comes first, so that each program that is installed can start.
+release=$(sed -nE 's/^project\(sp VERSION ([0-9.]+) .*/\1/p' CMakeLists.txt)
+install -D -m 644 -t "$root/lib/sp" "$build/lib/sp/libsp-$release.so"
 for program in "$build"/bin/sp-*; do
   install -m 755 "$program" "$root/sbin/"
 done
@@ -37,7 +40,7 @@ install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
 install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
-cp -r packaging/monitoring/. "$root/share/sp/"
+cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
 install -d "$root/share/doc/sp"
 install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"
 cp -r examples "$root/share/doc/sp/"

@@ -10,7 +10,8 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
 @test "each program runs from its package, and has its page and its completion there" {
   for command in $(commands) sp sp-setup sp-watch; do [ -x "sp/usr/sbin/$command" ] || fail "$command is not in sp"; done
   for program in sp/usr/sbin/* sp-compat/usr/sbin/*; do
-    "$program" --version
+    # Once they are installed, the programs of sp-compat are beside the library too.
+    if [[ $program == sp/* ]]; then "$program" --version; else LD_LIBRARY_PATH=sp/usr/lib/sp "$program" --version; fi
     compgen -G "${program%%/*}/usr/share/man/man[18]/${program##*/}.[18].gz" || fail "$program has no page"
     [ -f "${program%%/*}/usr/share/bash-completion/completions/${program##*/}" ] || fail "$program has no completion"
   done
@@ -29,8 +30,8 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
   for library in liburing2 libisal2 libsqlite3-0 libtcmalloc-minimal4 libcpp-httplib; do assert_output --partial "$library"; done
   run dpkg-deb -f sp-compat_*.deb Depends
   assert_output --partial "sp (= $(dpkg-deb -f sp_*.deb Version))"
-  run readelf -d sp/usr/sbin/sp-serve sp-compat/usr/sbin/storpool
-  refute_output --regexp 'RUNPATH|RPATH'
+  run readelf -d sp/usr/sbin/sp-serve sp-compat/usr/sbin/storpool sp/usr/lib/sp/libsp-*.so
+  assert_equal "$(grep -E 'RUNPATH|RPATH' <<<"$output" | grep -o '\[.*' | sort -u)" '[$ORIGIN/../lib/sp]'
 }
 
 @test "the packages own nothing that holds data, and their scripts are sound" {

@@ -4,10 +4,14 @@
 # sp_fuzz(NAME SOURCES file... USES module... RIG file...): SOURCES of lib are compiled once more, with the coverage that the search needs; RIG:
 # of tests, what drives them.
 add_custom_target(fuzzers)
+add_library(fuzz_replay OBJECT replay.cc)
+target_include_directories(fuzz_replay PRIVATE ${CMAKE_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/tests)
+target_compile_options(fuzz_replay PRIVATE -O0)
 function(sp_fuzz name)
   cmake_parse_arguments(F "" "" "SOURCES;USES;RIG" ${ARGN})
+  sp_require_files(sp_fuzz ${CMAKE_SOURCE_DIR}/lib ${F_SOURCES})
   list(TRANSFORM F_RIG PREPEND ${CMAKE_SOURCE_DIR}/tests/)
-  add_executable(${name}_replay ${name}_fuzz.cc replay.cc ${F_RIG})
+  add_executable(${name}_replay ${name}_fuzz.cc $<TARGET_OBJECTS:fuzz_replay> ${F_RIG})
   target_include_directories(${name}_replay PRIVATE ${CMAKE_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/tests)
   foreach(used ${F_USES})
     target_link_libraries(${name}_replay PRIVATE sp_${used})
@@ -46,7 +50,7 @@ sp_fuzz(disk SOURCES storage/store/recovery.cc storage/store/state_replay.cc sto
   storage/disk/layout.cc USES store)
 sp_fuzz(saved SOURCES storage/store/saved_index.cc storage/store/recovery_saved.cc storage/store/state_saved.cc storage/store/recovery.cc storage/store/state_replay.cc storage/store/records.cc
   storage/store/index.cc storage/store/slot_table.cc storage/store/table_pages.cc USES store)
-sp_fuzz(stream SOURCES backup/stream/stream_format.cc USES replicate)
+sp_fuzz(stream SOURCES backup/stream/stream_format.cc USES stream)
 sp_fuzz(sections SOURCES backup/volumecare/sections.cc backup/volumecare/policy.cc backup/volumecare/retention.cc backup/sites/dr_plan.cc USES sites)
 sp_fuzz(config SOURCES tools/cli/config.cc tools/cli/config_parse.cc USES cli)
 sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/context.cc mgmt/policy.cc mgmt/views.cc mgmt/snapshot_names.cc mgmt/take_snapshots.cc mgmt/calls.cc
@@ -55,10 +59,10 @@ sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/context.cc mgmt/policy.cc mg
   mgmt/calls/templates.cc mgmt/calls/volume_changes.cc mgmt/calls/volumes.cc mgmt/jobs/expiry.cc mgmt/calls/premises.cc
   mgmt/calls/page.cc mgmt/calls/page_care.cc mgmt/calls/page_series.cc mgmt/calls/page_volumes.cc
   mgmt/calls/shares.cc mgmt/calls/iscsi.cc mgmt/calls/iscsi_changes.cc mgmt/calls/target_exports.cc mgmt/calls/target_portals.cc mgmt/target_steps.cc api/target_words.cc
-  USES api state RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
-sp_fuzz(http SOURCES mgmt/http/server.cc api/http_lobby.cc api/value.cc USES api)
+  USES mgmt state RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+sp_fuzz(http SOURCES mgmt/http/server.cc api/http_lobby.cc api/value.cc USES mgmt)
 sp_fuzz(site SOURCES backup/sites/link.cc backup/sites/server.cc backup/sites/server_intake.cc backup/sites/server_lookup.cc backup/sites/arrival.cc backup/sites/quota.cc backup/sites/home.cc
-  backup/sites/reading.cc backup/stream/stream_format.cc USES sites RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+  backup/sites/reading.cc backup/stream/stream_format.cc USES sites mgmt RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
 sp_fuzz(iscsi SOURCES access/iscsi/link.cc access/iscsi/login.cc access/iscsi/chap.cc access/iscsi/keys.cc access/iscsi/discovery.cc access/iscsi/connection.cc access/iscsi/session.cc
   access/iscsi/session_commands.cc access/iscsi/session_tasks.cc access/iscsi/server.cc USES iscsi RIG unit/access/iscsi/rig.cc)
 sp_fuzz(keys SOURCES access/iscsi/keys.cc access/iscsi/chap.cc USES iscsi)

@@ -30,12 +30,20 @@ any_of() { # regular expressions of paths: prints one that matches what any of t
 }
 
 # --- include direction: what lib/CMakeLists.txt allows is what may be included ---------------------
-declare -A uses
-while read -r module list; do
-  uses[$module]=" $module $list "
-done < <(sed -nE 's/^sp_module\(([a-z]+)( USES ([a-z ]+))?.*/\1 \3/p' lib/CMakeLists.txt |
-  sed -E 's/ LIBRARIES.*//')
+declare -A uses group_of
+groups=' '
+while read -r folder list; do
+  module=${folder##*/} group=${folder%%/*}
+  uses[$module]=" $module $list " group_of[$module]=$group
+  [[ $groups == *" $group " ]] || groups+="$group "
+  for used in $list; do
+    [ -n "${group_of[$used]:-}" ] || fault "lib/CMakeLists.txt: $module uses $used, which does not stand above it"
+  done
+done < <(sed -nE 's,^sp_module\(([a-z/]+)( USES ([a-z ]+))?.*,\1 \3,p' lib/CMakeLists.txt)
 [ -n "${uses[*]:-}" ] || fault "lib/CMakeLists.txt: no line begins with sp_module("
+for group in $(xargs -n 1 <<<"$groups" | sort | uniq -d); do
+  fault "lib/CMakeLists.txt: the modules of $group do not stand together"
+done
 # What a used module includes in its headers comes along, so the allowance is transitive.
 for _ in 1 2 3 4 5 6 7 8; do
   for module in "${!uses[@]}"; do
@@ -46,15 +54,38 @@ for _ in 1 2 3 4 5 6 7 8; do
     done
   done
 done
+never_uses() { # group, groups that none of its modules may reach
+  local module used
+  [[ $groups == *" $1 "* ]] || fault "tests/style/tidy.sh: there is no group $1"
+  for module in "${!uses[@]}"; do
+    [ "${group_of[$module]}" = "$1" ] || continue
+    for used in ${uses[$module]}; do
+      [[ " ${*:2} " != *" ${group_of[$used]:-} "* ]] || fault "lib/CMakeLists.txt: $1/$module reaches ${group_of[$used]}/$used"
+    done
+  done
+}
+never_uses consensus storage access
+never_uses storage consensus access
+never_uses access consensus storage
+never_uses tools mgmt # commands reach the management service through api
+never_uses sim tools
+find_module() { # path below lib: sets `found`
+  found=${1%%/*}
+  [ "${group_of[$found]:-}" != "$found" ] || return 0
+  found=${1#*/}
+  found=${found%%/*}
+}
 while IFS=: read -r file line text; do
-  module=${file#lib/}
-  module=${module%%/*}
-  included=${text#*\"}
-  included=${included%%/*}
+  find_module "${file#lib/}"
+  module=$found
+  find_module "${text#*\"}"
   [ -n "${uses[$module]:-}" ] || { fault "$file: module $module is not in lib/CMakeLists.txt"; continue; }
-  [[ ${uses[$module]} == *" $included "* ]] ||
-    fault "$file:$line: $module may not include $included (order: lib/CMakeLists.txt)"
+  [[ ${uses[$module]} == *" $found "* ]] ||
+    fault "$file:$line: $module may not include $found (order: lib/CMakeLists.txt)"
 done < <(sources 'lib/*.h' 'lib/*.cc' | xargs grep -nE '^#include "[a-z_]+/' /dev/null)
+while IFS=: read -r file line _; do
+  [ "$file" = cmd/sp-mgmt.cc ] || fault "$file:$line: a command reaches the management service through api"
+done < <(sources 'cmd/*.cc' | xargs grep -n '^#include "mgmt/' /dev/null)
 
 # --- third-party headers stay where they belong -----------------------------------------------------
 only_in() { # header pattern, path patterns
@@ -67,20 +98,21 @@ only_in() { # header pattern, path patterns
 only_in 'liburing' '^lib/platform/io/.*uring' '^lib/access/attach/ublk'
 only_in 'sqlite3' '^lib/consensus/state/'
 only_in 'openssl' '^lib/cluster/wire/.*\.cc'
-only_in 'httplib' '^lib/api/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/form_post\.cc' '^lib/tools/stats/http_linux\.cc'
-only_in 'nlohmann' ^lib/{api,cli}/
+only_in 'httplib' '^lib/api/.*\.cc' '^lib/mgmt/http/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/form_post\.cc' '^lib/tools/stats/http_linux\.cc'
+only_in 'nlohmann' ^lib/api/
 only_in 'CLI/' '^lib/tools/cli/.*\.cc'
 only_in 'toml' '^lib/tools/cli/.*\.cc'
 only_in 'fuse' # nobody: FUSE is spoken by its kernel interface
-only_in 'blkid|libnvme' ^lib/{disk,health,nvme}/'.*\.cc'
+only_in 'blkid|libnvme' ^lib/{storage/disk,storage/nvme,health}/'.*\.cc'
 only_in 'libfdisk' '^lib/storage/disk/.*\.cc'
 only_in 'isa-l' '^lib/platform/base/.*\.cc'
 only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
-seam=$(any_of ^lib/platform/io/{real,uring,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
-  ^lib/api/{http,gate,client} ^lib/tools/cli/ '^lib/[a-z]+/[a-z_]+_linux')
+seam=$(any_of ^lib/platform/io/linux/{real,uring,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
+  ^lib/api/{http,client} ^lib/mgmt/{http/,gate} ^lib/tools/{cli,volume,admin,drive,offline}/ ^lib/tools/bench/bench_ \
+  ^lib/tools/exports/{attach_serving,target_service} '^lib/[a-z/]+/[a-z_]+_linux')
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
     [[ $file =~ $seam ]] || fault "$file:$line: '$(xargs -0 <<<"$text" | cut -c1-60)': $2"
@@ -146,7 +178,10 @@ for source in $(sources 'cmd/sp-*.cc'); do
   command=$(basename "$source" .cc)
   ls "man/$command".[18] >/dev/null 2>&1 || fault "$source: no man page man/$command.8"
   grep -q "$command" completions/sp.bash 2>/dev/null || fault "$source: no completion in completions/sp.bash"
-  grep -q "sp_command($command " cmd/CMakeLists.txt || fault "$source: not in cmd/CMakeLists.txt"
+done
+for source in $(sources 'cmd/*'); do
+  [ "$source" = cmd/CMakeLists.txt ] || [ -x "$source" ] || grep -q '^int main(' "$source" ||
+    fault "$source: cmd holds one file for each program; move this into lib/tools"
 done
 for page in $(sources 'man/*'); do
   mandoc -T lint -W error "$page" >/dev/null 2>&1 || fault "$page: $(mandoc -T lint -W error "$page" 2>&1 | head -1)"

@@ -13,8 +13,9 @@ series=127.0.0.1:$((port + 22)) vmalert=127.0.0.1:$((port + 24)) alertmanager=12
 pull_drive() { rm "$c/disks/201"; losetup -d "$loop"; umount -l "$dir/soft"; loop=''; }
 leave() { [ -z "$hooks" ] || kill "$hooks"; [ -z "$loop" ] || pull_drive; }
 
-mkdir "$dir/cmd" "$dir/examples" "$dir/soft"
-cp -r "$root/packaging/monitoring" "$root/cmd/sp-watch.sh" "$dir/cmd/"
+mkdir "$dir/cmd" "$dir/packaging" "$dir/examples" "$dir/soft"
+cp -r "$root/packaging/monitoring" "$dir/packaging/"
+cp "$root/cmd/sp-watch.sh" "$dir/cmd/"
 cp "$root/examples/local-cluster.sh" "$dir/examples/"
 root=$dir
 if [ -z "${SHIPPED:-}" ]; then

@@ -34,13 +34,13 @@ trap cleanup EXIT
 
 if [ -n "${INSTALLED:-}" ]; then installed=$(cd "$INSTALLED" && pwd); else
   installed=$work/installed
-  DESTDIR=$installed PREFIX=/usr BUILD=$build "$here/../ing/install.sh" >/dev/null
+  DESTDIR=$installed PREFIX=/usr BUILD=$build "$here/../../packaging/install.sh" >/dev/null
 fi
 
 # The libraries that our programs need, as packages of this release of Debian.
 libraries() {
   # shellcheck disable=SC2046
-  ldd "$installed"/usr/sbin/sp-{block,beacon,serve,mgmt,attach} | awk '$2 == "=>" && $3 ~ "^/" { print $3 }' | sort -u |
+  ldd "$installed"/usr/sbin/sp-{block,beacon,serve,mgmt,attach} | awk '$2 == "=>" && $3 ~ "^/" && $1 !~ "^libsp-" { print $3 }' | sort -u |
     xargs -n 1 readlink -f | sed 's,^/usr/lib/,/lib/,' | sort -u | while read -r file; do
       { dpkg-query -S "$file" || dpkg-query -S "/usr$file"; } 2>/dev/null | head -n 1 | cut -d : -f 1
     done | sort -u

@@ -8,7 +8,8 @@ build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-guest-direct.XXXXXX")
 trap 'rm -rf "$dir"' EXIT
 
-mkdir -p "$dir/share/bin"
+mkdir -p "$dir/share/bin" "$dir/share/lib/sp"
+for library in "$build"/lib/sp/libsp-*.so; do strip -o "$dir/share/lib/sp/${library##*/}" "$library"; done
 for program in attach beacon block disk disk-init disk-read disk-scan drive mgmt placement serve status template volume; do
   strip -o "$dir/share/bin/sp-$program" "$build/bin/sp-$program"
 done
