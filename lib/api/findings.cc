@@ -8,7 +8,7 @@ namespace sp::api {
 
 std::string code_text(FindingCode code) {
   static constexpr std::string_view names[] = {
-#define SP_FINDING(name, about) #name,
+#define SP_FINDING(name, waits, first_command, about) #name,
 #include "api/finding_codes.def"
 #undef SP_FINDING
   };
@@ -19,10 +19,21 @@ std::string code_text(FindingCode code) {
 
 std::vector<FindingCode> finding_codes() {
   return {
-#define SP_FINDING(name, about) FindingCode::name,
+#define SP_FINDING(name, waits, first_command, about) FindingCode::name,
 #include "api/finding_codes.def"
 #undef SP_FINDING
   };
+}
+
+bool applications_wait(std::string_view code) {
+  static constexpr bool waiting[] = {
+#define SP_FINDING(name, waits, first_command, about) waits,
+#include "api/finding_codes.def"
+#undef SP_FINDING
+  };
+  for (const FindingCode known : finding_codes())
+    if (waiting[static_cast<size_t>(known)] && code_text(known) == code) return true;
+  return false;
 }
 
 std::string_view severity_text(Severity severity) {

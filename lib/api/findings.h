@@ -12,12 +12,15 @@
 namespace sp::api {
 
 enum class FindingCode {
-#define SP_FINDING(name, about) name,
+#define SP_FINDING(name, waits, first_command, about) name,
 #include "api/finding_codes.def"
 #undef SP_FINDING
 };
 std::string code_text(FindingCode code);   // "NODE-DOWN"
 std::vector<FindingCode> finding_codes();  // all
+// Whether applications wait while a finding with this code is critical. False for an unknown code,
+// which a newer management service may report.
+bool applications_wait(std::string_view code);
 
 enum class Severity {
   note,      // as planned: the whole is "ok" with it

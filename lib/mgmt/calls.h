@@ -1,5 +1,5 @@
-// Calls: the table of what the control API can do. A call is one function here or in a calls_*.cc,
-// and one row of the table in calls.cc.
+// The calls of the control API. A call is a private function in a file of calls/ or status/, and
+// one row at the end of that file. calls.cc joins the rows of all files into one table.
 #pragma once
 #include <functional>
 #include <memory>
@@ -103,13 +103,18 @@ class Context : public std::enable_shared_from_this<Context> {
   bool from_anyone_ = false;  // see Call::without_quorum
 };
 
+// tests/style/api_page.sh reads the rows from the sources, and puts them into sp-api(7).
 struct Call {
   std::string_view method;
   std::string_view path;  // after the prefix; "{x}" takes one part, "{x...}" the rest
   void (*run)(const ContextPtr&);
+  std::string_view summary;     // one sentence, the first of the entry in sp-api(7)
   bool without_quorum = false;  // answered by any management service, whatever its map's age
 };
-std::span<const Call> calls();
+constexpr bool even_without_quorum = true;  // for Call::without_quorum in a row
+using CallRows = std::span<const Call>;
+// All calls, sorted by name. The name of a call is its path up to the first '/'.
+CallRows calls();
 
 // Takes a request from its path to the function that answers it.
 class CallRunner {
@@ -118,85 +123,7 @@ class CallRunner {
                   Callback<void(Response)> done);
 };
 
-// calls/cluster.cc
-void services_list(const ContextPtr& context);
-void network_peers_list(const ContextPtr& context);
-void tasks_list(const ContextPtr& context);
-void fault_sets_list(const ContextPtr& context);
-void status_summary(const ContextPtr& context);
-void state_save(const ContextPtr& context);
-// calls/nodes.cc
-void nodes_list(const ContextPtr& context);
-void node_add(const ContextPtr& context);
-void node_remove(const ContextPtr& context);
-void node_set_voting(const ContextPtr& context);
-void feature_level_raise(const ContextPtr& context);
-// calls/trials.cc
-void disk_eject(const ContextPtr& context);
-void disk_retest(const ContextPtr& context);
-void disk_scrub_start(const ContextPtr& context);
-void disk_scrub_pause(const ContextPtr& context);
-void disk_scrub_continue(const ContextPtr& context);
-// calls/disks.cc
 // The disk that the path names, or the request has failed.
 const map::Disk* disk_argument(Context& context);
-void disks_list(const ContextPtr& context);
-void server_disks_list(const ContextPtr& context);
-void disk_describe(const ContextPtr& context);
-void server_disk_describe(const ContextPtr& context);
-void disk_set_description(const ContextPtr& context);
-void disk_forget(const ContextPtr& context);
-// calls/losses.cc
-void disk_losses(const ContextPtr& context);
-void disk_ignore(const ContextPtr& context);
-void volume_abandon_disk(const ContextPtr& context);
-void placement_groups_list(const ContextPtr& context);
-void placement_group_describe(const ContextPtr& context);
-void placement_group_update(const ContextPtr& context);
-void placement_group_delete(const ContextPtr& context);
-// calls/templates.cc
-void templates_list(const ContextPtr& context);
-void templates_status(const ContextPtr& context);
-void template_describe(const ContextPtr& context);
-void template_create(const ContextPtr& context);
-void template_update(const ContextPtr& context);
-void template_delete(const ContextPtr& context);
-// calls/volumes.cc
-void volumes_list(const ContextPtr& context);
-void volume_list_one(const ContextPtr& context);
-void volume_describe(const ContextPtr& context);
-void volume_get_info(const ContextPtr& context);
-void volumes_get_status(const ContextPtr& context);
-void volumes_get_status_quick(const ContextPtr& context);
-void snapshots_list(const ContextPtr& context);
-void snapshot_list_one(const ContextPtr& context);
-void snapshot_describe(const ContextPtr& context);
-void snapshot_get_info(const ContextPtr& context);
-void volume_list_snapshots(const ContextPtr& context);
-// calls/space.cc
-void volumes_space(const ContextPtr& context);
-void volumes_and_snapshots_list(const ContextPtr& context);
-void snapshots_space(const ContextPtr& context);
-void space_total(const ContextPtr& context);
-// calls/volume_changes.cc
-void volume_create(const ContextPtr& context);
-void volume_update(const ContextPtr& context);
-void volume_delete(const ContextPtr& context);
-// calls/trash.cc
-void volumes_deleted(const ContextPtr& context);
-void volume_undelete(const ContextPtr& context);
-// calls/moves.cc
-void volumes_moving(const ContextPtr& context);
-void volume_move(const ContextPtr& context);
-void volume_move_cancel(const ContextPtr& context);
-void volume_rebase(const ContextPtr& context);
-// calls/snapshots.cc
-void volume_snapshot(const ContextPtr& context);
-void volume_freeze(const ContextPtr& context);
-void volumes_group_snapshot(const ContextPtr& context);
-void snapshot_update(const ContextPtr& context);
-void snapshot_delete(const ContextPtr& context);
-void snapshot_delete_by_id(const ContextPtr& context);
-void volume_revert(const ContextPtr& context);
 
 }  // namespace sp::api

@@ -16,8 +16,6 @@
 
 namespace sp::api {
 
-class Context;
-
 // Of one group. Bytes of one copy, as in wire::CodedNews.
 struct CodedFigures {
   bool known = false;  // the five that follow
@@ -50,8 +48,5 @@ DiskUsage after_undoing(const map::Map& map, const Codings& codings, DiskUsage u
 // along; `with_columns`: and its share of the columns, as when a whole disk is emptied.
 std::map<SetId, uint64_t> bytes_that_move(const map::Map& map, const Codings& codings,
                                           const Usage& usage, bool with_columns);
-
-// SpTemplateErasure.
-void template_erasure(const std::shared_ptr<Context>& context);
 
 }  // namespace sp::api

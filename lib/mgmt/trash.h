@@ -20,10 +20,6 @@ void say_deleted(Context& context, const std::string& name, bool kept);  // in t
 
 constexpr uint64_t delete_date_s_max = 1ull << 40;
 
-// calls/premises.cc
-void volumes_purge(const ContextPtr& context);
-void snapshot_redate(const ContextPtr& context);
-
 // By the name that it had, or "~GLOBALID". Code::refused when several had it.
 Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view name, Kind kind);
 

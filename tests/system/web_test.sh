@@ -32,7 +32,7 @@ first_cells='all("main tbody td:first-child a").map(a => a.textContent)'
 
 # Each finding has its command.
 while read -r code; do
-  grep -q "^  '$code': " "$root/lib/mgmt/web/health.js" || fail "health.js has no command for $code"
+  grep -q "^  '$code': " "$root/lib/mgmt/web/findings.js" || fail "findings.js has no command for $code"
 done < <(sed -nE 's/^SP_FINDING\(([a-z_]+),.*/\1/p' "$root/lib/api/finding_codes.def" | tr a-z_ A-Z-)
 
 cluster up --size 256M --stat >/dev/null

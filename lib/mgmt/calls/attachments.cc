@@ -1,3 +1,4 @@
+// Calls that list attachments, and that attach and detach volumes.
 #include "mgmt/calls/attachments.h"
 
 #include <fmt/format.h>
@@ -195,6 +196,8 @@ std::string_view attachment_state(const map::Map& map, const map::Attachment& ro
   SP_UNREACHABLE();
 }
 
+namespace {
+
 void attachments_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
@@ -259,6 +262,20 @@ void volumes_reassign_wait(const ContextPtr& context) {
                     raw->reply_ok();
                   });
   });
+}
+
+}  // namespace
+
+CallRows attachment_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "AttachmentsList", attachments_list, "List the attachments."},
+      {"GET", "SpAttachmentsList", attachments_detailed,
+       "List the attachments with their state, device, generation, target service and export."},
+      {"POST", "VolumesReassign", volumes_reassign, "Attach and detach volumes and snapshots."},
+      {"POST", "VolumesReassignWait", volumes_reassign_wait,
+       "Like VolumesReassign, and wait for the clients."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

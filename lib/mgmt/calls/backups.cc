@@ -141,8 +141,6 @@ std::map<std::string, uint64_t> bytes_by_site(const map::Map& map, const Usage& 
   return bytes;
 }
 
-}  // namespace
-
 void volume_backup(const ContextPtr& context) { back_up(context, false); }
 void volumes_group_backup(const ContextPtr& context) { back_up(context, true); }
 
@@ -191,6 +189,33 @@ void sites_space(const ContextPtr& context) {
       json.put_number(site, bytes);
     context->reply(json.end_object().take());
   });
+}
+
+}  // namespace
+
+CallRows backup_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "VolumeBackup", volume_backup,
+       "Take a snapshot of a volume, to be sent to a location as a backup."},
+      {"POST", "VolumesGroupBackup", volumes_group_backup,
+       "Like VolumeBackup, for several volumes at the same moment."},
+      {"POST", "SnapshotExport", snapshot_export, "Allow a location to fetch a snapshot."},
+      {"POST", "SnapshotUnexport", snapshot_unexport,
+       "End the export of a snapshot to one location or to all locations."},
+      {"GET", "ExportsList", exports_list, "List the exported snapshots and the backups."},
+      {"GET", "SpSitesSpace", sites_space,
+       "Report how many bytes each other site stores in this cluster."},
+      {"GET", "VolumeExportsList", volume_exports_list,
+       "Return an empty list, because no volume is shared between clusters."},
+      {"GET", "VolumesRemoteList", volumes_remote_list,
+       "Return an empty list, because no volume is shared between clusters."},
+      {"POST", "VolumeExport/{volume}", refuse_shared_volumes, "Always fails with notSupported."},
+      {"POST", "VolumeMoveToRemote/{volume}", refuse_shared_volumes,
+       "Always fails with notSupported."},
+      {"POST", "SnapshotMoveToRemote/{snapshot}", refuse_shared_volumes,
+       "Always fails with notSupported."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -8,7 +8,7 @@
 #include "api/fields.h"
 #include "cluster/map/band_rules.h"
 #include "mgmt/balance_view.h"
-#include "mgmt/calls/planned.h"
+#include "mgmt/calls/drain.h"
 #include "mgmt/erasure.h"
 #include "mgmt/space_check.h"
 #include "mgmt/status/planned_warnings.h"
@@ -166,8 +166,6 @@ GroupId group_of(const map::Map& map, const std::string& template_name) {
   return row == map.templates.end() ? GroupId{0} : row->second.group;
 }
 
-}  // namespace
-
 void balance_plan(const ContextPtr& context) {
   Fields fields(context->json());
   std::string name;
@@ -246,8 +244,6 @@ void relocator_status(const ContextPtr& context) {
   context->reply(json.take());
 }
 
-namespace {
-
 // What each disk has and will have: once all that is under way has arrived, or by a plan of now.
 void reply_disks(const ContextPtr& context, bool by_plan, VolumeId volume) {
   measure(context, [context, by_plan, volume](const Usage& usage, const auto& reports) {
@@ -283,8 +279,6 @@ void reply_sets_of(const ContextPtr& context, bool snapshot) {
   });
 }
 
-}  // namespace
-
 void balancer_volumes(const ContextPtr& context) {
   measure(context, [context](const Usage& usage, const auto& reports) {
     const map::Map& map = context->map();
@@ -308,5 +302,43 @@ void balancer_snapshot_sets(const ContextPtr& context) { reply_sets_of(context, 
 void relocator_disks(const ContextPtr& context) { reply_disks(context, false, 0); }
 void relocator_volume_disks(const ContextPtr& context) { reply_disks_of(context, false, false); }
 void relocator_snapshot_disks(const ContextPtr& context) { reply_disks_of(context, false, true); }
+
+}  // namespace
+
+CallRows balance_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpBalancePlan", balance_plan, "Calculate a balancing plan, but move nothing."},
+      {"POST", "SpBalanceApply", balance_apply,
+       "Calculate a plan for the template in the argument \"template\", and apply it."},
+      {"POST", "SpBalanceCancel", balance_cancel, "Cancel the balancing."},
+      {"GET", "SpBalanceStatus", balance_status, "Report the copies that are being moved."},
+      {"GET", "VolumeBalancerStatus", balancer_status,
+       "Report whether a new balancing plan would move anything."},
+      {"POST", "VolumeBalancerStatus", balancer_command,
+       "Apply a new balancing plan, or cancel the balancing."},
+      {"GET", "VolumeBalancerVolumesStatus", balancer_volumes,
+       "List the volumes, and report for each whether a new balancing plan would move its copies."},
+      {"GET", "VolumeBalancerDisksList", balancer_disks,
+       "Report what each disk holds, and what it would hold after a new balancing plan."},
+      {"GET", "VolumeBalancerVolumeDisks/{volume}", balancer_volume_disks,
+       "Like VolumeBalancerDisksList, for one volume."},
+      {"GET", "VolumeBalancerSnapshotDisks/{snapshot}", balancer_snapshot_disks,
+       "Like VolumeBalancerDisksList, for one snapshot."},
+      {"GET", "VolumeBalancerVolumeDiskSets/{volume}", balancer_volume_sets,
+       "List the current disk sets of a volume (the groups of disks that hold its copies), and its "
+       "disk sets after a new balancing plan."},
+      {"GET", "VolumeBalancerSnapshotDiskSets/{snapshot}", balancer_snapshot_sets,
+       "Like VolumeBalancerVolumeDiskSets, for a snapshot."},
+      {"GET", "VolumeRelocatorStatus", relocator_status,
+       "Report how many volumes have copies that are being moved."},
+      {"GET", "VolumeRelocatorDisksList", relocator_disks,
+       "Report what each disk holds, and what it will hold when all moving copies have arrived."},
+      {"GET", "VolumeRelocatorVolumeDisks/{volume}", relocator_volume_disks,
+       "Like VolumeRelocatorDisksList, for one volume."},
+      {"GET", "VolumeRelocatorSnapshotDisks/{snapshot}", relocator_snapshot_disks,
+       "Like VolumeRelocatorDisksList, for one snapshot."},
+  };
+  return rows;
+}
 
 }  // namespace sp::api

@@ -1,8 +1,8 @@
-#include "mgmt/calls/buckets.h"
-
+// Calls of the key-value store.
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "mgmt/calls.h"
 
 namespace sp::api {
 
@@ -17,8 +17,6 @@ const map::KeyValueBucket* bucket_argument(Context& context) {
                fmt::format("bucket '{}' does not exist", context.argument(0).substr(0, 200)));
   return nullptr;
 }
-
-}  // namespace
 
 void buckets_list(const ContextPtr& context) {
   Json json;
@@ -97,6 +95,20 @@ void bucket_set(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (!context->careful()) context->name_stale(names::other_version);
   context->command(set, [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows bucket_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "KV", buckets_list, "List the buckets and their versions."},
+      {"GET", "KV/List/{bucket}", bucket_list, "List all keys and values in a bucket."},
+      {"GET", "KV/Get/{bucket}/{key...}", bucket_get, "Return one key and its value."},
+      {"POST", "KV/Create/{bucket}", bucket_create, "Create a bucket."},
+      {"POST", "KV/Delete/{bucket}", bucket_delete, "Delete a bucket."},
+      {"POST", "KV/Set/{bucket}", bucket_set, "Set keys in a bucket."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

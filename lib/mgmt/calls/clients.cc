@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "mgmt/calls/attachments.h"
+#include "mgmt/calls.h"
 #include "mgmt/views.h"
 #include "platform/base/client_id.h"
 #include "platform/base/units.h"
@@ -30,8 +30,6 @@ void put_client(Json& json, const map::Map& map, ClientId client) {
   json.put_number("clientGeneration", status == "ok" ? map.index : 0);
   json.put_number("generation", map.index).put_number("delay", 0).end_object();
 }
-
-}  // namespace
 
 void clients_config_dump(const ContextPtr& context) {
   Json json;
@@ -66,6 +64,19 @@ void client_config_wait(const ContextPtr& context) {
                   put_client(json, raw->map(), client);
                   raw->reply(json.end_array().take());
                 });
+}
+
+}  // namespace
+
+CallRows client_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "ClientsConfigDump", clients_config_dump,
+       "Report for each client whether it has carried out all changes of its attachments."},
+      {"GET", "ClientConfigWait/{client}", client_config_wait,
+       "Like ClientsConfigDump for one client, but wait until that client has carried out the "
+       "changes."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -36,8 +36,6 @@ std::string_view cluster_status(Context& context) {
   return "running";
 }
 
-}  // namespace
-
 void services_list(const ContextPtr& context) {
   const map::Map& map = context->map();
   const auto group = [&](Json& json, std::string_view name, ServiceKind kind, auto more) {
@@ -163,6 +161,26 @@ void state_save(const ContextPtr& context) {
   json.begin_object().put_number("index", map.index);
   json.put("state", to_hex(map::encode(map, true))).end_object();
   context->reply(json.take());
+}
+
+}  // namespace
+
+CallRows cluster_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "ServicesList", services_list,
+       "List all services, and report whether the cluster is running."},
+      {"GET", "ServersList", services_list, "The same as ServicesList."},
+      {"GET", "ServersListBlocked", services_list,
+       "The same as ServicesList, but any management service answers, even without a quorum.",
+       even_without_quorum},
+      {"GET", "NetworkPeersList", network_peers_list, "List the nodes."},
+      {"GET", "TasksList", tasks_list, "List the recoveries in progress."},
+      {"GET", "FaultSetsList", fault_sets_list,
+       "List the fault sets (failure domains) and their servers."},
+      {"GET", "SpStateSave", state_save,
+       "Return the agreed state (the configuration of the cluster), for sp-state(8)."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -143,6 +143,8 @@ const map::Disk* disk_argument(Context& context) {
   return &at->second;
 }
 
+namespace {
+
 void disks_list(const ContextPtr& context) {
   list_disks(context, [](const map::Disk&) { return true; });
 }
@@ -271,6 +273,28 @@ void placement_group_delete(const ContextPtr& context) {
   if (group == nullptr) return;
   context->command(map::DeletePlacementGroup{group->name},
                    [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows disk_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "DisksList", disks_list, "List the disks."},
+      {"GET", "ServerDisksList/{server}", server_disks_list, "List the disks of one server."},
+      {"GET", "DiskDescribe/{disk}", disk_describe, "Describe one disk."},
+      {"GET", "ServerDiskDescribe/{server}/{disk}", server_disk_describe,
+       "The same as DiskDescribe."},
+      {"POST", "DiskSetDescription/{disk}", disk_set_description, "Set the description of a disk."},
+      {"POST", "DiskForget/{disk}", disk_forget, "Remove a disk from the cluster permanently."},
+      {"GET", "PlacementGroupsList", placement_groups_list,
+       "List the placement groups, which are named sets of disks."},
+      {"GET", "PlacementGroupDescribe/{group}", placement_group_describe,
+       "Describe one placement group."},
+      {"POST", "PlacementGroupUpdate/{group}", placement_group_update,
+       "Change a placement group, or create it if it does not exist."},
+      {"POST", "PlacementGroupDelete/{group}", placement_group_delete, "Delete a placement group."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -3,7 +3,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/balance.h"
-#include "mgmt/calls/planned.h"
+#include "mgmt/calls/drain.h"
 #include "mgmt/space_check.h"
 #include "mgmt/status/planned_warnings.h"
 #include "platform/base/units.h"
@@ -40,6 +40,8 @@ map::DiskFill fill_of(const std::vector<member::ServiceReport>& reports, DiskId 
         return {row.blocks_used * limits::block_bytes, row.blocks_total * limits::block_bytes};
   return {};
 }
+
+namespace {
 
 void disk_soft_eject(const ContextPtr& context) {
   SpaceCheck check{.needs_all = true};
@@ -80,6 +82,21 @@ void disks_draining(const ContextPtr& context) {
     }
     context->reply(json.end_array().take());
   });
+}
+
+}  // namespace
+
+CallRows drain_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "DiskSoftEject/{disk}", disk_soft_eject,
+       "Drain a disk: move its copies to other disks."},
+      {"POST", "DiskSoftEjectPause/{disk}", disk_soft_eject_pause, "Pause the drain of a disk."},
+      {"POST", "DiskSoftEjectCancel/{disk}", disk_soft_eject_cancel,
+       "Cancel the drain of a disk, and use the disk again."},
+      {"GET", "SpDisksDraining", disks_draining,
+       "Report the progress of the disks that are being drained."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

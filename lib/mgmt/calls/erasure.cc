@@ -28,8 +28,6 @@ void undo_erasure(const ContextPtr& context, const map::SetCoding& command, bool
               [context, command] { context->command_and_confirm(command); });
 }
 
-}  // namespace
-
 void template_erasure(const ContextPtr& context) {
   context->in_turn([context] {
     const map::Map& map = context->map();
@@ -65,6 +63,16 @@ void template_erasure(const ContextPtr& context) {
     if (codes && command.data == 0) return undo_erasure(context, command, force);
     context->command_and_confirm(command);
   });
+}
+
+}  // namespace
+
+CallRows erasure_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "SpTemplateErasure/{template}", template_erasure,
+       "Set the erasure coding of a template; see sp-erasure(7)."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

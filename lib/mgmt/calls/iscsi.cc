@@ -6,7 +6,7 @@
 #include "api/fields.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls/targets.h"
+#include "mgmt/calls.h"
 #include "mgmt/target_views.h"
 #include "platform/base/units.h"
 
@@ -119,8 +119,6 @@ void put_controller(Json& json, const map::Map& map, ClientId client) {
   json.end_array().end_object();
 }
 
-}  // namespace
-
 void iscsi_config(const ContextPtr& context) {
   const map::Map& map = context->map();
   Json json;
@@ -169,6 +167,20 @@ void iscsi_interfaces(const ContextPtr& context) {
   json.begin_object().key("controllers").begin_array();
   for (const ClientId client : *asked) put_controller(json, context->map(), client);
   context->reply(json.end_array().end_object().take());
+}
+
+}  // namespace
+
+CallRows iscsi_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "iSCSIConfig", iscsi_config,
+       "Return the base name, the initiators, the portal groups and the targets."},
+      {"GET", "iSCSISessionsInfo", iscsi_sessions,
+       "List the iSCSI sessions, as the services have reported them."},
+      {"GET", "iSCSInterfacesInfo", iscsi_interfaces,
+       "List the iSCSI services and the portals that each one holds."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -12,7 +12,7 @@
 #include "api/target_words.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls/targets.h"
+#include "mgmt/calls.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -234,8 +234,6 @@ Status read_iscsi_command(Context& context, const Value& element, Steps& steps,
   return {};
 }
 
-}  // namespace
-
 void iscsi_config_change(const ContextPtr& context) {
   Fields fields(context->json());
   const Value* const list = fields.find("commands");
@@ -249,6 +247,15 @@ void iscsi_config_change(const ContextPtr& context) {
       return context->fail(read.error());
   run_steps(context, std::move(steps), std::move(exported),
             [context](const TargetReports&) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows iscsi_change_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "iSCSIConfig", iscsi_config_change, "Change the iSCSI configuration."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

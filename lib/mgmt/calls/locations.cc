@@ -246,6 +246,8 @@ void set_in_bucket(const ContextPtr& context, const map::SetBucket& set,
   context->command(map::CreateBucket{set.name}, write);
 }
 
+namespace {
+
 void locations_list(const ContextPtr& context) {
   reply_sites(context, "locations", [](Json& json, const Site& site) {
     json.begin_object().put("id", site.id).put("name", site.name);
@@ -283,5 +285,27 @@ void remote_bridges_list(const ContextPtr& context) {
 }
 void remote_bridge_add(const ContextPtr& context) { edit_sites(context, add_bridge); }
 void remote_bridge_remove(const ContextPtr& context) { edit_sites(context, remove_bridge); }
+
+}  // namespace
+
+CallRows location_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "LocationsList", locations_list, "List the locations, which are the other sites."},
+      {"POST", "LocationAdd", location_add, "Add a location."},
+      {"POST", "LocationRemove", location_remove, "Remove a location."},
+      {"POST", "LocationUpdate", location_update,
+       "Accept a change of a location, but change nothing."},
+      {"POST", "LocationRename", location_rename, "Rename a location."},
+      {"GET", "ClustersList", clusters_list, "List the remote clusters that have a name."},
+      {"POST", "ClusterAdd", cluster_add, "Give a name to the single cluster of a location."},
+      {"POST", "ClusterRemove", cluster_remove, "Remove the name of a remote cluster."},
+      {"POST", "ClusterRename", cluster_rename, "Rename a remote cluster."},
+      {"GET", "RemoteBridgesList", remote_bridges_list,
+       "List the bridges, which are the addresses of other sites."},
+      {"POST", "RemoteBridgeAdd", remote_bridge_add, "Add a bridge."},
+      {"POST", "RemoteBridgeRemove", remote_bridge_remove, "Remove a bridge and its keys."},
+  };
+  return rows;
+}
 
 }  // namespace sp::api

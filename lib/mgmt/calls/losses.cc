@@ -69,8 +69,6 @@ void accept(const ContextPtr& context, DiskId disk, GroupId group, DiskId keep) 
   context->command_and_confirm(map::AcceptLoss{disk, group, context->time_ms(), keep});
 }
 
-}  // namespace
-
 void disk_losses(const ContextPtr& context) {
   const map::Disk* const disk = disk_argument(*context);
   if (disk == nullptr) return;
@@ -107,6 +105,21 @@ void volume_abandon_disk(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const map::Disk* const disk = disk_of(*context, number);
   if (disk != nullptr) accept(context, disk->id, group, 0);
+}
+
+}  // namespace
+
+CallRows loss_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "DiskLosses/{disk}", disk_losses,
+       "List the ranges of volumes and snapshots for which this disk has the only complete copy."},
+      {"POST", "DiskIgnore/{disk}", disk_ignore,
+       "Accept the loss of all data for which this disk has the only complete copy."},
+      {"POST", "VolumeAbandonDisk/{volume}", volume_abandon_disk,
+       "Like DiskIgnore, but only for the volumes and snapshots that share disk sets with this "
+       "volume."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

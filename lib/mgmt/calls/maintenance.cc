@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "mgmt/calls.h"
 #include "mgmt/calls/nodes.h"
-#include "mgmt/calls/planned.h"
 #include "mgmt/stop_text.h"
 
 namespace sp::api {
@@ -19,8 +19,6 @@ void put_texts(Json& json, std::string_view name, const std::vector<std::string>
   for (const std::string& text : texts) json.text(text);
   json.end_array();
 }
-
-}  // namespace
 
 void node_check_stop(const ContextPtr& context) {
   const map::Node* const node = node_named(*context, context->argument(0));
@@ -111,6 +109,19 @@ void maintenance_complete(const ContextPtr& context) {
   const auto id = static_cast<NodeId>(fields.number("nodeId", 1, limits::nodes_max).value_or(0));
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   context->command(map::EndMaintenance{id}, [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows maintenance_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpNodeCheckStop/{node}", node_check_stop,
+       "Report whether it is safe to stop a node, and what depends on the node."},
+      {"GET", "MaintenanceList", maintenance_list, "List the nodes that are in maintenance."},
+      {"POST", "MaintenanceSet", maintenance_set, "Put a node into maintenance."},
+      {"POST", "MaintenanceComplete", maintenance_complete, "End the maintenance of a node."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -49,8 +49,6 @@ const map::Volume* named_volume(Context& context, Fields& fields) {
   return nullptr;
 }
 
-}  // namespace
-
 void volumes_moving(const ContextPtr& context) {
   Json json;
   json.begin_array();
@@ -96,6 +94,19 @@ void volume_rebase(const ContextPtr& context) {
     move.parent = (*snapshot)->id;
   }
   begin_move(context, move, force);
+}
+
+}  // namespace
+
+CallRows move_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpVolumesMoving", volumes_moving, "List the moves in progress."},
+      {"POST", "SpVolumeMove/{volume}", volume_move, "Move a volume to another template."},
+      {"POST", "SpVolumeMoveCancel/{volume}", volume_move_cancel, "Cancel a move."},
+      {"POST", "VolumeRebase/{volume}", volume_rebase,
+       "Move a volume so that it is based on another snapshot, or on none."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -71,6 +71,8 @@ const map::Node* node_named(Context& context, const std::string& given) {
   return nullptr;
 }
 
+namespace {
+
 void nodes_list(const ContextPtr& context) {
   const map::Map& map = context->map();
   Json json;
@@ -144,6 +146,21 @@ void feature_level_raise(const ContextPtr& context) {
     context->command_or(
         map::RaiseFeatureLevel{level}, [context](uint64_t) { context->reply_ok(); }, explain);
   });
+}
+
+}  // namespace
+
+CallRows node_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpNodesList", nodes_list, "List the nodes, including removed nodes."},
+      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster."},
+      {"POST", "SpNodeRemove/{node}", node_remove, "Remove a node permanently."},
+      {"POST", "SpNodeSetVoting/{node}", node_set_voting,
+       "Set whether a node votes in elections and counts for the quorum."},
+      {"POST", "SpFeatureLevelRaise", feature_level_raise,
+       "Raise the feature level of the cluster."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -1,13 +1,16 @@
-#include "mgmt/calls/otherwise.h"
-
+// Calls for what this system does otherwise than the one that the API was made for, or not at all.
+// Each of them says what is so here, or why it cannot be done.
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "api/fields.h"
+#include "mgmt/calls.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
+
+namespace {
 
 // What is not here is in no other cluster of this location either.
 void volume_acquire(const ContextPtr& context) {
@@ -45,6 +48,17 @@ void snapshot_rebase(const ContextPtr& context) {
   context->command(
       map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}},
       [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows otherwise_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "VolumeAcquire/{volume}", volume_acquire,
+       "Succeed if the volume is in this cluster."},
+      {"POST", "SnapshotRebase/{snapshot}", snapshot_rebase, "Set the parent of a snapshot."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -111,11 +111,23 @@ bool comes_before(std::string_view a, std::string_view b) {
   return x.empty() != y.empty() ? x.empty() : a < b;
 }
 
+namespace {
+
 void layout(const ContextPtr& context) {
   if (!context->member().connected()) return reply_layout(*context, {});
   context->reports([context](const Context::Reports& reports) {
     reply_layout(*context, reports.ok() ? *reports : Reports());
   });
+}
+
+}  // namespace
+
+CallRows page_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpLayout", layout, "List the nodes with their disks, as the web page shows them.",
+       even_without_quorum},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -28,16 +28,4 @@ class Paging {
 // As people sort: "vm2" before "vm10", and case counts last.
 bool comes_before(std::string_view a, std::string_view b);
 
-// calls/page.cc
-void layout(const ContextPtr& context);
-// calls/page_volumes.cc
-void volumes_page(const ContextPtr& context);
-void volume_overview(const ContextPtr& context);
-// calls/page_care.cc
-void care_overview(const ContextPtr& context);
-void care_points(const ContextPtr& context);
-void point_hold(const ContextPtr& context);
-// calls/page_series.cc
-void series(const ContextPtr& context);
-
 }  // namespace sp::api

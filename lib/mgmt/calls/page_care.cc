@@ -246,8 +246,6 @@ Result<Holding> read_holding(Context& context) {
   return holding;
 }
 
-}  // namespace
-
 void care_overview(const ContextPtr& context) {
   Fields fields(context->json());
   const Paging paging(fields);
@@ -305,6 +303,20 @@ void point_hold(const ContextPtr& context) {
   if (!holding.ok()) return context->fail(holding.error());
   if (context->may_wait())
     hold_from(context, std::make_shared<Holding>(std::move(holding).value()), 0);
+}
+
+}  // namespace
+
+CallRows page_care_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpCare", care_overview,
+       "Return one page of the entities (virtual machines and single volumes) that VolumeCare "
+       "protects, with the worst state first; see sp-vcctl(8)."},
+      {"GET", "SpCarePoints", care_points,
+       "Return one page of the recovery points of an entity (a virtual machine or single volume)."},
+      {"POST", "SpPointHold", point_hold, "Hold a recovery point."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -261,8 +261,6 @@ void draw_slowest(const ContextPtr& context, const CurveWish& wish) {
                });
 }
 
-}  // namespace
-
 void series(const ContextPtr& context) {
   const auto wish = read_curve_wish(*context);
   if (!wish.ok()) return context->fail(wish.error());
@@ -272,6 +270,15 @@ void series(const ContextPtr& context) {
     return context->fail(names::busy,
                          fmt::format("{} curves are being made: try again", series_fetches_max));
   wish->curve->name == slowest_curve ? draw_slowest(context, *wish) : draw_curve(context, *wish);
+}
+
+}  // namespace
+
+CallRows page_series_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpSeries", series, "Return time series for a chart.", even_without_quorum},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -121,8 +121,6 @@ void put_places_of(Json& json, const map::Map& map, const map::Volume& volume) {
   json.end_array();
 }
 
-}  // namespace
-
 void volumes_page(const ContextPtr& context) {
   Fields fields(context->json());
   const Paging paging(fields);
@@ -185,6 +183,18 @@ void volume_overview(const ContextPtr& context) {
     put_places_of(json, map, volume);
     context->reply(json.end_object().take());
   });
+}
+
+}  // namespace
+
+CallRows page_volume_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpVolumesPage", volumes_page, "Return one page of the volumes."},
+      {"GET", "SpVolumeOverview/{volume}", volume_overview,
+       "Return the state, attachments, exports and disks of a volume, and one page of its "
+       "snapshots."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

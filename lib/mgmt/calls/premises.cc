@@ -128,8 +128,6 @@ Result<map::RedateSnapshot> read_redate(Context& context) {
   return map::RedateSnapshot{seen, date_s};
 }
 
-}  // namespace
-
 void volumes_purge(const ContextPtr& context) {
   auto purge = read_purge(*context);
   if (!purge.ok()) return context->fail(purge.error());
@@ -146,6 +144,16 @@ void snapshot_redate(const ContextPtr& context) {
                          : map::UpdateSnapshot{id, redate->delete_at_s},
                      [context, kept = context->keep(id)](uint64_t) { context->reply_ok(); });
   });
+}
+
+}  // namespace
+
+CallRows premise_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "SpPurge", volumes_purge, "Delete up to 1024 volumes and snapshots."},
+      {"POST", "SpSnapshotRedate", snapshot_redate, "Set the deletion date of a snapshot."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

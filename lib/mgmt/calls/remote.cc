@@ -175,8 +175,6 @@ Result<std::string> remote_snapshots(const map::Map& map) {
   return json.end_array().end_object().take();
 }
 
-}  // namespace
-
 void snapshots_remote_list(const ContextPtr& context) {
   const auto text = remote_snapshots(context->map());
   text.ok() ? context->reply(*text) : context->fail(text.error());
@@ -204,6 +202,22 @@ void snapshots_remote_unexport(const ContextPtr& context) {
   const auto wishes = read_expiries(*context);
   if (!wishes.ok()) return context->fail(wishes.error());
   wish_for(context, *wishes, [](Context& over) { over.reply_ok(); });
+}
+
+}  // namespace
+
+CallRows remote_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SnapshotsRemoteList", snapshots_remote_list,
+       "List the backups and exported snapshots at other sites, as of the last run of "
+       "sp-replicate(8)."},
+      {"POST", "SnapshotFromRemote", snapshot_from_remote, "Fetch a snapshot from another site."},
+      {"POST", "VolumeFromRemote", volume_from_remote,
+       "Like SnapshotFromRemote, and create a volume from the fetched snapshot."},
+      {"POST", "SnapshotsRemoteUnexport", snapshots_remote_unexport,
+       "Ask other sites to delete their copies of snapshots at a given time."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

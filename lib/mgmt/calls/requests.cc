@@ -1,12 +1,11 @@
 // Calls that show the requests which clients and servers have not answered, as they report them
 // (wire/request_news.h).
-#include "mgmt/calls/requests.h"
-
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "api/fields.h"
+#include "mgmt/calls.h"
 #include "mgmt/status/parts.h"
 #include "mgmt/views.h"
 #include "platform/base/client_id.h"
@@ -184,8 +183,6 @@ void reply_requests_of(const ContextPtr& context, ServiceId service, DiskId disk
   });
 }
 
-}  // namespace
-
 void all_active_requests(const ContextPtr& context) {
   Fields fields(context->json());
   fields.number("msecsTimeout", 0, UINT32_MAX);  // nobody is waited for
@@ -208,6 +205,21 @@ void client_active_requests(const ContextPtr& context) {
 void disk_active_requests(const ContextPtr& context) {
   if (const map::Disk* const disk = disk_argument(*context))
     reply_requests_of(context, disk->server, disk->id);
+}
+
+}  // namespace
+
+CallRows request_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "DiskActiveRequests/{disk}", disk_active_requests,
+       "List the requests for which the disk holds the primary copy, and those that it has not "
+       "acknowledged."},
+      {"GET", "ClientActiveRequests/{client}", client_active_requests,
+       "Like DiskActiveRequests, for the requests of one client."},
+      {"GET", "AllPeersActiveRequests", all_active_requests,
+       "List the requests in progress at all clients and servers."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -4,7 +4,7 @@
 #include "access/client/servers.h"
 #include "api/fields.h"
 #include "cluster/wire/usage_messages.h"
-#include "mgmt/calls/requests.h"
+#include "mgmt/calls.h"
 
 namespace sp::api {
 
@@ -26,8 +26,6 @@ void retrim_answered(Context& context, DiskId disk, const Result<wire::Message>&
                                     disk));
   context.reply_ok();
 }
-
-}  // namespace
 
 void disk_retrim(const ContextPtr& context) {
   const map::Disk* const disk = disk_argument(*context);
@@ -56,6 +54,16 @@ void disk_retrim(const ContextPtr& context) {
                   if (over) return retrim_answered(*raw, id, **answer);
                   raw->fail(names::timeout, fmt::format("the server of disk {} is silent", id));
                 });
+}
+
+}  // namespace
+
+CallRows retrim_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "DiskRetrim/{disk}", disk_retrim,
+       "Make the server start to discard all free space of the disk."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -1,5 +1,4 @@
-#include "mgmt/calls/shares.h"
-
+// Calls about NFS shares (sp-share(8)).
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 #include "cluster/map/network.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/calls.h"
 
 namespace sp::api {
 
@@ -133,8 +133,6 @@ Result<map::PutShare> new_share(Context& context) {
   return command;
 }
 
-}  // namespace
-
 void shares_list(const ContextPtr& context) {
   context->reports([context](const Context::Reports& reports) {
     std::map<std::string_view, const map::Share*> by_name;
@@ -196,6 +194,23 @@ void share_move(const ContextPtr& context) {
 void share_delete(const ContextPtr& context) {
   if (const map::Share* const share = share_argument(*context))
     context->command_and_confirm(map::DeleteExport{share->volume});
+}
+
+}  // namespace
+
+CallRows share_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpSharesList", shares_list,
+       "List the shares with their node, their state and the reason why a share is not served, as "
+       "sp-share(8) shows them."},
+      {"GET", "SpShareDescribe/{share}", share_describe, "Describe one share."},
+      {"POST", "SpShareCreate", share_create, "Create a share."},
+      {"POST", "SpShareUpdate/{share}", share_update, "Change a share."},
+      {"POST", "SpShareMove/{share}", share_move,
+       "Move a share to the node in the argument \"node\"."},
+      {"POST", "SpShareDelete/{share}", share_delete, "Delete a share."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -240,8 +240,6 @@ void revert_and_keep(Context& context, VolumeId volume, const map::Command& reve
   });
 }
 
-}  // namespace
-
 void volume_snapshot(const ContextPtr& context) {
   context->in_turn([context] {
     const map::Map& map = context->map();
@@ -337,6 +335,24 @@ void volume_revert(const ContextPtr& context) {
     if (keeps) return revert_and_keep(*context, volume, revert, finish);
     context->command(revert, [context, finish](uint64_t) { finish(*context); });
   });
+}
+
+}  // namespace
+
+CallRows snapshot_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "VolumeSnapshot/{volume}", volume_snapshot, "Take a snapshot of a volume."},
+      {"POST", "VolumesGroupSnapshot", volumes_group_snapshot,
+       "Take snapshots of at most 256 volumes at the same moment."},
+      {"POST", "VolumeFreeze/{volume}", volume_freeze,
+       "Turn a detached volume into a snapshot with the same name and id."},
+      {"POST", "SnapshotUpdate/{snapshot}", snapshot_update, "Change a snapshot."},
+      {"POST", "SnapshotDelete/{snapshot}", snapshot_delete, "Delete a snapshot."},
+      {"POST", "SnapshotDeleteById/{id}", snapshot_delete_by_id,
+       "Delete a snapshot by its global id, written without the tilde."},
+      {"POST", "VolumeRevert/{volume}", volume_revert, "Roll a volume back to a snapshot."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -63,8 +63,6 @@ void reply_total(Context& context, const Usage& usage, const Codings& codings) {
   context.reply(json.take());
 }
 
-}  // namespace
-
 void volumes_space(const ContextPtr& context) { reply_space(context, false); }
 void snapshots_space(const ContextPtr& context) { reply_space(context, true); }
 
@@ -96,6 +94,22 @@ void space_total(const ContextPtr& context) {
       reply_total(*context, usage, codings_of(context->map(), *reports));
     });
   });
+}
+
+}  // namespace
+
+CallRows space_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "VolumesAndSnapshotsList", volumes_and_snapshots_list,
+       "List volumes and snapshots together, in the member \"volumes\"."},
+      {"GET", "VolumesSpace", volumes_space, "List the volumes with the space that they use."},
+      {"GET", "SnapshotsSpace", snapshots_space,
+       "List the snapshots with the space that they use."},
+      {"GET", "SpSpaceTotal", space_total,
+       "Report the data in all volumes and snapshots, the data that remains from deleted ones, and "
+       "the space that all of it uses on the disks."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

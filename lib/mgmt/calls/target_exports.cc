@@ -7,7 +7,7 @@
 #include "api/fields.h"
 #include "api/findings.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls/targets.h"
+#include "mgmt/calls.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -217,8 +217,6 @@ std::string export_moves_json(const map::Map& map, const std::vector<map::Export
   return json.end_array().take();
 }
 
-}  // namespace
-
 void target_export(const ContextPtr& context) {
   Fields fields(context->json());
   ExportWish wish;
@@ -290,6 +288,23 @@ void target_balance(const ContextPtr& context) {
                           }});
   }
   run_and_show(context, std::move(steps), volumes, export_moves_json(context->map(), moves));
+}
+
+}  // namespace
+
+CallRows target_export_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "SpTargetExport", target_export,
+       "Export volumes or snapshots, or add hosts to their exports."},
+      {"POST", "SpTargetUnexport", target_unexport, "Delete exports, or remove hosts from them."},
+      {"POST", "SpTargetMove/{volume}", target_move,
+       "Move an export or an NFS share to another service."},
+      {"GET", "SpTargetBalance", target_balance_plan,
+       "List the moves that would spread the exports and shares evenly over the services."},
+      {"POST", "SpTargetBalance", target_balance,
+       "Carry out the moves that GET SpTargetBalance lists."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

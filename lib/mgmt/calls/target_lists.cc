@@ -1,10 +1,10 @@
-// Calls that list target groups, portals, hosts, exports and sessions.
+// Calls that list target groups, portals, hosts, exports and sessions. No answer contains a secret.
 #include <algorithm>
 #include <sstream>
 
 #include "api/fields.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls/targets.h"
+#include "mgmt/calls.h"
 #include "mgmt/target_views.h"
 
 namespace sp::api {
@@ -35,8 +35,6 @@ void put_session(Json& json, const map::Map& map, ClientId service,
   json.put_number("refused", session.refused).put("refusedLast", session.refused_last);
   json.end_object();
 }
-
-}  // namespace
 
 void target_groups(const ContextPtr& context) {
   const map::Map& map = context->map();
@@ -126,6 +124,26 @@ void target_base_name(const ContextPtr& context) {
   Json json;
   json.begin_object().put("name", map::base_name(context->map()));
   context->reply(json.end_object().take());
+}
+
+}  // namespace
+
+CallRows target_list_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpTargetGroups", target_groups, "List the target groups."},
+      {"GET", "SpTargetPortals", target_portals,
+       "List the portals (the addresses where hosts connect), each with the service that normally "
+       "has the address and the service that currently has it."},
+      {"GET", "SpTargetHosts", target_hosts, "List the hosts, without their secrets."},
+      {"GET", "SpTargetExports", target_exports,
+       "List the exports, each with its owner (the service to which it is assigned) and whether "
+       "the owner serves it."},
+      {"GET", "SpTargetSessions", target_sessions,
+       "List the sessions of the connected hosts, for both NVMe/TCP and iSCSI."},
+      {"GET", "SpTargetBaseName", target_base_name,
+       "Return the base name, which is the prefix of all iSCSI target names."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

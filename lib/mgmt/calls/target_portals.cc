@@ -5,7 +5,7 @@
 #include "api/target_words.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls/targets.h"
+#include "mgmt/calls.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -97,8 +97,6 @@ void put_host(const ContextPtr& context, bool create) {
                  {{{"", [put](Context& turn) { return decide_host(turn.map(), put); }}}});
 }
 
-}  // namespace
-
 void target_base_name_set(const ContextPtr& context) {
   Fields fields(context->json());
   change_targets(context, fields, {{step_of(map::NameTargets{required_text(fields, "name")})}});
@@ -154,6 +152,23 @@ void target_host_delete(const ContextPtr& context) {
   const map::TargetHost* const host = find_host(context->map(), name);
   change_targets(context, fields,
                  {{step_of(map::DeleteTargetHost{host != nullptr ? host->name : name})}});
+}
+
+}  // namespace
+
+CallRows target_portal_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "SpTargetGroupAdd", target_group_add, "Create a target group."},
+      {"POST", "SpTargetGroupDelete/{group}", target_group_delete,
+       "Delete a target group and its portals."},
+      {"POST", "SpTargetPortalAdd", target_portal_add, "Add a portal to a target group."},
+      {"POST", "SpTargetPortalDelete", target_portal_delete, "Delete a portal."},
+      {"POST", "SpTargetHostAdd", target_host_add, "Add a host."},
+      {"POST", "SpTargetHostUpdate", target_host_update, "Change a host."},
+      {"POST", "SpTargetHostDelete", target_host_delete, "Delete a host."},
+      {"POST", "SpTargetBaseName", target_base_name_set, "Set the base name."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -149,8 +149,6 @@ SpaceCheck check_of_placing(const std::string& name, map::Template row, bool for
   return {fmt::format("the data of template '{}' cannot go there", name), judge, force};
 }
 
-}  // namespace
-
 void templates_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
@@ -249,6 +247,21 @@ void template_delete(const ContextPtr& context) {
   const map::Template* row = template_argument(*context);
   if (row == nullptr) return;
   context->command(map::DeleteTemplate{row->name}, [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows template_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "VolumeTemplatesList", templates_list, "List the templates."},
+      {"GET", "VolumeTemplatesStatus", templates_status,
+       "Report the volumes and the space of each template."},
+      {"GET", "VolumeTemplateDescribe/{template}", template_describe, "Describe one template."},
+      {"POST", "VolumeTemplateCreate", template_create, "Create a template."},
+      {"POST", "VolumeTemplateUpdate/{template}", template_update, "Change a template."},
+      {"POST", "VolumeTemplateDelete/{template}", template_delete, "Delete a template."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

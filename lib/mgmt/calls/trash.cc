@@ -160,6 +160,8 @@ Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view n
                            what, name.substr(0, 200)));
 }
 
+namespace {
+
 void volumes_deleted(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
@@ -174,6 +176,18 @@ void volumes_deleted(const ContextPtr& context) {
 
 void volume_undelete(const ContextPtr& context) {
   context->in_turn([context] { undelete(context); });
+}
+
+}  // namespace
+
+CallRows trash_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpVolumesDeleted", volumes_deleted,
+       "List the deleted volumes and snapshots that can be restored."},
+      {"POST", "SpVolumeUndelete/{volume}", volume_undelete,
+       "Restore a deleted volume or snapshot, by its name or global id."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

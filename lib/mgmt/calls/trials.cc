@@ -20,8 +20,6 @@ void change_care(const ContextPtr& context, Function change) {
   context->command(command, [context](uint64_t) { context->reply_ok(); });
 }
 
-}  // namespace
-
 void disk_eject(const ContextPtr& context) {
   const map::Disk* disk = disk_argument(*context);
   if (disk == nullptr) return;
@@ -46,6 +44,23 @@ void disk_scrub_pause(const ContextPtr& context) {
 }
 void disk_scrub_continue(const ContextPtr& context) {
   change_care(context, [](map::CareForDisk& command) { command.scrub_paused = false; });
+}
+
+}  // namespace
+
+CallRows trial_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "DiskEject/{disk}", disk_eject, "Take a disk out of use."},
+      {"POST", "SpDiskRetest/{disk}", disk_retest,
+       "Test a disk that is out of use, and return it to use if it passes."},
+      {"POST", "DiskScrubStart/{disk}", disk_scrub_start,
+       "Start to scrub a disk, which verifies all of its data."},
+      {"POST", "DiskScrubPause/{disk}", disk_scrub_pause,
+       "Pause all scrubbing of a disk until DiskScrubContinue."},
+      {"POST", "DiskScrubContinue/{disk}", disk_scrub_continue,
+       "Continue the scrubbing of a disk."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

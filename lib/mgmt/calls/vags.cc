@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
-#include "mgmt/calls/otherwise.h"
+#include "mgmt/calls.h"
 #include "mgmt/moving.h"
 #include "mgmt/views.h"
 #include "platform/base/units.h"
@@ -34,8 +34,6 @@ Result<const map::AllocationGroup*> wanted_vag(Context& context, const map::Volu
   if (!Parents(map).of(volume.id).empty()) return &map.groups.at(volume.group);
   return Error(Code::invalid, fmt::format("vagId: '{}' has no parent", shown_name(map, volume)));
 }
-
-}  // namespace
 
 void vag_list(const ContextPtr& context) {
   const map::Map& map = context->map();
@@ -96,6 +94,22 @@ void snapshot_update_vag(const ContextPtr& context) {
   context->fail(names::not_supported,
                 "a snapshot stays on the disk sets where it was taken: make a volume of it in the "
                 "other template (VolumeCreate)");
+}
+
+}  // namespace
+
+CallRows vag_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "VagList/{vag}", vag_list,
+       "List the disk sets of a template, which are the groups of disks that hold the copies of "
+       "its data."},
+      {"POST", "VagUpdate", vag_update, "Check that a template has a given number of disk sets."},
+      {"POST", "VolumeUpdateVag/{volume}", volume_update_vag,
+       "Move a volume to the template that the argument vagId identifies."},
+      {"POST", "SnapshotUpdateVag/{snapshot}", snapshot_update_vag,
+       "Check that a snapshot is in a given template."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -204,8 +204,6 @@ void update_and_move(const ContextPtr& context, const map::UpdateVolume& update,
               [context, update, start] { context->command(update, start); });
 }
 
-}  // namespace
-
 void volume_create(const ContextPtr& context) {
   context->in_turn([context] {
     Fields fields(context->json());
@@ -255,6 +253,17 @@ void volume_update(const ContextPtr& context) {
 
 void volume_delete(const ContextPtr& context) {
   delete_named(context, context->volume(context->argument(0)), context->argument(0), Kind::volume);
+}
+
+}  // namespace
+
+CallRows volume_change_calls() {
+  static constexpr Call rows[] = {
+      {"POST", "VolumeCreate", volume_create, "Create a volume."},
+      {"POST", "VolumeUpdate/{volume}", volume_update, "Change a volume."},
+      {"POST", "VolumeDelete/{volume}", volume_delete, "Delete a volume."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

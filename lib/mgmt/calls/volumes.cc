@@ -209,8 +209,6 @@ void get_info(const ContextPtr& context, Find find) {
   context->reply(json.take());
 }
 
-}  // namespace
-
 void volumes_list(const ContextPtr& context) {
   const map::Map& map = context->map();
   reply_list(context, [&](const map::Volume& row) { return !map::is_snapshot(map, row.id); });
@@ -240,6 +238,33 @@ void volume_list_snapshots(const ContextPtr& context) {
     const auto at = lineages.find(row.id);
     return at != lineages.end() && at->second.frozen && at->second.source == volume->id;
   });
+}
+
+}  // namespace
+
+CallRows volume_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "VolumesList", volumes_list, "List the volumes."},
+      {"GET", "Volume/{volume}", volume_list_one, "Return a list that contains only this volume."},
+      {"GET", "VolumeDescribe/{volume}", volume_describe,
+       "Describe a volume, with the disks of each of its objects."},
+      {"GET", "VolumeGetInfo/{volume}", volume_get_info,
+       "Describe a volume, with the number of its objects on each disk."},
+      {"GET", "VolumesGetStatus", volumes_get_status,
+       "Report the state of all volumes and snapshots."},
+      {"GET", "VolumesGetStatusQuick", volumes_get_status_quick,
+       "Like VolumesGetStatus, but without the stored sizes."},
+      {"GET", "SnapshotsList", snapshots_list, "List the snapshots."},
+      {"GET", "VolumeListSnapshots/{volume}", volume_list_snapshots,
+       "List the snapshots that were taken of one volume."},
+      {"GET", "Snapshot/{snapshot}", snapshot_list_one,
+       "Return a list that contains only this snapshot."},
+      {"GET", "SnapshotDescribe/{snapshot}", snapshot_describe,
+       "Describe a snapshot, with the disks of each of its objects."},
+      {"GET", "SnapshotGetInfo/{snapshot}", snapshot_get_info,
+       "Describe a snapshot, with the number of its objects on each disk."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -91,6 +91,8 @@ void put_figures(Json& json, Context& context, const Reports& reports, const Fin
   json.end_object();
 }
 
+namespace {
+
 void space_figures(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
@@ -111,6 +113,17 @@ void space_figures(const ContextPtr& context) {
     }
     context->reply(json.end_array().end_object().take());
   });
+}
+
+}  // namespace
+
+CallRows figure_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpSpaceFigures", space_figures,
+       "Report the size, the stored bytes and the tags of each volume and snapshot, for "
+       "sp-stat(8)."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -40,10 +40,4 @@ void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t 
 // status/figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 
-void status_acknowledge(const std::shared_ptr<Context>& context);  // SpAcknowledge
-
-// The calls for sp-stat.
-void status_figures(const std::shared_ptr<Context>& context);
-void space_figures(const std::shared_ptr<Context>& context);
-
 }  // namespace sp::api

@@ -230,8 +230,6 @@ void ask_for_status(const ContextPtr& context, bool figures) {
       [context, figures](Context::Reports reports) { report_status(context, reports, figures); });
 }
 
-}  // namespace
-
 void status_summary(const ContextPtr& context) { ask_for_status(context, false); }
 void status_figures(const ContextPtr& context) { ask_for_status(context, true); }
 
@@ -252,6 +250,20 @@ void status_acknowledge(const ContextPtr& context) {
     made->changes.empty() ? answer()
                           : put_pairs(context, acknowledged_bucket, made->changes, answer);
   });
+}
+
+}  // namespace
+
+CallRows status_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpStatus", status_summary, "Report the health of the cluster.", even_without_quorum},
+      {"GET", "SpFigures", status_figures, "Like SpStatus, with additional figures for sp-stat(8).",
+       even_without_quorum},
+      {"POST", "SpAcknowledge", status_acknowledge,
+       "Lower the current warnings with one code, such as DISK-DOWN, to notes, which do not affect "
+       "the health of the cluster; see sp-status(8)."},
+  };
+  return rows;
 }
 
 }  // namespace sp::api

@@ -1,53 +1,9 @@
 // Whether all is well: the findings of SpStatus and of SpCare, each with the command to begin with.
 import { feed } from './api.js';
 import { h } from './dom.js';
+import { firstCommands } from './findings.js';
 import { several, shell, span } from './format.js';
 import { badge, command } from './parts.js';
-
-// By the codes of sp-recovery(7). They only look.
-const firstCommands = {
-  'NO-QUORUM': 'journalctl -u sp-beacon -n 20',
-  'STATE-LOST': 'man sp-state',
-  'STATE-OLD': 'man sp-state',
-  'NODE-DOWN': 'sp-node list',
-  'NODE-TWICE': 'sp-node list',
-  'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
-  'CLIENT-DOWN': 'sp-attach --list',
-  'CLOCK-WRONG': 'timedatectl',
-  'NETWORK': 'sp-node list',
-  'MAINTENANCE': 'sp-node list',
-  'UPGRADE': 'sp-node list',
-  'DISK-DOWN': 'sp-disk list',
-  'DISK-RETIRED': 'sp-disk list',
-  'DISK-TESTED': 'sp-disk list',
-  'DISK-ERRORS': 'sp-disk list',
-  'DISK-REFUSED': 'sp-disk list',
-  'DISK-FULL': 'sp-volume space',
-  'DISK-DRAINED': 'sp-disk drain',
-  'SCRUB-LATE': 'sp-scrub status',
-  'STATE-COPY': 'sp-disk list',
-  'DRIVE-WORN': 'sp-disk list',
-  'DRIVE-FAILING': 'sp-disk list',
-  'DRIVE-HOT': 'sp-disk list',
-  'DRIVE-BY-KERNEL': 'sp-drive advise',
-  'DATA-LOST': 'man sp-recovery',
-  'SETS-DOWN': 'sp-disk list',
-  'WRITES-WAIT': 'sp-disk list',
-  'COPIES-MISSING': 'sp-volume status',
-  'COPIES-CROWDED': 'sp-placement list',
-  'MIN-COPIES': 'sp-template list',
-  'PLACEMENT': 'sp-placement list',
-  'REQUESTS-WAIT': 'sp-status',
-  'BANDS-DOWN': 'sp-disk list',
-  'COLUMNS-MISSING': 'sp-disk list',
-  'COLUMNS-CROWDED': 'sp-template status',
-  'STRIPES-LOST': 'man sp-recovery',
-  'STRIPES-WRONG': 'sp-compare',
-  'EXPORT-UNSERVED': 'sp-target exports',
-  'PORTAL-DOWN': 'sp-target portals',
-  'TARGET-ALONE': 'sp-target portals',
-  'TARGET-TROUBLE': 'sp-target exports',
-};
 
 export const statusFeed = () => feed('status', 'SpStatus', undefined, 1, 'health');
 export const layoutFeed = () => feed('layout', 'SpLayout', undefined, 1, 'health');

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/findings.h"
 #include "platform/base/limits.h"
 #include "tools/check/judge.h"
 
@@ -17,11 +18,7 @@ constexpr auto fill_percent_critical = static_cast<int64_t>(limits::fill_percent
 Level level_of(const api::Value& finding) {
   const std::string severity = finding["severity"].text_or_empty();
   if (severity != "critical") return severity == "warning" ? Level::warning : Level::ok;
-  const std::set<std::string> applications_wait = {
-      "NO-QUORUM",     "STATE-LOST",  "STATE-OLD",       "SETS-DOWN",
-      "REQUESTS-WAIT", "CLIENT-DOWN", "EXPORT-UNSERVED", "BANDS-DOWN"};
-  return applications_wait.contains(finding["code"].text_or_empty()) ? Level::call
-                                                                     : Level::critical;
+  return api::applications_wait(finding["code"].text_or_empty()) ? Level::call : Level::critical;
 }
 
 void add_finding(Verdict& verdict, const api::Value& finding) {
