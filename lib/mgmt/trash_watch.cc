@@ -13,10 +13,9 @@ namespace {
 constexpr size_t layers_of_command_max = 4096;
 
 bool may_empty_trash(const map::Map& map, const map::Command& command) {
-  if (const auto* const purge = std::get_if<map::PurgeVolumes>(&command)) return !purge->for_good;
-  if (std::holds_alternative<map::DeleteVolume>(command)) return false;
-  return std::holds_alternative<map::DeleteTemplate>(command) ||
-         std::holds_alternative<map::TrashVolume>(command) ||
+  if (const auto* const purge = command.get_if<map::PurgeVolumes>()) return !purge->for_good;
+  if (command.is<map::DeleteVolume>()) return false;
+  return command.is<map::DeleteTemplate>() || command.is<map::TrashVolume>() ||
          map.layers.size() + layers_of_command_max >= limits::layers_max;
 }
 

@@ -20,8 +20,8 @@ using test::require;
 using test::require_same;
 using test::same_again;
 
-// Bit n: the nth alternative of Command was applied; table n had a row.
-std::bitset<std::variant_size_v<map::Command>> commands_applied;
+// Bit n: command n was applied; table n had a row.
+std::bitset<256> commands_applied;
 uint64_t tables_seen = 0;
 
 bool command(Bytes input) {
@@ -143,7 +143,7 @@ bool apply_all(Bytes input) {
     uint64_t index = 0;
     for (const map::Command& next : founding()) {
       require(state->apply(++index, next).status.ok());
-      commands_applied.set(next.index());
+      commands_applied.set(next.number());
     }
     return state->snapshot();
   }();
@@ -161,7 +161,7 @@ bool apply_all(Bytes input) {
     const state::Applied applied = state->apply(++index, *next);
     any |= applied.status.ok();
     if (applied.status.ok())
-      commands_applied.set(next->index());
+      commands_applied.set(next->number());
     else
       require(applied.changes.empty() && state->content_hash() == before &&
               !applied.status.error().message().empty());
@@ -181,13 +181,13 @@ constexpr test::Parser parsers[] = {command,     map_whole, map_changes, raft_me
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   return sp::test::run_one(parsers, data, size);
 }
-// Of replay.cc. Behind the parsers, commands count from 100, and tables from 200.
+// Of replay.cc. Behind the parsers, tables count from 200, and commands from 1000.
 extern int (*fuzz_unreached)();
 int (*fuzz_unreached)() = [] {
   using namespace sp;
   if (const int parser = test::first_unreached(parsers); parser >= 0) return parser;
-  for (int i = 0; i < static_cast<int>(std::variant_size_v<map::Command>); ++i)
-    if (!commands_applied[static_cast<size_t>(i)]) return 100 + i;
+  for (const uint8_t number : map::command_numbers())
+    if (!commands_applied[number]) return 1000 + number;
   for (int i = static_cast<int>(map::Table::cluster); i <= static_cast<int>(map::table_last); ++i)
     if ((tables_seen >> i & 1) == 0) return 200 + i;
   return -1;

@@ -12,21 +12,15 @@ namespace {
 
 constexpr uint8_t map_format = 1;
 
-template <class Row>
-constexpr uint32_t row_count_max() {
-  if constexpr (std::is_same_v<Row, Node> || std::is_same_v<Row, RemovedNode> ||
-                std::is_same_v<Row, Maintenance>)
-    return limits::nodes_max + 1;
-  else if constexpr (std::is_same_v<Row, Service>)
-    return limits::services_max;
-  else if constexpr (std::is_same_v<Row, Disk> || std::is_same_v<Row, DiskCare>)
-    return limits::disks_max;
-  else if constexpr (std::is_same_v<Row, AllocationGroup> || std::is_same_v<Row, Coding>)
-    return limits::allocation_groups_max;
-  else
-    return uint32_t{1} << 27;  // volumes, sets, attachments and names are bounded by the state;
-                               // here by the bytes given
+constexpr bool tables_are_in_order() {
+  int expected = static_cast<int>(Table::cluster);
+  bool in_order = true;
+#define SP_TABLE(NAME, NUMBER, ...) in_order &= ++expected == (NUMBER);
+#include "cluster/map/tables.def"
+#undef SP_TABLE
+  return in_order;
 }
+static_assert(tables_are_in_order(), "tables.def: each number is one more than the one before");
 
 // Readers of these rows divide by k, and go through both lists by one position.
 bool is_scheme(size_t data) { return data == 2 || data == 4 || data == 8; }
@@ -41,24 +35,12 @@ bool is_sound(const Row&) {
 
 template <class Row>
 bool has_table(const Map& map) {
-  const bool third =
-      std::is_same_v<Row, Layer> || std::is_same_v<Row, Lineage> || std::is_same_v<Row, Cut>;
-  const bool sixth = std::is_same_v<Row, Move> || std::is_same_v<Row, Trim>;
-  const bool eighth = std::is_same_v<Row, Clock> || std::is_same_v<Row, Era> ||
-                      std::is_same_v<Row, DiskCare> || std::is_same_v<Row, Maintenance> ||
-                      std::is_same_v<Row, Trashed> || std::is_same_v<Row, Loss> ||
-                      Rows<Row>::table >= Table::target_name;
-  const uint32_t since = eighth                             ? level_of_clock
-                         : sixth                            ? level_of_moves
-                         : third                            ? 3
-                         : std::is_same_v<Row, RemovedNode> ? 2
-                                                            : 1;
-  return map.cluster.feature_level >= since;
+  return map.cluster.feature_level >= Rows<Row>::level;
 }
 
 template <class Row>
 bool decode_rows(Reader& in, std::map<typename Rows<Row>::Key, Row>& rows) {
-  const uint32_t count = in.count(row_count_max<Row>());
+  const uint32_t count = in.count(Rows<Row>::count_max);
   if (count > in.rest().size()) return false;
   Decoder decoder(in);
   for (uint32_t i = 0; i < count; ++i) {

@@ -7,7 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <variant>
+#include <string_view>
 #include <vector>
 
 #include "cluster/map/attachment_commands.h"
@@ -146,21 +146,66 @@ struct SetBucket {
   std::map<std::string, std::string> set;
 };  // an empty value deletes; stale on version mismatch
 
-using Command = std::variant<
-    InitCluster, PutNode, NodeUp, NodeDown, ServiceUp, ServiceDown, DiskFailed, DiskReturned,
-    DescribeDisk, ForgetDisk, SetActivated, SetPromote, SetEvict, UpdatePlacementGroup,
-    DeletePlacementGroup, PutTemplate, DeleteTemplate, CreateVolume, UpdateVolume, DeleteVolume,
-    Reassign, AttachmentReady, AttachmentGone, CreateBucket, DeleteBucket, SetBucket, AddNode,
-    RemoveNode, SetNodeVoting, RaiseFeatureLevel, ChangeTemplate, OpenCut, CloseCut, CloneVolume,
-    RevertVolume, UpdateSnapshot, SpliceLayers, FreezeVolume, MoveVolume, BeginPass, NotePass,
-    CancelMove, LimitVolumes, NoteTime, BeginEra, CareForDisk, TakeDiskOut, BeginMaintenance,
-    EndMaintenance, TrashVolume, RestoreVolume, AcceptLoss, RetargetSets, ReassignBeside,
-    OfferDetach, AttachmentKept, RevertAcross, NameTargets, AddTargetGroup, DeleteTargetGroup,
-    AddPortal, DeletePortal, PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport,
-    PutShare, SetReservation, ReturnHome, SetCoding, ColumnFilled, PurgeVolumes, RedateSnapshot>;
+// Of a type that has a row in commands.def.
+template <class C>
+struct CommandNumber;
+#define SP_COMMAND(TYPE, NUMBER, LEVEL)      \
+  template <>                                \
+  struct CommandNumber<TYPE> {               \
+    static constexpr uint8_t value = NUMBER; \
+  };
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
 
-// A version byte, the alternative's fixed number (not the position in the variant), then its
-// fields.
+// Any one of the commands, as a value. It is no std::variant, because one of so many types costs
+// every source that names it seconds and megabytes. map/command_visit.h has `visit`.
+//
+// What get_if and get return is valid until the Command is assigned to, moved from or destroyed.
+// One that was moved from holds nothing: it may be assigned to, copied and destroyed.
+class Command {
+ public:
+  Command();  // InitCluster{}
+#define SP_COMMAND(TYPE, NUMBER, LEVEL) Command(TYPE command);
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
+  Command(const Command& other);
+  Command(Command&& other) noexcept;
+  Command& operator=(const Command& other);
+  Command& operator=(Command&& other) noexcept;
+  ~Command();
+
+  uint8_t number() const { return number_; }
+
+  // Whether it is one of these.
+  template <class... C>
+  bool is() const {
+    return ((number_ == CommandNumber<C>::value) || ...);
+  }
+  template <class C>
+  const C* get_if() const {
+    return is<C>() ? static_cast<const C*>(payload_) : nullptr;
+  }
+  template <class C>
+  C* get_if() {
+    return is<C>() ? static_cast<C*>(payload_) : nullptr;
+  }
+  // It has to be a C.
+  template <class C>
+  const C& get() const {
+    return *static_cast<const C*>(payload_of(CommandNumber<C>::value));
+  }
+
+ private:
+  const void* payload_of(uint8_t number) const;
+
+  uint8_t number_ = 0;       // 0: moved from
+  void* payload_ = nullptr;  // owned; of the type that has this number
+};
+
+// The numbers of all commands, in the order of commands.def.
+std::vector<uint8_t> command_numbers();
+
+// A version byte, the command's number, then its fields.
 std::vector<std::byte> encode(const Command& command);
 std::optional<Command> decode(Bytes bytes);
 std::string_view name(const Command& command);

@@ -3,10 +3,9 @@
 #include "cluster/map/command.h"
 
 #include <algorithm>
-#include <type_traits>
 
+#include "cluster/map/command_visit.h"
 #include "cluster/map/field_codec.h"
-#include "cluster/map/merges.h"
 
 namespace sp::map {
 
@@ -107,289 +106,78 @@ namespace {
 
 constexpr uint8_t command_format = 1;
 
-struct CommandKind {
-  uint8_t number;
+struct CommandRow {
   std::string_view name;
+  uint32_t level = 0;
 };
 
-template <class C>
-constexpr CommandKind kind_of() {
-  if constexpr (std::is_same_v<C, InitCluster>)
-    return {1, "InitCluster"};
-  else if constexpr (std::is_same_v<C, PutNode>)
-    return {2, "PutNode"};
-  else if constexpr (std::is_same_v<C, NodeUp>)
-    return {3, "NodeUp"};
-  else if constexpr (std::is_same_v<C, NodeDown>)
-    return {4, "NodeDown"};
-  else if constexpr (std::is_same_v<C, ServiceUp>)
-    return {5, "ServiceUp"};
-  else if constexpr (std::is_same_v<C, ServiceDown>)
-    return {6, "ServiceDown"};
-  else if constexpr (std::is_same_v<C, DiskFailed>)
-    return {7, "DiskFailed"};
-  else if constexpr (std::is_same_v<C, DiskReturned>)
-    return {8, "DiskReturned"};
-  else if constexpr (std::is_same_v<C, DescribeDisk>)
-    return {9, "DescribeDisk"};
-  else if constexpr (std::is_same_v<C, ForgetDisk>)
-    return {10, "ForgetDisk"};
-  else if constexpr (std::is_same_v<C, AddNode>)
-    return {11, "AddNode"};
-  else if constexpr (std::is_same_v<C, RemoveNode>)
-    return {12, "RemoveNode"};
-  else if constexpr (std::is_same_v<C, SetNodeVoting>)
-    return {13, "SetNodeVoting"};
-  else if constexpr (std::is_same_v<C, RaiseFeatureLevel>)
-    return {14, "RaiseFeatureLevel"};
-  else if constexpr (std::is_same_v<C, NoteTime>)
-    return {15, "NoteTime"};
-  else if constexpr (std::is_same_v<C, BeginEra>)
-    return {16, "BeginEra"};
-  else if constexpr (std::is_same_v<C, CareForDisk>)
-    return {17, "CareForDisk"};
-  else if constexpr (std::is_same_v<C, TakeDiskOut>)
-    return {18, "TakeDiskOut"};
-  else if constexpr (std::is_same_v<C, BeginMaintenance>)
-    return {24, "BeginMaintenance"};
-  else if constexpr (std::is_same_v<C, EndMaintenance>)
-    return {25, "EndMaintenance"};
-  else if constexpr (std::is_same_v<C, AcceptLoss>)
-    return {26, "AcceptLoss"};
-  else if constexpr (std::is_same_v<C, RetargetSets>)
-    return {27, "RetargetSets"};
-  else if constexpr (std::is_same_v<C, TrashVolume>)
-    return {70, "TrashVolume"};
-  else if constexpr (std::is_same_v<C, RestoreVolume>)
-    return {71, "RestoreVolume"};
-  else if constexpr (std::is_same_v<C, PurgeVolumes>)
-    return {72, "PurgeVolumes"};
-  else if constexpr (std::is_same_v<C, RedateSnapshot>)
-    return {73, "RedateSnapshot"};
-  else if constexpr (std::is_same_v<C, SetActivated>)
-    return {20, "SetActivated"};
-  else if constexpr (std::is_same_v<C, SetPromote>)
-    return {21, "SetPromote"};
-  else if constexpr (std::is_same_v<C, SetEvict>)
-    return {22, "SetEvict"};
-  else if constexpr (std::is_same_v<C, UpdatePlacementGroup>)
-    return {30, "UpdatePlacementGroup"};
-  else if constexpr (std::is_same_v<C, DeletePlacementGroup>)
-    return {31, "DeletePlacementGroup"};
-  else if constexpr (std::is_same_v<C, PutTemplate>)
-    return {32, "PutTemplate"};
-  else if constexpr (std::is_same_v<C, DeleteTemplate>)
-    return {33, "DeleteTemplate"};
-  else if constexpr (std::is_same_v<C, ChangeTemplate>)
-    return {34, "ChangeTemplate"};
-  else if constexpr (std::is_same_v<C, LimitVolumes>)
-    return {35, "LimitVolumes"};
-  else if constexpr (std::is_same_v<C, CreateVolume>)
-    return {40, "CreateVolume"};
-  else if constexpr (std::is_same_v<C, UpdateVolume>)
-    return {41, "UpdateVolume"};
-  else if constexpr (std::is_same_v<C, DeleteVolume>)
-    return {42, "DeleteVolume"};
-  else if constexpr (std::is_same_v<C, OpenCut>)
-    return {43, "OpenCut"};
-  else if constexpr (std::is_same_v<C, CloseCut>)
-    return {44, "CloseCut"};
-  else if constexpr (std::is_same_v<C, CloneVolume>)
-    return {45, "CloneVolume"};
-  else if constexpr (std::is_same_v<C, RevertVolume>)
-    return {46, "RevertVolume"};
-  else if constexpr (std::is_same_v<C, UpdateSnapshot>)
-    return {47, "UpdateSnapshot"};
-  else if constexpr (std::is_same_v<C, SpliceLayers>)
-    return {48, "SpliceLayers"};
-  else if constexpr (std::is_same_v<C, FreezeVolume>)
-    return {49, "FreezeVolume"};
-  else if constexpr (std::is_same_v<C, Reassign>)
-    return {50, "Reassign"};
-  else if constexpr (std::is_same_v<C, AttachmentReady>)
-    return {51, "AttachmentReady"};
-  else if constexpr (std::is_same_v<C, AttachmentGone>)
-    return {52, "AttachmentGone"};
-  else if constexpr (std::is_same_v<C, MoveVolume>)
-    return {55, "MoveVolume"};
-  else if constexpr (std::is_same_v<C, NotePass>)
-    return {56, "NotePass"};
-  else if constexpr (std::is_same_v<C, CancelMove>)
-    return {57, "CancelMove"};
-  else if constexpr (std::is_same_v<C, BeginPass>)
-    return {58, "BeginPass"};
-  else if constexpr (std::is_same_v<C, ReassignBeside>)
-    return {80, "ReassignBeside"};
-  else if constexpr (std::is_same_v<C, OfferDetach>)
-    return {81, "OfferDetach"};
-  else if constexpr (std::is_same_v<C, AttachmentKept>)
-    return {82, "AttachmentKept"};
-  else if constexpr (std::is_same_v<C, RevertAcross>)
-    return {83, "RevertAcross"};
-  else if constexpr (std::is_same_v<C, NameTargets>)
-    return {90, "NameTargets"};
-  else if constexpr (std::is_same_v<C, AddTargetGroup>)
-    return {91, "AddTargetGroup"};
-  else if constexpr (std::is_same_v<C, DeleteTargetGroup>)
-    return {92, "DeleteTargetGroup"};
-  else if constexpr (std::is_same_v<C, AddPortal>)
-    return {93, "AddPortal"};
-  else if constexpr (std::is_same_v<C, DeletePortal>)
-    return {94, "DeletePortal"};
-  else if constexpr (std::is_same_v<C, PutTargetHost>)
-    return {95, "PutTargetHost"};
-  else if constexpr (std::is_same_v<C, DeleteTargetHost>)
-    return {96, "DeleteTargetHost"};
-  else if constexpr (std::is_same_v<C, PutExport>)
-    return {97, "PutExport"};
-  else if constexpr (std::is_same_v<C, DeleteExport>)
-    return {98, "DeleteExport"};
-  else if constexpr (std::is_same_v<C, MoveExport>)
-    return {99, "MoveExport"};
-  else if constexpr (std::is_same_v<C, PutShare>)
-    return {100, "PutShare"};
-  else if constexpr (std::is_same_v<C, SetReservation>)
-    return {101, "SetReservation"};
-  else if constexpr (std::is_same_v<C, ReturnHome>)
-    return {102, "ReturnHome"};
-  else if constexpr (std::is_same_v<C, SetCoding>)
-    return {110, "SetCoding"};
-  else if constexpr (std::is_same_v<C, ColumnFilled>)
-    return {111, "ColumnFilled"};
-  else if constexpr (std::is_same_v<C, CreateBucket>)
-    return {60, "CreateBucket"};
-  else if constexpr (std::is_same_v<C, DeleteBucket>)
-    return {61, "DeleteBucket"};
-  else
-    return {62, "SetBucket"};
+CommandRow command_row(uint8_t number) {
+  switch (number) {
+#define SP_COMMAND(TYPE, NUMBER, LEVEL) \
+  case NUMBER:                          \
+    return {#TYPE, LEVEL};
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
+    default: return {};
+  }
 }
 
-template <size_t... I>
-std::optional<Command> decode_numbered(uint8_t number, Bytes body, std::index_sequence<I...>) {
-  std::optional<Command> command;
-  const auto attempt = [&]<class C>(std::type_identity<C>) {
-    if (kind_of<C>().number != number) return;
-    if (auto value = decode_value<C>(body)) command.emplace(std::move(*value));
-  };
-  (attempt(std::type_identity<std::variant_alternative_t<I, Command>>{}), ...);
-  return command;
+template <class C>
+std::optional<Command> decode_command(Bytes body) {
+  C command{};
+  if (!decode_into(body, command)) return std::nullopt;
+  return Command(std::move(command));
+}
+
+// Limits for each GiB and guarantees came with moves.
+uint32_t level_of_limits(const Limits& limits) {
+  if (limits.iops_in_thousandths) return level_of_clouds;
+  return limits.per_gib || limits.guaranteed_iops != 0 ? level_of_moves : 0;
+}
+
+// The level that a value in the command asks for, or 0.
+uint32_t level_of_values(const Command& command) {
+  const auto binds = [](const auto& one) { return one.delete_at_s == with_last_child; };
+  if (const auto* c = command.get_if<OpenCut>())
+    return std::any_of(c->items.begin(), c->items.end(), binds) ? level_of_moves : 0;
+  if (const auto* c = command.get_if<UpdateSnapshot>()) return binds(*c) ? level_of_moves : 0;
+  if (const auto* c = command.get_if<CreateVolume>()) return level_of_limits(c->limits);
+  if (const auto* c = command.get_if<CloneVolume>()) return level_of_limits(c->limits);
+  if (const auto* c = command.get_if<UpdateVolume>())
+    return c->limits ? level_of_limits(*c->limits) : 0;
+  if (const auto* c = command.get_if<PutTemplate>()) return level_of_limits(c->row.limits);
+  if (const auto* c = command.get_if<ChangeTemplate>()) return level_of_limits(c->row.limits);
+  if (const auto* c = command.get_if<MoveVolume>()) return level_of_limits(c->pace);
+  return 0;
 }
 
 }  // namespace
 
 std::vector<std::byte> encode(const Command& command) {
   Writer out;
+  out.number(command_format).number(command.number());
   Encoder encoder(out);
-  std::visit(
-      [&]<class C>(const C& c) {
-        out.number(command_format).number(kind_of<C>().number);
-        encoder.put(c);
-      },
-      command);
+  visit(command, [&encoder](const auto& c) { encoder.put(c); });
   return std::move(out).take();
 }
 
 std::optional<Command> decode(Bytes bytes) {
   if (bytes.size() < 2 || std::to_integer<uint8_t>(bytes[0]) != command_format) return std::nullopt;
-  return decode_numbered(std::to_integer<uint8_t>(bytes[1]), bytes.subspan(2),
-                         std::make_index_sequence<std::variant_size_v<Command>>{});
+  switch (std::to_integer<uint8_t>(bytes[1])) {
+#define SP_COMMAND(TYPE, NUMBER, LEVEL) \
+  case NUMBER:                          \
+    return decode_command<TYPE>(bytes.subspan(2));
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
+    default: return std::nullopt;
+  }
 }
 
-std::string_view name(const Command& command) {
-  return std::visit([]<class C>(const C&) { return kind_of<C>().name; }, command);
-}
-
-namespace {
-
-bool is_newer(const Limits& limits) { return limits.per_gib || limits.guaranteed_iops != 0; }
-
-// Limits for each GiB or of all volumes of a template, guarantees, and snapshots that go with their
-// last child, came with moves.
-bool has_newer_field(const Command& command) {
-  const auto binds = [](const auto& one) { return one.delete_at_s == with_last_child; };
-  return std::visit(
-      [&]<class C>(const C& c) {
-        if constexpr (std::is_same_v<C, OpenCut>)
-          return std::any_of(c.items.begin(), c.items.end(), binds);
-        else if constexpr (std::is_same_v<C, UpdateSnapshot>)
-          return binds(c);
-        else if constexpr (std::is_same_v<C, CreateVolume> || std::is_same_v<C, CloneVolume>)
-          return is_newer(c.limits);
-        else if constexpr (std::is_same_v<C, UpdateVolume>)
-          return c.limits && is_newer(*c.limits);
-        else if constexpr (std::is_same_v<C, PutTemplate> || std::is_same_v<C, ChangeTemplate>)
-          return is_newer(c.row.limits);
-        else
-          return std::is_same_v<C, MoveVolume> || std::is_same_v<C, BeginPass> ||
-                 std::is_same_v<C, NotePass> || std::is_same_v<C, CancelMove> ||
-                 std::is_same_v<C, LimitVolumes>;
-      },
-      command);
-}
-
-// What came with rescue and care: eras, trials of disks, maintenance, the trash, losses, balancing.
-bool is_of_healing(const Command& command) {
-  return std::visit(
-      []<class C>(const C&) {
-        return std::is_same_v<C, BeginEra> || std::is_same_v<C, CareForDisk> ||
-               std::is_same_v<C, TakeDiskOut> || std::is_same_v<C, BeginMaintenance> ||
-               std::is_same_v<C, EndMaintenance> || std::is_same_v<C, AcceptLoss> ||
-               std::is_same_v<C, RetargetSets> || std::is_same_v<C, TrashVolume> ||
-               std::is_same_v<C, RestoreVolume>;
-      },
-      command);
-}
-
-bool is_of_clouds(const Command& command) {
-  return std::visit(
-      []<class C>(const C& c) {
-        if constexpr (std::is_same_v<C, CreateVolume> || std::is_same_v<C, CloneVolume>)
-          return c.limits.iops_in_thousandths;
-        else if constexpr (std::is_same_v<C, UpdateVolume>)
-          return c.limits && c.limits->iops_in_thousandths;
-        else if constexpr (std::is_same_v<C, PutTemplate> || std::is_same_v<C, ChangeTemplate>)
-          return c.row.limits.iops_in_thousandths;
-        else if constexpr (std::is_same_v<C, MoveVolume>)
-          return c.pace.iops_in_thousandths;
-        else
-          return std::is_same_v<C, ReassignBeside> || std::is_same_v<C, OfferDetach> ||
-                 std::is_same_v<C, AttachmentKept> || std::is_same_v<C, RevertAcross>;
-      },
-      command);
-}
-
-bool is_of_targets(const Command& command) {
-  const uint8_t number = std::visit([]<class C>(const C&) { return kind_of<C>().number; }, command);
-  return number >= kind_of<NameTargets>().number && number <= kind_of<ReturnHome>().number;
-}
-
-}  // namespace
+std::string_view name(const Command& command) { return command_row(command.number()).name; }
 
 uint32_t feature_level_of(const Command& command) {
-  if (const auto* raise = std::get_if<RaiseFeatureLevel>(&command)) return raise->level;
-  if (std::holds_alternative<NoteTime>(command)) return level_of_clock;
-  if (is_of_healing(command)) return level_of_care;
-  if (std::holds_alternative<PurgeVolumes>(command) ||
-      std::holds_alternative<RedateSnapshot>(command))
-    return level_of_premises;
-  if (is_of_clouds(command)) return level_of_clouds;
-  if (is_of_targets(command)) return level_of_targets;
-  if (std::holds_alternative<SetCoding>(command) || std::holds_alternative<ColumnFilled>(command))
-    return level_of_coding;
-  if (has_newer_field(command)) return level_of_moves;
-  if (std::holds_alternative<FreezeVolume>(command)) return 5;
-  if (std::holds_alternative<SpliceLayers>(command)) return level_of_merges;
-  const bool third = std::holds_alternative<OpenCut>(command) ||
-                     std::holds_alternative<CloseCut>(command) ||
-                     std::holds_alternative<CloneVolume>(command) ||
-                     std::holds_alternative<RevertVolume>(command) ||
-                     std::holds_alternative<UpdateSnapshot>(command);
-  if (third) return 3;
-  const bool second = std::holds_alternative<AddNode>(command) ||
-                      std::holds_alternative<RemoveNode>(command) ||
-                      std::holds_alternative<SetNodeVoting>(command) ||
-                      std::holds_alternative<ChangeTemplate>(command);
-  return second ? 2 : 1;
+  if (const auto* raise = command.get_if<RaiseFeatureLevel>()) return raise->level;
+  return std::max(command_row(command.number()).level, level_of_values(command));
 }
 
 }  // namespace sp::map

@@ -163,14 +163,20 @@ std::vector<std::byte> encode_value(const T& value) {
 }
 inline std::vector<std::byte> encode_value(const std::monostate&) { return {}; }
 
+// Whether the bytes are exactly one value.
+template <class T>
+bool decode_into(Bytes bytes, T& value) {
+  Reader in(bytes);
+  Decoder decoder(in);
+  decoder.get(value);
+  return !decoder.failed() && in.finished();
+}
+
 // The value that is exactly these bytes, or none.
 template <class T>
 std::optional<T> decode_value(Bytes bytes) {
-  Reader in(bytes);
-  Decoder decoder(in);
   T value{};
-  decoder.get(value);
-  if (decoder.failed() || !in.finished()) return std::nullopt;
+  if (!decode_into(bytes, value)) return std::nullopt;
   return value;
 }
 

@@ -14,6 +14,13 @@ uint64_t Volume::end() const {
   return (size_bytes + limits::block_bytes - 1) / limits::block_bytes * limits::block_bytes;
 }
 
+Map::Map() = default;
+Map::Map(const Map& other) = default;
+Map::Map(Map&& other) noexcept = default;
+Map& Map::operator=(const Map& other) = default;
+Map& Map::operator=(Map&& other) noexcept = default;
+Map::~Map() = default;
+
 const Volume* Map::find_volume(std::string_view name) const {
   if (name.starts_with('~')) {
     VolumeId id = 0;

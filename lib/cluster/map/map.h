@@ -135,6 +135,14 @@ struct KeyValueBucket {
 };
 
 struct Map : TargetTables {
+  // Out of line: each goes through all tables, which is much code for every source that has a Map.
+  Map();
+  Map(const Map& other);
+  Map(Map&& other) noexcept;
+  Map& operator=(const Map& other);
+  Map& operator=(Map&& other) noexcept;
+  ~Map();
+
   uint64_t index = 0;
   Cluster cluster;
   std::map<NodeId, Node> nodes;

@@ -7,39 +7,17 @@ namespace sp::map {
 
 enum class Table : uint8_t {
   cluster = 1,
-  node,
-  service,
-  disk,
-  placement_group,
-  template_,
-  group,
-  set,
-  volume,
-  attachment,
-  bucket,
-  removed_node,
-  layer,
-  lineage,
-  cut,
-  move,
-  trim,
-  clock,
-  era,
-  disk_care,
-  maintenance,
-  trash,
-  loss,
-  target_name,
-  target_group,
-  portal,
-  target_host,
-  host_secret,
-  export_,
-  reservation,
-  share,
-  coding,
-  band,
+#define SP_TABLE(NAME, NUMBER, ...) NAME = (NUMBER),
+#include "cluster/map/tables.def"
+#undef SP_TABLE
 };
-constexpr Table table_last = Table::band;
+
+constexpr Table table_last = [] {
+  Table last = Table::cluster;
+#define SP_TABLE(NAME, ...) last = Table::NAME;
+#include "cluster/map/tables.def"
+#undef SP_TABLE
+  return last;
+}();
 
 }  // namespace sp::map

@@ -42,13 +42,11 @@ BucketBytes bucket_bytes(const map::Map& map, const map::SetBucket& set) {
 
 // What people can add without end.
 bool adds_to_state(const map::Command& command) {
-  if (const auto* set = std::get_if<map::SetBucket>(&command)) return has_value(set->set);
-  if (const auto* update = std::get_if<map::UpdateVolume>(&command)) return has_value(update->tags);
-  return std::holds_alternative<map::CreateBucket>(command) ||
-         std::holds_alternative<map::CreateVolume>(command) ||
-         std::holds_alternative<map::CloneVolume>(command) ||
-         std::holds_alternative<map::OpenCut>(command) ||
-         std::holds_alternative<map::MoveVolume>(command);
+  if (const auto* set = command.get_if<map::SetBucket>()) return has_value(set->set);
+  if (const auto* update = command.get_if<map::UpdateVolume>()) return has_value(update->tags);
+  return command.is<map::CreateBucket>() || command.is<map::CreateVolume>() ||
+         command.is<map::CloneVolume>() || command.is<map::OpenCut>() ||
+         command.is<map::MoveVolume>();
 }
 
 }  // namespace
@@ -63,8 +61,7 @@ void Leader::forward(NodeId from, wire::ForwardCommand forward) {
   if (!command)
     return refuse(from, forward, Code::invalid,
                   "the leading beacon does not know this command; upgrade the older node");
-  if (held_.size() >= limits::raft_uncommitted_entries_max &&
-      !std::holds_alternative<map::BeginEra>(*command)) {
+  if (held_.size() >= limits::raft_uncommitted_entries_max && !command->is<map::BeginEra>()) {
     return refuse(from, forward, Code::transient,
                   "too many commands wait at the leading beacon; ask again later");
   }
@@ -96,7 +93,7 @@ void Leader::retry_held() {
 }
 
 bool Leader::fits_into_buckets(const map::Command& command) const {
-  const auto* const set = std::get_if<map::SetBucket>(&command);
+  const auto* const set = command.get_if<map::SetBucket>();
   if (set == nullptr) return true;
   const auto [held, grows] = bucket_bytes(consensus_.state().map(), *set);
   return grows <= 0 ||
@@ -105,11 +102,11 @@ bool Leader::fits_into_buckets(const map::Command& command) const {
 
 Leader::Verdict Leader::admit(Held& held) {
   const CommandKey key{held.forward.origin, held.forward.origin_start, held.forward.number};
-  if (auto* evict = std::get_if<map::SetEvict>(&held.command); evict != nullptr && !evict->lost) {
+  if (auto* evict = held.command.get_if<map::SetEvict>(); evict != nullptr && !evict->lost) {
     apply_connectivity_rule(*evict);
     held.forward.command = map::encode(held.command);
   }
-  if (const auto* down = std::get_if<map::NodeDown>(&held.command)) {
+  if (const auto* down = held.command.get_if<map::NodeDown>()) {
     const auto watch = nodes_.find(down->node);
     if (watch != nodes_.end() &&
         host_.clock.now() - watch->second.heard < limits::node_silent_after) {
@@ -117,7 +114,7 @@ Leader::Verdict Leader::admit(Held& held) {
       return Verdict::refused;
     }
   }
-  const auto* const era = std::get_if<map::BeginEra>(&held.command);
+  const auto* const era = held.command.get_if<map::BeginEra>();
   if (era != nullptr && era->id != era_) {
     refuse(held.from, held.forward, Code::stale, "this era was that of another leadership");
     return Verdict::refused;
@@ -125,7 +122,7 @@ Leader::Verdict Leader::admit(Held& held) {
   if (era == nullptr && !has_era()) return Verdict::wait;
   // The cut that freezes a volume has the volume's id each time: what was found of an earlier one
   // says nothing of this one.
-  if (const auto* close = std::get_if<map::CloseCut>(&held.command); close && close->taken) {
+  if (const auto* close = held.command.get_if<map::CloseCut>(); close && close->taken) {
     const map::Map& map = consensus_.state().map();
     const auto cut = map.cuts.find(close->cut);
     const bool unfounded =
@@ -159,11 +156,11 @@ Leader::Verdict Leader::admit(Held& held) {
   }
   if (must_wait(held)) return Verdict::wait;
   const uint64_t tag = ++last_tag_;
-  if (const auto* down = std::get_if<map::NodeDown>(&held.command))
+  if (const auto* down = held.command.get_if<map::NodeDown>())
     departing_[key] = {down->node, std::nullopt, tag};
-  if (const auto* down = std::get_if<map::ServiceDown>(&held.command))
+  if (const auto* down = held.command.get_if<map::ServiceDown>())
     departing_[key] = {0, down->service, tag};
-  if (const auto* up = std::get_if<map::ServiceUp>(&held.command))
+  if (const auto* up = held.command.get_if<map::ServiceUp>())
     departing_[key] = {0, up->service.id, tag};
   Envelope envelope{held.forward.origin, held.forward.origin_start, held.forward.number,
                     std::move(held.forward.command)};
@@ -178,21 +175,21 @@ Leader::Verdict Leader::admit(Held& held) {
 bool Leader::must_wait(const Held& held) {
   const map::Map& map = consensus_.state().map();
   if (adds_to_state(held.command) && consensus_.log_fills_up()) return true;
-  if (const auto* down = std::get_if<map::ServiceDown>(&held.command)) {
+  if (const auto* down = held.command.get_if<map::ServiceDown>()) {
     const bool waits = !held.forward.gone && !lease_over(down->service);
     if (waits) SP_PROBE(leader_waits_for_lease_of_service);
     return waits;
   }
-  if (const auto* up = std::get_if<map::ServiceUp>(&held.command)) {
+  if (const auto* up = held.command.get_if<map::ServiceUp>()) {
     const auto before = map.services.find(up->service.id);
     const bool successor = before != map.services.end() && before->second.up &&
                            before->second.start_id != up->service.start_id;
     return successor && !lease_over(up->service.id);
   }
-  if (const auto* down = std::get_if<map::NodeDown>(&held.command)) {
+  if (const auto* down = held.command.get_if<map::NodeDown>()) {
     return !node_leases_over(down->node);
   }
-  if (const auto* activated = std::get_if<map::SetActivated>(&held.command)) {
+  if (const auto* activated = held.command.get_if<map::SetActivated>()) {
     const auto dropped = dropped_.find(activated->set);
     if (dropped == dropped_.end()) return false;
     std::erase_if(dropped->second, [&](const Dropped& old) {

@@ -111,8 +111,8 @@ bool Leader::may_serve(ServiceId id, uint64_t start_id) const {
     if (departing.node == id.node || departing.service == id) return false;
   }
   for (const Held& held : held_) {
-    const auto* down = std::get_if<map::ServiceDown>(&held.command);
-    const auto* up = std::get_if<map::ServiceUp>(&held.command);
+    const auto* down = held.command.get_if<map::ServiceDown>();
+    const auto* up = held.command.get_if<map::ServiceUp>();
     if ((down != nullptr && down->service == id) || (up != nullptr && up->service.id == id))
       return false;
   }

@@ -11,7 +11,7 @@ namespace sp::beacon {
 // Nothing: it may be proposed. Verdict::refused: `why` says it.
 std::optional<Leader::Verdict> Leader::admit_node_command(const Held& held, std::string& why) {
   const map::Map& map = consensus_.state().map();
-  if (const auto* raise = std::get_if<map::RaiseFeatureLevel>(&held.command)) {
+  if (const auto* raise = held.command.get_if<map::RaiseFeatureLevel>()) {
     why = unsupported_by(raise->level);
     if (why.empty() || SP_PLANTED_BUG(leader_raises_level_unasked)) return std::nullopt;
     return Verdict::refused;
@@ -24,9 +24,9 @@ std::optional<Leader::Verdict> Leader::admit_node_command(const Held& held, std:
           ": upgrade all nodes, then 'sp-node raise-level'";
     return Verdict::refused;
   }
-  if (const auto* remove = std::get_if<map::RemoveNode>(&held.command))
+  if (const auto* remove = held.command.get_if<map::RemoveNode>())
     return admit_leaving(held, remove->node, why);
-  if (const auto* set = std::get_if<map::SetNodeVoting>(&held.command); set && !set->voting)
+  if (const auto* set = held.command.get_if<map::SetNodeVoting>(); set && !set->voting)
     return admit_leaving(held, set->node, why);
   return std::nullopt;
 }

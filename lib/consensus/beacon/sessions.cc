@@ -35,7 +35,7 @@ constexpr uint32_t commands_per_session_max = 1024;
 // Rights for this client only, and nothing taken away from others but by force of its own
 // attachment.
 bool attaches_itself(ServiceId service, const map::Command& command) {
-  const auto* const reassign = std::get_if<map::Reassign>(&command);
+  const auto* const reassign = command.get_if<map::Reassign>();
   if (reassign == nullptr) return false;
   const auto itself = [service](ClientId client) { return service_of_client(client) == service; };
   return std::all_of(
@@ -49,16 +49,16 @@ bool attaches_itself(ServiceId service, const map::Command& command) {
 
 // Without shrink_ok a smaller size is refused.
 bool grows_or_tags(const map::Command& command) {
-  const auto* const update = std::get_if<map::UpdateVolume>(&command);
+  const auto* const update = command.get_if<map::UpdateVolume>();
   return update != nullptr && !update->rename && !update->shrink_ok && !update->limits;
 }
 
 // A client changes no volume but one that it writes to.
 bool may_change(const map::Map& map, ServiceId service, const map::Command& command) {
   if (service.kind != ServiceKind::client) return true;
-  if (const auto* const move = std::get_if<map::MoveExport>(&command))
+  if (const auto* const move = command.get_if<map::MoveExport>())
     return service_of_client(owner_of(map, move->volume)) == service;
-  const auto* const update = std::get_if<map::UpdateVolume>(&command);
+  const auto* const update = command.get_if<map::UpdateVolume>();
   if (update == nullptr) return true;
   const map::Attachment* const row =
       map.attachment(update->volume, client_of(service.node, service.instance));
@@ -67,16 +67,16 @@ bool may_change(const map::Map& map, ServiceId service, const map::Command& comm
 
 // The service that a command of a target service is of, or none.
 std::optional<ServiceId> target_of(const map::Command& command) {
-  if (const auto* const set = std::get_if<map::SetReservation>(&command))
+  if (const auto* const set = command.get_if<map::SetReservation>())
     return service_of_client(set->client);
-  if (const auto* const home = std::get_if<map::ReturnHome>(&command))
+  if (const auto* const home = command.get_if<map::ReturnHome>())
     return service_of_client(home->client);
   return std::nullopt;
 }
 
 // A target service hands on what it cannot serve.
 bool hands_on(const map::Command& command) {
-  const auto* const move = std::get_if<map::MoveExport>(&command);
+  const auto* const move = command.get_if<map::MoveExport>();
   return move != nullptr && move->to == 0;
 }
 
@@ -104,20 +104,16 @@ std::vector<std::byte> changes_in_view(const std::vector<map::Change>& changes, 
 }  // namespace
 
 bool may_propose(ServiceId service, const map::Command& command) {
-  const auto one_of = [&command]<class... Commands>(std::variant<Commands...>*) {
-    return (std::holds_alternative<Commands>(command) || ...);
-  };
-  using Membership = std::variant<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown,
-                                  map::ServiceUp, map::ServiceDown, map::CloseCut,
-                                  map::SpliceLayers, map::NoteTime, map::BeginEra>;
-  using Server = std::variant<map::DiskFailed, map::DiskReturned, map::SetActivated,
-                              map::SetPromote, map::SetEvict, map::TakeDiskOut, map::ColumnFilled>;
-  using Client = std::variant<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>;
-  const auto* const out = std::get_if<map::TakeDiskOut>(&command);
+  const auto* const out = command.get_if<map::TakeDiskOut>();
   const bool own_disk = out != nullptr && out->start_id != 0;
-  const bool membership = one_of(static_cast<Membership*>(nullptr));
-  const bool server = one_of(static_cast<Server*>(nullptr));
-  const bool client = one_of(static_cast<Client*>(nullptr));
+  const bool membership =
+      command
+          .is<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown, map::ServiceUp,
+              map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra>();
+  const bool server =
+      command.is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote,
+                 map::SetEvict, map::TakeDiskOut, map::ColumnFilled>();
+  const bool client = command.is<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>();
   switch (service.kind) {
     case ServiceKind::beacon: return true;
     case ServiceKind::server: return server || own_disk;
@@ -125,8 +121,7 @@ bool may_propose(ServiceId service, const map::Command& command) {
       return client || attaches_itself(service, command) || grows_or_tags(command) ||
              target_of(command) == service || hands_on(command);
     case ServiceKind::mgmt:
-      return !membership && !target_of(command) &&
-             (!server || std::holds_alternative<map::TakeDiskOut>(command));
+      return !membership && !target_of(command) && (!server || command.is<map::TakeDiskOut>());
   }
   return false;
 }

@@ -2,22 +2,23 @@
 
 #include <algorithm>
 
+#include "cluster/map/command_visit.h"
 #include "consensus/state/trash.h"
 
 namespace sp::state {
 
 Status apply(Draft& draft, const map::Command& command) {
-  if (draft.map().cluster.id == 0 && !std::holds_alternative<map::InitCluster>(command))
+  if (draft.map().cluster.id == 0 && !command.is<map::InitCluster>())
     return Error(Code::refused, std::string(map::name(command)) +
                                     ": the cluster is not initialised; InitCluster comes first");
   const uint32_t needed = map::feature_level_of(command), level = draft.map().cluster.feature_level;
-  if (needed > level && !std::holds_alternative<map::RaiseFeatureLevel>(command))
+  if (needed > level && !command.is<map::RaiseFeatureLevel>())
     return Error(Code::refused, std::string(map::name(command)) + " needs feature level " +
                                     std::to_string(needed) + "; the cluster has " +
                                     std::to_string(level) +
                                     ": upgrade all nodes, then 'sp-node raise-level'");
   SP_CHECK(check_not_in_trash(draft, command));
-  return std::visit([&draft](const auto& c) { return apply_one(draft, c); }, command);
+  return map::visit(command, [&draft](const auto& c) { return apply_one(draft, c); });
 }
 
 Status check_name(std::string_view what, std::string_view name, NameStyle style) {

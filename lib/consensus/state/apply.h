@@ -24,83 +24,9 @@ inline bool serves_clouds(const Draft& draft) {
   return draft.map().cluster.feature_level >= map::level_of_clouds;
 }
 
-#define SP_APPLY(COMMAND) Status apply_one(Draft& draft, const map::COMMAND& command)
-SP_APPLY(InitCluster);
-SP_APPLY(PutNode);
-SP_APPLY(AddNode);
-SP_APPLY(RemoveNode);
-SP_APPLY(SetNodeVoting);
-SP_APPLY(RaiseFeatureLevel);
-SP_APPLY(NoteTime);
-SP_APPLY(BeginEra);
-SP_APPLY(CareForDisk);
-SP_APPLY(TakeDiskOut);
-SP_APPLY(BeginMaintenance);
-SP_APPLY(EndMaintenance);
-SP_APPLY(TrashVolume);
-SP_APPLY(RestoreVolume);
-SP_APPLY(PurgeVolumes);
-SP_APPLY(AcceptLoss);
-SP_APPLY(RetargetSets);
-SP_APPLY(NodeUp);
-SP_APPLY(NodeDown);
-SP_APPLY(ServiceUp);
-SP_APPLY(ServiceDown);
-SP_APPLY(DiskFailed);
-SP_APPLY(DiskReturned);
-SP_APPLY(DescribeDisk);
-SP_APPLY(ForgetDisk);
-SP_APPLY(SetActivated);
-SP_APPLY(SetPromote);
-SP_APPLY(SetEvict);
-SP_APPLY(UpdatePlacementGroup);
-SP_APPLY(DeletePlacementGroup);
-SP_APPLY(PutTemplate);
-SP_APPLY(ChangeTemplate);
-SP_APPLY(LimitVolumes);
-SP_APPLY(DeleteTemplate);
-SP_APPLY(CreateVolume);
-SP_APPLY(UpdateVolume);
-SP_APPLY(DeleteVolume);
-SP_APPLY(OpenCut);
-SP_APPLY(CloseCut);
-SP_APPLY(CloneVolume);
-SP_APPLY(RevertVolume);
-SP_APPLY(UpdateSnapshot);
-SP_APPLY(RedateSnapshot);
-SP_APPLY(SpliceLayers);
-SP_APPLY(FreezeVolume);
-SP_APPLY(MoveVolume);
-SP_APPLY(BeginPass);
-SP_APPLY(NotePass);
-SP_APPLY(CancelMove);
-SP_APPLY(Reassign);
-SP_APPLY(AttachmentReady);
-SP_APPLY(AttachmentGone);
-SP_APPLY(ReassignBeside);
-SP_APPLY(OfferDetach);
-SP_APPLY(AttachmentKept);
-SP_APPLY(RevertAcross);
-SP_APPLY(CreateBucket);
-SP_APPLY(DeleteBucket);
-SP_APPLY(SetBucket);
-SP_APPLY(NameTargets);
-SP_APPLY(AddTargetGroup);
-SP_APPLY(DeleteTargetGroup);
-SP_APPLY(AddPortal);
-SP_APPLY(DeletePortal);
-SP_APPLY(PutTargetHost);
-SP_APPLY(DeleteTargetHost);
-SP_APPLY(PutExport);
-SP_APPLY(DeleteExport);
-SP_APPLY(MoveExport);
-SP_APPLY(PutShare);
-SP_APPLY(SetReservation);
-SP_APPLY(ReturnHome);
-// apply_coding.cc
-SP_APPLY(SetCoding);
-SP_APPLY(ColumnFilled);
-#undef SP_APPLY
+#define SP_COMMAND(TYPE, NUMBER, LEVEL) Status apply_one(Draft& draft, const map::TYPE& command);
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
 
 // shared by the groups
 // Names as the control API has them: letters, digits and _ - in all; `dotted` ones also . : and a #

@@ -6,6 +6,7 @@
 #include <concepts>
 #include <tuple>
 
+#include "cluster/map/command_visit.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/trash.h"
 #include "platform/base/probe.h"
@@ -70,21 +71,18 @@ void restore_bound(Draft& draft, VolumeId volume) {
 // Calls see(id) for each volume that the command is about.
 template <class See>
 void see_volumes(const Command& command, const See& see) {
-  std::visit(
-      [&]<class C>(const C& c) {
-        if constexpr (std::is_same_v<C, RestoreVolume> || std::is_same_v<C, DeleteVolume>) return;
-        if constexpr (requires { requires std::same_as<decltype(C::volume), VolumeId>; })
-          see(c.volume);
-        if constexpr (requires { requires std::same_as<decltype(C::snapshot), VolumeId>; })
-          see(c.snapshot);
-        if constexpr (std::is_same_v<C, MoveVolume>) see(c.parent);
-        if constexpr (std::is_same_v<C, PutShare>) see(c.row.volume);
-        if constexpr (std::is_same_v<C, OpenCut>)
-          for (const auto& item : c.items) see(item.volume);
-        if constexpr (std::is_same_v<C, Reassign> || std::is_same_v<C, ReassignBeside>)
-          for (const auto& item : c.volumes) see(item.volume);
-      },
-      command);
+  map::visit(command, [&]<class C>(const C& c) {
+    if constexpr (std::is_same_v<C, RestoreVolume> || std::is_same_v<C, DeleteVolume>) return;
+    if constexpr (requires { requires std::same_as<decltype(C::volume), VolumeId>; }) see(c.volume);
+    if constexpr (requires { requires std::same_as<decltype(C::snapshot), VolumeId>; })
+      see(c.snapshot);
+    if constexpr (std::is_same_v<C, MoveVolume>) see(c.parent);
+    if constexpr (std::is_same_v<C, PutShare>) see(c.row.volume);
+    if constexpr (std::is_same_v<C, OpenCut>)
+      for (const auto& item : c.items) see(item.volume);
+    if constexpr (std::is_same_v<C, Reassign> || std::is_same_v<C, ReassignBeside>)
+      for (const auto& item : c.volumes) see(item.volume);
+  });
 }
 
 }  // namespace

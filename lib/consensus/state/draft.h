@@ -5,7 +5,7 @@
 #pragma once
 #include <map>
 #include <optional>
-#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "cluster/map/field_codec.h"
@@ -90,13 +90,21 @@ class Draft {
     Before<Row> rows;
   };
 
+  struct NoSlot {};
+  struct Slots : NoSlot
+#define SP_TABLE(NAME, NUMBER, LEVEL, ROW, ...) , Slot<map::ROW>
+#include "cluster/map/tables.def"
+#undef SP_TABLE
+  {
+  };
+
   template <class Row>
   Before<Row>& before() {
-    return std::get<Slot<Row>>(before_).rows;
+    return static_cast<Slot<Row>&>(before_).rows;
   }
   template <class Row>
   const Before<Row>& before() const {
-    return std::get<Slot<Row>>(before_).rows;
+    return static_cast<const Slot<Row>&>(before_).rows;
   }
   template <class Row>
   void remember(const typename map::Rows<Row>::Key& key) {
@@ -109,15 +117,7 @@ class Draft {
   map::Map& map_;
   const VolumeNames& names_;
   std::optional<map::Cluster> cluster_;
-  std::tuple<Slot<map::Node>, Slot<map::Service>, Slot<map::Disk>, Slot<map::PlacementGroup>,
-             Slot<map::Template>, Slot<map::AllocationGroup>, Slot<map::DiskSet>, Slot<map::Volume>,
-             Slot<map::Attachment>, Slot<map::KeyValueBucket>, Slot<map::RemovedNode>,
-             Slot<map::Layer>, Slot<map::Lineage>, Slot<map::Cut>, Slot<map::Move>, Slot<map::Trim>,
-             Slot<map::Clock>, Slot<map::Era>, Slot<map::DiskCare>, Slot<map::Maintenance>,
-             Slot<map::Trashed>, Slot<map::Loss>, Slot<map::TargetNames>, Slot<map::TargetGroup>,
-             Slot<map::Portal>, Slot<map::TargetHost>, Slot<map::HostSecret>, Slot<map::Export>,
-             Slot<map::Reservation>, Slot<map::Share>, Slot<map::Coding>, Slot<map::Band>>
-      before_;
+  Slots before_;
 };
 
 }  // namespace sp::state

@@ -55,7 +55,7 @@ Result<map::PurgeVolumes> read_purge(Context& context) {
     fields.fault(fmt::format("buckets: at most {}", buckets_per_request_max));
   SP_CHECK(fields.finish());
   map::PurgeVolumes purge;
-  if (const auto* const trash = std::get_if<map::TrashVolume>(&plain))
+  if (const auto* const trash = plain.get_if<map::TrashVolume>())
     purge = {{}, false, trash->deleted_ms, trash->due_ms};
   if (buckets != nullptr) {
     Fields versions(*buckets);

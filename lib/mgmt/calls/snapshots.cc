@@ -322,10 +322,10 @@ void volume_revert(const ContextPtr& context) {
   const map::Command revert = revert_command(*context, **volume, **snapshot);
   const map::Map& map = context->map();
   const bool is_refused =
-      std::holds_alternative<map::RevertVolume>(revert) &&
+      revert.is<map::RevertVolume>() &&
       ((*volume)->root != (*snapshot)->root || (*volume)->group != (*snapshot)->group);
   const bool keeps = !is_refused && is_unrelated(map, grow.volume, (*snapshot)->id) &&
-                     std::holds_alternative<map::TrashVolume>(deletion_of(*context, 0, for_good));
+                     deletion_of(*context, 0, for_good).is<map::TrashVolume>();
   const auto finish = [grow, grows](Context& reverted) {
     if (grows) return reverted.command_and_confirm(grow);
     reverted.confirm(reverted.map().index,

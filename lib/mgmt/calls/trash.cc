@@ -76,7 +76,7 @@ void propose_deletion(const ContextPtr& context, VolumeId id, bool at_once) {
                            : row == map.volumes.end() ? text_of(map, id, "")
                                                       : shown_name(map, row->second);
   const map::Command command = deletion_of(*context, id, at_once);
-  const bool kept = std::holds_alternative<map::TrashVolume>(command);
+  const bool kept = command.is<map::TrashVolume>();
   context->command(command, [context, name, kept](uint64_t index) {
     say_deleted(*context, name, kept);
     context->confirm(index, [context] { context->reply_ok(); });

@@ -15,9 +15,8 @@ void Purger::propose(map::Command command, std::function<void()> over) {
   const auto send = [core = core_.get()](const map::Command& what, std::function<void()> then) {
     core->member.command(what, [then = std::move(then)](const Result<uint64_t>&) { then(); });
   };
-  const uint32_t draw = std::holds_alternative<map::PurgeVolumes>(command)
-                            ? SP_BUGGIFY(api_purges_late, core_->host)
-                            : 0;
+  const uint32_t draw =
+      command.is<map::PurgeVolumes>() ? SP_BUGGIFY(api_purges_late, core_->host) : 0;
   if (draw == 0) return send(command, std::move(over));
   if (draw % 2 == 0) std::exchange(over, [] {})();  // its answer is lost, too
   late_.remove_if([](const io::Timer& timer) { return !timer.armed(); });

@@ -333,7 +333,7 @@ Status FakeControl::apply(const map::Command& command) {
     const auto found = map_.sets.find(id);
     if (found == map_.sets.end()) return Error(Code::not_found, "no such set");
     if (!current) return Error(Code::stale, "the set has changed");
-    if (std::holds_alternative<map::SetActivated>(command)) {
+    if (command.is<map::SetActivated>()) {
       std::erase_if(dropped_[id], [&](const auto& old) { return stopped(old.first, old.second); });
       if (!dropped_[id].empty())
         return Error(Code::transient, "an earlier primary has not confirmed that it has stopped");
@@ -343,27 +343,27 @@ Status FakeControl::apply(const map::Command& command) {
     put_set(event);
     return {};
   };
-  if (const auto* c = std::get_if<map::SetActivated>(&command)) {
+  if (const auto* c = command.get_if<map::SetActivated>()) {
     return set_event(c->set, map_.sets.count(c->set) != 0 && map_.sets.at(c->set).epoch == c->epoch,
                      [&](const auto& set, const auto& group) {
                        return map::activated(set, c->epoch, group.min_copies, up);
                      });
   }
-  if (const auto* c = std::get_if<map::SetPromote>(&command)) {
+  if (const auto* c = command.get_if<map::SetPromote>()) {
     return set_event(c->set,
                      map_.sets.count(c->set) != 0 && map_.sets.at(c->set).revision == c->revision,
                      [&](const auto& set, const auto& group) {
                        return map::promote(set, c->revision, c->disk, group.copies);
                      });
   }
-  if (const auto* c = std::get_if<map::SetEvict>(&command)) {
+  if (const auto* c = command.get_if<map::SetEvict>()) {
     return set_event(c->set, map_.sets.count(c->set) != 0 && map_.sets.at(c->set).epoch == c->epoch,
                      [&](const auto& set, const auto& group) {
                        if (c->lost) return map::lost_copy(set, c->epoch, c->disk, up);
                        return map::evict(set, c->epoch, c->disk, group.min_copies);
                      });
   }
-  if (const auto* c = std::get_if<map::DiskFailed>(&command)) {
+  if (const auto* c = command.get_if<map::DiskFailed>()) {
     const auto found = map_.disks.find(c->disk);
     if (found == map_.disks.end()) return Error(Code::not_found, "no such disk");
     disk_goes_down(c->disk);
@@ -373,12 +373,12 @@ Status FakeControl::apply(const map::Command& command) {
     return {};
   }
   // Sets are told as above, the rest is as the state does it.
-  if (const auto* c = std::get_if<map::TakeDiskOut>(&command)) {
+  if (const auto* c = command.get_if<map::TakeDiskOut>()) {
     SP_CHECK(would_agree(command));
     disk_goes_down(c->disk);
     return agree(command);
   }
-  if (const auto* c = std::get_if<map::DiskReturned>(&command)) {
+  if (const auto* c = command.get_if<map::DiskReturned>()) {
     SP_CHECK(would_agree(command));
     if (const auto found = map_.disk_care.find(c->disk.id); found != map_.disk_care.end()) {
       map::DiskCare row = found->second;
@@ -389,9 +389,7 @@ Status FakeControl::apply(const map::Command& command) {
     disk_comes_up(c->disk);
     return {};
   }
-  if (std::holds_alternative<map::CareForDisk>(command) ||
-      std::holds_alternative<map::ColumnFilled>(command))
-    return agree(command);
+  if (command.is<map::CareForDisk>() || command.is<map::ColumnFilled>()) return agree(command);
   return Error(Code::invalid, "the simulated control does not know this command");
 }
 

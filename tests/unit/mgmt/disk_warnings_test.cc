@@ -98,15 +98,15 @@ TEST_CASE("administrators eject disks, have them tested, and ask for a scrub") {
   Bench bench;
   const auto last = [&bench] { return bench.member.commands.back(); };
   bench.data("POST", "DiskEject/201");
-  const auto out = std::get<map::TakeDiskOut>(last());
+  const auto out = last().get<map::TakeDiskOut>();
   CHECK(out.retire);
   CHECK_EQ(out.start_id, 0);
   bench.data("POST", "SpDiskRetest/201");
-  CHECK(std::get<map::CareForDisk>(last()).test);
+  CHECK(last().get<map::CareForDisk>().test);
   bench.data("POST", "DiskScrubStart/201");
-  CHECK(std::get<map::CareForDisk>(last()).scrub);
+  CHECK(last().get<map::CareForDisk>().scrub);
   bench.data("POST", "DiskScrubPause/201");
-  CHECK(std::get<map::CareForDisk>(last()).scrub_paused == true);
+  CHECK(last().get<map::CareForDisk>().scrub_paused == true);
   bench.data("POST", "DiskScrubContinue/201");
-  CHECK(std::get<map::CareForDisk>(last()).scrub_paused == false);
+  CHECK(last().get<map::CareForDisk>().scrub_paused == false);
 }

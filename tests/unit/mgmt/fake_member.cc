@@ -58,7 +58,7 @@ void FakeMember::reports(Callback<void(Result<std::vector<member::ServiceReport>
 }
 
 Status FakeMember::apply(const map::Command& command) {
-  if (const auto* purge = std::get_if<map::PurgeVolumes>(&command)) {
+  if (const auto* purge = command.get_if<map::PurgeVolumes>()) {
     SP_CHECK(map::check_premise(row, purge->premise));
     for (const map::Seen& seen : purge->premise.volumes)
       SP_CHECK(purge->for_good
@@ -66,12 +66,12 @@ Status FakeMember::apply(const map::Command& command) {
                    : apply(map::TrashVolume{seen.volume, purge->deleted_ms, purge->due_ms}));
     return {};
   }
-  if (const auto* redate = std::get_if<map::RedateSnapshot>(&command)) {
+  if (const auto* redate = command.get_if<map::RedateSnapshot>()) {
     SP_CHECK(map::check_premise(row, {{redate->seen}, {}}));
     return apply(map::UpdateSnapshot{redate->seen.volume, redate->delete_at_s});
   }
   if (const auto status = other_rules ? other_rules(command) : std::nullopt) return *status;
-  if (const auto* create = std::get_if<map::CreateVolume>(&command)) {
+  if (const auto* create = command.get_if<map::CreateVolume>()) {
     for (const auto& [id, volume] : row.volumes) {
       if (!create->name.empty() && volume.name == create->name)
         return Error(Code::exists, "volume '" + create->name + "' exists");
@@ -86,7 +86,7 @@ Status FakeMember::apply(const map::Command& command) {
     volume.limits = create->limits;
     volume.tags = create->tags;
     row.volumes[volume.id] = volume;
-  } else if (const auto* update = std::get_if<map::UpdateVolume>(&command)) {
+  } else if (const auto* update = command.get_if<map::UpdateVolume>()) {
     map::Volume& volume = row.volumes.at(update->volume);
     if (update->size_bytes && *update->size_bytes < volume.size_bytes && !update->shrink_ok)
       return Error(Code::refused, "the volume would shrink");
@@ -94,7 +94,7 @@ Status FakeMember::apply(const map::Command& command) {
     if (update->size_bytes) volume.size_bytes = *update->size_bytes;
     if (update->limits) volume.limits = *update->limits;
     for (const auto& [key, value] : update->tags) volume.tags[key] = value;
-  } else if (const auto* remove = std::get_if<map::DeleteVolume>(&command)) {
+  } else if (const auto* remove = command.get_if<map::DeleteVolume>()) {
     for (const auto& [key, attachment] : row.attachments) {
       if (key.first == remove->volume && !is_abandoned(row, attachment))
         return Error(Code::refused, "the volume is attached");
@@ -102,17 +102,17 @@ Status FakeMember::apply(const map::Command& command) {
     row.volumes.erase(remove->volume);
     row.lineages.erase(remove->volume);
     row.trash.erase(remove->volume);
-  } else if (const auto* trash = std::get_if<map::TrashVolume>(&command)) {
+  } else if (const auto* trash = command.get_if<map::TrashVolume>()) {
     std::string& name = row.volumes.at(trash->volume).name;
     row.trash[trash->volume] = {trash->volume, name, trash->deleted_ms, trash->due_ms};
     name.clear();
-  } else if (const auto* restore = std::get_if<map::RestoreVolume>(&command)) {
+  } else if (const auto* restore = command.get_if<map::RestoreVolume>()) {
     const std::string name =
         restore->name.empty() ? row.trash.at(restore->volume).name : restore->name;
     if (named(name) != 0) return Error(Code::exists, "volume '" + name + "' exists already");
     row.volumes.at(restore->volume).name = name;
     row.trash.erase(restore->volume);
-  } else if (const auto* reassign = std::get_if<map::Reassign>(&command)) {
+  } else if (const auto* reassign = command.get_if<map::Reassign>()) {
     for (const auto& item : reassign->volumes) {
       std::vector<ClientId> gone = item.detach;
       for (const auto& [key, attachment] : row.attachments) {
@@ -131,32 +131,32 @@ Status FakeMember::apply(const map::Command& command) {
       for (const ClientId client : item.read_only)
         row.attachments[{item.volume, client}] = {item.volume, client, map::Rights::read_only};
     }
-  } else if (const auto* beside = std::get_if<map::ReassignBeside>(&command)) {
+  } else if (const auto* beside = command.get_if<map::ReassignBeside>()) {
     for (const auto& item : beside->volumes)
       SP_CHECK(apply(map::Reassign{{item}, beside->forced.contains(item.volume)}));
-  } else if (const auto* offer = std::get_if<map::OfferDetach>(&command)) {
+  } else if (const auto* offer = command.get_if<map::OfferDetach>()) {
     for (const auto& item : offer->volumes)
       row.attachments.at({item.volume, item.detach.at(0)}).state = map::AttachmentState::offered;
-  } else if (const auto* put = std::get_if<map::PutTemplate>(&command)) {
+  } else if (const auto* put = command.get_if<map::PutTemplate>()) {
     if (!put->name_before.empty()) row.templates.erase(put->name_before);
     row.templates[put->row.name] = put->row;
-  } else if (const auto* change = std::get_if<map::ChangeTemplate>(&command)) {
+  } else if (const auto* change = command.get_if<map::ChangeTemplate>()) {
     const auto known = row.templates.find(change->read.name);
     if (known == row.templates.end() || known->second != change->read)
       return Error(Code::stale, "the template is another");
     row.templates.erase(known);
     row.templates[change->row.name] = change->row;
-  } else if (const auto* gone = std::get_if<map::DeleteTemplate>(&command)) {
+  } else if (const auto* gone = command.get_if<map::DeleteTemplate>()) {
     row.templates.erase(gone->name);
-  } else if (const auto* group = std::get_if<map::UpdatePlacementGroup>(&command)) {
+  } else if (const auto* group = command.get_if<map::UpdatePlacementGroup>()) {
     auto& target = row.placement_groups[group->name];
     target.name = group->name;
     target.disks.insert(group->add.begin(), group->add.end());
     for (const DiskId disk : group->remove) target.disks.erase(disk);
-  } else if (const auto* bucket = std::get_if<map::CreateBucket>(&command)) {
+  } else if (const auto* bucket = command.get_if<map::CreateBucket>()) {
     if (!row.buckets.try_emplace(bucket->name, map::KeyValueBucket{bucket->name}).second)
       return Error(Code::exists, "the bucket exists");
-  } else if (const auto* set = std::get_if<map::SetBucket>(&command)) {
+  } else if (const auto* set = command.get_if<map::SetBucket>()) {
     auto& target = row.buckets.at(set->name);
     if (set->run_if_version_is && *set->run_if_version_is != target.version)
       return Error(Code::stale, "the version is another");

@@ -67,10 +67,10 @@ void FakeMember::close_cut(const map::CloseCut& command) {
 }
 
 Status FakeMember::apply_of_snapshots(const map::Command& command) {
-  if (const auto* open = std::get_if<map::OpenCut>(&command)) return open_cut(*open);
-  if (const auto* close = std::get_if<map::CloseCut>(&command)) {
+  if (const auto* open = command.get_if<map::OpenCut>()) return open_cut(*open);
+  if (const auto* close = command.get_if<map::CloseCut>()) {
     close_cut(*close);
-  } else if (const auto* clone = std::get_if<map::CloneVolume>(&command)) {
+  } else if (const auto* clone = command.get_if<map::CloneVolume>()) {
     map::Volume volume = row.volumes.at(clone->snapshot);
     volume.id = ++row.cluster.volume_last;
     volume.name = clone->name;
@@ -82,15 +82,15 @@ Status FakeMember::apply_of_snapshots(const map::Command& command) {
         .id = volume.id, .parent = row.lineages.at(clone->snapshot).layer, .writer = volume.id};
     ++row.layers.at(row.lineages.at(clone->snapshot).layer).children;
     row.lineages[volume.id] = {volume.id, volume.id, false, clone->snapshot};
-  } else if (const auto* freeze = std::get_if<map::FreezeVolume>(&command)) {
+  } else if (const auto* freeze = command.get_if<map::FreezeVolume>()) {
     const VolumeId id = freeze->volume;
     const bool taken = cuts == Cuts::taken;
     const VolumeId layer = map::layer_of(row, id);
     row.lineages[id] = {id, layer, taken, taken ? id : 0, 0, freeze->delete_at_s};
     row.layers.try_emplace(layer, map::Layer{.id = layer, .writer = id});
-  } else if (const auto* revert = std::get_if<map::RevertVolume>(&command)) {
+  } else if (const auto* revert = command.get_if<map::RevertVolume>()) {
     row.volumes.at(revert->volume).size_bytes = row.volumes.at(revert->snapshot).size_bytes;
-  } else if (const auto* move = std::get_if<map::MoveVolume>(&command)) {
+  } else if (const auto* move = command.get_if<map::MoveVolume>()) {
     map::Volume copy = row.volumes.at(move->volume);
     copy.id = ++row.cluster.volume_last;
     copy.name.clear();
@@ -100,12 +100,12 @@ Status FakeMember::apply_of_snapshots(const map::Command& command) {
                                .copy = copy.id,
                                .parent = move->parent,
                                .started_ms = move->started_ms};
-  } else if (const auto* cancel = std::get_if<map::CancelMove>(&command)) {
+  } else if (const auto* cancel = command.get_if<map::CancelMove>()) {
     const auto known = row.moves.find(cancel->volume);
     if (known == row.moves.end()) return Error(Code::not_found, "the volume is not being moved");
     row.volumes.erase(known->second.copy);
     row.moves.erase(known);
-  } else if (const auto* update = std::get_if<map::UpdateSnapshot>(&command)) {
+  } else if (const auto* update = command.get_if<map::UpdateSnapshot>()) {
     row.lineages.at(update->snapshot).delete_at_s = update->delete_at_s;
   }
   return {};

@@ -23,7 +23,7 @@ struct Full : Bench {
   }
   template <class Command>
   const Command* last() {
-    return member.commands.empty() ? nullptr : std::get_if<Command>(&member.commands.back());
+    return member.commands.empty() ? nullptr : member.commands.back().get_if<Command>();
   }
 };
 

@@ -14,7 +14,7 @@ struct StateBench : Bench {
     activate_sets();
     member.other_rules = [this](const map::Command& command) {
       const Status status = try_to_agree(command);
-      if (!member.row.cuts.empty() && !std::holds_alternative<map::CloseCut>(command))
+      if (!member.row.cuts.empty() && !command.is<map::CloseCut>())
         member.command(map::CloseCut{member.row.cuts.begin()->first, true}, [](const auto&) {});
       return status;
     };

@@ -6,11 +6,6 @@
 
 namespace sp::api::test {
 
-template <class... Kinds>
-bool is_one_of(const map::Command& command) {
-  return (std::holds_alternative<Kinds>(command) || ...);
-}
-
 inline Status apply_really(map::Map& map, const map::Command& command) {
   const state::Draft::VolumeNames names;
   state::Draft draft(map, names);
@@ -22,9 +17,9 @@ inline Status apply_really(map::Map& map, const map::Command& command) {
 inline void use_rules_of_targets(FakeMember& member) {
   member.other_rules = [&member](const map::Command& command) -> std::optional<Status> {
     using namespace map;
-    if (!is_one_of<NameTargets, AddTargetGroup, DeleteTargetGroup, AddPortal, DeletePortal,
-                   PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport, PutShare>(
-            command))
+    if (!command
+             .is<NameTargets, AddTargetGroup, DeleteTargetGroup, AddPortal, DeletePortal,
+                 PutTargetHost, DeleteTargetHost, PutExport, DeleteExport, MoveExport, PutShare>())
       return std::nullopt;
     return apply_really(member.row, command);
   };

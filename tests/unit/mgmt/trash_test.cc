@@ -87,7 +87,7 @@ TEST_CASE("what is deleted for good is gone, also out of the trash") {
   CHECK(bench.names("SpVolumesDeleted").empty());
   bench.member.row.cluster.feature_level = map::level_of_trash - 1;
   bench.data("POST", "VolumeDelete/beta");
-  CHECK(std::holds_alternative<map::DeleteVolume>(bench.member.commands.back()));
+  CHECK(bench.member.commands.back().is<map::DeleteVolume>());
 }
 
 TEST_CASE("deleted volumes go when their time is over, by the time of the cluster") {

@@ -132,12 +132,12 @@ std::vector<Command> samples() {
       PurgeVolumes{{{{1, 2, true, 3, 4, true, true}, {5}}, {{"b", 6}}}, false, 7, 8},
       RedateSnapshot{{1, 2, true, 3}, 4}};
   for (Command& command : all)
-    if (auto* up = std::get_if<ServiceUp>(&command)) up->disks[1].id = 7;
+    if (auto* up = command.get_if<ServiceUp>()) up->disks[1].id = 7;
   for (Command& command : all)
-    if (auto* returned = std::get_if<DiskReturned>(&command))
+    if (auto* returned = command.get_if<DiskReturned>())
       returned->disk.server = {ServiceKind::server, 1, 1};
   for (Command& command : all)
-    if (auto* up = std::get_if<ServiceUp>(&command))
+    if (auto* up = command.get_if<ServiceUp>())
       for (Disk& disk : up->disks) disk.server = up->service.id;
   return all;
 }
@@ -265,14 +265,15 @@ TEST_CASE("damaged maps and changes are refused or are other maps, never worse")
 
 TEST_CASE("every command survives its codec, and damaged ones are refused or are other commands") {
   const auto all = samples();
-  REQUIRE_EQ(all.size(), std::variant_size_v<Command>);
+  std::vector<uint8_t> numbers;
+  for (const Command& command : all) numbers.push_back(command.number());
+  REQUIRE(std::ranges::is_permutation(numbers, command_numbers()));
   for (size_t i = 0; i < all.size(); ++i) {
     CAPTURE(name(all[i]));
-    CHECK_EQ(all[i].index(), i);
     const auto bytes = encode(all[i]);
     const auto back = decode(bytes);
     REQUIRE(back.has_value());
-    CHECK_EQ(back->index(), i);
+    CHECK_EQ(back->number(), all[i].number());
     CHECK(encode(*back) == bytes);
     attack(bytes, [](Bytes hostile, bool cut) {
       const auto command = decode(hostile);

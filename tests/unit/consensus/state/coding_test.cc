@@ -121,11 +121,11 @@ class Banded {
       const bool changed = was.columns != row.columns || was.wanted != row.wanted;
       if (row.revision < was.revision + (changed ? 1 : 0)) return "the revision does not rise";
       const auto lost = [](const Band& of) { return std::ranges::count(of.columns, DiskId{0}); };
-      if (lost(row) > 2 && lost(row) > lost(was) && !std::holds_alternative<AcceptLoss>(command))
+      if (lost(row) > 2 && lost(row) > lost(was) && !command.is<AcceptLoss>())
         return "fewer than k columns are left";
       for (uint32_t at = 0; at < row.columns.size(); ++at) {
         const DiskId held = row.columns[at], wanted = row.wanted[at];
-        if (held != was.columns[at] && held != 0 && !std::holds_alternative<ColumnFilled>(command))
+        if (held != was.columns[at] && held != 0 && !command.is<ColumnFilled>())
           return "a disk counts that was not filled";
         for (const DiskId named : {held, wanted})
           if (named != 0 && !map_.disks.contains(named)) return "it names a disk that is gone";

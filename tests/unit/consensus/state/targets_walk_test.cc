@@ -73,7 +73,7 @@ TEST_CASE("whatever comes and goes, each export has one owner, and each portal o
       const Map before = world.map();
       world.apply(command);
       INFO("seed ", seed, ", step ", step, ": ", name(command));
-      check_rules(before, world.map(), std::holds_alternative<MoveExport>(command));
+      check_rules(before, world.map(), command.is<MoveExport>());
     }
   }
 }

@@ -85,7 +85,7 @@ struct ColumnRig final : member::Member {
   void reports(Callback<void(Result<std::vector<member::ServiceReport>>)>) override {}
   void update_disks(std::vector<map::Disk>) override {}
   void command(const map::Command& command, Callback<void(Result<uint64_t>)>) override {
-    const auto& filled = std::get<map::ColumnFilled>(command);
+    const auto& filled = command.get<map::ColumnFilled>();
     REQUIRE_EQ(filled.revision, band().revision);
     band().columns[filled.position] = filled.disk;
     revise();
