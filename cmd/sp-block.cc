@@ -17,7 +17,7 @@ using namespace sp;
 namespace {
 
 struct Running {
-  attach::Fd lock;
+  os::Fd lock;
   std::unique_ptr<attach::AttachManager> released;  // by --release, else:
   std::shared_ptr<attach::BlockService> service;
 };
@@ -48,7 +48,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   if (!environment("FDSTORE").empty()) driver_options.notify_socket = environment("NOTIFY_SOCKET");
   driver_options.passed_names = environment("LISTEN_FDNAMES");
   auto running = std::make_shared<Running>();
-  SP_TRY(running->lock, attach::lock_folder(driver_options.run_folder, std::chrono::seconds(5)));
+  SP_TRY(running->lock, os::lock_folder(driver_options.run_folder, std::chrono::seconds(5)));
   options.way = way;
   options.id_text = api::global_id;
   options.room_wait = node.wait_for_room;
@@ -98,7 +98,7 @@ int main(int argc, char** argv) {
   options.run([&] {
     service.once = release;
     std::vector<std::string> missing;
-    if (!release) missing = attach::protect_from_memory_pressure();  // before threads are started
+    if (!release) missing = os::protect_from_memory_pressure();  // before threads are started
     return cli::run_daemon("sp-block", service, [&](cli::Daemon& daemon) {
       for (const std::string& why : missing)
         daemon.host().log.warning("devices may hang when memory runs out", {{"why", why}});

@@ -63,7 +63,7 @@ int main(int argc, char** argv) {
   options.run([&] {
     service.once = release;
     std::vector<std::string> missing;
-    if (!release) missing = attach::protect_from_memory_pressure();  // before threads are started
+    if (!release) missing = os::protect_from_memory_pressure();  // before threads are started
     return cli::run_daemon("sp-nfs", service, [&](cli::Daemon& daemon) {
       for (const std::string& why : missing)
         daemon.host().log.warning("shares may hang when memory runs out", {{"why", why}});

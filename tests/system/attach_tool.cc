@@ -38,11 +38,11 @@ int fail(const Error& error) {
 }
 
 Result<MutableBytes> map_file(const char* path, uint64_t size) {
-  SP_TRY(const attach::Fd fd, attach::open_fd(path, O_RDWR | O_CREAT));
+  SP_TRY(const os::Fd fd, os::open_fd(path, O_RDWR | O_CREAT));
   if (::ftruncate(fd.number(), static_cast<off_t>(size)) != 0)
-    return attach::system_error("size of the file", errno);
+    return os::system_error("size of the file", errno);
   void* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd.number(), 0);
-  if (memory == MAP_FAILED) return attach::system_error("map the file", errno);
+  if (memory == MAP_FAILED) return os::system_error("map the file", errno);
   return MutableBytes(static_cast<std::byte*>(memory), size);
 }
 
@@ -73,7 +73,7 @@ int serve_nbd(const char* file, uint64_t size, const char* socket) {
 }
 
 void cut_connections_off() {
-  for (const std::string& name : attach::list_folder("/proc/self/fd")) {
+  for (const std::string& name : os::list_folder("/proc/self/fd")) {
     const int fd = std::atoi(name.c_str());
     sockaddr_un own{}, peer{};
     socklen_t own_size = sizeof own, peer_size = sizeof peer;
@@ -88,7 +88,7 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
           uint64_t visible, uint32_t sector_bytes) {
   auto way = attach::parse_way(way_text);
   if (!way.ok()) return fail(way.error());
-  for (const std::string& missing : attach::protect_from_memory_pressure())
+  for (const std::string& missing : os::protect_from_memory_pressure())
     std::fprintf(stderr, "attach_tool: not protected from memory pressure: %s\n", missing.c_str());
   auto host = io::RealHost::create({.name = "attach_tool"});
   if (!host.ok()) return fail(host.error());

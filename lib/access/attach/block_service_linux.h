@@ -59,7 +59,7 @@ class BlockService {
   Ready ready_;
   std::unique_ptr<DevicePresenter> presenter_;
   std::unique_ptr<Follower> follower_;
-  BlockingJobs jobs_;  // last: its completions use the others
+  os::BlockingJobs jobs_;  // last: its completions use the others
 };
 
 }  // namespace sp::attach

@@ -67,13 +67,13 @@ Status send_message(int socket, std::string_view text, int passed, const sockadd
     std::memcpy(CMSG_DATA(header), &passed, sizeof passed);
   }
   if (::sendmsg(socket, &message, MSG_NOSIGNAL) < 0)
-    return system_error("send to the keeper of descriptors", errno);
+    return os::system_error("send to the keeper of descriptors", errno);
   return ok_status();
 }
 
 struct Received {
   std::string text;  // empty at the end of the stream
-  Fd fd;
+  os::Fd fd;
 };
 
 Result<Received> receive_message(int socket) {
@@ -86,14 +86,14 @@ Result<Received> receive_message(int socket) {
   message.msg_control = control;
   message.msg_controllen = sizeof control;
   const ssize_t count = ::recvmsg(socket, &message, MSG_CMSG_CLOEXEC);
-  if (count < 0) return system_error("receive from the keeper of descriptors", errno);
+  if (count < 0) return os::system_error("receive from the keeper of descriptors", errno);
   Received received{std::string(text, static_cast<size_t>(count)), {}};
   for (cmsghdr* header = CMSG_FIRSTHDR(&message); header != nullptr;
        header = CMSG_NXTHDR(&message, header)) {
     if (header->cmsg_level != SOL_SOCKET || header->cmsg_type != SCM_RIGHTS) continue;
     int number = -1;
     std::memcpy(&number, CMSG_DATA(header), sizeof number);
-    received.fd = Fd(number);
+    received.fd = os::Fd(number);
   }
   return received;
 }
@@ -103,13 +103,13 @@ class HolderStore final : public FdStore {
   HolderStore(std::string socket_path, std::vector<std::string> command)
       : path_(std::move(socket_path)), command_(std::move(command)) {}
 
-  Status hold(const std::string& name, const Fd& fd) override {
+  Status hold(const std::string& name, const os::Fd& fd) override {
     SP_TRY(const Received answer, ask("hold " + name, fd.number(), true));
     if (answer.text != "ok")
       return Error(Code::failed, "the holder of descriptors refused " + name);
     return ok_status();
   }
-  Result<Fd> fetch(const std::string& name) override {
+  Result<os::Fd> fetch(const std::string& name) override {
     SP_TRY(Received answer, ask("fetch " + name, -1, false));
     if (answer.text != "ok" || !answer.fd)
       return Error(Code::not_found, "no descriptor is held under the name " + name);
@@ -134,30 +134,30 @@ class HolderStore final : public FdStore {
     return receive_message(socket->number());
   }
 
-  Result<Fd> connect() {
+  Result<os::Fd> connect() {
     SP_TRY(const sockaddr_un address, unix_address(path_));
-    Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
-    if (!socket) return system_error("make a unix socket", errno);
+    os::Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
+    if (!socket) return os::system_error("make a unix socket", errno);
     if (::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address),
                   address_size(path_)) == 0)
       return socket;
     const int error = errno;
     if (error == ECONNREFUSED)
       return Error(Code::not_found, "no holder of descriptors at " + path_);
-    return system_error("connect to the holder of descriptors at " + path_, error);
+    return os::system_error("connect to the holder of descriptors at " + path_, error);
   }
 
   // The holder inherits a socket that listens already, so there is nothing to wait for.
   Status start_holder() {
     SP_TRY(const sockaddr_un address, unix_address(path_));
-    SP_CHECK(make_folder(path_.substr(0, path_.rfind('/'))));
-    Fd listening(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
-    if (!listening) return system_error("make a unix socket", errno);
+    SP_CHECK(os::make_folder(path_.substr(0, path_.rfind('/'))));
+    os::Fd listening(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
+    if (!listening) return os::system_error("make a unix socket", errno);
     SP_CHECK(io::clear_socket_path(path_));
     if (::bind(listening.number(), reinterpret_cast<const sockaddr*>(&address),
                address_size(path_)) != 0 ||
         ::chmod(path_.c_str(), 0600) != 0 || ::listen(listening.number(), connections_max) != 0)
-      return system_error("listen at " + path_, errno);
+      return os::system_error("listen at " + path_, errno);
     constexpr int inherited = 3;
     std::vector<std::string> words = command_;
     words.push_back(std::to_string(inherited));
@@ -166,7 +166,7 @@ class HolderStore final : public FdStore {
     arguments.push_back(nullptr);
     // A duplicate above 3, because dup2 onto itself would leave the descriptor to be closed at
     // exec.
-    const Fd source(::fcntl(listening.number(), F_DUPFD_CLOEXEC, inherited + 1));
+    const os::Fd source(::fcntl(listening.number(), F_DUPFD_CLOEXEC, inherited + 1));
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, source.number(), inherited);
@@ -179,7 +179,7 @@ class HolderStore final : public FdStore {
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
     if (error != 0)
-      return system_error("start the holder of descriptors (" + command_[0] + ")", error);
+      return os::system_error("start the holder of descriptors (" + command_[0] + ")", error);
     // It forks once more and ends at once, so that it leaves no zombie and belongs to nobody.
     int ignored = 0;
     ::waitpid(child, &ignored, 0);
@@ -199,23 +199,23 @@ class ServiceManagerStore final : public FdStore {
     for (size_t begin = 0; begin <= passed_names.size() && !passed_names.empty(); ++number) {
       const size_t end = std::min(passed_names.find(':', begin), passed_names.size());
       ::fcntl(number, F_SETFD, FD_CLOEXEC);
-      passed_[passed_names.substr(begin, end - begin)] = Fd(number);
+      passed_[passed_names.substr(begin, end - begin)] = os::Fd(number);
       begin = end + 1;
     }
   }
-  Status hold(const std::string& name, const Fd& fd) override {
+  Status hold(const std::string& name, const os::Fd& fd) override {
     // A device that was released while the service was stopped left its descriptor under this name.
     SP_CHECK(drop(name));
     return notify("FDSTORE=1\nFDNAME=" + name + "\nFDPOLL=0", fd.number());
   }
-  Result<Fd> fetch(const std::string& name) override {
+  Result<os::Fd> fetch(const std::string& name) override {
     const std::lock_guard lock(mutex_);
     const auto found = passed_.find(name);
     if (found == passed_.end())
       return Error(Code::not_found, "the service manager passed no descriptor named " + name);
     const int copy = ::fcntl(found->second.number(), F_DUPFD_CLOEXEC, 3);
-    if (copy < 0) return system_error("duplicate a descriptor", errno);
-    return Fd(copy);
+    if (copy < 0) return os::system_error("duplicate a descriptor", errno);
+    return os::Fd(copy);
   }
   Status drop(const std::string& name) override {
     {
@@ -228,18 +228,18 @@ class ServiceManagerStore final : public FdStore {
  private:
   Status notify(const std::string& text, int passed) {
     SP_TRY(const sockaddr_un address, unix_address(path_));
-    const Fd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    if (!socket) return system_error("make a unix socket", errno);
+    const os::Fd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (!socket) return os::system_error("make a unix socket", errno);
     return send_message(socket.number(), text, passed, &address, address_size(path_));
   }
 
   std::string path_;
   std::mutex mutex_;
-  std::map<std::string, Fd> passed_;
+  std::map<std::string, os::Fd> passed_;
 };
 
 // Answers one question; false when the connection is over.
-bool answer_one(int socket, std::map<std::string, Fd>& held) {
+bool answer_one(int socket, std::map<std::string, os::Fd>& held) {
   auto received = receive_message(socket);
   if (!received.ok() || received->text.empty()) return false;
   const size_t space = received->text.find(' ');
@@ -260,17 +260,17 @@ bool answer_one(int socket, std::map<std::string, Fd>& held) {
 
 // Whether nobody has the folder of the holder's socket (lock_folder() in os_linux.h).
 bool is_without_service(const std::string& socket_path) {
-  const auto lock = open_fd(socket_path.substr(0, socket_path.rfind('/')) + "/lock", O_RDONLY);
+  const auto lock = os::open_fd(socket_path.substr(0, socket_path.rfind('/')) + "/lock", O_RDONLY);
   return !lock.ok() || ::flock(lock->number(), LOCK_SH | LOCK_NB) == 0;
 }
 
 // SIGTERM as something to poll.
-Fd watch_for_end() {
+os::Fd watch_for_end() {
   sigset_t ending;
   sigemptyset(&ending);
   sigaddset(&ending, SIGTERM);
   ::sigprocmask(SIG_BLOCK, &ending, nullptr);
-  return Fd(::signalfd(-1, &ending, SFD_CLOEXEC | SFD_NONBLOCK));
+  return os::Fd(::signalfd(-1, &ending, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 }  // namespace
@@ -295,27 +295,27 @@ int run_fd_holder(int listening_socket) {
   ::prctl(PR_SET_NAME, "sp-fd-holder");
   // Whatever else was inherited would be kept open for ever: a log, a terminal, the pipe of
   // somebody who waits for its end.
-  const Fd nowhere(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  const os::Fd nowhere(::open("/dev/null", O_RDWR | O_CLOEXEC));
   for (const int standard : {0, 1, 2})
     if (standard != listening_socket) ::dup2(nowhere.number(), standard);
   const int open_max = static_cast<int>(::sysconf(_SC_OPEN_MAX));
   for (int number = 3; number < std::min(open_max, inherited_descriptors_max); ++number)
     if (number != listening_socket && number != nowhere.number()) ::close(number);
-  (void)write_small_file("/proc/self/oom_score_adj", "-1000");
+  (void)os::write_small_file("/proc/self/oom_score_adj", "-1000");
   if (::chdir("/") != 0) return 1;
 
   sockaddr_un address{};
   socklen_t size = sizeof address;
   ::getsockname(listening_socket, reinterpret_cast<sockaddr*>(&address), &size);
-  std::map<std::string, Fd> held;
-  std::vector<Fd> connections;
-  const Fd ending = watch_for_end();
+  std::map<std::string, os::Fd> held;
+  std::vector<os::Fd> connections;
+  const os::Fd ending = watch_for_end();
   int end_polls = 0;
   bool asked = false;
   while (!asked || !held.empty() || !connections.empty()) {
     std::vector<pollfd> polled{{listening_socket, POLLIN, 0}, {ending.number(), POLLIN, 0}};
     const size_t first = polled.size();
-    for (const Fd& connection : connections) polled.push_back({connection.number(), POLLIN, 0});
+    for (const os::Fd& connection : connections) polled.push_back({connection.number(), POLLIN, 0});
     if (::poll(polled.data(), polled.size(), end_polls > 0 ? end_poll_ms : -1) < 0 &&
         errno != EINTR)
       return 1;
@@ -329,7 +329,7 @@ int run_fd_holder(int listening_socket) {
     if (end_polls > 0 && is_without_service(address.sun_path)) break;
     if (end_polls > 0) --end_polls;
     if ((polled[0].revents & POLLIN) == 0) continue;
-    Fd accepted(::accept4(listening_socket, nullptr, nullptr, SOCK_CLOEXEC));
+    os::Fd accepted(::accept4(listening_socket, nullptr, nullptr, SOCK_CLOEXEC));
     asked = true;
     if (accepted && connections.size() < connections_max)
       connections.push_back(std::move(accepted));

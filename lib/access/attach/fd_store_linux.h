@@ -16,9 +16,9 @@ namespace sp::attach {
 class FdStore {
  public:
   virtual ~FdStore() = default;
-  virtual Status hold(const std::string& name, const Fd& fd) = 0;
-  virtual Result<Fd> fetch(const std::string& name) = 0;  // a duplicate; Code::not_found
-  virtual Status drop(const std::string& name) = 0;       // ok when it is not held
+  virtual Status hold(const std::string& name, const os::Fd& fd) = 0;
+  virtual Result<os::Fd> fetch(const std::string& name) = 0;  // a duplicate; Code::not_found
+  virtual Status drop(const std::string& name) = 0;           // ok when it is not held
 };
 
 // `command` is run, when no holder answers at `socket_path`, with the number of its listening

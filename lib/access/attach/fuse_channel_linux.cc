@@ -18,7 +18,7 @@ constexpr size_t copied_bytes_max =
 constexpr int32_t notify_resend = 7;  // FUSE_NOTIFY_RESEND, protocol 7.40
 }  // namespace
 
-FuseChannel::FuseChannel(io::RealHost& host, Fd fd, client::BlockDevice& device, bool read_only,
+FuseChannel::FuseChannel(io::RealHost& host, os::Fd fd, client::BlockDevice& device, bool read_only,
                          std::string name)
     : host_(host),
       fd_(std::move(fd)),
@@ -42,7 +42,7 @@ Status FuseChannel::ask_again() {
     return Error(
         Code::invalid,
         "this kernel cannot send requests again that were lost with their reader (Linux 6.9 can)");
-  return system_error("ask for lost requests of " + name_, errno);
+  return os::system_error("ask for lost requests of " + name_, errno);
 }
 
 void FuseChannel::rest(Callback<void()> idle) {
@@ -73,8 +73,9 @@ bool FuseChannel::read_one() {
     if (errno != EAGAIN) {
       ended_ = true;
       if (errno != ENODEV)
-        host_.host().log.error("FUSE conversation ended",
-                               {{"device", name_}, {"why", system_error("read", errno).message()}});
+        host_.host().log.error(
+            "FUSE conversation ended",
+            {{"device", name_}, {"why", os::system_error("read", errno).message()}});
     }
     return false;
   }
@@ -102,8 +103,9 @@ void FuseChannel::reply(std::span<const Bytes> parts) {
   const ssize_t count = ::writev(fd_.number(), vectors, static_cast<int>(parts.size()));
   // ENOENT: nobody waits for it any more. ENODEV: unmounted.
   if (count < 0 && errno != ENOENT && errno != ENODEV)
-    host_.host().log.error("FUSE reply refused",
-                           {{"device", name_}, {"why", system_error("write", errno).message()}});
+    host_.host().log.error(
+        "FUSE reply refused",
+        {{"device", name_}, {"why", os::system_error("write", errno).message()}});
 }
 
 }  // namespace sp::attach

@@ -14,12 +14,12 @@ namespace sp::attach {
 class FuseChannel {
  public:
   // `fd` is non-blocking. Serves at once.
-  FuseChannel(io::RealHost& host, Fd fd, client::BlockDevice& device, bool read_only,
+  FuseChannel(io::RealHost& host, os::Fd fd, client::BlockDevice& device, bool read_only,
               std::string name);
   ~FuseChannel();
 
   FuseServer& server() { return server_; }
-  const Fd& fd() const { return fd_; }
+  const os::Fd& fd() const { return fd_; }
   // For a successor: asks the kernel for the requests that its predecessor had read and not
   // answered (Linux 6.9 and later). Code::invalid when the kernel cannot: they are lost, and
   // whoever waits for them waits for ever unless the mount is taken down.
@@ -35,7 +35,7 @@ class FuseChannel {
   void stop();
 
   io::RealHost& host_;
-  Fd fd_;
+  os::Fd fd_;
   std::string name_;
   FuseServer server_;
   std::unique_ptr<io::FdWatch> watch_;

@@ -41,15 +41,15 @@ FuseLoop::Place FuseLoop::place(uint64_t id) const {
 
 namespace {
 
-Result<Fd> mount_fuse(const std::string& mount_point) {
-  SP_CHECK(make_folder(mount_point));
-  SP_TRY(Fd fd, open_fd("/dev/fuse", O_RDWR | O_NONBLOCK));
+Result<os::Fd> mount_fuse(const std::string& mount_point) {
+  SP_CHECK(os::make_folder(mount_point));
+  SP_TRY(os::Fd fd, os::open_fd("/dev/fuse", O_RDWR | O_NONBLOCK));
   const std::string options =
       "fd=" + std::to_string(fd.number()) +
       ",rootmode=40000,user_id=0,group_id=0,max_read=" + std::to_string(FuseServer::data_bytes_max);
   constexpr unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_NOATIME;
   if (::mount("storpool", mount_point.c_str(), "fuse.storpool", flags, options.c_str()) != 0)
-    return system_error("mount FUSE at " + mount_point, errno);
+    return os::system_error("mount FUSE at " + mount_point, errno);
   return fd;
 }
 
@@ -67,7 +67,7 @@ void FuseLoop::create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevic
   volume->spec = spec;
   volume->device = std::move(device);
   volume->created = std::move(created);
-  const auto fd = std::make_shared<Fd>();
+  const auto fd = std::make_shared<os::Fd>();
   jobs_.run(
       [place = place(spec.id), fd]() -> Status {
         SP_TRY(*fd, mount_fuse(place.mount_point));
@@ -82,7 +82,7 @@ void FuseLoop::create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevic
       });
 }
 
-void FuseLoop::serve(uint64_t id, Fd fd) {
+void FuseLoop::serve(uint64_t id, os::Fd fd) {
   Volume& volume = *volumes_.at(id);
   volume.channel = std::make_unique<FuseChannel>(
       host_, std::move(fd), *volume.device, volume.spec.read_only, "volume " + std::to_string(id));
@@ -129,7 +129,7 @@ void FuseLoop::failed(uint64_t id, Error error) {
 
 std::vector<uint64_t> FuseLoop::left_behind() {
   std::vector<uint64_t> ids;
-  for (const std::string& name : list_folder(options_.folder))
+  for (const std::string& name : os::list_folder(options_.folder))
     if (const auto id = parse_number(name, UINT64_MAX); id.ok() && !volumes_.contains(*id))
       ids.push_back(*id);
   return ids;
@@ -143,7 +143,7 @@ void FuseLoop::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDe
   volume->device = std::move(device);
   volume->created = std::move(created);
   struct Found {
-    Fd fd;
+    os::Fd fd;
     std::optional<std::string> node;
     bool rested = false;
   };
@@ -202,11 +202,12 @@ Status FuseLoop::clear_mount(const Place& place, bool force, bool served) {
   if (node) SP_CHECK(remove_loop(*node, force || !served));
   if (::umount2(path.c_str(), force ? MNT_DETACH : 0) != 0 && errno != EINVAL && errno != ENOENT) {
     if (errno != EBUSY || ::umount2(path.c_str(), MNT_DETACH) != 0)
-      return system_error("unmount " + path, errno);
+      return os::system_error("unmount " + path, errno);
   }
   SP_CHECK(place.store->drop(place.rested_name));
   SP_CHECK(place.store->drop(place.held_name));
-  if (::rmdir(path.c_str()) != 0 && errno != ENOENT) return system_error("remove " + path, errno);
+  if (::rmdir(path.c_str()) != 0 && errno != ENOENT)
+    return os::system_error("remove " + path, errno);
   return ok_status();
 }
 
@@ -260,7 +261,7 @@ void FuseLoop::rest(Callback<void()> done) {
     volume->channel->rest([this, id = id, one_less] {
       jobs_.run(
           [place = place(id)]() -> Status {
-            SP_TRY(const Fd nothing, open_fd("/dev/null", O_RDONLY));
+            SP_TRY(const os::Fd nothing, os::open_fd("/dev/null", O_RDONLY));
             return place.store->hold(place.rested_name, nothing);
           },
           [one_less](const Status&) { one_less(); });
@@ -284,7 +285,7 @@ void FuseLoop::resized(uint64_t id, Done done) {
 std::string why_no_fuse_loop() {
   if (::geteuid() != 0) return "mounting needs root";
   for (const char* path : {"/dev/fuse", "/dev/loop-control"})
-    if (const auto fd = open_fd(path, O_RDWR); !fd.ok()) return fd.error().message();
+    if (const auto fd = os::open_fd(path, O_RDWR); !fd.ok()) return fd.error().message();
   return "";
 }
 

@@ -44,7 +44,7 @@ class FuseLoop final : public Driver {
   struct Volume;
   struct Place;
   Place place(uint64_t id) const;
-  void serve(uint64_t id, Fd fd);
+  void serve(uint64_t id, os::Fd fd);
   void make_device(uint64_t id, uint32_t sector_bytes);
   void failed(uint64_t id, Error error);
   void finish(uint64_t id, Result<std::string> outcome);
@@ -55,7 +55,7 @@ class FuseLoop final : public Driver {
   std::shared_ptr<FdStore> store_;
   FuseLoopOptions options_;
   std::map<uint64_t, std::unique_ptr<Volume>> volumes_;
-  BlockingJobs jobs_;  // last: its completions use the others
+  os::BlockingJobs jobs_;  // last: its completions use the others
 };
 
 // Empty when this way works on this machine, else why not.

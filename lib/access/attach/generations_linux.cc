@@ -16,7 +16,7 @@ std::string path_of(const std::string& folder, uint64_t id) {
 }  // namespace
 
 std::optional<uint32_t> marked_generation(const std::string& folder, uint64_t id) {
-  const auto text = read_small_file(path_of(folder, id));
+  const auto text = os::read_small_file(path_of(folder, id));
   if (!text.ok()) return std::nullopt;
   const auto generation = parse_number(*text, UINT32_MAX);
   if (!generation.ok()) return std::nullopt;
@@ -25,13 +25,14 @@ std::optional<uint32_t> marked_generation(const std::string& folder, uint64_t id
 
 Status mark_generation(const std::string& folder, uint64_t id, uint32_t generation) {
   if (marked_generation(folder, id) == generation) return ok_status();
-  SP_CHECK(make_folder(folder));
-  return write_small_file(path_of(folder, id), std::to_string(generation));
+  SP_CHECK(os::make_folder(folder));
+  return os::write_small_file(path_of(folder, id), std::to_string(generation));
 }
 
 Status remove_generation(const std::string& folder, uint64_t id) {
   const std::string path = path_of(folder, id);
-  if (::unlink(path.c_str()) != 0 && errno != ENOENT) return system_error("remove " + path, errno);
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT)
+    return os::system_error("remove " + path, errno);
   return ok_status();
 }
 

@@ -27,12 +27,12 @@ std::string base_name(const std::string& path) { return path.substr(path.rfind('
 Status ensure_node(const std::string& node) {
   struct stat info {};
   if (::stat(node.c_str(), &info) == 0) return ok_status();
-  SP_TRY(const std::string numbers, read_small_file("/sys/block/" + base_name(node) + "/dev"));
+  SP_TRY(const std::string numbers, os::read_small_file("/sys/block/" + base_name(node) + "/dev"));
   const size_t colon = numbers.find(':');
   const auto device = makedev(static_cast<unsigned>(std::stoul(numbers.substr(0, colon))),
                               static_cast<unsigned>(std::stoul(numbers.substr(colon + 1))));
   if (::mknod(node.c_str(), S_IFBLK | 0660, device) != 0 && errno != EEXIST)
-    return system_error("make " + node, errno);
+    return os::system_error("make " + node, errno);
   return ok_status();
 }
 
@@ -52,16 +52,16 @@ std::vector<std::string> mounts_of(const std::string& numbers) {
 std::vector<std::string> processes_of(const std::vector<std::string>& nodes) {
   std::vector<std::string> found;
   const std::string own = std::to_string(::getpid());
-  for (const std::string& pid : list_folder("/proc")) {
+  for (const std::string& pid : os::list_folder("/proc")) {
     if (pid.find_first_not_of("0123456789") != std::string::npos || pid == own) continue;
     const std::string folder = "/proc/" + pid + "/fd";
-    for (const std::string& fd : list_folder(folder)) {
+    for (const std::string& fd : os::list_folder(folder)) {
       char target[256];
       const ssize_t count = ::readlink((folder + "/" + fd).c_str(), target, sizeof target);
       if (count < 0) continue;
       const std::string_view opened(target, static_cast<size_t>(count));
       if (std::find(nodes.begin(), nodes.end(), opened) == nodes.end()) continue;
-      const auto name = read_small_file("/proc/" + pid + "/comm");
+      const auto name = os::read_small_file("/proc/" + pid + "/comm");
       found.push_back("open in process " + pid + (name.ok() ? " (" + *name + ")" : ""));
       break;
     }
@@ -74,15 +74,15 @@ std::vector<std::string> processes_of(const std::vector<std::string>& nodes) {
 std::vector<std::string> users_of(const std::string& node) {
   const std::string disk = "/sys/block/" + base_name(node);
   std::vector<std::string> folders{disk}, nodes{node}, users;
-  for (const std::string& name : list_folder(disk)) {
-    if (!read_small_file(disk + "/" + name + "/partition").ok()) continue;
+  for (const std::string& name : os::list_folder(disk)) {
+    if (!os::read_small_file(disk + "/" + name + "/partition").ok()) continue;
     folders.push_back(disk + "/" + name);
     nodes.push_back("/dev/" + name);
   }
   for (const std::string& folder : folders) {
-    if (const auto numbers = read_small_file(folder + "/dev"); numbers.ok())
+    if (const auto numbers = os::read_small_file(folder + "/dev"); numbers.ok())
       for (std::string& mount : mounts_of(*numbers)) users.push_back(std::move(mount));
-    for (const std::string& holder : list_folder(folder + "/holders"))
+    for (const std::string& holder : os::list_folder(folder + "/holders"))
       users.push_back("held by " + holder);
   }
   for (std::string& process : processes_of(nodes)) users.push_back(std::move(process));
@@ -99,7 +99,7 @@ Error in_use(const std::string& node, const std::vector<std::string>& users) {
 }  // namespace
 
 Status check_unused(const std::string& node) {
-  const auto exclusive = open_fd(node, O_RDONLY | O_EXCL);
+  const auto exclusive = os::open_fd(node, O_RDONLY | O_EXCL);
   const auto users = users_of(node);
   if (!users.empty() || (!exclusive.ok() && exclusive.error().code() == Code::refused))
     return in_use(node, users);
@@ -108,10 +108,10 @@ Status check_unused(const std::string& node) {
 
 Status check_device(const std::string& node, uint64_t size_bytes) {
   SP_CHECK(ensure_node(node));
-  SP_TRY(const Fd device, open_fd(node, O_RDONLY));
+  SP_TRY(const os::Fd device, os::open_fd(node, O_RDONLY));
   uint64_t size = 0;
   if (::ioctl(device.number(), BLKGETSIZE64, &size) != 0)
-    return system_error("size of " + node, errno);
+    return os::system_error("size of " + node, errno);
   if (size != size_bytes)
     return Error(Code::io, node + " has " + std::to_string(size) + " bytes instead of " +
                                std::to_string(size_bytes));
@@ -120,14 +120,14 @@ Status check_device(const std::string& node, uint64_t size_bytes) {
 
 Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint32_t sector_bytes,
                               bool read_only) {
-  SP_TRY(const Fd backing, open_fd(file, (read_only ? O_RDONLY : O_RDWR) | O_DIRECT));
-  SP_TRY(const Fd control, open_fd("/dev/loop-control", O_RDWR));
+  SP_TRY(const os::Fd backing, os::open_fd(file, (read_only ? O_RDONLY : O_RDWR) | O_DIRECT));
+  SP_TRY(const os::Fd control, os::open_fd("/dev/loop-control", O_RDWR));
   for (int i = 0; i < free_loop_tries; ++i) {
     const int index = ::ioctl(control.number(), LOOP_CTL_GET_FREE);
-    if (index < 0) return system_error("find a free loop device", errno);
+    if (index < 0) return os::system_error("find a free loop device", errno);
     const std::string node = "/dev/loop" + std::to_string(index);
     SP_CHECK(ensure_node(node));
-    SP_TRY(const Fd loop, open_fd(node, read_only ? O_RDONLY : O_RDWR));
+    SP_TRY(const os::Fd loop, os::open_fd(node, read_only ? O_RDONLY : O_RDWR));
     loop_config config{};
     config.fd = static_cast<uint32_t>(backing.number());
     config.block_size = sector_bytes;
@@ -136,12 +136,12 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
     file.copy(reinterpret_cast<char*>(config.info.lo_file_name), LO_NAME_SIZE - 1);
     if (::ioctl(loop.number(), LOOP_CONFIGURE, &config) != 0) {
       if (errno == EBUSY) continue;
-      return system_error("set up " + node, errno);
+      return os::system_error("set up " + node, errno);
     }
     loop_info64 info{};
     Status status = ok_status();
     if (::ioctl(loop.number(), LOOP_GET_STATUS64, &info) != 0)
-      status = system_error("state of " + node, errno);
+      status = os::system_error("state of " + node, errno);
     else if ((info.lo_flags & LO_FLAGS_DIRECT_IO) == 0)
       status = Error(Code::failed, node + " does no direct I/O over " + file);
     if (status.ok()) status = check_device(node, size_bytes);
@@ -153,11 +153,11 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
 }
 
 std::optional<std::string> find_loop(const std::string& file) {
-  for (const std::string& name : list_folder("/sys/block")) {
+  for (const std::string& name : os::list_folder("/sys/block")) {
     if (!name.starts_with("loop")) continue;
     // From sysfs, since LOOP_GET_STATUS64 asks the file system, which may have nobody to answer it
     // now.
-    const auto backing = read_small_file("/sys/block/" + name + "/loop/backing_file");
+    const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
     if (backing.ok() && *backing == file) return "/dev/" + name;
   }
   return std::nullopt;
@@ -166,30 +166,30 @@ std::optional<std::string> find_loop(const std::string& file) {
 Status remove_loop(const std::string& node, bool force) {
   if (!force) SP_CHECK(check_unused(node));
   {
-    SP_TRY(const Fd loop, open_fd(node, O_RDONLY));
+    SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
     if (::ioctl(loop.number(), LOOP_CLR_FD) != 0 && errno != ENXIO)
-      return system_error("take down " + node, errno);
+      return os::system_error("take down " + node, errno);
   }
   if (force) return ok_status();
   // Somebody may have opened it in between: then the kernel only promised to take it down at the
   // last close. Take that back.
-  SP_TRY(const Fd loop, open_fd(node, O_RDONLY));
+  SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
   loop_info64 info{};
   if (::ioctl(loop.number(), LOOP_GET_STATUS64, &info) != 0) return ok_status();
   info.lo_flags &= ~static_cast<uint32_t>(LO_FLAGS_AUTOCLEAR);
   if (::ioctl(loop.number(), LOOP_SET_STATUS64, &info) != 0)
-    return system_error("keep " + node, errno);
+    return os::system_error("keep " + node, errno);
   return in_use(node, users_of(node));
 }
 
 Status resize_loop(const std::string& node, const std::string& file, uint64_t size_bytes) {
   struct stat info {};
   if (::stat(file.c_str(), &info) != 0)
-    return system_error("look at " + file, errno);  // the kernel learns the new size
+    return os::system_error("look at " + file, errno);  // the kernel learns the new size
   {
-    SP_TRY(const Fd loop, open_fd(node, O_RDONLY));
+    SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
     if (::ioctl(loop.number(), LOOP_SET_CAPACITY) != 0)
-      return system_error("resize " + node, errno);
+      return os::system_error("resize " + node, errno);
   }
   return check_device(node, size_bytes);
 }

@@ -18,11 +18,11 @@ namespace {
 
 // The numbers, as /proc/self/mountinfo has them, of a block device of sysfs and all that uses it.
 void add_numbers(const std::string& folder, std::set<std::string>& numbers) {
-  const auto own = read_small_file(folder + "/dev");
+  const auto own = os::read_small_file(folder + "/dev");
   if (!own.ok() || !numbers.insert(*own).second) return;
-  for (const std::string& holder : list_folder(folder + "/holders"))
+  for (const std::string& holder : os::list_folder(folder + "/holders"))
     add_numbers("/sys/class/block/" + holder, numbers);
-  for (const std::string& inside : list_folder(folder))
+  for (const std::string& inside : os::list_folder(folder))
     if (::access((folder + "/" + inside + "/partition").c_str(), F_OK) == 0)
       add_numbers("/sys/class/block/" + inside, numbers);
 }
@@ -57,8 +57,8 @@ Status unmount_from(const std::string& node) {
   Status status;
   for (auto point = points.rbegin(); point != points.rend(); ++point) {
     if (::umount2(point->c_str(), UMOUNT_NOFOLLOW) == 0) continue;
-    status = system_error("unmount " + *point, errno);
-    if (const auto folder = open_fd(*point, O_RDONLY | O_DIRECTORY); folder.ok())
+    status = os::system_error("unmount " + *point, errno);
+    if (const auto folder = os::open_fd(*point, O_RDONLY | O_DIRECTORY); folder.ok())
       ::syncfs(folder->number());
   }
   return status;

@@ -49,7 +49,7 @@ bool is_there(uint64_t key, uint32_t number) {
 
 // What cannot be connected again is taken down: nobody would ever serve it.
 Result<uint32_t> reconnect_left_behind(uint64_t key, const nbd_netlink::Device& described,
-                                       const Fd& socket) {
+                                       const os::Fd& socket) {
   Status status = Error(Code::not_found,
                         "there is no NBD device for volume " + std::to_string(DeviceKeys::id(key)));
   const auto numbers = numbers_of(key);
@@ -110,7 +110,7 @@ NbdKernel::~NbdKernel() {
 
 Result<std::unique_ptr<NbdKernel>> NbdKernel::create(io::RealHost& host, DeviceKeys keys,
                                                      NbdKernelOptions options) {
-  SP_CHECK(make_folder(options.socket.substr(0, options.socket.rfind('/'))));
+  SP_CHECK(os::make_folder(options.socket.substr(0, options.socket.rfind('/'))));
   std::unique_ptr<NbdKernel> driver(new NbdKernel(host, keys, std::move(options)));
   SP_CHECK(driver->server_->listen({driver->options_.socket, 0}));
   return driver;
@@ -151,7 +151,8 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
       [key, anew, sector_bytes, number, socket_path = options_.socket]() -> Status {
         auto described = description(key);
         described.sector_bytes = sector_bytes;
-        SP_TRY(const Fd socket, nbd_netlink::negotiate(socket_path, identity_of(key), described));
+        SP_TRY(const os::Fd socket,
+               nbd_netlink::negotiate(socket_path, identity_of(key), described));
         if (anew) {
           SP_TRY(*number, nbd_netlink::connect(described, socket));
         } else {
@@ -198,7 +199,8 @@ void NbdKernel::reconnect(uint64_t id) {
       [key = keys_.of(id), number = found->second->number,
        socket_path = options_.socket]() -> Status {
         auto described = description(key);
-        SP_TRY(const Fd socket, nbd_netlink::negotiate(socket_path, identity_of(key), described));
+        SP_TRY(const os::Fd socket,
+               nbd_netlink::negotiate(socket_path, identity_of(key), described));
         return nbd_netlink::reconnect(number, described, socket);
       },
       [this, id](const Status& status) {

@@ -52,7 +52,7 @@ class NbdKernel final : public Driver {
   std::map<uint64_t, std::unique_ptr<Volume>>
       volumes_;  // before the server: it must not outlive the devices' operations
   std::unique_ptr<NbdServer> server_;
-  BlockingJobs jobs_;
+  os::BlockingJobs jobs_;
 };
 
 // Empty when this way works on this machine, else why not.

@@ -52,7 +52,7 @@ class Message {
     attribute(type, std::as_bytes(std::span(value.c_str(), value.size() + 1)));
   }
   // NBD_ATTR_SOCKETS { NBD_SOCK_ITEM { NBD_SOCK_FD } }
-  void socket(const Fd& fd) {
+  void socket(const os::Fd& fd) {
     struct {
       nlattr item, fd;
       uint32_t number;
@@ -86,15 +86,15 @@ std::optional<Bytes> find_attribute(Bytes answer, uint16_t wanted) {
 
 // Sends and waits for the acknowledgement; `answer` is the message that came before it, if any.
 Status exchange(Message& message, std::vector<std::byte>& answer, std::string_view what) {
-  const Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_GENERIC));
-  if (!socket) return system_error("open netlink", errno);
+  const os::Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_GENERIC));
+  if (!socket) return os::system_error("open netlink", errno);
   const Bytes request = message.finish();
   if (::send(socket.number(), request.data(), request.size(), 0) < 0)
-    return system_error(what, errno);
+    return os::system_error(what, errno);
   std::byte buffer[message_bytes_max];
   while (true) {
     const ssize_t count = ::recv(socket.number(), buffer, sizeof buffer, 0);
-    if (count < 0) return system_error(what, errno);
+    if (count < 0) return os::system_error(what, errno);
     Bytes rest(buffer, static_cast<size_t>(count));
     while (rest.size() >= NLMSG_HDRLEN) {
       const auto header = load<nlmsghdr>(rest);
@@ -102,7 +102,7 @@ Status exchange(Message& message, std::vector<std::byte>& answer, std::string_vi
         return Error(Code::failed, std::string(what) + ": a malformed netlink message");
       if (header.nlmsg_type == NLMSG_ERROR) {
         const auto error = load<nlmsgerr>(rest.subspan(NLMSG_HDRLEN));
-        return error.error == 0 ? ok_status() : Status(system_error(what, -error.error));
+        return error.error == 0 ? ok_status() : Status(os::system_error(what, -error.error));
       }
       if (header.nlmsg_len >= NLMSG_HDRLEN + GENL_HDRLEN) {
         const Bytes whole = rest.first(header.nlmsg_len);
@@ -133,11 +133,12 @@ void describe(Message& message, const Device& device) {
 
 // Each command that names a time-out sets this to what the kernel thinks best: 30 s.
 void set_looking(uint32_t number) {
-  (void)write_small_file("/sys/block/nbd" + std::to_string(number) + "/queue/io_timeout",
-                         look_every_ms);
+  (void)os::write_small_file("/sys/block/nbd" + std::to_string(number) + "/queue/io_timeout",
+                             look_every_ms);
 }
 
-Status reconfigure(uint32_t number, const Device& device, const Fd* socket, std::string_view what) {
+Status reconfigure(uint32_t number, const Device& device, const os::Fd* socket,
+                   std::string_view what) {
   SP_TRY(const uint16_t id, family());
   Message message(id, NBD_CMD_RECONFIGURE, NBD_GENL_VERSION);
   message.number(NBD_ATTR_INDEX, number);
@@ -149,7 +150,7 @@ Status reconfigure(uint32_t number, const Device& device, const Fd* socket, std:
   return ok_status();
 }
 
-Status receive_all(const Fd& socket, MutableBytes into) {
+Status receive_all(const os::Fd& socket, MutableBytes into) {
   for (size_t done = 0; done < into.size();) {
     const ssize_t count = ::recv(socket.number(), into.data() + done, into.size() - done, 0);
     if (count <= 0) return Error(Code::closed, "the NBD server ended the conversation");
@@ -157,10 +158,10 @@ Status receive_all(const Fd& socket, MutableBytes into) {
   }
   return ok_status();
 }
-Status send_all(const Fd& socket, Bytes bytes) {
+Status send_all(const os::Fd& socket, Bytes bytes) {
   if (::send(socket.number(), bytes.data(), bytes.size(), MSG_NOSIGNAL) !=
       static_cast<ssize_t>(bytes.size()))
-    return system_error("send to the NBD server", errno);
+    return os::system_error("send to the NBD server", errno);
   return ok_status();
 }
 
@@ -168,17 +169,17 @@ Status send_all(const Fd& socket, Bytes bytes) {
 
 bool available() { return family().ok(); }
 
-Result<Fd> negotiate(const std::string& socket_path, const std::string& export_name,
-                     Device& device) {
+Result<os::Fd> negotiate(const std::string& socket_path, const std::string& export_name,
+                         Device& device) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (socket_path.size() >= sizeof address.sun_path)
     return Error(Code::invalid, "a path too long for a unix socket: " + socket_path);
   socket_path.copy(address.sun_path, sizeof address.sun_path - 1);
-  Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (!socket) return system_error("make a unix socket", errno);
+  os::Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!socket) return os::system_error("make a unix socket", errno);
   if (::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-    return system_error("connect to " + socket_path, errno);
+    return os::system_error("connect to " + socket_path, errno);
   std::byte greeting[18];
   SP_CHECK(receive_all(socket, greeting));
   nbd::BigWriter out;
@@ -194,7 +195,7 @@ Result<Fd> negotiate(const std::string& socket_path, const std::string& export_n
   return socket;
 }
 
-Result<uint32_t> connect(const Device& device, const Fd& socket) {
+Result<uint32_t> connect(const Device& device, const os::Fd& socket) {
   SP_TRY(const uint16_t id, family());
   Message message(id, NBD_CMD_CONNECT, NBD_GENL_VERSION);
   describe(message, device);
@@ -210,7 +211,7 @@ Result<uint32_t> connect(const Device& device, const Fd& socket) {
   return load<uint32_t>(*number);
 }
 
-Status reconnect(uint32_t number, const Device& device, const Fd& socket) {
+Status reconnect(uint32_t number, const Device& device, const os::Fd& socket) {
   return reconfigure(number, device, &socket,
                      "connect /dev/nbd" + std::to_string(number) + " again");
 }
@@ -229,10 +230,10 @@ Status disconnect(uint32_t number) {
 
 std::vector<Known> known_devices() {
   std::vector<Known> known;
-  for (const std::string& name : list_folder("/sys/block")) {
+  for (const std::string& name : os::list_folder("/sys/block")) {
     if (!name.starts_with("nbd")) continue;
     const auto number = parse_number(name.substr(3), UINT32_MAX);
-    auto identity = read_small_file("/sys/block/" + name + "/backend");
+    auto identity = os::read_small_file("/sys/block/" + name + "/backend");
     if (number.ok() && identity.ok())
       known.push_back({static_cast<uint32_t>(*number), std::move(*identity)});
   }

@@ -26,12 +26,12 @@ struct Device {
 bool available();
 // Connects to `socket_path` and negotiates `export_name`; the flags and size that the server named
 // are put into `device`.
-Result<Fd> negotiate(const std::string& socket_path, const std::string& export_name,
-                     Device& device);
+Result<os::Fd> negotiate(const std::string& socket_path, const std::string& export_name,
+                         Device& device);
 // A new device over this socket; its number, as in /dev/nbdN.
-Result<uint32_t> connect(const Device& device, const Fd& socket);
+Result<uint32_t> connect(const Device& device, const os::Fd& socket);
 // A new socket for a device whose old one is dead; and its size.
-Status reconnect(uint32_t number, const Device& device, const Fd& socket);
+Status reconnect(uint32_t number, const Device& device, const os::Fd& socket);
 Status resize(uint32_t number, const Device& device);
 Status disconnect(uint32_t number);
 

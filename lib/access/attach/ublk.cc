@@ -33,10 +33,10 @@ constexpr uint64_t wanted_features = ublk::feature_user_recovery | ublk::feature
 // One control command, waited for. START_DEVICE and others may take long: for BlockingJobs only.
 Status control(uint32_t operation, uint32_t device, void* memory, size_t size, uint64_t data,
                std::string_view what) {
-  SP_TRY(const Fd fd, open_fd("/dev/ublk-control", O_RDWR));
+  SP_TRY(const os::Fd fd, os::open_fd("/dev/ublk-control", O_RDWR));
   io_uring ring{};
   if (const int error = io_uring_queue_init(4, &ring, IORING_SETUP_SQE128); error < 0)
-    return system_error("make an io_uring", -error);
+    return os::system_error("make an io_uring", -error);
   io_uring_sqe* sqe = io_uring_get_sqe(&ring);
   std::memset(sqe, 0, 2 * sizeof *sqe);
   sqe->opcode = IORING_OP_URING_CMD;
@@ -64,7 +64,7 @@ Status control(uint32_t operation, uint32_t device, void* memory, size_t size, u
   }
   if (result == 0) result = cqe->res;
   io_uring_queue_exit(&ring);
-  if (result < 0) return system_error(what, -result);
+  if (result < 0) return os::system_error(what, -result);
   return ok_status();
 }
 
@@ -115,7 +115,7 @@ struct Known {
 };
 std::vector<Known> known_devices() {
   std::vector<Known> known;
-  for (const std::string& name : list_folder("/sys/class/ublk-char")) {
+  for (const std::string& name : os::list_folder("/sys/class/ublk-char")) {
     const auto number = parse_number(name.substr(std::min<size_t>(name.size(), 5)), UINT32_MAX);
     ublk::DeviceInfo info{};
     if (!number.ok()) continue;

@@ -38,7 +38,7 @@ class Ublk final : public Driver {
   io::RealHost& host_;
   DeviceKeys keys_;
   std::map<uint64_t, std::unique_ptr<Volume>> volumes_;
-  BlockingJobs jobs_;
+  os::BlockingJobs jobs_;
 };
 
 // Empty when this way works on this machine, else why not.

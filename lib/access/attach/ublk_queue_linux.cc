@@ -52,19 +52,19 @@ Result<std::unique_ptr<UblkQueue>> UblkQueue::open(io::RealHost& host, uint32_t 
 }
 
 Status UblkQueue::set_up(uint32_t device_number) {
-  SP_TRY(character_device_, open_fd("/dev/ublkc" + std::to_string(device_number), O_RDWR));
+  SP_TRY(character_device_, os::open_fd("/dev/ublkc" + std::to_string(device_number), O_RDWR));
   const auto page = static_cast<size_t>(::sysconf(_SC_PAGESIZE));  // the driver wants whole ones
   descriptor_bytes_ = (depth * sizeof(ublk::IoDescriptor) + page - 1) / page * page;
   void* descriptors = ::mmap(nullptr, descriptor_bytes_, PROT_READ, MAP_SHARED | MAP_POPULATE,
                              character_device_.number(), 0);
-  if (descriptors == MAP_FAILED) return system_error("map requests", errno);
+  if (descriptors == MAP_FAILED) return os::system_error("map requests", errno);
   descriptors_ = static_cast<const ublk::IoDescriptor*>(descriptors);
   void* buffers = ::mmap(nullptr, size_t{depth} * buffer_bytes, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (buffers == MAP_FAILED) return system_error("memory for requests", errno);
+  if (buffers == MAP_FAILED) return os::system_error("memory for requests", errno);
   buffers_ = static_cast<std::byte*>(buffers);
   if (const int error = io_uring_queue_init(depth, &ring_, 0); error < 0)
-    return system_error("make an io_uring", -error);
+    return os::system_error("make an io_uring", -error);
   ring_made_ = true;
   for (uint16_t tag = 0; tag < depth; ++tag) command(tag, ublk::fetch_request, -1);
   SP_CHECK(submit());
@@ -147,7 +147,7 @@ void UblkQueue::submit_soon() {
 Status UblkQueue::submit() {
   const int result = io_uring_submit(&ring_);
   if (result < 0 && result != -EAGAIN && result != -EBUSY && result != -EINTR)
-    return system_error("submit requests", -result);
+    return os::system_error("submit requests", -result);
   if (io_uring_sq_ready(&ring_) > 0)
     submit_again_.arm(submit_pause, [this] {
       reap();

@@ -43,7 +43,7 @@ class UblkQueue {
 
   io::RealHost& host_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  Fd character_device_;
+  os::Fd character_device_;
   io_uring ring_{};
   bool ring_made_ = false, submit_posted_ = false;
   const ublk::IoDescriptor* descriptors_ = nullptr;

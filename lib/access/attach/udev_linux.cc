@@ -25,7 +25,7 @@ bool is_plain(char c) {
 }
 
 void remove_files(const std::string& kernel, const std::string& keep) {
-  for (const std::string& file : list_folder(std::string(folder)))
+  for (const std::string& file : os::list_folder(std::string(folder)))
     if (file.starts_with(kernel + "-") && file != keep)
       ::unlink((std::string(folder) + "/" + file).c_str());
 }
@@ -46,14 +46,14 @@ Status write_names(const std::string& file, const std::vector<std::string>& name
   SP_TRY(const std::string text, udev_properties(names));
   const std::string path = std::string(folder) + "/" + file;
   const std::string fresh = std::string(folder) + "/." + file;
-  SP_CHECK(write_small_file(fresh, text));
-  if (::rename(fresh.c_str(), path.c_str()) != 0) return system_error("write " + path, errno);
+  SP_CHECK(os::write_small_file(fresh, text));
+  if (::rename(fresh.c_str(), path.c_str()) != 0) return os::system_error("write " + path, errno);
   return ok_status();
 }
 
 void have_rules_run(const std::string& kernel) {
   // Not allowed in a container: then nobody waits for a unit there either.
-  (void)write_small_file("/sys/block/" + kernel + "/uevent", "change");
+  (void)os::write_small_file("/sys/block/" + kernel + "/uevent", "change");
 }
 
 }  // namespace
@@ -76,15 +76,15 @@ Status tell_udev(const std::string& node, const std::vector<std::string>& paths)
     return ok_status();
   SP_CHECK(udev_properties(paths));
   // The sequence number is another one when somebody else has a device of this name later.
-  const auto sequence = read_small_file("/sys/block/" + kernel + "/diskseq");
+  const auto sequence = os::read_small_file("/sys/block/" + kernel + "/diskseq");
   const std::string name = kernel + "-" + (sequence.ok() ? *sequence : "");
   remove_files(kernel, name);
-  SP_CHECK(make_folder(std::string(folder)));
+  SP_CHECK(os::make_folder(std::string(folder)));
   // A device keeps the names that it had, as it may be mounted by them, until another one has them.
   std::vector<std::string> names = paths;
   size_t known = 0;
-  for (const std::string& file : list_folder(std::string(folder))) {
-    const auto before = read_small_file(std::string(folder) + "/" + file);
+  for (const std::string& file : os::list_folder(std::string(folder))) {
+    const auto before = os::read_small_file(std::string(folder) + "/" + file);
     if (!before.ok() || file.starts_with('.')) continue;
     std::vector<std::string> others = names_in(*before);
     if (file == name) {

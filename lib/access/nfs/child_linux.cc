@@ -58,18 +58,18 @@ Result<std::string> find_program(const std::string& name, const std::string& pac
 Result<std::unique_ptr<Child>> Child::start(io::FdWatcher& watcher, Plan plan) {
   std::unique_ptr<Child> child(new Child(std::move(plan)));
   int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return attach::system_error("make a pipe", errno);
-  child->output_ = attach::Fd(ends[0]);
-  const attach::Fd its_end(ends[1]);
+  if (::pipe2(ends, O_CLOEXEC) != 0) return os::system_error("make a pipe", errno);
+  child->output_ = os::Fd(ends[0]);
+  const os::Fd its_end(ends[1]);
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
   std::vector<char*> arguments = pointers_to(child->plan_.arguments);
   std::vector<char*> environment = pointers_to(child->plan_.environment);
   const pid_t parent = ::getpid();
   child->pid_ = ::fork();
-  if (child->pid_ < 0) return attach::system_error("start " + child->plan_.arguments[0], errno);
+  if (child->pid_ < 0) return os::system_error("start " + child->plan_.arguments[0], errno);
   if (child->pid_ == 0) become(parent, ends[1], child->plan_, arguments.data(), environment.data());
-  child->process_ = attach::Fd(static_cast<int>(::syscall(SYS_pidfd_open, child->pid_, 0)));
-  if (!child->process_) return attach::system_error("watch " + child->plan_.arguments[0], errno);
+  child->process_ = os::Fd(static_cast<int>(::syscall(SYS_pidfd_open, child->pid_, 0)));
+  if (!child->process_) return os::system_error("watch " + child->plan_.arguments[0], errno);
   Child* const raw = child.get();
   child->output_watch_ = watcher.watch_readable(ends[0], [raw] { raw->listen(); });
   child->end_watch_ = watcher.watch_readable(raw->process_.number(), [raw] { raw->reap(); });
@@ -95,10 +95,10 @@ void Child::listen() {
   }
 }
 
-Result<attach::Fd> Child::borrow(int number) const {
+Result<os::Fd> Child::borrow(int number) const {
   const long own = ::syscall(SYS_pidfd_getfd, process_.number(), number, 0);
-  if (own < 0) return attach::system_error("reach a socket of " + plan_.arguments[0], errno);
-  return attach::Fd(static_cast<int>(own));
+  if (own < 0) return os::system_error("reach a socket of " + plan_.arguments[0], errno);
+  return os::Fd(static_cast<int>(own));
 }
 
 void Child::reap() {

@@ -30,8 +30,8 @@ class Child {
 
   // When this returns, no system call of it returns any more.
   void kill() const;
-  void listen();                                // to what it has said so far
-  Result<attach::Fd> borrow(int number) const;  // a descriptor of its
+  void listen();                            // to what it has said so far
+  Result<os::Fd> borrow(int number) const;  // a descriptor of its
 
  private:
   explicit Child(Plan plan) : plan_(std::move(plan)) {}
@@ -39,7 +39,7 @@ class Child {
 
   Plan plan_;
   pid_t pid_ = 0;
-  attach::Fd process_, output_;
+  os::Fd process_, output_;
   std::string line_, last_words_;
   std::unique_ptr<io::FdWatch> output_watch_, end_watch_;
 };

@@ -18,7 +18,7 @@ namespace sp::share {
 
 namespace {
 
-using attach::system_error;
+using os::system_error;
 
 // As in fs/ext4/ext4.h and fs/xfs/libxfs/xfs_fs.h of Linux.
 struct XfsGrowth {
@@ -51,7 +51,7 @@ Result<std::vector<std::string>> names_in(const std::string& folder) {
 }
 
 Status write_back_all(const std::string& folder) {
-  SP_TRY(const attach::Fd opened, attach::open_fd(folder, O_RDONLY | O_DIRECTORY));
+  SP_TRY(const os::Fd opened, os::open_fd(folder, O_RDONLY | O_DIRECTORY));
   return ::syncfs(opened.number()) == 0 ? Status() : system_error("write back " + folder, errno);
 }
 
@@ -74,11 +74,11 @@ Status check_client_records(const std::string& clients) {
 }
 
 // -1 unless each of `names` is a folder, and no link, in the one before it.
-attach::Fd open_beneath(const std::string& root, std::initializer_list<const char*> names) {
+os::Fd open_beneath(const std::string& root, std::initializer_list<const char*> names) {
   constexpr int flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
-  attach::Fd folder(::open(root.c_str(), flags));
+  os::Fd folder(::open(root.c_str(), flags));
   for (const char* name : names)
-    folder = attach::Fd(::openat(folder.number(), name, flags | O_NOFOLLOW));
+    folder = os::Fd(::openat(folder.number(), name, flags | O_NOFOLLOW));
   return folder;
 }
 
@@ -120,15 +120,15 @@ Status keep_client_records(const std::string& root) {
   if (!is_folder(clients)) return Error(Code::failed, clients + " is gone, or cannot be read");
   SP_CHECK(check_client_records(clients));
   // It empties the one when a grace period is over. A record that cannot be moved is in both.
-  const attach::Fd aside = open_beneath(root, {top_folder, clients_folder, "v4old"});
-  const attach::Fd current = open_beneath(root, {top_folder, clients_folder, "v4recov"});
-  for (const std::string& name : attach::list_folder(clients + "/v4old"))
+  const os::Fd aside = open_beneath(root, {top_folder, clients_folder, "v4old"});
+  const os::Fd current = open_beneath(root, {top_folder, clients_folder, "v4recov"});
+  for (const std::string& name : os::list_folder(clients + "/v4old"))
     (void)::renameat(aside.number(), name.c_str(), current.number(), name.c_str());
   return {};
 }
 
 Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point) {
-  SP_CHECK(attach::make_folder(mount_point));
+  SP_CHECK(os::make_folder(mount_point));
   // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better
   // than a second.
   const bool xfs = kind == Content::Kind::xfs;
@@ -159,8 +159,7 @@ Status grow_file_system(const std::string& mount_point, const Content& content,
   uint64_t blocks = size_bytes / content.block_bytes;
   if (blocks < content.blocks + growth_bytes_min / content.block_bytes) return {};
   // A folder that only the share's file system has: no other one is grown, whoever has unmounted.
-  SP_TRY(const attach::Fd folder,
-         attach::open_fd(mount_point + '/' + top_folder, O_RDONLY | O_DIRECTORY));
+  SP_TRY(const os::Fd folder, os::open_fd(mount_point + '/' + top_folder, O_RDONLY | O_DIRECTORY));
   XfsGrowth growth{blocks, content.inodes_percent};
   const int result = content.kind == Content::Kind::xfs
                          ? ::ioctl(folder.number(), xfs_grow, &growth)

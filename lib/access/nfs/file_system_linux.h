@@ -1,5 +1,5 @@
 // The file system of a share. All of this waits for a device that this very process serves: for
-// attach::BlockingJobs.
+// os::BlockingJobs.
 #pragma once
 #include <string>
 

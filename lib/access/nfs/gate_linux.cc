@@ -19,10 +19,10 @@ namespace sp::share {
 
 namespace {
 
-Result<attach::Fd> make_bpf(bpf_cmd command, bpf_attr& attributes) {
+Result<os::Fd> make_bpf(bpf_cmd command, bpf_attr& attributes) {
   const long number = ::syscall(SYS_bpf, command, &attributes, sizeof attributes);
-  if (number >= 0) return attach::Fd(static_cast<int>(number));
-  return attach::system_error("make a socket filter (that needs root and Linux 5.8): bpf", errno);
+  if (number >= 0) return os::Fd(static_cast<int>(number));
+  return os::system_error("make a socket filter (that needs root and Linux 5.8): bpf", errno);
 }
 
 // One descriptor over a unix socket.
@@ -44,7 +44,7 @@ Result<std::unique_ptr<Gate>> Gate::make() {
   attributes.value_size = sizeof(uint64_t);
   attributes.max_entries = 1;
   attributes.map_flags = BPF_F_MMAPABLE;
-  SP_TRY(const attach::Fd end, make_bpf(BPF_MAP_CREATE, attributes));
+  SP_TRY(const os::Fd end, make_bpf(BPF_MAP_CREATE, attributes));
   // return now < *end ? all : nothing
   const bpf_insn program[] = {
       {BPF_JMP | BPF_CALL, 0, 0, 0, BPF_FUNC_ktime_get_boot_ns},
@@ -66,7 +66,7 @@ Result<std::unique_ptr<Gate>> Gate::make() {
   SP_TRY(gate->filter_, make_bpf(BPF_PROG_LOAD, attributes));
   void* const shared =
       ::mmap(nullptr, sizeof(uint64_t), PROT_READ | PROT_WRITE, MAP_SHARED, end.number(), 0);
-  if (shared == MAP_FAILED) return attach::system_error("map the time of a socket filter", errno);
+  if (shared == MAP_FAILED) return os::system_error("map the time of a socket filter", errno);
   gate->end_ns_ = static_cast<uint64_t*>(shared);
   return gate;
 }
@@ -81,22 +81,22 @@ void Gate::open_until(io::Instant end) {
   std::atomic_ref(*end_ns_).store(static_cast<uint64_t>(std::max<int64_t>(end.ns, 0)));
 }
 
-Status Gate::put_before(const attach::Fd& listener) const {
+Status Gate::put_before(const os::Fd& listener) const {
   const int filter = filter_.number();
   const linger reset{1, 0};
   if (::setsockopt(listener.number(), SOL_SOCKET, SO_ATTACH_BPF, &filter, sizeof filter) != 0 ||
       ::setsockopt(listener.number(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset) != 0)
-    return attach::system_error("put a filter on the file server's socket", errno);
+    return os::system_error("put a filter on the file server's socket", errno);
   return {};
 }
 
 Result<std::unique_ptr<ListenTrap>> ListenTrap::make(io::FdWatcher& watcher, Asked asked) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
-    return attach::system_error("make a pair of sockets", errno);
+    return os::system_error("make a pair of sockets", errno);
   std::unique_ptr<ListenTrap> trap(new ListenTrap(watcher, std::move(asked)));
-  trap->own_end_ = attach::Fd(ends[0]);
-  trap->child_end_ = attach::Fd(ends[1]);
+  trap->own_end_ = os::Fd(ends[0]);
+  trap->child_end_ = os::Fd(ends[1]);
   trap->watch_ = watcher.watch_readable(ends[0], [raw = trap.get()] { raw->take_notices(); });
   return trap;
 }
@@ -127,7 +127,7 @@ void ListenTrap::take_notices() {
   if (rights == nullptr) return;
   int number = -1;
   std::memcpy(&number, CMSG_DATA(rights), sizeof number);
-  notices_ = attach::Fd(number);
+  notices_ = os::Fd(number);
   watch_ = watcher_.watch_readable(number, [this] { answer(); });
 }
 

@@ -21,11 +21,11 @@ class Gate {
   ~Gate();
   void open_until(io::Instant end);  // of a real host's clock
   // Its connections are also reset when they are closed: none lingers behind a gate that is shut.
-  Status put_before(const attach::Fd& listener) const;
+  Status put_before(const os::Fd& listener) const;
 
  private:
   Gate() = default;
-  attach::Fd filter_;
+  os::Fd filter_;
   uint64_t* end_ns_ = nullptr;  // shared with the kernel
 };
 
@@ -44,7 +44,7 @@ class ListenTrap {
 
   io::FdWatcher& watcher_;
   Asked asked_;
-  attach::Fd own_end_, child_end_, notices_;
+  os::Fd own_end_, child_end_, notices_;
   std::unique_ptr<io::FdWatch> watch_;
 };
 

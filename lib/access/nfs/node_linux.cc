@@ -22,7 +22,7 @@ Result<std::shared_ptr<Node>> Node::start(io::RealHost& real, NodeOptions option
     SP_CHECK(Gate::make());
   }
   std::shared_ptr<Node> node(new Node(real, std::move(options), std::move(ready)));
-  SP_TRY(node->lock_, attach::lock_folder(folder, std::chrono::seconds(5)));
+  SP_TRY(node->lock_, os::lock_folder(folder, std::chrono::seconds(5)));
   ::chmod(folder.c_str(), 0700);  // users of this node are not clients
   auto way = node->options_.way;
   // A share grows while it is served.
@@ -35,7 +35,7 @@ Result<std::shared_ptr<Node>> Node::start(io::RealHost& real, NodeOptions option
   node->addresses_ = target::make_addresses(real.host().log);
   node->machine_ = std::make_unique<Machine>(
       Machine{real, *node->devices_, *node->addresses_, folder + "/mounts", folder + "/servers"});
-  SP_CHECK(attach::make_folder(node->machine_->servers_folder));
+  SP_CHECK(os::make_folder(node->machine_->servers_folder));
   // Devices first: a file system that waits for one cannot be unmounted.
   node->devices_->take_down_left_behind(
       true, [raw = node.get()](Status status) { raw->clear_mounts(std::move(status)); });
@@ -46,9 +46,9 @@ void Node::clear_mounts(Status devices_cleared) {
   if (!devices_cleared.ok()) return ready_.call_once(std::move(devices_cleared));
   jobs_.run(
       [mounts = machine_->mounts_folder, servers = machine_->servers_folder]() -> Status {
-        for (const std::string& name : attach::list_folder(mounts))
+        for (const std::string& name : os::list_folder(mounts))
           SP_CHECK(unmount_share(mounts + '/' + name, false));
-        for (const std::string& name : attach::list_folder(servers))
+        for (const std::string& name : os::list_folder(servers))
           ::unlink((servers + '/' + name).c_str());
         return {};
       },

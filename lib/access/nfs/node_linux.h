@@ -34,12 +34,12 @@ class Node {
   io::RealHost& real_;
   NodeOptions options_;
   Callback<void(Status)> ready_;
-  attach::Fd lock_;
+  os::Fd lock_;
   std::unique_ptr<target::Addresses> addresses_;
   std::unique_ptr<attach::AttachManager> devices_;
   std::unique_ptr<Machine> machine_;
   std::unique_ptr<Service> service_;
-  attach::BlockingJobs jobs_;
+  os::BlockingJobs jobs_;
 };
 
 }  // namespace sp::share

@@ -38,7 +38,7 @@ Result<std::unique_ptr<FileServer>> FileServer::start(io::RealHost& real, const 
   std::unique_ptr<FileServer> server(new FileServer(real.host(), gate, std::move(plan)));
   FileServer* const raw = server.get();
   const std::string& files = raw->plan_.files;
-  SP_CHECK(attach::write_small_file(files + ".conf", raw->plan_.config));
+  SP_CHECK(os::write_small_file(files + ".conf", raw->plan_.config));
   SP_TRY(raw->trap_,
          ListenTrap::make(real.watcher(), [raw](int socket) { return raw->may_listen(socket); }));
   // The epoch is the write verifier, and a part of the ids of clients. By default it is the second

@@ -261,7 +261,7 @@ class LinuxSteps final : public Steps {
   std::unique_ptr<Gate> gate_;
   std::unique_ptr<FileServer> server_;
   io::Timer timer_;
-  attach::BlockingJobs jobs_;
+  os::BlockingJobs jobs_;
 };
 
 }  // namespace

@@ -88,7 +88,7 @@ std::optional<Interfaces::Address> address_in(Bytes message) {
 
 Status outcome_of(int error, const std::string& what, const char* capability = "CAP_NET_ADMIN") {
   if (error == 0) return {};
-  if (error != EPERM) return attach::system_error(what, error);
+  if (error != EPERM) return os::system_error(what, error);
   return Error(Code::not_authorised, what + ": this process lacks " + capability +
                                          ": start it by its systemd unit, or as root");
 }
@@ -135,7 +135,7 @@ void send_advertisement(int socket, const map::Network& ip, uint32_t interface, 
 }  // namespace
 
 int Interfaces::ask(Bytes request, Messages* answers) {
-  if (!route_) route_ = attach::Fd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
+  if (!route_) route_ = os::Fd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
   if (!route_ || ::send(route_.number(), request.data(), request.size(), 0) < 0) return errno;
   std::vector<std::byte> buffer(answer_bytes_max);
   bool disturbed = false;
@@ -211,11 +211,11 @@ Result<uint32_t> Interfaces::blind_interface(const std::string& name) {
 }
 
 Status Interfaces::can_announce(bool v6) {
-  attach::Fd& socket = v6 ? icmp_ : arp_;
+  os::Fd& socket = v6 ? icmp_ : arp_;
   if (socket) return {};
   // Neither of them receives anything.
-  socket = attach::Fd(v6 ? ::socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6)
-                         : ::socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  socket = os::Fd(v6 ? ::socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6)
+                     : ::socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   const int error = socket ? 0 : errno;
   SP_CHECK(outcome_of(error, "tell the neighbours", "CAP_NET_RAW"));
   if (!v6) return {};

@@ -38,7 +38,7 @@ class Interfaces {
   int ask(Bytes request, Messages* answers = nullptr);
 
   // Kept open: closing a packet socket takes many milliseconds.
-  attach::Fd route_, arp_, icmp_;
+  os::Fd route_, arp_, icmp_;
 };
 
 }  // namespace sp::target

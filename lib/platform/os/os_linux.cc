@@ -20,7 +20,7 @@
 #define PR_SET_IO_FLUSHER 57
 #endif
 
-namespace sp::attach {
+namespace sp::os {
 
 namespace {
 constexpr size_t job_threads_max = 16;
@@ -186,4 +186,4 @@ void BlockingJobs::start(const std::shared_ptr<Shared>& shared) {
   }
 }
 
-}  // namespace sp::attach
+}  // namespace sp::os

@@ -1,6 +1,6 @@
-// What the drivers of this module need of Linux beside their own interfaces: owned file
-// descriptors, errors with the system's text, and threads for calls that block: opening a device
-// that this very process serves would hang the reactor. Below the seam: never used in simulation.
+// What daemons and device drivers need of Linux beside io::Host: owned file descriptors, errors
+// with the system's text, and threads for calls that block: opening a device that this very process
+// serves would hang the reactor. Below the seam: never used in simulation.
 #pragma once
 #include <chrono>
 #include <deque>
@@ -19,7 +19,7 @@ namespace sp::io {
 class RealHost;
 }
 
-namespace sp::attach {
+namespace sp::os {
 
 class Fd {
  public:
@@ -71,4 +71,4 @@ class BlockingJobs {
   std::shared_ptr<Shared> shared_;
 };
 
-}  // namespace sp::attach
+}  // namespace sp::os
