@@ -9,6 +9,7 @@
 #include "backup/sites/home.h"
 #include "backup/stream/fill.h"
 #include "backup/stream/stream_reader.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -60,7 +61,7 @@ class Arrival {
   std::unique_ptr<Attached> attached_;
   std::optional<replicate::Fill> fill_;
   io::Timer marking_;
-  Life life_;
+  Lifetime life_;
 };
 
 struct Naming {

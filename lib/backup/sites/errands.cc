@@ -4,6 +4,7 @@
 
 #include "api/errors.h"
 #include "backup/sites/transfer.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -53,7 +54,7 @@ struct Granting {
   api::Value wish;
   Gives<uint64_t> done;
   std::optional<Fetching> fetching{};
-  Life life{};
+  Lifetime life{};
 };
 
 // As SnapshotsRemoteList shows them, but for what only this cluster knows.
@@ -101,7 +102,7 @@ std::shared_ptr<void> grant_wish(Caller& caller, const std::string& key, const s
 }
 
 std::shared_ptr<void> note_copies(Caller& caller, Done done) {
-  const auto life = std::make_shared<Life>();
+  const auto life = std::make_shared<Lifetime>();
   Home& home = caller.home();
   const auto note = [&home, site = caller.site().name, done = Done(life->guard(std::move(done)))](
                         const Result<std::vector<care::Row>>& rows) {

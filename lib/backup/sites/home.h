@@ -13,10 +13,11 @@
 #include "access/client/inventory.h"
 #include "access/client/standalone.h"
 #include "api/value.h"
-#include "backup/sites/life.h"
+#include "backup/sites/done.h"
 #include "backup/volumecare/estate.h"
 #include "backup/volumecare/policy.h"
 #include "backup/volumecare/site_config.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -94,7 +95,7 @@ class Home {
   // By tags that a row has from its beginning; ids grow, so only new rows have to be looked at.
   std::multimap<std::string, VolumeId> index_;
   VolumeId indexed_to_ = 0;
-  Life life_;
+  Lifetime life_;
 };
 
 care::Row row_of(const map::Map& map, const map::Volume& volume);

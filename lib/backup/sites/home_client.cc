@@ -6,6 +6,7 @@
 #include "access/client/servers.h"
 #include "backup/sites/home.h"
 #include "platform/base/client_id.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -53,7 +54,7 @@ class ClientHome final : public Home {
   std::shared_ptr<client::Servers> servers_;
   std::unique_ptr<member::Member> member_;
   Done ready_;
-  Life life_;
+  Lifetime life_;
 };
 
 class ClientHome::Held final : public Attached {

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "api/value.h"
-#include "backup/sites/life.h"
+#include "backup/sites/done.h"
 #include "backup/stream/byte_stream.h"
 #include "platform/io/host.h"
 

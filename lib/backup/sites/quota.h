@@ -11,6 +11,7 @@
 
 #include "backup/sites/home.h"
 #include "backup/stream/stream_format.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -45,7 +46,7 @@ class Quota {
   std::map<std::string, uint64_t> free_bytes_;  // by template
   std::optional<io::Instant> counted_at_;
   std::vector<Done> waiting_;  // for the count
-  Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::sites

@@ -6,6 +6,7 @@
 
 #include "backup/sites/home.h"
 #include "backup/stream/send.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -35,7 +36,7 @@ class Departure {
   Done done_;
   std::unique_ptr<Attached> attached_;
   std::optional<replicate::Sending> sending_;
-  Life life_;
+  Lifetime life_;
 };
 
 // A CRC-64 over the size, and the place and CRC-64 of each block that is not all zeros. So it is
@@ -54,7 +55,7 @@ class Digesting {
   uint64_t digest_ = 0;
   std::unique_ptr<Attached> attached_;
   std::optional<replicate::Scan> scan_;
-  Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::sites

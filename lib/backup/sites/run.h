@@ -7,6 +7,7 @@
 #include <deque>
 
 #include "backup/sites/caller.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -72,7 +73,7 @@ class Run {
   bool surveying_ = false, plan_again_ = false, survey_again_ = false, copies_noted_ = false;
   Report report_;
   io::Timer tick_;
-  Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::sites

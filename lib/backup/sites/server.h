@@ -11,6 +11,7 @@
 #include "backup/sites/arrival.h"
 #include "backup/sites/lanes.h"
 #include "backup/sites/quota.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -74,7 +75,7 @@ class Server {
   std::set<std::string> naming_;                    // entities
   std::vector<VolumeId> listed_;
   io::Timer timer_;
-  Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::sites

@@ -6,6 +6,7 @@
 #pragma once
 #include "backup/sites/arrival.h"
 #include "backup/sites/caller.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -27,7 +28,7 @@ class Shipping {
   std::optional<Departure> departure_;
   std::optional<Status> read_, received_;  // what became of the stream here, and there
   uint64_t bytes_ = 0;
-  Life life_;
+  Lifetime life_;
 };
 
 struct FetchOptions {
@@ -56,7 +57,7 @@ class Fetching {
   std::optional<Arrival> arrival_;
   std::optional<Status> given_, written_;  // what became of the stream there, and here
   uint64_t bytes_ = 0;
-  Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::sites

@@ -9,10 +9,11 @@
 #include <string>
 
 #include "api/value.h"
-#include "backup/sites/life.h"
+#include "backup/sites/done.h"
 #include "consensus/state/state.h"
 #include "mgmt/api.h"
 #include "mgmt/usage.h"
+#include "platform/base/lifetime.h"
 #include "platform/io/sim/world.h"
 
 namespace sp::year {
@@ -97,7 +98,7 @@ class ModelCluster final : public member::Member {
   std::map<VolumeId, Content> layers_;
   mutable std::optional<api::Usage> usage_;  // until the map or a layer changes
   std::unique_ptr<api::Api> api_;
-  sites::Life life_;
+  Lifetime life_;
 };
 
 }  // namespace sp::year

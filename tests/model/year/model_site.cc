@@ -6,6 +6,7 @@
 #include "access/client/inventory.h"
 #include "backup/sites/dr_talk.h"
 #include "backup/sites/server.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::year {
 
@@ -119,7 +120,7 @@ class ModelHome final : public sites::Home {
  private:
   Calendar& calendar_;
   ModelCluster& cluster_;
-  sites::Life life_;
+  Lifetime life_;
 };
 
 // One direction of a session.
