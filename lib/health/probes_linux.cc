@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <libnvme.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +14,7 @@
 #include <thread>
 
 #include "platform/io/linux/file_lock.h"
+#include "platform/os/program_linux.h"
 
 namespace sp::health {
 
@@ -86,26 +86,16 @@ class LibnvmeProbe final : public Probe {
 // Returns an errno. The child gets no descriptor of ours but `output`: one that hangs in the kernel
 // would keep them for as long as it likes.
 int spawn_into(std::vector<std::string> words, int output, pid_t& child) {
-  std::vector<char*> arguments;
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
   sigset_t none;
   sigemptyset(&none);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
-  const int result =
-      posix_spawnp(&child, arguments[0], &files, &attributes, arguments.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
-  return result;
+  const os::Program program{.words = std::move(words),
+                            .descriptors = {{STDOUT_FILENO, output},
+                                            {STDIN_FILENO, os::Program::null_device},
+                                            {STDERR_FILENO, os::Program::null_device}},
+                            .only_standard_descriptors = true,
+                            .group = os::Program::Group::own,
+                            .blocked_signals = none};
+  return os::start_program(program, child);
 }
 
 class SmartctlProbe final : public Probe {

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -20,6 +19,7 @@
 #include <map>
 
 #include "platform/io/linux/socket_path.h"
+#include "platform/os/program_linux.h"
 
 namespace sp::attach {
 
@@ -159,25 +159,16 @@ class HolderStore final : public FdStore {
         ::chmod(path_.c_str(), 0600) != 0 || ::listen(listening.number(), connections_max) != 0)
       return os::system_error("listen at " + path_, errno);
     constexpr int inherited = 3;
-    std::vector<std::string> words = command_;
-    words.push_back(std::to_string(inherited));
-    std::vector<char*> arguments;
-    for (std::string& word : words) arguments.push_back(word.data());
-    arguments.push_back(nullptr);
     // A duplicate above 3, because dup2 onto itself would leave the descriptor to be closed at
     // exec.
     const os::Fd source(::fcntl(listening.number(), F_DUPFD_CLOEXEC, inherited + 1));
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, source.number(), inherited);
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
+    os::Program holder{.path = command_[0],
+                       .words = command_,
+                       .descriptors = {{inherited, source.number()}},
+                       .group = os::Program::Group::own_session};
+    holder.words.push_back(std::to_string(inherited));
     pid_t child = 0;
-    const int error =
-        ::posix_spawn(&child, arguments[0], &actions, &attributes, arguments.data(), environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
+    const int error = os::start_program(holder, child);
     if (error != 0)
       return os::system_error("start the holder of descriptors (" + command_[0] + ")", error);
     // It forks once more and ends at once, so that it leaves no zombie and belongs to nobody.

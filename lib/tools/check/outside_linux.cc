@@ -2,7 +2,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <netdb.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -13,6 +12,7 @@
 #include <cstring>
 #include <memory>
 
+#include "platform/os/program_linux.h"
 #include "tools/check/outside.h"
 
 namespace sp::check {
@@ -90,15 +90,10 @@ Status send_mail(const std::string& sendmail, const std::string& to, const std::
   const Descriptor input(::memfd_create("mail", MFD_CLOEXEC));
   if (!write_all(input.fd(), mail) || ::lseek(input.fd(), 0, SEEK_SET) != 0)
     return system_failure("write the mail");
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  ::posix_spawn_file_actions_adddup2(&actions, input.fd(), STDIN_FILENO);
-  std::string words[] = {sendmail, "-oi", "--", to};
-  char* const arguments[] = {words[0].data(), words[1].data(), words[2].data(), words[3].data(),
-                             nullptr};
+  const os::Program mailer{.words = {sendmail, "-oi", "--", to},
+                           .descriptors = {{STDIN_FILENO, input.fd()}}};
   pid_t child = 0;
-  const int failure = ::posix_spawnp(&child, arguments[0], &actions, nullptr, arguments, environ);
-  ::posix_spawn_file_actions_destroy(&actions);
+  const int failure = os::start_program(mailer, child);
   if (failure != 0)
     return system_failure(sendmail, failure).with("install a mail program, such as msmtp-mta");
   int status = 0;

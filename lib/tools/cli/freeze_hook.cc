@@ -1,14 +1,10 @@
 #include "tools/cli/freeze_hook.h"
 
 #include <fmt/format.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
-#include <cstring>
 
+#include "platform/os/program_linux.h"
 #include "tools/cli/exit_code.h"
 
 namespace sp::cli {
@@ -35,28 +31,14 @@ class NoSignals {
 // In a process group of its own, so that a key that interrupts us does not interrupt it.
 Status run(const std::string& hook, const char* what, const std::vector<std::string>& volumes,
            const NoSignals& signals) {
-  const std::string command = hook + " \"$@\"";
-  std::vector<const char*> arguments{"sh", "-c", command.c_str(), "sh", what};
-  for (const auto& volume : volumes) arguments.push_back(volume.c_str());
-  arguments.push_back(nullptr);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-  posix_spawnattr_setsigmask(&attributes, &signals.before());
-  pid_t child = 0;
-  const int number = posix_spawn(&child, "/bin/sh", nullptr, &attributes,
-                                 const_cast<char**>(arguments.data()), environ);
-  posix_spawnattr_destroy(&attributes);
-  const auto failed = [&](const std::string& why) {
-    return Error(Code::failed, fmt::format("'{} {}' {}", hook, what, why));
-  };
-  if (number != 0) return failed(std::string("cannot be run: ") + std::strerror(number));
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0)
-    if (errno != EINTR) return failed(std::string("was lost: ") + std::strerror(errno));
-  if (WIFSIGNALED(status)) return failed(fmt::format("was ended by signal {}", WTERMSIG(status)));
-  if (WEXITSTATUS(status) != 0) return failed(fmt::format("failed with {}", WEXITSTATUS(status)));
-  return {};
+  os::Program shell{.path = "/bin/sh",
+                    .words = {"sh", "-c", hook + " \"$@\"", "sh", what},
+                    .group = os::Program::Group::own,
+                    .blocked_signals = signals.before()};
+  for (const std::string& volume : volumes) shell.words.push_back(volume);
+  const Status outcome = os::run_program(shell);
+  if (outcome.ok()) return {};
+  return Error(Code::failed, fmt::format("'{} {}' {}", hook, what, outcome.error().message()));
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "platform/os/program_linux.h"
 #include "tools/dr/hooks.h"
 
 namespace sp::dr {
@@ -18,33 +18,16 @@ namespace sp::dr {
 namespace {
 
 Result<pid_t> spawn_hook(const Hook& hook) {
-  std::vector<const char*> arguments{hook.path.c_str()}, environment;
-  for (const std::string& argument : hook.arguments) arguments.push_back(argument.c_str());
-  for (const std::string& setting : hook.environment) environment.push_back(setting.c_str());
-  for (char** ours = environ; *ours != nullptr; ++ours) {
-    const std::string_view name(*ours, std::strcspn(*ours, "=") + 1);
-    const auto replaces = [name](const std::string& setting) { return setting.starts_with(name); };
-    if (std::ranges::none_of(hook.environment, replaces)) environment.push_back(*ours);
-  }
-  arguments.push_back(nullptr);
-  environment.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t ignored;
-  sigemptyset(&ignored);
-  sigaddset(&ignored, SIGPIPE);
-  posix_spawnattr_setsigdefault(&attributes, &ignored);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
+  os::Program program{
+      .path = hook.path,
+      .words = {hook.path},
+      .environment = hook.environment,
+      .descriptors = {{STDIN_FILENO, os::Program::null_device}, {STDOUT_FILENO, STDERR_FILENO}},
+      .group = os::Program::Group::own,
+      .default_signals = {SIGPIPE}};
+  for (const std::string& argument : hook.arguments) program.words.push_back(argument);
   pid_t child = 0;
-  const int number =
-      posix_spawn(&child, hook.path.c_str(), &files, &attributes,
-                  const_cast<char**>(arguments.data()), const_cast<char**>(environment.data()));
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
+  const int number = os::start_program(program, child);
   if (number == 0) return child;
   return Error(Code::failed, fmt::format("cannot be run: {}", std::strerror(number)));
 }
@@ -67,10 +50,7 @@ Status wait_for_hook(pid_t child, io::Duration timeout, const std::function<Stat
     }
     std::this_thread::sleep_for(pause);
   }
-  if (WIFSIGNALED(status))
-    return Error(Code::failed, fmt::format("was ended by signal {}", WTERMSIG(status)));
-  if (WEXITSTATUS(status) == 0) return {};
-  return Error(Code::failed, fmt::format("failed with {}", WEXITSTATUS(status)));
+  return os::program_outcome(status);
 }
 
 }  // namespace

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 
 #include "backup/stream/fd_stream_linux.h"
 #include "platform/io/linux/real_host.h"
+#include "platform/os/program_linux.h"
 #include "tools/cli/text_file.h"
 #include "tools/replicate/door.h"
 
@@ -37,20 +37,13 @@ std::string key_path(const cli::Config& config) { return beside_config(config, "
 
 // `in` and `out` become its standard input and output.
 Result<pid_t> spawn(std::vector<std::string> words, int in, int out) {
-  std::vector<char*> arguments;
-  arguments.reserve(words.size() + 1);
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
-  posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+  const os::Program program{.words = std::move(words),
+                            .descriptors = {{STDIN_FILENO, in}, {STDOUT_FILENO, out}}};
   pid_t child = 0;
-  const int fault =
-      posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
+  const int fault = os::start_program(program, child);
   if (fault == 0) return child;
-  return Error(Code::failed, fmt::format("cannot run {}: {}", words[0], std::strerror(fault)));
+  return Error(Code::failed,
+               fmt::format("cannot run {}: {}", program.words[0], std::strerror(fault)));
 }
 
 // Files without names, so nothing is left behind.

@@ -1,7 +1,5 @@
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -10,6 +8,7 @@
 #include <fstream>
 
 #include "backup/volumecare/sections.h"
+#include "platform/os/program_linux.h"
 #include "tools/cli/text_file.h"
 #include "tools/vcctl/files.h"
 
@@ -23,15 +22,8 @@ std::string setting(const char* name, const std::string& otherwise) {
 }
 
 bool run_editor(const std::string& editor, const std::string& path) {
-  const std::string command = editor + " \"$1\"";
-  const char* const arguments[] = {"sh", "-c", command.c_str(), "sh", path.c_str(), nullptr};
-  pid_t child = 0;
-  if (posix_spawn(&child, "/bin/sh", nullptr, nullptr, const_cast<char**>(arguments), environ) != 0)
-    return false;
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0)
-    if (errno != EINTR) return false;
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+  const os::Program shell{.path = "/bin/sh", .words = {"sh", "-c", editor + " \"$1\"", "sh", path}};
+  return os::run_program(shell).ok();
 }
 
 }  // namespace
