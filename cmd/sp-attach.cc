@@ -16,7 +16,7 @@ struct Values {
   cli::Reassignment asked;
   std::optional<uint64_t> client;
   bool here = false, read_only = false, shared = false, detach = false, list = false;
-  Serving serving;
+  cli::Serving serving;
 };
 
 Status check(const Values& v) {
@@ -40,7 +40,7 @@ Status check(const Values& v) {
 }
 
 int run(cli::Remote& remote, Values& v) {
-  if (v.list) return list_attachments(remote);
+  if (v.list) return cli::list_attachments(remote);
   const Status known = v.asked.look_up(remote, v.read_only || v.detach, v.shared);
   if (!known.ok()) return remote.failed(known.error());
   const char* const what = v.detach ? "detach" : v.read_only ? "ro" : "rw";

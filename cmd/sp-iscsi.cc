@@ -6,5 +6,6 @@
 
 int main(int argc, char** argv) {
   sp::cli::Options options("sp-iscsi", "Serve exported volumes to hosts over iSCSI.");
-  return run_target_service(options, sp::map::Protocol::iscsi, sp::iscsi::make_server, argc, argv);
+  return sp::cli::run_target_service(options, sp::map::Protocol::iscsi, sp::iscsi::make_server,
+                                     argc, argv);
 }

@@ -6,5 +6,6 @@
 
 int main(int argc, char** argv) {
   sp::cli::Options options("sp-nvmf", "Serve exported volumes to hosts over NVMe/TCP.");
-  return run_target_service(options, sp::map::Protocol::nvmf, sp::nvmf::make_server, argc, argv);
+  return sp::cli::run_target_service(options, sp::map::Protocol::nvmf, sp::nvmf::make_server, argc,
+                                     argv);
 }

@@ -12,7 +12,7 @@
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
 
-using namespace sp;
+namespace sp::cli {
 
 namespace {
 
@@ -113,3 +113,5 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
   const auto detached = remote.post("VolumesReassign", asked.json(client, "detach"));
   return code != cli::exit_done || detached.ok() ? code : remote.failed(detached.error());
 }
+
+}  // namespace sp::cli

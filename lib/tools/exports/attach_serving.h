@@ -5,13 +5,17 @@
 #include "tools/cli/attachments.h"
 #include "tools/cli/daemon.h"
 
+namespace sp::cli {
+
 struct Serving {
   std::string socket, nvmf, iscsi, wait_for_room;
-  sp::cli::DaemonOptions daemon;
+  DaemonOptions daemon;
 
-  void add(sp::cli::Options& options);
+  void add(Options& options);
   bool is_asked_for() const { return !socket.empty() || !nvmf.empty() || !iscsi.empty(); }
   // Attaches, serves until a signal, and detaches. The exit code.
-  int run(sp::cli::Remote& remote, sp::cli::Reassignment asked, const char* rights,
-          const sp::cli::Config& config, const sp::cli::NodeConfig& node) const;
+  int run(Remote& remote, Reassignment asked, const char* rights, const Config& config,
+          const NodeConfig& node) const;
 };
+
+}  // namespace sp::cli

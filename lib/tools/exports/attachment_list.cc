@@ -3,7 +3,7 @@
 #include "access/attach/ways_linux.h"
 #include "tools/cli/columns.h"
 
-using namespace sp;
+namespace sp::cli {
 
 int list_attachments(cli::Remote& remote) {
   auto data = remote.get("SpAttachmentsList");
@@ -20,3 +20,5 @@ int list_attachments(cli::Remote& remote) {
     }
   return remote.print(*data, cli::columns::attachments);
 }
+
+}  // namespace sp::cli

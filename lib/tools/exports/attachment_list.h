@@ -3,4 +3,8 @@
 #pragma once
 #include "tools/cli/remote.h"
 
-int list_attachments(sp::cli::Remote& remote);
+namespace sp::cli {
+
+int list_attachments(Remote& remote);
+
+}  // namespace sp::cli

@@ -6,7 +6,7 @@
 #include "tools/cli/daemon.h"
 #include "tools/cli/identity.h"
 
-using namespace sp;
+namespace sp::cli {
 
 namespace {
 
@@ -59,3 +59,5 @@ int run_target_service(cli::Options& options, map::Protocol protocol,
   });
   return options.execute(argc, argv);
 }
+
+}  // namespace sp::cli

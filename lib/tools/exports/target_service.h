@@ -4,6 +4,10 @@
 #include "cluster/map/target.h"
 #include "tools/cli/options.h"
 
+namespace sp::cli {
+
 // The exit code.
-int run_target_service(sp::cli::Options& options, sp::map::Protocol protocol,
-                       const sp::target::MakeFront& make_front, int argc, char** argv);
+int run_target_service(Options& options, map::Protocol protocol,
+                       const target::MakeFront& make_front, int argc, char** argv);
+
+}  // namespace sp::cli
