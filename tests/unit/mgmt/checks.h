@@ -16,7 +16,7 @@ inline bool mentions(const Response& response, std::string_view part) {
 template <class T>
 const T& last_command(const Bench& bench) {
   REQUIRE_FALSE(bench.member.commands.empty());
-  const T* command = std::get_if<T>(&bench.member.commands.back());
+  const T* command = bench.member.commands.back().template get_if<T>();
   REQUIRE(command != nullptr);
   return *command;
 }
