@@ -39,10 +39,9 @@ bool has_table(const Map& map) {
 }
 
 template <class Row>
-bool decode_rows(Reader& in, std::map<typename Rows<Row>::Key, Row>& rows) {
-  const uint32_t count = in.count(Rows<Row>::count_max);
-  if (count > in.rest().size()) return false;
-  Decoder decoder(in);
+bool decode_rows(Decoder& decoder, std::map<typename Rows<Row>::Key, Row>& rows) {
+  rows.clear();
+  const uint32_t count = decoder.count(Rows<Row>::count_max);
   for (uint32_t i = 0; i < count; ++i) {
     Row row;
     decoder.get(row);
@@ -51,7 +50,7 @@ bool decode_rows(Reader& in, std::map<typename Rows<Row>::Key, Row>& rows) {
     if (!rows.empty() && !(rows.rbegin()->first < key)) return false;
     rows.emplace_hint(rows.end(), key, std::move(row));
   }
-  return !in.failed();
+  return !decoder.failed();
 }
 
 template <class Row>
@@ -69,20 +68,34 @@ bool apply_row(Map& map, const Change& change) {
   return true;
 }
 
-std::vector<std::byte> encode_map(const Map& map, bool with_buckets, bool with_secrets) {
-  Writer out;
-  Encoder encoder(out);
-  out.number(map_format).number(map.index);
+void put_map(Encoder& encoder, const Map& map, bool with_buckets, bool with_secrets) {
+  encoder.put(map.index);
   encoder.put(map.cluster);
   for_each_row_type([&]<class Row>(std::type_identity<Row>) {
     if (!has_table<Row>(map)) return;
     const auto& rows = Rows<Row>::in(map);
     const bool left_out = (std::is_same_v<Row, KeyValueBucket> && !with_buckets) ||
                           (std::is_same_v<Row, HostSecret> && !with_secrets);
-    out.number(static_cast<uint32_t>(left_out ? 0 : rows.size()));
+    encoder.put(static_cast<uint32_t>(left_out ? 0 : rows.size()));
     if (left_out) return;
     for (const auto& [key, row] : rows) encoder.put(row);
   });
+}
+
+bool get_map(Decoder& decoder, Map& map) {
+  decoder.get(map.index);
+  decoder.get(map.cluster);
+  bool sound = !decoder.failed();
+  for_each_row_type([&]<class Row>(std::type_identity<Row>) {
+    sound = sound && (!has_table<Row>(map) || decode_rows<Row>(decoder, Rows<Row>::in(map)));
+  });
+  return sound;
+}
+
+std::vector<std::byte> encode_map(const Map& map, bool with_buckets, bool with_secrets) {
+  Writer out;
+  out.number(map_format);
+  encode_whole(out, [&](Encoder& encoder) { put_map(encoder, map, with_buckets, with_secrets); });
   return std::move(out).take();
 }
 
@@ -100,14 +113,8 @@ std::optional<Map> decode_map(Bytes bytes) {
   Reader in(bytes);
   if (in.number<uint8_t>() != map_format) return std::nullopt;
   Map map;
-  map.index = in.number<uint64_t>();
-  Decoder decoder(in);
-  decoder.get(map.cluster);
-  bool sound = !decoder.failed();
-  for_each_row_type([&]<class Row>(std::type_identity<Row>) {
-    sound = sound && (!has_table<Row>(map) || decode_rows<Row>(in, Rows<Row>::in(map)));
-  });
-  if (!sound || !in.finished()) return std::nullopt;
+  if (!decode_whole(in.rest(), [&map](Decoder& decoder) { return get_map(decoder, map); }))
+    return std::nullopt;
   return map;
 }
 

@@ -156,8 +156,9 @@ uint32_t level_of_values(const Command& command) {
 std::vector<std::byte> encode(const Command& command) {
   Writer out;
   out.number(command_format).number(command.number());
-  Encoder encoder(out);
-  visit(command, [&encoder](const auto& c) { encoder.put(c); });
+  encode_whole(out, [&command](Encoder& encoder) {
+    visit(command, [&encoder](const auto& c) { encoder.put(c); });
+  });
   return std::move(out).take();
 }
 
@@ -177,7 +178,8 @@ std::string_view name(const Command& command) { return command_row(command.numbe
 
 uint32_t feature_level_of(const Command& command) {
   if (const auto* raise = command.get_if<RaiseFeatureLevel>()) return raise->level;
-  return std::max(command_row(command.number()).level, level_of_values(command));
+  const uint32_t of_fields = visit(command, [](const auto& c) { return level_of_fields(c); });
+  return std::max({command_row(command.number()).level, level_of_values(command), of_fields});
 }
 
 }  // namespace sp::map

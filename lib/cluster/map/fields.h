@@ -1,9 +1,22 @@
 // The fields of every row type and command part, as one list each: the codec, the content hash and
-// the SQLite columns are made from it. A field list is part of the format. The codec is positional
-// and has no versions, so a released list cannot change: a new attribute needs a table of its own.
+// the SQLite columns are made from it. A field list is part of the format, and the codec is
+// positional: a released field is never removed, moved or given another type.
 //
 // A visitor is called as v("column", field) for each field and v.hex("column", field) for random
 // 64-bit numbers, which people read in hexadecimal.
+//
+// A released list grows by v.since(level, "column", field) at its end. Such a field is "set" when
+// it is not T{}, and takes no byte until one is set (map/field_codec.h). So neither an upgrade nor
+// raising the level changes a row, its hash, a delta, a saved state or a command in a log; a row
+// changes when a command sets the field. A command in which one is set, also in a row that it
+// carries, needs that level and is refused below it. Who adds a field has to:
+//  1. give it a level that is not released, and the default T{}, meaning "as before". It is no part
+//     of the key, and its type has == and a column form (state/columns.h);
+//  2. see that apply_one sets it only from that level on, where the value is not from such a field
+//     of the command: older nodes refuse a row in which it is set;
+//  3. keep it where a command replaces a whole row, since older proposers send it unset;
+//  4. raise schema_version (state/database.cc): the database is then rebuilt with the new column;
+//  5. add a sample with it to tests/unit/cluster/map/format_test.cc, and let the simulator set it.
 #pragma once
 #include <concepts>
 #include <type_traits>

@@ -53,6 +53,10 @@ class ColumnNames {
     columns.push_back({name, std::is_integral_v<T>});
   }
   void hex(const char* name, uint64_t) { columns.push_back({name, false}); }
+  template <class T>
+  void since(uint32_t, const char* name, const T& value) {
+    (*this)(name, value);
+  }
 };
 
 // Binds one after the other, from the first parameter on.
@@ -74,6 +78,10 @@ class Binder {
       text(to_column(value));
   }
   void hex(const char*, uint64_t value) { text(hex_column(value)); }
+  template <class T>
+  void since(uint32_t, const char* name, const T& value) {
+    (*this)(name, value);
+  }
 
  private:
   void text(const std::string& value) {
@@ -116,6 +124,10 @@ class Loader {
   }
   void hex(const char*, uint64_t& value) {
     if (!from_hex_column(text(), value)) failed_ = true;
+  }
+  template <class T>
+  void since(uint32_t, const char* name, T& value) {
+    (*this)(name, value);
   }
 
  private:

@@ -1,0 +1,173 @@
+// What is in logs, saved states and deltas stays as it is: the number, name, feature level and
+// bytes of each command, and the bytes and hashes of a map. A new command or table adds a line
+// here. A line that has to change means that released versions cannot read what this one writes.
+#include <doctest/doctest.h>
+
+#include <set>
+#include <string>
+
+#include "platform/base/checksum.h"
+#include "samples.h"
+
+namespace sp::map {
+namespace {
+
+struct PinnedCommand {
+  std::string_view name;
+  int number;
+  uint32_t level;
+  size_t size;
+  uint64_t crc;
+};
+constexpr PinnedCommand pinned_commands[] = {
+    {"InitCluster", 1, 1, 15, 0x9bc2048cdb99e51f},
+    {"PutNode", 2, 1, 21, 0xf9ea00bc02acb561},
+    {"NodeUp", 3, 1, 4, 0x556ca5026af89bdd},
+    {"NodeDown", 4, 1, 4, 0xd419c023a5d3530a},
+    {"ServiceUp", 5, 1, 145, 0xa615143a424ebf81},
+    {"ServiceDown", 6, 1, 14, 0xc347a68db81b792f},
+    {"DiskFailed", 7, 1, 19, 0x88bc778d6ac20458},
+    {"DiskReturned", 8, 1, 64, 0x85a06508e3711ced},
+    {"DescribeDisk", 9, 1, 9, 0x081676788ff7bb68},
+    {"ForgetDisk", 10, 1, 4, 0xb9102ffd71fbcf36},
+    {"SetActivated", 20, 1, 10, 0xc031f5db6c495a0e},
+    {"SetPromote", 21, 1, 16, 0x6b11c316292618f8},
+    {"SetEvict", 22, 1, 13, 0x3f66fe94860315d2},
+    {"UpdatePlacementGroup", 30, 1, 27, 0xbecf58f936c691b8},
+    {"DeletePlacementGroup", 31, 1, 7, 0xf06236645447a144},
+    {"PutTemplate", 32, 1, 70, 0xb18ad4e51185d82b},
+    {"DeleteTemplate", 33, 1, 7, 0xc176721b445d7f8e},
+    {"CreateVolume", 40, 1, 58, 0xafad93fd607bbe2b},
+    {"UpdateVolume", 41, 1, 52, 0xfce09335b4870d15},
+    {"DeleteVolume", 42, 1, 6, 0x09d754b1ffb3eb9e},
+    {"Reassign", 50, 1, 32, 0xaf3914bbb15735ce},
+    {"AttachmentReady", 51, 1, 17, 0xc3f54630074d3188},
+    {"AttachmentGone", 52, 1, 12, 0xee12e02c9a7e2a8a},
+    {"CreateBucket", 60, 1, 7, 0x3c4e140c046504ba},
+    {"DeleteBucket", 61, 1, 7, 0x5dcac1537677637c},
+    {"SetBucket", 62, 1, 30, 0x587a05b152045945},
+    {"AddNode", 11, 2, 21, 0x8c8a7657edb5fe25},
+    {"RemoveNode", 12, 2, 4, 0xbe9e655c818e23d7},
+    {"SetNodeVoting", 13, 2, 5, 0x5de89dfc20720064},
+    {"RaiseFeatureLevel", 14, 2, 6, 0x07583e26ea1a0d7e},
+    {"ChangeTemplate", 34, 2, 106, 0x539112f84704f716},
+    {"OpenCut", 43, 3, 45, 0xc6d304dbe44298c1},
+    {"CloseCut", 44, 3, 7, 0x533d77a62f75d62b},
+    {"CloneVolume", 45, 3, 57, 0x040d151ae615fcb3},
+    {"RevertVolume", 46, 3, 10, 0x99b05efd294cc64b},
+    {"UpdateSnapshot", 47, 3, 14, 0x28fc6a64c46ff32d},
+    {"SpliceLayers", 48, 4, 14, 0x02dbfda71eed3755},
+    {"FreezeVolume", 49, 5, 22, 0x0ce1df2574f1d757},
+    {"MoveVolume", 55, 6, 39, 0x4698a0ad4181c027},
+    {"BeginPass", 58, 6, 19, 0x5a683e66e878dfba},
+    {"NotePass", 56, 6, 23, 0x46f4c6caf884e960},
+    {"CancelMove", 57, 6, 6, 0x41a459eb7599c982},
+    {"LimitVolumes", 35, 6, 7, 0x027fd8a5a079b002},
+    {"NoteTime", 15, 8, 10, 0x921d054391e02eef},
+    {"BeginEra", 16, 8, 18, 0xf9ff7946854a9150},
+    {"CareForDisk", 17, 8, 18, 0x40d8d79a29eaac0c},
+    {"TakeDiskOut", 18, 8, 30, 0x730e5003feb689c4},
+    {"BeginMaintenance", 24, 8, 35, 0xf5360641da066166},
+    {"EndMaintenance", 25, 8, 4, 0x3d217b329d6a3336},
+    {"TrashVolume", 70, 8, 22, 0xa907264877849390},
+    {"RestoreVolume", 71, 8, 11, 0x48228525e2966514},
+    {"AcceptLoss", 26, 8, 16, 0x7255a86cf2d885f6},
+    {"RetargetSets", 27, 8, 26, 0x57608b50dcef648d},
+    {"ReassignBeside", 80, 8, 41, 0x3790ba8a6f8992eb},
+    {"OfferDetach", 81, 8, 29, 0x92db290f7449a9c7},
+    {"AttachmentKept", 82, 8, 12, 0xa1d9fdc57342da52},
+    {"RevertAcross", 83, 8, 18, 0xa4800a4d4218b927},
+    {"NameTargets", 90, 8, 25, 0xb50269bb374fd294},
+    {"AddTargetGroup", 91, 8, 8, 0xae0e4afa64d90432},
+    {"DeleteTargetGroup", 92, 8, 7, 0x8c8843c819070e5b},
+    {"AddPortal", 93, 8, 25, 0x512cedabf5dabdc0},
+    {"DeletePortal", 94, 8, 19, 0xe3c575776dbb2215},
+    {"PutTargetHost", 95, 8, 68, 0x7abb95da67bc1c94},
+    {"DeleteTargetHost", 96, 8, 11, 0xafe1c95281ba1582},
+    {"PutExport", 97, 8, 43, 0x1b4d53b2103918ee},
+    {"DeleteExport", 98, 8, 6, 0x58aebc5b180be296},
+    {"MoveExport", 99, 8, 8, 0xb354536ccab8efc0},
+    {"PutShare", 100, 8, 57, 0xdd75835503871c18},
+    {"SetReservation", 101, 8, 60, 0x5655b48c65d6fe46},
+    {"ReturnHome", 102, 8, 12, 0x78f0145dd2e11df6},
+    {"SetCoding", 110, 8, 21, 0x3933a68c4e4d4bd3},
+    {"ColumnFilled", 111, 8, 17, 0x22e76ff26f8919ea},
+    {"PurgeVolumes", 72, 8, 96, 0x07d80b9c3c765b26},
+    {"RedateSnapshot", 73, 8, 42, 0xf5d323bdee265975},
+};
+
+struct PinnedMap {
+  uint32_t level;
+  size_t size;
+  uint64_t crc, content_hash;
+};
+constexpr PinnedMap pinned_maps[] = {
+    {1, 471, 0x2e4dd7d5c313783e, 0x3f89a1570919189f},
+    {2, 498, 0xd65302bc2a3a0abb, 0xc2eab46c971c491e},
+    {3, 583, 0x586999a0ee8665d3, 0x3aca5dd3b4e868e9},
+    {4, 583, 0x695258e0f25f80e6, 0x0d3bdc6f7b3cdd74},
+    {5, 583, 0x85945384d0c71ad8, 0x6bdaae05c73f4066},
+    {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
+    {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
+    {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
+    {9, 1218, 0xa7b41b3cfcb35d69, 0x4313e65c2cab7768},
+};
+
+}  // namespace
+
+TEST_CASE("each command keeps its name, number, feature level and bytes") {
+  const auto all = samples();
+  REQUIRE_EQ(all.size(), std::size(pinned_commands));
+  for (size_t i = 0; i < all.size(); ++i) {
+    const PinnedCommand& pinned = pinned_commands[i];
+    const std::string which(pinned.name);
+    CAPTURE(which);
+    const auto bytes = encode(all[i]);
+    CHECK(name(all[i]) == pinned.name);
+    CHECK_EQ(std::to_integer<int>(bytes.at(1)), pinned.number);
+    CHECK_EQ(feature_level_of(all[i]), pinned.level);
+    CHECK_EQ(bytes.size(), pinned.size);
+    CHECK_EQ(crc64(bytes), pinned.crc);
+  }
+}
+
+TEST_CASE("a value in a command asks for the level that it came with") {
+  Limits per_gib, guaranteed, thousandths;
+  per_gib.per_gib = true;
+  guaranteed.guaranteed_iops = 1;
+  thousandths.iops_in_thousandths = true;
+  for (const Limits& wanted : {per_gib, guaranteed, thousandths}) {
+    Template row;
+    row.limits = wanted;
+    const std::vector<Command> commands{CreateVolume{"v", 1, "t", wanted, {}, 0},
+                                        CloneVolume{1, "c", 1, wanted, {}, 0},
+                                        UpdateVolume{1, {}, {}, false, wanted, {}},
+                                        PutTemplate{row, 0, true, ""},
+                                        ChangeTemplate{{}, row},
+                                        MoveVolume{1, "t", 2, wanted, 3}};
+    for (const Command& command : commands)
+      CHECK_EQ(feature_level_of(command), wanted.iops_in_thousandths ? 8 : 6);
+  }
+  CHECK_EQ(feature_level_of(UpdateSnapshot{1, with_last_child}), 6);
+  CHECK_EQ(feature_level_of(OpenCut{{{1, "s", {}, with_last_child}}, 5}), 6);
+  CHECK_EQ(feature_level_of(RaiseFeatureLevel{9}), 9);
+}
+
+TEST_CASE("a map keeps its bytes and its content hash at each feature level") {
+  Map map = full_map();
+  std::set<Table> tables;
+  for (const Change& change : rows(map)) tables.insert(change.table);
+  CHECK_EQ(tables.size(), static_cast<size_t>(table_last));
+  for (const PinnedMap& pinned : pinned_maps) {
+    CAPTURE(pinned.level);
+    map.cluster.feature_level = pinned.level;
+    const auto bytes = encode(map, true);
+    uint64_t content_hash = 0;
+    for (const Change& change : rows(map)) content_hash += row_hash(change);
+    CHECK_EQ(bytes.size(), pinned.size);
+    CHECK_EQ(crc64(bytes), pinned.crc);
+    CHECK_EQ(content_hash, pinned.content_hash);
+  }
+}
+
+}  // namespace sp::map

@@ -1,0 +1,136 @@
+// A map with a row in each table, and one of each command with all its fields filled.
+// format_test.cc has their bytes: add samples, but do not change one.
+#pragma once
+#include <vector>
+
+#include "cluster/map/command.h"
+
+namespace sp::map {
+
+inline Map full_map() {
+  Map map;
+  map.index = 77;
+  map.cluster.id = 5;
+  map.cluster.name = "c";
+  map.cluster.feature_level = level_of_clock;
+  map.layers[3] = {3, 0, 3, 1, 1};
+  map.lineages[3] = {3, 3, false, 0, 4, 0};
+  map.cuts[4] = {4, 99, {3}, {4}};
+  map.moves[3] = {3, 9, 0, MovePhase::copying, 0, 4, 5, 4096, true, {7, 8}, 99};
+  map.trims[3] = {3, 12};
+  map.clocks[1] = {1, 77};
+  map.eras[4] = {4, 0xfeed, 70, 2, 99};
+  map.disk_care[10] = {10, Drain::paused, Trial::out, "slow", 5, 2, 4, 1, 3, true, 6};
+  map.maintenance[1] = {1, "new fan", 10, 20};
+  map.trash[3] = {3, "old", 1, 2};
+  map.losses[{1, 3}] = {{1, 3}, 3, 10, 5};
+  map.target_names[0] = {0, "iqn.x", 1, 2};
+  map.target_groups["g"] = {"g", Protocol::iscsi, 1, 3};
+  map.portals["10.1.0.1:3260"] = {"10.1.0.1:3260", "g", 1, 24, 3393, true, 3394};
+  map.target_hosts["iqn.a"] = {"iqn.a", 2, "10.0.0.0/8", "u", "t"};
+  map.host_secrets["iqn.a"] = {"iqn.a", "one", "other"};
+  map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394, 512};
+  map.reservations[3] = {3, 4, 2, 1, "a", {{"a", 5}}};
+  map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
+  map.codings[1] = {1, 2, 50, 4096, 70, 13};
+  map.bands[{1, 1}] = {{1, 1}, 71, {10, 0, 12, 13}, {10, 11, 12, 0}};
+  map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
+  map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
+  map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
+  map.services[{ServiceKind::server, 1, 2}] = {
+      {ServiceKind::server, 1, 2}, true, ~0ull, "a", "v", -5};
+  map.disks[10] = {
+      10, {ServiceKind::server, 1, 2}, true, "", 9, 1u << 30, "/dev/x", "m", "s", "d", false};
+  map.placement_groups["ssd"] = {"ssd", {10, 11}};
+  map.templates["t"] = {"t", 3, 2, "ssd", "", "", 4096, {1, 2}, 1};
+  map.groups[1] = {1, "t", 64, 3, 2, "warning"};
+  map.sets[{1, 3}] = {{1, 3}, 4, 9, true, {10}, {11}, {10, 12}, {10, 11, 12}};
+  map.volumes[3] = {3, "v", 8192, "t", 1, 3, 1234, {5, 6}, {{"k", "v"}}};
+  map.attachments[{3, 1}] = {3, 1,    Rights::read_only, AttachmentState::ready,
+                             8, 1023, "/dev/storpool/v"};
+  map.buckets["b"] = {"b", 2, {{"x", "y"}, {"z", ""}}};
+  return map;
+}
+
+inline std::vector<Command> samples() {
+  const ServiceId server{ServiceKind::server, 1, 2};
+  const Disk disk{10, server, true, "f", 9, 1U << 30, "/dev/x", "m", "s", "d", false};
+  const Template row{"t", 4, 3, "all", "tail", "head", 8192, {5, 6}, 7};
+  const Template other{"u", 2, 1, "a", "b", "c", 4096, {8, 9}, 10};
+  return {InitCluster{1, "c"},
+          PutNode{{1, "n", "f", true, false, "a"}},
+          NodeUp{3},
+          NodeDown{4},
+          ServiceUp{{{ServiceKind::server, 1, 1}, true, 5, "a", "v", 6}, {disk, disk}},
+          ServiceDown{{ServiceKind::client, 2, 1}, 7},
+          DiskFailed{1, 2, "why"},
+          DiskReturned{disk, 3},
+          DescribeDisk{1, "d"},
+          ForgetDisk{9},
+          SetActivated{{1, 2}, 3},
+          SetPromote{{1, 2}, 3, 4},
+          SetEvict{{1, 2}, 3, 4, true},
+          UpdatePlacementGroup{"g", "h", {1}, {2, 3}},
+          DeletePlacementGroup{"g"},
+          PutTemplate{row, 64, false, "old"},
+          DeleteTemplate{"t"},
+          CreateVolume{"v", 4096, "t", {1, 2}, {{"a", "b"}}, 5},
+          UpdateVolume{1, "n", 4096, true, Limits{1, 2}, {{"a", ""}}},
+          DeleteVolume{1},
+          Reassign{{{1, {1, 2}, {3}, {4}, true}}, true},
+          AttachmentReady{1, 2, 3, "d"},
+          AttachmentGone{1, 2, 3},
+          CreateBucket{"b"},
+          DeleteBucket{"b"},
+          SetBucket{"b", 4, {{"k", "v"}}},
+          AddNode{{1, "n", "f", true, false, "a"}},
+          RemoveNode{4},
+          SetNodeVoting{4, true},
+          RaiseFeatureLevel{2},
+          ChangeTemplate{row, other},
+          OpenCut{{{1, "s", {{"a", "b"}}, 9}}, 5},
+          CloseCut{2, true},
+          CloneVolume{1, "c", 4096, {1, 2}, {{"a", "b"}}, 5},
+          RevertVolume{1, 2},
+          UpdateSnapshot{1, 7},
+          SpliceLayers{{1, 2}},
+          FreezeVolume{1, 2, 3},
+          MoveVolume{1, "t", 2, {1, 2}, 3},
+          BeginPass{1, 2, true, 3},
+          NotePass{1, 2, 3, 4, true},
+          CancelMove{1},
+          LimitVolumes{"t"},
+          NoteTime{5},
+          BeginEra{6, 7},
+          CareForDisk{1, Drain::on, true, false, true, 5},
+          TakeDiskOut{1, 2, "slow", true, false, 5},
+          BeginMaintenance{{1, "new fan", 10, 20}, 2},
+          EndMaintenance{1},
+          TrashVolume{1, 2, 3},
+          RestoreVolume{1, "v"},
+          AcceptLoss{1, 2, 3, true},
+          RetargetSets{{{{1, 2}, {3, 4}, {4, 5}}}},
+          ReassignBeside{{{1, {2}, {3}, {4}, true}}, {1, 5}},
+          OfferDetach{{{1, {2}, {3}, {4}, true}}},
+          AttachmentKept{1, 2, 3},
+          RevertAcross{1, 2, 3},
+          NameTargets{"iqn.2026-01.example"},
+          AddTargetGroup{"g", Protocol::iscsi},
+          DeleteTargetGroup{"g"},
+          AddPortal{"g", "10.0.0.1", 3260, 24, 3393, true},
+          DeletePortal{"10.0.0.1:3260"},
+          PutTargetHost{"iqn.h", false, "u", "s", "tu", "ts", {"10.0.0.0/8"}, {"::/0"}},
+          DeleteTargetHost{"iqn.h"},
+          PutExport{1, "g", {"a", "b"}, {"c"}, true, false, true, 512},
+          DeleteExport{1},
+          MoveExport{1, 2},
+          PutShare{{1, "s", "10.0.0.2", 24, "10.0.0.0/24", {{"a", "b"}}, 3}, true, false},
+          SetReservation{{1, 2, 3, 4, "h", {{"h", 5}, {"i", 6}}}, 7, 8},
+          ReturnHome{1, 2},
+          SetCoding{1, 4, 5, 6},
+          ColumnFilled{{1, 2}, 3, 4, 5},
+          PurgeVolumes{{{{1, 2, true, 3, 4, true, false}, {5}}, {{"b", 6}}}, false, 7, 8},
+          RedateSnapshot{{1, 2, true, 3, 5, false, true}, 4}};
+}
+
+}  // namespace sp::map
