@@ -85,7 +85,7 @@ class Count final : public UsageCount {
   void answered(Walk walk, const Result<wire::Message>& message) {
     if (!message.ok())
       return again(walk, message.error().message(), message.error().code() == Code::refused);
-    auto reply = wire::decode<wire::UsageReply>(message->body);
+    auto reply = wire::decode<wire::UsageReply>(message->body, wire::protocol_newest);
     // That of an older server ends before the list of what is coded.
     if (!reply) reply = wire::decode<wire::UsageReply>(message->body, protocol_without_coding);
     if (!reply) return again(walk, "a malformed answer");

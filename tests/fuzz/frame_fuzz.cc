@@ -8,6 +8,7 @@
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/usage_messages.h"
+#include "fuzz/message_lists.h"
 #include "fuzz/parsers.h"
 
 namespace {
@@ -18,7 +19,8 @@ using test::require;
 
 template <class T>
 bool codec(Bytes input) {
-  return test::same_again(input, decode<T>(input), [](const T& value) { return encode(value); });
+  return test::same_again(input, decode<T>(input, protocol_newest),
+                          [](const T& value) { return encode(value, protocol_newest); });
 }
 
 bool frame(Bytes input) {
@@ -48,9 +50,7 @@ bool handshake(Bytes input) {
 }
 
 #define X(Name) codec<Name>,
-constexpr test::Parser parsers[] = {frame, handshake,
-                                    SP_DATA_MESSAGES(X) SP_MEMBER_MESSAGES(X) SP_BEACON_MESSAGES(X)
-                                        SP_BLOCK_MESSAGES(X) SP_USAGE_MESSAGES(X)};
+constexpr test::Parser parsers[] = {frame, handshake, SP_FRAME_FUZZ_BODIES(X)};
 #undef X
 
 }  // namespace

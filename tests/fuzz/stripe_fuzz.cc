@@ -6,6 +6,7 @@
 #include "cluster/stripe/rows.h"
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/stripe_messages.h"
+#include "fuzz/message_lists.h"
 #include "fuzz/parsers.h"
 
 namespace {
@@ -52,11 +53,12 @@ bool head(Bytes input) {
 
 template <class T>
 bool codec(Bytes input) {
-  return test::same_again(input, decode<T>(input), [](const T& value) { return encode(value); });
+  return test::same_again(input, decode<T>(input, protocol_newest),
+                          [](const T& value) { return encode(value, protocol_newest); });
 }
 
 #define X(Name) codec<Name>,
-constexpr test::Parser parsers[] = {note, head, SP_STRIPE_MESSAGES(X) SP_CHECK_MESSAGES(X)};
+constexpr test::Parser parsers[] = {note, head, SP_STRIPE_FUZZ_BODIES(X)};
 #undef X
 
 }  // namespace

@@ -12,17 +12,17 @@ constexpr uint32_t reports_per_piece_max = 4096;
 }  // namespace
 
 SP_FIELDS(GroupLogs) { c.list(m.ids, limits::nodes_max); }
-SP_FIELDS(BeaconHello) {
+SP_BODY(BeaconHello) {
   c(m.log_id), c.since(2, m.removed_index), c.since(8, m.group);
   c.since(9, m.incarnation);
 }
 
-SP_FIELDS(ForwardCommand) {
+SP_BODY(ForwardCommand) {
   c(m.origin), c(m.origin_start), c(m.number), c(m.term), c(m.gone);
   c.list(m.command, limits::raft_command_bytes_max);
 }
 
-SP_FIELDS(ForwardReply) {
+SP_BODY(ForwardReply) {
   c(m.number), c(m.term), c.ranged(m.code, 0, static_cast<uint64_t>(Code::interrupted));
   c.text(m.text, reply_text_max);
 }
@@ -34,23 +34,21 @@ SP_FIELDS(NodeService) {
 
 SP_FIELDS(NodeNews) { c(m.wall_ms), c.list(m.doubles, report_doubles_max); }
 
-SP_FIELDS(NodeLeaseRequest) {
+SP_BODY(NodeLeaseRequest) {
   c(m.sent_ns), c(m.start_id), c(m.applied_index), c.list(m.services, services_per_node_max);
   c.since(2, m.feature_level), c.since(9, m.news);
 }
 
-SP_FIELDS(NodeLeaseGrant) {
+SP_BODY(NodeLeaseGrant) {
   c(m.sent_ns), c(m.length_ns), c(m.confirmed_index), c.list(m.granted, services_per_node_max);
   c.since(9, m.time);
 }
 
-SP_FIELDS(NodeConfirmed) { c(m.index); }
+SP_BODY(NodeConfirmed) { c(m.index); }
 
-SP_FIELDS(NodeReportsReply) {
+SP_BODY(NodeReportsReply) {
   c(m.ok), c.ranged(m.code, 0, static_cast<uint64_t>(Code::interrupted));
   c.text(m.text, reply_text_max), c(m.last), c.list(m.reports, reports_per_piece_max);
 }
-
-SP_BEACON_MESSAGES(SP_ENCODE_DECODE)
 
 }  // namespace sp::wire

@@ -84,14 +84,4 @@ struct NodeReportsReply {  // the query has no body
   std::vector<ServiceReport> reports;
 };
 
-#define SP_BEACON_MESSAGES(X) \
-  X(BeaconHello)              \
-  X(ForwardCommand)           \
-  X(ForwardReply)             \
-  X(NodeLeaseRequest) X(NodeLeaseGrant) X(NodeConfirmed) X(NodeReportsReply)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_BEACON_MESSAGES(X)
-#undef X
-
 }  // namespace sp::wire

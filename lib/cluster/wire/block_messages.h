@@ -46,13 +46,4 @@ struct AskObjectsReply {
   std::string text;                     // why, for people
 };
 
-#define SP_BLOCK_MESSAGES(X) \
-  X(AskBlocks)               \
-  X(AskBlocksReply)          \
-  X(AskObjectsReply)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_BLOCK_MESSAGES(X)
-#undef X
-
 }  // namespace sp::wire

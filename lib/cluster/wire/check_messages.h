@@ -23,12 +23,4 @@ struct CheckColumnReply {
   std::string text;                      // why not, or the first difference; for people
 };
 
-#define SP_CHECK_MESSAGES(X) \
-  X(CheckColumn)             \
-  X(CheckColumnReply)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_CHECK_MESSAGES(X)
-#undef X
-
 }  // namespace sp::wire

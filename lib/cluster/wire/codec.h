@@ -8,7 +8,8 @@
 // version 1 of the protocol does not have. Integers are little-endian at their own width; a bool is
 // a byte 0 or 1; an optional is a bool and the value; a list is a 32-bit count and the elements; a
 // text is a 32-bit length and the bytes; a bitset is its 64-bit words, the first bits first.
-// Decoding accepts exactly what encoding makes. For the .cc files of this module and its tests.
+// Decoding accepts exactly what encoding makes. The struct that a row of wire/messages.def names
+// has SP_BODY in place of SP_FIELDS. For the .cc files of this module and its tests.
 #pragma once
 #include <bitset>
 #include <optional>
@@ -17,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/wire/message.h"
 #include "platform/base/assert.h"
 #include "platform/base/bytes.h"
 #include "platform/base/ids.h"
@@ -24,6 +26,7 @@
 
 namespace sp::wire {
 
+template <bool versioned>
 class Encoder {
  public:
   explicit Encoder(uint8_t protocol) : protocol_(protocol) {}
@@ -31,6 +34,7 @@ class Encoder {
   // A field that came with this version of the protocol: left out, or as it is by default, before.
   template <class T>
   void since(uint8_t version, const T& value) {
+    static_assert(versioned, "the row in wire/messages.def must say VERSIONED");
     if (protocol_ >= version) (*this)(value);
   }
   template <class T>
@@ -167,7 +171,7 @@ class Decoder {
 
 template <class T>
 std::vector<std::byte> encode_message(const T& message, uint8_t protocol) {
-  Encoder encoder(protocol);
+  Encoder<!is_fixed<T>> encoder(protocol);
   encoder(message);
   return std::move(encoder).take();
 }
@@ -187,7 +191,7 @@ std::optional<T> decode_message(Bytes body, uint8_t protocol) {
             std::enable_if_t<std::is_same_v<std::remove_const_t<M>, Name>, int> = 0> \
   void fields(C& c, M& m)
 
-// encode() and decode() of a message, as its header declares them; behind its field list.
+// encode() and decode() of a message, as wire/message.h declares them; behind its field list.
 #define SP_ENCODE_DECODE(Name)                                           \
   std::vector<std::byte> encode(const Name& message, uint8_t protocol) { \
     return encode_message(message, protocol);                            \
@@ -196,5 +200,12 @@ std::optional<T> decode_message(Bytes body, uint8_t protocol) {
   std::optional<Name> decode<Name>(Bytes body, uint8_t protocol) {       \
     return decode_message<Name>(body, protocol);                         \
   }
+
+// The head of the field list of a whole message. It also defines encode() and decode().
+#define SP_BODY(Name)                                                                              \
+  SP_FIELDS(Name);                                                                                 \
+  SP_ENCODE_DECODE(Name)                                                                           \
+  template <class C, class M, std::enable_if_t<std::is_same_v<std::remove_const_t<M>, Name>, int>> \
+  void fields(C& c, M& m)
 
 }  // namespace sp::wire

@@ -39,38 +39,38 @@ SP_FIELDS(CopyRecord) {
   c(m.attachment), c(m.operation);
 }
 
-SP_FIELDS(ReadRequest) {
+SP_BODY(ReadRequest) {
   c(m.set), c(m.epoch), c(m.object);
   blocks(c, m);
   c(m.attachment), c(m.checksum_failed);
 }
 
-SP_FIELDS(ReadReply) {
+SP_BODY(ReadReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
   crcs(c, m.crcs);
   c(m.current), c.text(m.text, text_max);
 }
 
-SP_FIELDS(WriteRequest) {
+SP_BODY(WriteRequest) {
   c(m.set), c(m.epoch), c(m.object);
   blocks(c, m);
   c(m.attachment), c(m.operation), c(m.oldest_open_operation), c(m.discard), c(m.place);
   crcs(c, m.crcs);
 }
 
-SP_FIELDS(WriteReply) {
+SP_BODY(WriteReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::garbled));
   c(m.current), c.text(m.text, text_max);
 }
 
-SP_FIELDS(BeginEpoch) {
+SP_BODY(BeginEpoch) {
   c(m.set), c(m.disk), c(m.uuid), c(m.epoch), c(m.revision), c(m.recovering), c(m.create);
   c.since(9, m.lost_epoch), c.since(9, m.keep);
 }
 
 SP_FIELDS(KnownOperation) { c(m.attachment), c(m.operation), c(m.version); }
 
-SP_FIELDS(BeginEpochReply) {
+SP_BODY(BeginEpochReply) {
   c(m.ok), c(m.known), c(m.lost), c(m.epoch), c(m.decided_to), c(m.complete_to);
   c.list(m.undecided, limits::set_undecided_max);
   c.list(m.operations, limits::set_operations_max);
@@ -78,24 +78,24 @@ SP_FIELDS(BeginEpochReply) {
   c.text(m.text, text_max);
 }
 
-SP_FIELDS(Prepare) {
+SP_BODY(Prepare) {
   c(m.disk), c(m.epoch), c(m.record), c(m.decided_to);
   crcs(c, m.crcs);
 }
 
-SP_FIELDS(PrepareReply) {
+SP_BODY(PrepareReply) {
   c(m.ok), c(m.set), c(m.epoch), c(m.version), c(m.no_space), c(m.blocks_free);
   c.text(m.text, text_max);
 }
 
-SP_FIELDS(Decided) {
+SP_BODY(Decided) {
   c(m.set), c(m.disk), c(m.epoch), c(m.decided_to), c(m.tombstones_passed);
   c.since(9, m.fences_settled);
 }
 
-SP_FIELDS(FetchUndecided) { c(m.set), c(m.disk), c(m.epoch), c(m.version); }
+SP_BODY(FetchUndecided) { c(m.set), c(m.disk), c(m.epoch), c(m.version); }
 
-SP_FIELDS(FetchUndecidedReply) {
+SP_BODY(FetchUndecidedReply) {
   c(m.ok);
   crcs(c, m.crcs);
   c.text(m.text, text_max);
@@ -106,31 +106,31 @@ SP_FIELDS(RecoverBlock) {
   c(m.version), c(m.crc);
 }
 
-SP_FIELDS(RecoverObject) {
+SP_BODY(RecoverObject) {
   c(m.set), c(m.disk), c(m.epoch), c(m.revision), c(m.object), c(m.changed);
   c.list(m.blocks, limits::blocks_per_object), c.list(m.carried, limits::io_blocks_max);
   c(m.last), c(m.complete_to);
 }
 
-SP_FIELDS(RecoverObjectReply) { c(m.ok), c.text(m.text, text_max); }
+SP_BODY(RecoverObjectReply) { c(m.ok), c.text(m.text, text_max); }
 
-SP_FIELDS(FetchBlock) {
+SP_BODY(FetchBlock) {
   c(m.set), c(m.disk), c(m.epoch), c(m.object);
   c.ranged(m.block, 0, limits::blocks_per_object - 1);
   c(m.version);
 }
 
-SP_FIELDS(FetchBlockReply) { c(m.ok), c(m.perhaps_later), c(m.crc), c.text(m.text, text_max); }
+SP_BODY(FetchBlockReply) { c(m.ok), c(m.perhaps_later), c(m.crc), c.text(m.text, text_max); }
 
-SP_FIELDS(AskSpace) { c(m.disk); }
+SP_BODY(AskSpace) { c(m.disk); }
 
-SP_FIELDS(AskSpaceReply) { c(m.ok), c(m.blocks_free); }
+SP_BODY(AskSpaceReply) { c(m.ok), c(m.blocks_free); }
 
-SP_FIELDS(Digest) { c(m.set), c(m.disk); }
+SP_BODY(Digest) { c(m.set), c(m.disk); }
 
-SP_FIELDS(DigestReply) { c(m.ok), c(m.hash), c(m.blocks), c.text(m.text, text_max); }
+SP_BODY(DigestReply) { c(m.ok), c(m.hash), c(m.blocks), c.text(m.text, text_max); }
 
-SP_FIELDS(AskStatistics) { (void)c, (void)m; }
+SP_BODY(AskStatistics) { (void)c, (void)m; }
 
 SP_FIELDS(DiskStatistics) {
   c(m.disk), c(m.device_reads), c(m.device_bytes_read), c(m.device_writes);
@@ -138,42 +138,38 @@ SP_FIELDS(DiskStatistics) {
   c(m.memory_bytes);
 }
 
-SP_FIELDS(StatisticsReply) {
+SP_BODY(StatisticsReply) {
   c(m.reads), c(m.writes), c(m.bytes_recovered), c(m.blocks_repaired), c(m.blocks_lost);
   c.list(m.disks, disks_of_server_max);
 }
 
-SP_FIELDS(AskBlocks) { c(m.set), c(m.epoch), c(m.object), c(m.attachment), c(m.since); }
+SP_BODY(AskBlocks) { c(m.set), c(m.epoch), c(m.object), c(m.attachment), c(m.since); }
 
-SP_FIELDS(AskBlocksReply) {
+SP_BODY(AskBlocksReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
   c(m.content), c(m.changed), c(m.current), c.text(m.text, text_max);
 }
 
-SP_FIELDS(AskObjectsReply) {
+SP_BODY(AskObjectsReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
   c(m.stride), c.list(m.objects, limits::listed_objects_max), c(m.next), c(m.any_behind);
   c(m.current), c.text(m.text, text_max);
 }
 
-SP_FIELDS(AskUsage) { c(m.set), c(m.epoch), c(m.after); }
+SP_BODY(AskUsage) { c(m.set), c(m.epoch), c(m.after); }
 
 SP_FIELDS(Usage) { c(m.id), c(m.blocks); }
 
 SP_FIELDS(CodedUsage) { c.list(m.layers, limits::usage_rows_max); }
 
-SP_FIELDS(UsageReply) {
+SP_BODY(UsageReply) {
   c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::busy));
   c.list(m.held, limits::usage_rows_max), c.list(m.alone, limits::usage_rows_max);
   c(m.next), c(m.last), c.text(m.text, text_max), c.since(9, m.coded);
 }
 
-SP_FIELDS(Retrim) { c(m.disk); }
+SP_BODY(Retrim) { c(m.disk); }
 
-SP_FIELDS(RetrimReply) { c(m.is_held), c(m.has_begun); }
-
-SP_DATA_MESSAGES(SP_ENCODE_DECODE)
-SP_BLOCK_MESSAGES(SP_ENCODE_DECODE)
-SP_USAGE_MESSAGES(SP_ENCODE_DECODE)
+SP_BODY(RetrimReply) { c(m.is_held), c(m.has_begun); }
 
 }  // namespace sp::wire

@@ -17,10 +17,9 @@ static_assert(piece_bytes_max <= limits::detour_window_bytes);
 
 }  // namespace
 
-SP_FIELDS(DetourOpen) { c(m.to); }
-SP_FIELDS(DetourTaken) { c(m.bytes); }
-SP_FIELDS(DetourClosed) { c.text(m.text, text_max); }
-SP_DETOUR_MESSAGES(SP_ENCODE_DECODE)
+SP_BODY(DetourOpen) { c(m.to); }
+SP_BODY(DetourTaken) { c(m.bytes); }
+SP_BODY(DetourClosed) { c.text(m.text, text_max); }
 
 class Detour::Socket final : public io::Socket {
  public:

@@ -31,15 +31,6 @@ struct DetourClosed {
   std::string text;  // why, for people
 };
 
-#define SP_DETOUR_MESSAGES(X) \
-  X(DetourOpen)               \
-  X(DetourTaken)              \
-  X(DetourClosed)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_DETOUR_MESSAGES(X)
-#undef X
-
 constexpr bool is_of_detour(MessageType type) {
   return type >= MessageType::detour_open && type <= MessageType::detour_closed;
 }

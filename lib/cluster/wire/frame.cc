@@ -59,26 +59,4 @@ bool body_matches(const FrameHeader& header, Bytes body) {
   return body.size() == header.body_bytes && frame_crc(header, body) == header.crc;
 }
 
-bool may_say(ServiceKind sender, ServiceKind receiver, uint8_t type) {
-  const auto serves_data = [](ServiceKind kind) {
-    return kind == ServiceKind::server || kind == ServiceKind::client;
-  };
-  const bool to_beacon = receiver == ServiceKind::beacon;
-  const bool from_beacon = sender == ServiceKind::beacon;
-  if (type >= 1 && type <= 31) return true;
-  if (type >= 32 && type <= 63) {
-    return serves_data(sender) && serves_data(receiver) &&
-           (sender == ServiceKind::server || receiver == ServiceKind::server);
-  }
-  if (type >= 64 && type <= 95)
-    return sender == ServiceKind::server && receiver == ServiceKind::server;
-  if (type >= 96 && type <= 127) return to_beacon != from_beacon;
-  if (type >= 128 && type <= 159) return to_beacon && from_beacon;
-  if (type >= 160 && type <= 191) {
-    return (sender == ServiceKind::mgmt && receiver == ServiceKind::server) ||
-           (sender == ServiceKind::server && receiver == ServiceKind::mgmt);
-  }
-  return false;
-}
-
 }  // namespace sp::wire

@@ -53,8 +53,4 @@ Result<FrameHeader> parse_header(Bytes bytes, uint64_t sequence, uint8_t protoco
 // Whether `body` is the body that belongs to the header.
 bool body_matches(const FrameHeader& header, Bytes body);
 
-// Roles are kinds of services. May a peer of kind `sender` say `type` to a service of kind
-// `receiver`?
-bool may_say(ServiceKind sender, ServiceKind receiver, uint8_t type);
-
 }  // namespace sp::wire

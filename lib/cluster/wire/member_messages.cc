@@ -27,33 +27,33 @@ SP_FIELDS(map::Disk) {
   c.text(m.description, reply_text_max), c(m.solid_state);
 }
 
-SP_FIELDS(Register) {
+SP_BODY(Register) {
   c(m.service), c.list(m.disks, report_disks_max), c(m.with_buckets), c.since(2, m.feature_level);
 }
 
-SP_FIELDS(RegisterRefused) { c.text(m.text, reply_text_max); }
+SP_BODY(RegisterRefused) { c.text(m.text, reply_text_max); }
 
-SP_FIELDS(MapPiece) {
+SP_BODY(MapPiece) {
   c(m.from_index), c(m.index), c(m.offset), c(m.total), c.list(m.bytes, map_piece_bytes);
 }
 
-SP_FIELDS(LeaseRequest) {
+SP_BODY(LeaseRequest) {
   c(m.sent_ns), c(m.map_index), c(m.report), c.since(3, m.report.settled_index);
   c.since(5, m.report.merged), c.since(9, m.report.news);
 }
 
-SP_FIELDS(LeaseGrant) { c(m.sent_ns), c(m.length_ns), c(m.confirmed_index), c.since(9, m.time); }
+SP_BODY(LeaseGrant) { c(m.sent_ns), c(m.length_ns), c(m.confirmed_index), c.since(9, m.time); }
 
-SP_FIELDS(Confirmed) { c(m.index); }
+SP_BODY(Confirmed) { c(m.index); }
 
-SP_FIELDS(CommandRequest) { c.list(m.command, limits::raft_command_bytes_max); }
+SP_BODY(CommandRequest) { c.list(m.command, limits::raft_command_bytes_max); }
 
-SP_FIELDS(CommandReply) {
+SP_BODY(CommandReply) {
   c(m.ok), c.ranged(m.code, 0, static_cast<uint64_t>(Code::interrupted));
   c(m.index), c.text(m.text, reply_text_max);
 }
 
-SP_FIELDS(ReportsReply) {
+SP_BODY(ReportsReply) {
   c(m.ok), c.ranged(m.code, 0, static_cast<uint64_t>(Code::interrupted));
   c.text(m.text, reply_text_max), c(m.last), c.list(m.reports, reports_per_piece_max);
 }
@@ -94,6 +94,6 @@ void trim(Report& report) {
   }
 }
 
-SP_MEMBER_MESSAGES(SP_ENCODE_DECODE)
+SP_ENCODE_DECODE(Report)
 
 }  // namespace sp::wire

@@ -175,17 +175,8 @@ struct ReportsReply {  // the query has no body. Pieces follow each other, the l
   std::vector<ServiceReport> reports;
 };
 
-#define SP_MEMBER_MESSAGES(X) \
-  X(Report)                   \
-  X(Register)                 \
-  X(MapPiece)                 \
-  X(LeaseRequest)             \
-  X(LeaseGrant)               \
-  X(Confirmed) X(CommandRequest) X(CommandReply) X(ReportsReply) X(RegisterRefused)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_MEMBER_MESSAGES(X)
-#undef X
+// A report is no message by itself. This encoding is that of its first version, without news.
+SP_DECLARE_FIXED(Report)
 
 constexpr uint32_t map_piece_bytes = 256u << 10;
 

@@ -158,23 +158,4 @@ struct AskAges {
   std::vector<SetId> sets;  // at most aged_sets_max
 };
 
-#define SP_STRIPE_MESSAGES(X) \
-  X(AskAges)                  \
-  X(AgesReply)                \
-  X(Propose)                  \
-  X(Lend)                     \
-  X(LendReply)                \
-  X(Seal)                     \
-  X(PutColumn)                \
-  X(PutColumnReply)           \
-  X(FetchColumn)              \
-  X(FetchColumnReply)         \
-  X(ListStripes)              \
-  X(ListStripesReply)         \
-  X(LookAt)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_STRIPE_MESSAGES(X)
-#undef X
-
 }  // namespace sp::wire

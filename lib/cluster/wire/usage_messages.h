@@ -44,14 +44,4 @@ struct RetrimReply {
   bool has_begun = false;  // else the drive takes no discards
 };
 
-#define SP_USAGE_MESSAGES(X) \
-  X(Retrim)                  \
-  X(RetrimReply)             \
-  X(AskUsage)                \
-  X(UsageReply)
-#define X(Name) \
-  std::vector<std::byte> encode(const Name& message, uint8_t protocol = protocol_newest);
-SP_USAGE_MESSAGES(X)
-#undef X
-
 }  // namespace sp::wire

@@ -178,7 +178,9 @@ void Leader::reports_query(NodeId from, uint64_t request) {
           std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
       reply.reports.push_back({id, service.report, static_cast<uint64_t>(age_ms)});
       // As it is sent: a report by itself is encoded without its news.
-      bytes += encode(wire::NodeReportsReply{.reports = {reply.reports.back()}}).size();
+      bytes +=
+          encode(wire::NodeReportsReply{.reports = {reply.reports.back()}}, wire::protocol_newest)
+              .size();
       if (bytes > reports_piece_bytes) flush();
     }
   }

@@ -607,7 +607,7 @@ void Sessions::ask_leases() {
         wire::NodeService{service, session.identity.start_id, wants, session.report});
     // As it is sent: a report by itself is encoded without its news.
     const auto size_of_row = [&row] {
-      return encode(wire::NodeLeaseRequest{.services = {row}}).size();
+      return encode(wire::NodeLeaseRequest{.services = {row}}, wire::protocol_newest).size();
     };
     size_t size = size_of_row();
     if (bytes + size > reports_bytes_max / 2 && !row.report.news.requests.oldest.empty()) {

@@ -63,7 +63,7 @@ struct Play {
   }
   template <class Body>
   void say(MessageType type, const Body& body, uint64_t request = 0) {
-    connection->send({type, request, encode(body), {}});
+    connection->send({type, request, encode(body, wire::protocol_newest), {}});
     world.run_for(5ms);
   }
   map::Map a_map(uint64_t index, uint32_t nodes) {
@@ -127,7 +127,8 @@ struct Play {
 
 TEST_CASE("a member registers, takes the map in pieces, and changes of it") {
   Play play;
-  const auto registration = wire::decode<wire::Register>(play.next(MessageType::register_).body);
+  const auto registration =
+      wire::decode<wire::Register>(play.next(MessageType::register_).body, wire::protocol_newest);
   REQUIRE(registration.has_value());
   CHECK(registration->service.id == ServiceId{ServiceKind::server, 1, 1});
   CHECK(registration->service.start_id == 99);
@@ -166,7 +167,8 @@ TEST_CASE(
 TEST_CASE("a lease counts from the sending of our own request and never longer than leases are") {
   Play play;
   play.next(MessageType::register_);
-  const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body);
+  const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                                    wire::protocol_newest);
   REQUIRE(ask.has_value());
   const io::Instant sent{static_cast<int64_t>(ask->sent_ns)};
   CHECK(play.member->lease_until() < sent);
@@ -183,7 +185,8 @@ TEST_CASE(
     "lease") {
   for (const bool left : {true, false}) {
     Play play;
-    const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body);
+    const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                                      wire::protocol_newest);
     play.say(MessageType::lease_grant, wire::LeaseGrant{ask->sent_ns, 600'000'000, 0});
     REQUIRE(play.host.host().clock.now() < play.member->lease_until());
     if (left)
@@ -203,7 +206,8 @@ TEST_CASE(
   play.connection.reset();
   play.next(MessageType::register_);
   const auto is_granted = [&play] {
-    const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body);
+    const auto ask = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                                      wire::protocol_newest);
     play.say(MessageType::lease_grant, wire::LeaseGrant{ask->sent_ns, 600'000'000, 0});
     return play.host.host().clock.now() < play.member->lease_until();
   };
@@ -354,16 +358,19 @@ TEST_CASE(
   const auto start = play.world.now();
   uint64_t fenced = 0;
   while (fenced < 10)
-    fenced = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body)
+    fenced = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                              wire::protocol_newest)
                  ->report.fenced_index;
   CHECK(play.world.now() - start < 100ms);
   play.say(MessageType::map_delta, wire::MapPiece{10, 14, 0, 0, {}});
   while (fenced < 14)
-    fenced = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body)
+    fenced = wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                              wire::protocol_newest)
                  ->report.fenced_index;
   play.say_delta(14, 15, 3);
   for (int i = 0; i < 5; ++i)
-    CHECK(wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body)
+    CHECK(wire::decode<wire::LeaseRequest>(play.next(MessageType::lease_request).body,
+                                           wire::protocol_newest)
               ->report.fenced_index == 14);
 }
 

@@ -63,9 +63,9 @@ std::vector<std::byte> some_bytes() { return {std::byte{1}, std::byte{255}, std:
 using Again = std::optional<std::vector<std::byte>> (*)(Bytes);
 template <class T>
 std::optional<std::vector<std::byte>> again(Bytes bytes) {
-  const auto message = decode<T>(bytes);
+  const auto message = decode<T>(bytes, protocol_newest);
   if (!message) return std::nullopt;
-  return encode(*message);
+  return encode(*message, protocol_newest);
 }
 struct Example {
   const char* name;
@@ -74,7 +74,7 @@ struct Example {
 };
 template <class T>
 Example example(const char* name, const T& message) {
-  return {name, encode(message), again<T>};
+  return {name, encode(message, protocol_newest), again<T>};
 }
 
 std::vector<Example> examples() {

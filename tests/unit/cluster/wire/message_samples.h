@@ -1,0 +1,221 @@
+// A filled sample of each message that has a struct as its body. Neighbouring fields differ, so
+// that a change of their order changes the bytes. messages_test.cc holds the digests of the bytes:
+// a change of a sample needs a new digest there.
+#pragma once
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "cluster/wire/beacon_messages.h"
+#include "cluster/wire/block_messages.h"
+#include "cluster/wire/check_messages.h"
+#include "cluster/wire/data_messages.h"
+#include "cluster/wire/detour.h"
+#include "cluster/wire/member_messages.h"
+#include "cluster/wire/stripe_messages.h"
+#include "cluster/wire/usage_messages.h"
+
+namespace sp::wire::samples {
+
+using Body = std::vector<std::byte>;
+
+struct Sample {
+  MessageType type;
+  std::function<Body(uint8_t protocol)> bytes;
+  std::optional<Body> (*again)(Bytes body, uint8_t protocol);  // decodes and encodes
+};
+
+template <class T>
+std::optional<Body> decode_and_encode(Bytes body, uint8_t protocol) {
+  const std::optional<T> message = decode<T>(body, protocol);
+  if (!message) return std::nullopt;
+  return encode(*message, protocol);
+}
+
+template <class T>
+void add(std::vector<Sample>& to, MessageType type, const T& message) {
+  to.push_back({type, [message](uint8_t protocol) { return encode(message, protocol); },
+                decode_and_encode<T>});
+}
+
+constexpr ServiceId server{ServiceKind::server, 21, 2};
+constexpr ServiceId client{ServiceKind::client, 22, 1};
+
+inline Body opaque() { return {std::byte{1}, std::byte{255}, std::byte{0}}; }
+
+inline map::DiskSet disk_set() {
+  map::DiskSet set;
+  set.id = {7, 300};
+  set.epoch = 12;
+  set.revision = 99;
+  set.activated = true;
+  set.acting = {1, 2, 3};
+  set.recovering = {4};
+  set.base = {1, 2};
+  set.target = {1, 2, 4};
+  return set;
+}
+
+inline ServerNews news() {
+  ServerNews news;
+  news.strangers.push_back({StrangerKind::twice, 1, 2, "device", "why"});
+  news.disks.push_back({1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11});
+  news.lost.push_back({1, 2, 3});
+  news.target.session_count = 13;
+  news.target.sessions.push_back(
+      {"host", "peer", "portal", 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, "last"});
+  news.target.serving = {14, 15};
+  news.target.troubles.push_back({"trouble"});
+  news.coding.groups.push_back({1, 2, 3, 4, 5, 6, 7, "given up"});
+  news.coding.columns.push_back({1, 2, 3, 4, 5, 6, 7, 8, "waits"});
+  news.drives.all.push_back(
+      {"S6EX", {1, 2}, DriveWay::direct, true, uint16_t{91}, int16_t{-5}, "a", "b", "c", "d"});
+  news.requests.is_told = true;
+  news.requests.count = 16;
+  news.requests.oldest.push_back({RequestKind::discard, 3, 4, 5, 6, 7, 8, {9, 10}, "a copy"});
+  return news;
+}
+
+inline Report report() {
+  Report report;
+  report.fenced_index = 91;
+  report.settled_index = 92;
+  report.merged = {93, {94, 95}};
+  report.unreachable.push_back(server);
+  report.disks.push_back({1, 2, 3, 4, 5, 6});
+  report.tasks.push_back({9, 8, 7, 6, 5});
+  report.sets.push_back({{1, 2}, 3, "disk 3 is missing"});
+  report.requests_waiting.emplace_back(4, 5000);
+  report.news = news();
+  return report;
+}
+
+inline std::vector<Double> doubles() { return {Double{client, "10.0.0.1:5000", "10.0.0.2:5000"}}; }
+
+inline std::vector<ServiceReport> service_reports() {
+  return {ServiceReport{client, report(), 40, {-5, 6, doubles()}}};
+}
+
+inline void add_of_clients(std::vector<Sample>& to) {
+  using T = MessageType;
+  add(to, T::detour_open, DetourOpen{server});
+  add(to, T::detour_taken, DetourTaken{131072});
+  add(to, T::detour_closed, DetourClosed{"why"});
+  add(to, T::read, ReadRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, true});
+  add(to, T::read_reply, ReadReply{DataStatus::stale_epoch, {2, 3}, disk_set(), "why"});
+  add(to, T::write, WriteRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, 10, 11, true, 12, {13, 14}});
+  add(to, T::write_reply, WriteReply{DataStatus::busy, disk_set(), "why"});
+  add(to, T::digest, Digest{{1, 2}, 3});
+  add(to, T::digest_reply, DigestReply{true, 2, 3, "text"});
+  add(to, T::ask_statistics, AskStatistics{});
+  add(to, T::statistics_reply, StatisticsReply{1, 2, 3, 4, 5, {{6, 7, 8, 9, 10, 11, 12, 13, 14}}});
+  add(to, T::ask_blocks, AskBlocks{{1, 2}, 3, {4, 5}, {6, 7}, 8});
+  add(to, T::ask_blocks_reply,
+      AskBlocksReply{DataStatus::fenced, BlockSet(5) << 1000, BlockSet(6), disk_set(), "why"});
+  add(to, T::ask_objects, AskBlocks{{2, 3}, 4, {5, 6}, {7, 8}, 9});
+  add(to, T::ask_objects_reply,
+      AskObjectsReply{DataStatus::damaged, 64, {1, 65}, 129, true, disk_set(), "why"});
+  add(to, T::check_column, CheckColumn{{{1, 2}, 3}, 4, {5, 6}});
+  add(to, T::check_column_reply, CheckColumnReply{true, {2, 3}, 4, 5, 6, "text"});
+}
+
+inline void add_of_copies(std::vector<Sample>& to) {
+  using T = MessageType;
+  const CopyRecord record{true, {7, 3}, Version(3, 9), {5, 6}, 10, 20, {4, 77}, 123456789012};
+  const KnownOperation operation{{1, 2}, 3, Version(4, 5)};
+  const RecoverBlock block{9, Version(1, 2), 5};
+  add(to, T::begin_epoch, BeginEpoch{{1, 2}, 3, 4, 5, 6, true, false, 7, true});
+  add(to, T::begin_epoch_reply,
+      BeginEpochReply{
+          true, false, true, 2, Version(3, 4), Version(5, 6), {record}, {operation}, 7, "text"});
+  add(to, T::prepare, Prepare{1, 2, record, Version(3, 4), {5, 6}});
+  add(to, T::prepare_reply, PrepareReply{false, {1, 2}, 3, Version(4, 5), true, 6, "text"});
+  add(to, T::decided, Decided{{1, 2}, 3, 4, Version(5, 6), Version(7, 8), 9});
+  add(to, T::fetch_undecided, FetchUndecided{{1, 2}, 3, 4, Version(5, 6)});
+  add(to, T::fetch_undecided_reply, FetchUndecidedReply{true, {2, 3}, "text"});
+  add(to, T::recover_object,
+      RecoverObject{
+          {1, 2}, 3, 4, 5, {6, 7}, Version(8, 9), {block}, {9, 10}, true, Version(11, 12)});
+  add(to, T::recover_object_reply, RecoverObjectReply{true, "text"});
+  add(to, T::fetch_block, FetchBlock{{1, 2}, 3, 4, {5, 6}, 7, Version(8, 9)});
+  add(to, T::fetch_block_reply, FetchBlockReply{false, true, 77, "text"});
+  add(to, T::ask_space, AskSpace{3});
+  add(to, T::ask_space_reply, AskSpaceReply{true, 2});
+}
+
+inline void add_of_stripes(std::vector<Sample>& to) {
+  using T = MessageType;
+  const stripe::Unit unit{31, 32};
+  const stripe::Stripe one{unit, 3, Version(33, 34)};
+  const ColumnObject what{{{1, 2}, 3}, 4, 5, one, true};
+  const UsedShelf shelf{Version(5, 6), 3, 7};
+  const ListedStripe listed{one, 1, 2, 3, 4, 5};
+  add(to, T::propose, Propose{{1, 2}, {Proposal{unit, 3}}});
+  add(to, T::lend, Lend{{1, 2}, 3, {4, 5}, Version(6, 7), 1, LendMode::thaw});
+  add(to, T::lend_reply, LendReply{LendStatus::working, 2, 3, true, {shelf}, BlockSet(9), "text"});
+  add(to, T::seal, Seal{{1, 2}, {3, 4}, Version(5, 6), 7, 8});
+  add(to, T::look_at, LookAt{{{1, 2}, 3}, 4, {unit, unit}});
+  add(to, T::put_column, PutColumn{what, 6, {7, 8}, {9, 10}});
+  add(to, T::put_column_reply, PutColumnReply{ColumnStatus::occupied, "text"});
+  add(to, T::fetch_column, FetchColumn{what, {6, 7}});
+  add(to, T::fetch_column_reply, FetchColumnReply{ColumnStatus::absent, BlockSet(3), {4, 5}});
+  add(to, T::list_stripes, ListStripes{{1, 2}, 3, {4, 5}, {6, 7}});
+  add(to, T::list_stripes_reply, ListStripesReply{true, {2, 3}, {listed}, {unit, unit}, "text"});
+  add(to, T::ask_ages, AskAges{{SetId{1, 2}, SetId{3, 4}}});
+  add(to, T::ages_reply, AgesReply{{Age{{1, 2}, Version(3, 4), 5}}});
+}
+
+inline void add_of_members(std::vector<Sample>& to) {
+  using T = MessageType;
+  const map::Service service{server, true, 5, "10.0.0.2:4101", "0.1.0", 1700000000000};
+  const map::Disk disk{17,       server,  true,     "failure", 18,  19,
+                       "device", "model", "serial", "slot",    true};
+  add(to, T::register_, Register{service, {disk}, true, 7});
+  add(to, T::map_full, MapPiece{0, 2, 3, 4, opaque()});
+  add(to, T::map_delta, MapPiece{1, 2, 3, 4, opaque()});
+  add(to, T::lease_request, LeaseRequest{1, 2, report()});
+  add(to, T::lease_grant, LeaseGrant{1, 2, 3, {4, 5}});
+  add(to, T::command, CommandRequest{opaque()});
+  add(to, T::command_reply, CommandReply{false, Code::stale, 7, "the epoch moved"});
+  add(to, T::reports_reply, ReportsReply{true, Code::stale, "text", false, service_reports()});
+  add(to, T::confirmed, Confirmed{9});
+  add(to, T::register_refused, RegisterRefused{"too old"});
+}
+
+inline void add_of_beacons(std::vector<Sample>& to) {
+  using T = MessageType;
+  const NodeService service{server, 5, true, report()};
+  add(to, T::forward_command, ForwardCommand{3, 4, 5, 6, true, opaque()});
+  add(to, T::forward_reply, ForwardReply{5, 6, Code::transient, "later"});
+  add(to, T::node_lease_request, NodeLeaseRequest{1, 2, 3, {service}, 4, {6, doubles()}});
+  add(to, T::node_lease_grant, NodeLeaseGrant{1, 2, 3, {server, client}, {4, 5}});
+  add(to, T::beacon_hello, BeaconHello{77, 78, {{79, 80}}, 2});
+  add(to, T::node_confirmed, NodeConfirmed{8});
+  add(to, T::node_reports_reply,
+      NodeReportsReply{false, Code::unreachable, "no leader", true, service_reports()});
+  add(to, T::node_refused, RegisterRefused{"twice"});
+}
+
+inline void add_of_management(std::vector<Sample>& to) {
+  using T = MessageType;
+  add(to, T::ask_usage, AskUsage{{1, 2}, 3, {4, 5}});
+  add(to, T::usage_reply,
+      UsageReply{
+          DataStatus::busy, {Usage{1, 2}}, {Usage{3, 4}}, {5, 6}, true, "why", {{Usage{7, 8}}}});
+  add(to, T::retrim, Retrim{3});
+  add(to, T::retrim_reply, RetrimReply{true, false});
+}
+
+// In the order of the rows.
+inline std::vector<Sample> all() {
+  std::vector<Sample> samples;
+  add_of_clients(samples);
+  add_of_copies(samples);
+  add_of_stripes(samples);
+  add_of_members(samples);
+  add_of_beacons(samples);
+  add_of_management(samples);
+  return samples;
+}
+
+}  // namespace sp::wire::samples

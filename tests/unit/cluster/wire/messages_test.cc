@@ -1,0 +1,223 @@
+// What peers of other versions rely on: the facts of each type number, and the bytes of each body.
+// The expected values are literals, so that no change of wire/messages.def or of a field list can
+// change them. Those of a released protocol must never change.
+#include <doctest/doctest.h>
+
+#include <array>
+#include <string_view>
+
+#include "cluster/wire/garbled.h"
+#include "platform/base/checksum.h"
+#include "unit/cluster/wire/message_samples.h"
+
+namespace sp::wire::samples {
+namespace {
+
+struct TypeFacts {
+  unsigned first, last;  // type numbers
+  unsigned protocol;
+  bool is_reply;
+  // One hexadecimal digit for each sender: beacon, server, client, mgmt. Its bits 8, 4, 2 and 1 are
+  // the receivers in the same order.
+  unsigned may_say;
+};
+// clang-format off
+constexpr TypeFacts type_facts[] = {
+    {0, 0, 1, false, 0x0000},
+    {1, 2, 1, false, 0xffff},
+    {3, 6, 9, false, 0xffff},
+    {7, 31, 1, false, 0xffff},
+    {32, 39, 1, false, 0x0640},
+    {40, 40, 4, false, 0x0640},
+    {41, 41, 1, false, 0x0640},
+    {42, 42, 7, false, 0x0640},
+    {43, 43, 1, false, 0x0640},
+    {44, 44, 9, false, 0x0640},
+    {45, 63, 1, false, 0x0640},
+    {64, 64, 1, false, 0x0400},
+    {65, 65, 1, true, 0x0400},
+    {66, 66, 1, false, 0x0400},
+    {67, 67, 1, true, 0x0400},
+    {68, 69, 1, false, 0x0400},
+    {70, 70, 1, true, 0x0400},
+    {71, 71, 1, false, 0x0400},
+    {72, 72, 1, true, 0x0400},
+    {73, 73, 1, false, 0x0400},
+    {74, 74, 1, true, 0x0400},
+    {75, 75, 1, false, 0x0400},
+    {76, 76, 1, true, 0x0400},
+    {77, 77, 1, false, 0x0400},
+    {78, 78, 1, true, 0x0400},
+    {79, 79, 1, false, 0x0400},
+    {80, 81, 9, false, 0x0400},
+    {82, 82, 9, true, 0x0400},
+    {83, 85, 9, false, 0x0400},
+    {86, 86, 9, true, 0x0400},
+    {87, 87, 9, false, 0x0400},
+    {88, 88, 9, true, 0x0400},
+    {89, 89, 9, false, 0x0400},
+    {90, 90, 9, true, 0x0400},
+    {91, 91, 10, false, 0x0400},
+    {92, 93, 10, true, 0x0400},
+    {94, 94, 10, false, 0x0400},
+    {95, 95, 1, false, 0x0400},
+    {96, 127, 1, false, 0x7888},
+    {128, 159, 1, false, 0x8000},
+    {160, 160, 6, false, 0x0104},
+    {161, 161, 1, false, 0x0104},
+    {162, 162, 10, false, 0x0104},
+    {163, 191, 1, false, 0x0104},
+    {192, 255, 1, false, 0x0000},
+};
+// clang-format on
+
+unsigned roles_of(uint8_t number) {
+  constexpr std::array kinds{ServiceKind::beacon, ServiceKind::server, ServiceKind::client,
+                             ServiceKind::mgmt};
+  unsigned bits = 0;
+  for (const ServiceKind sender : kinds)
+    for (const ServiceKind receiver : kinds)
+      bits = bits * 2 + (may_say(sender, receiver, number) ? 1 : 0);
+  return bits;
+}
+
+constexpr uint8_t first_protocol = 8;
+struct BodyDigests {
+  unsigned number;
+  std::string_view name;
+  // CRC-64 of the sample at each protocol from first_protocol on; 0 before protocol_of.
+  std::array<uint64_t, protocol_newest - first_protocol + 1> digests;
+};
+constexpr BodyDigests body_digests[] = {
+    {3, "detour_open", {0, 0x2dd78a406e7b47f5, 0x2dd78a406e7b47f5}},
+    {5, "detour_taken", {0, 0x5d777511a7ba7d51, 0x5d777511a7ba7d51}},
+    {6, "detour_closed", {0, 0xd0cc96425c3c9d87, 0xd0cc96425c3c9d87}},
+    {32, "read", {0xe191e4b009ed6b37, 0xe191e4b009ed6b37, 0xe191e4b009ed6b37}},
+    {33, "read_reply", {0xdce7ebe2e315ebd9, 0xdce7ebe2e315ebd9, 0xdce7ebe2e315ebd9}},
+    {34, "write", {0x15bd9db0915b6023, 0x15bd9db0915b6023, 0x15bd9db0915b6023}},
+    {35, "write_reply", {0x0014c3a826f527a0, 0x0014c3a826f527a0, 0x0014c3a826f527a0}},
+    {36, "digest", {0x72e88385978daa79, 0x72e88385978daa79, 0x72e88385978daa79}},
+    {37, "digest_reply", {0xcfc38b2e583c9c7b, 0xcfc38b2e583c9c7b, 0xcfc38b2e583c9c7b}},
+    {38, "ask_statistics", {0x0000000000000000, 0x0000000000000000, 0x0000000000000000}},
+    {39, "statistics_reply", {0x6e560a5497dad995, 0x6e560a5497dad995, 0x6e560a5497dad995}},
+    {40, "ask_blocks", {0x51ad2fc4e21f19d9, 0x51ad2fc4e21f19d9, 0x51ad2fc4e21f19d9}},
+    {41, "ask_blocks_reply", {0x3e7b455c7ca8c3fb, 0x3e7b455c7ca8c3fb, 0x3e7b455c7ca8c3fb}},
+    {42, "ask_objects", {0x33a6db0d4ad747c9, 0x33a6db0d4ad747c9, 0x33a6db0d4ad747c9}},
+    {43, "ask_objects_reply", {0x0e4413a946d5edac, 0x0e4413a946d5edac, 0x0e4413a946d5edac}},
+    {44, "check_column", {0, 0x8e734fa54cbd70fd, 0x8e734fa54cbd70fd}},
+    {45, "check_column_reply", {0x0bf9e55b0e807829, 0x0bf9e55b0e807829, 0x0bf9e55b0e807829}},
+    {64, "begin_epoch", {0xabb633665bc84ba0, 0x75237a95ea8a7b52, 0x75237a95ea8a7b52}},
+    {65, "begin_epoch_reply", {0x0966af033e90df2b, 0x0966af033e90df2b, 0x0966af033e90df2b}},
+    {66, "prepare", {0x4564066f1d20c16b, 0x4564066f1d20c16b, 0x4564066f1d20c16b}},
+    {67, "prepare_reply", {0xa46a91dfbfc0880b, 0xa46a91dfbfc0880b, 0xa46a91dfbfc0880b}},
+    {68, "decided", {0x7f3724d68e92dc27, 0xb611d4b734f4c53f, 0xb611d4b734f4c53f}},
+    {69, "fetch_undecided", {0x2185ab3ae79b13df, 0x2185ab3ae79b13df, 0x2185ab3ae79b13df}},
+    {70, "fetch_undecided_reply", {0x9ee487f47f2463d0, 0x9ee487f47f2463d0, 0x9ee487f47f2463d0}},
+    {73, "recover_object", {0x2760774f27f296ec, 0x2760774f27f296ec, 0x2760774f27f296ec}},
+    {74, "recover_object_reply", {0x7a4fe6221497279a, 0x7a4fe6221497279a, 0x7a4fe6221497279a}},
+    {75, "fetch_block", {0xff6086550d424590, 0xff6086550d424590, 0xff6086550d424590}},
+    {76, "fetch_block_reply", {0x4d18005cae38f8c7, 0x4d18005cae38f8c7, 0x4d18005cae38f8c7}},
+    {77, "ask_space", {0xbf2bc721b43b4990, 0xbf2bc721b43b4990, 0xbf2bc721b43b4990}},
+    {78, "ask_space_reply", {0xf108a6745965958b, 0xf108a6745965958b, 0xf108a6745965958b}},
+    {80, "propose", {0, 0x0e72375416286142, 0x0e72375416286142}},
+    {81, "lend", {0, 0x3b4547f4e04d5d6a, 0x3b4547f4e04d5d6a}},
+    {82, "lend_reply", {0, 0x463863ac060864e1, 0x463863ac060864e1}},
+    {83, "seal", {0, 0x8e0cb83dae9ecd3b, 0x8e0cb83dae9ecd3b}},
+    {84, "look_at", {0, 0x0a3a4fbdbecb0426, 0x0a3a4fbdbecb0426}},
+    {85, "put_column", {0, 0xb9596fdd35f1d2cf, 0xb9596fdd35f1d2cf}},
+    {86, "put_column_reply", {0, 0xb296cc9c9c9f2666, 0xb296cc9c9c9f2666}},
+    {87, "fetch_column", {0, 0x491e6a6e8c783a23, 0x491e6a6e8c783a23}},
+    {88, "fetch_column_reply", {0, 0x0bf836ec9b21762e, 0x0bf836ec9b21762e}},
+    {89, "list_stripes", {0, 0xfe63a9ea0dd9d9d6, 0xfe63a9ea0dd9d9d6}},
+    {90, "list_stripes_reply", {0, 0x6b69a1e29e8bac29, 0x6b69a1e29e8bac29}},
+    {91, "ask_ages", {0, 0, 0x2956015bd7a253bb}},
+    {92, "ages_reply", {0, 0, 0xf0e5743725033054}},
+    {96, "register", {0xc799ed53b62a6d90, 0xc799ed53b62a6d90, 0xc799ed53b62a6d90}},
+    {97, "map_full", {0xe85f2313e63f2ab5, 0xe85f2313e63f2ab5, 0xe85f2313e63f2ab5}},
+    {98, "map_delta", {0xf934ae4d81c43558, 0xf934ae4d81c43558, 0xf934ae4d81c43558}},
+    {99, "lease_request", {0x68daad16750555bb, 0xf3a716b912d00dcf, 0x77b9413313eae23c}},
+    {100, "lease_grant", {0x2208c69090524835, 0x2c3173b50fb666f0, 0x2c3173b50fb666f0}},
+    {101, "command", {0xe4dd1e8d151b867a, 0xe4dd1e8d151b867a, 0xe4dd1e8d151b867a}},
+    {102, "command_reply", {0x67f43c3ced90c8eb, 0x67f43c3ced90c8eb, 0x67f43c3ced90c8eb}},
+    {104, "reports_reply", {0x9879170a6aa684ea, 0xc585e3e608678cb6, 0xddc6eb6ef5039e6d}},
+    {105, "confirmed", {0xf242f71a05071594, 0xf242f71a05071594, 0xf242f71a05071594}},
+    {106, "register_refused", {0x3b5c01096d6b3c80, 0x3b5c01096d6b3c80, 0x3b5c01096d6b3c80}},
+    {129, "forward_command", {0x05e80af718edf3eb, 0x05e80af718edf3eb, 0x05e80af718edf3eb}},
+    {130, "forward_reply", {0x7034d5b64decb8df, 0x7034d5b64decb8df, 0x7034d5b64decb8df}},
+    {131, "node_lease_request", {0x3e46a0bebfd6a71e, 0xaf6d40fd0472ebee, 0x80926148e3cba850}},
+    {132, "node_lease_grant", {0x96bf4b4f6dbdd012, 0x2a49ff621cf47e35, 0x2a49ff621cf47e35}},
+    {133, "beacon_hello", {0x1813f1f6b33c05cd, 0x447412df1fd52631, 0x447412df1fd52631}},
+    {134, "node_confirmed", {0x28fc62b5c2804ad4, 0x28fc62b5c2804ad4, 0x28fc62b5c2804ad4}},
+    {136, "node_reports_reply", {0xc2d42b2d4fe6b0fe, 0xb05149d4b73ec217, 0xe5adc703ce4fa5b2}},
+    {137, "node_refused", {0x06de49314663e76d, 0x06de49314663e76d, 0x06de49314663e76d}},
+    {160, "ask_usage", {0xf2dbc62e0c3f048f, 0xf2dbc62e0c3f048f, 0xf2dbc62e0c3f048f}},
+    {161, "usage_reply", {0xe0685e369013e3c3, 0xcc1fff532ff5671c, 0xcc1fff532ff5671c}},
+    {162, "retrim", {0, 0, 0xbf2bc721b43b4990}},
+    {163, "retrim_reply", {0x16f934050d9aab8a, 0x16f934050d9aab8a, 0x16f934050d9aab8a}},
+};
+
+TEST_CASE("each of the 256 type numbers keeps its protocol, its roles and whether it is a reply") {
+  unsigned number = 0;
+  for (const TypeFacts& facts : type_facts) {
+    REQUIRE_EQ(facts.first, number);
+    for (; number <= facts.last; ++number) {
+      CAPTURE(number);
+      const auto type = static_cast<MessageType>(number);
+      CHECK_EQ(unsigned{protocol_of(type)}, facts.protocol);
+      CHECK_EQ(is_reply(type), facts.is_reply);
+      CHECK_EQ(roles_of(static_cast<uint8_t>(number)), facts.may_say);
+    }
+  }
+  CHECK_EQ(number, 256U);
+}
+
+TEST_CASE("each message keeps its number, its name and its bytes at each protocol") {
+  const std::vector<Sample> filled = all();
+  REQUIRE_EQ(filled.size(), std::size(body_digests));
+  for (size_t index = 0; index < filled.size(); ++index) {
+    const Sample& sample = filled[index];
+    const BodyDigests& expected = body_digests[index];
+    CAPTURE(expected.number);
+    CHECK_EQ(static_cast<unsigned>(sample.type), expected.number);
+    CHECK_EQ(name_of(sample.type).compare(expected.name), 0);
+    for (uint8_t protocol = first_protocol; protocol <= protocol_newest; ++protocol) {
+      if (protocol < protocol_of(sample.type)) continue;
+      CAPTURE(unsigned{protocol});
+      const Body bytes = sample.bytes(protocol);
+      CHECK_EQ(crc64(bytes), expected.digests.at(protocol - first_protocol));
+      const bool comes_back = sample.again(bytes, protocol) == bytes;
+      CHECK(comes_back);
+    }
+  }
+}
+
+TEST_CASE("send_again keeps its bytes") {
+  Message garbled;
+  garbled.data = Buffer::copy_of(opaque());
+  CHECK_EQ(crc64(ask_to_send_again(garbled).body), 0xf6b2f2d7f39a9864U);
+}
+
+TEST_CASE("each row that names a struct has a sample") {
+  struct Row {
+    unsigned number;
+    std::string_view body;
+  };
+  constexpr Row rows[] = {
+#define SP_MESSAGE(name, number, protocol, between, reply, body) {number, #body},
+#include "cluster/wire/messages.def"
+#undef SP_MESSAGE
+  };
+  const std::vector<Sample> filled = all();
+  size_t index = 0;
+  for (const Row& row : rows) {
+    if (!row.body.ends_with(')')) continue;
+    CAPTURE(row.number);
+    REQUIRE_LT(index, filled.size());
+    REQUIRE_EQ(static_cast<unsigned>(filled[index].type), row.number);
+    ++index;
+  }
+  CHECK_EQ(index, filled.size());
+}
+
+}  // namespace
+}  // namespace sp::wire::samples
