@@ -112,7 +112,7 @@ only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
 seam=$(any_of ^lib/platform/io/linux/{real,uring,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
   ^lib/api/{http,client} ^lib/mgmt/{http/,gate} ^lib/tools/{cli,volume,admin,drive,offline}/ ^lib/tools/bench/bench_ \
-  ^lib/tools/exports/{attach_serving,target_service} '^lib/[a-z/]+/[a-z_]+_linux')
+  ^lib/tools/exports/{attach_serving,share_verbs,target_service} '^lib/[a-z/]+/[a-z_]+_linux')
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
     [[ $file =~ $seam ]] || fault "$file:$line: '$(xargs -0 <<<"$text" | cut -c1-60)': $2"
