@@ -123,10 +123,11 @@ class PointSearch {
     const Point* const taken_here = latest_among(points);
     if (taken_here == nullptr || taken_here == found || follows_a_move(*found, *taken_here))
       return found;
-    return several_points(fmt::format("site {} has sent a newer point of {}, though no plan has "
-                                      "moved it there: name one of",
-                                      found->site, shown_),
-                          {taken_here, found});
+    return several_points(
+        fmt::format("site {} has sent a newer point of {}, and nothing here shows "
+                    "that a plan has moved it there: name one of",
+                    found->site, shown_),
+        {taken_here, found});
   }
 
   Result<const Point*> named() const {

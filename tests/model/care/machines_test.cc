@@ -149,7 +149,7 @@ TEST_CASE("a sender cannot pass its point off as the latest of a machine that ru
   shelf.add_volume("v", {{"cvm", "far"}});
   shelf.run(epoch);
   receive_of(shelf, "far", "v", 0, epoch + day)[tag::volume] = shelf.volumes[0].global_id;
-  CHECK(found_by(shelf, "v", "latest").find("no plan has moved it") != std::string::npos);
+  CHECK(found_by(shelf, "v", "latest").find("shows that a plan has moved it") != std::string::npos);
 }
 
 TEST_CASE("a receiver thins out the old name of a volume only when the sender has ended it") {
