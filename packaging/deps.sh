@@ -1,13 +1,23 @@
 #!/usr/bin/env bash
 # deps.sh [--for GROUP] [PACKAGE...]: installs a group of Debian's packages (default: test), and what one long test needs beside. Says what it does, and
-# does nothing when all is there.
+# does nothing when all is there. With --list first, it only prints the names. It knows Debian 12 and 13.
 set -euo pipefail
 
-build=(
-  g++ cmake ninja-build make pkg-config ccache mold
+# shellcheck source=/dev/null
+case $(. /etc/os-release && echo "${VERSION_CODENAME:-}") in
+  bookworm) tcmalloc=libtcmalloc-minimal4 sanitizers=libclang-rt-14-dev ;;
+  *) tcmalloc=libtcmalloc-minimal4t64 sanitizers=libclang-rt-dev ;;
+esac
+
+tools=(cmake ninja-build make pkg-config ccache mold)
+libraries=(
   libfmt-dev libisal-dev liburing-dev libblkid-dev libfdisk-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
-  libtcmalloc-minimal4 robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
+  "$tcmalloc" robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
 )
+build=(g++ "${tools[@]}" "${libraries[@]}")
+# What debian13.sh and cross-arm64.sh need on this machine.
+debian13=(mmdebstrap debian-archive-keyring mount util-linux)
+cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user "${tools[@]}")
 demo=(e2fsprogs mount util-linux mandoc)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
@@ -15,7 +25,7 @@ deb=(dpkg-dev)
 format=(git clang-format)
 tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy)
 test=(
-  git clang libclang-rt-14-dev
+  git clang "$sanitizers"
   bats bats-assert bats-support bats-file shellcheck systemd
   faketime strace
   openssh-client openssh-server
@@ -29,7 +39,11 @@ test=(
   "${demo[@]}" "${watch[@]}" "${deb[@]}"
 )
 
-group='test'
+group='test' only_list=''
+if [ "${1:-}" = --list ]; then
+  only_list=1
+  shift
+fi
 if [ "${1:-}" = --for ]; then
   group=${2:?name a group}
   shift 2
@@ -42,10 +56,17 @@ case $group in
   format) packages=("${format[@]}") ;;
   tidy) packages=("${build[@]}" "${tidy[@]}") ;;
   test) packages=("${build[@]}" "${test[@]}") ;;
+  libraries) packages=("${libraries[@]}") ;;
+  debian13) packages=("${debian13[@]}") ;;
+  cross-arm64) packages=("${cross_arm64[@]}") ;;
   all) packages=("${build[@]}" "${test[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test or all" >&2; exit 2 ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
+if [ -n "$only_list" ]; then
+  printf '%s\n' "${packages[@]}"
+  exit 0
+fi
 
 # One query for all. A package that dpkg never heard of prints nothing and makes the query fail: on a
 # fresh machine that is the ordinary case.
