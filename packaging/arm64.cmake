@@ -18,8 +18,11 @@ set(ENV{PKG_CONFIG_SYSROOT_DIR} ${SP_SYSROOT})
 set(ENV{PKG_CONFIG_LIBDIR} ${SP_SYSROOT}/usr/lib/aarch64-linux-gnu/pkgconfig:${SP_SYSROOT}/usr/share/pkgconfig)
 set(ENV{PKG_CONFIG_PATH} "")
 
-# Without this, g++ notes at each use of some types that version 10.1 changed how they are passed.
-set(CMAKE_CXX_FLAGS_INIT -Wno-psabi)
+# A fused multiply and add rounds differently than x86 does, and a seed of the simulator is to give the same trace.
+# Without -Wno-psabi, g++ notes at each use of some types that version 10.1 changed how they are passed.
+set(CMAKE_CXX_FLAGS_INIT "-ffp-contract=off -Wno-psabi")
+# The cross compiler does not find mold.
+set(MOLD OFF CACHE FILEPATH "mold, or OFF for the compiler's own linker")
 
 # ctest starts the test programs through this.
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L ${SP_SYSROOT})

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 
 namespace sp::api {
@@ -116,8 +117,7 @@ bool prepare_request(httplib::Request& request) {
   const bool chunked = request.has_header("Transfer-Encoding");
   if (!chunked && !request.has_header("Content-Length")) request.set_header("Content-Length", "0");
   // No other body is read.
-  const bool unread =
-      request.method != "POST" && request.get_header_value<uint64_t>("Content-Length") > 0;
+  const bool unread = request.method != "POST" && content_length(request) > 0;
   if (!chunked && !unread) return true;
   request.headers.erase("Connection");
   request.set_header("Connection", "close");
@@ -125,6 +125,10 @@ bool prepare_request(httplib::Request& request) {
 }
 
 }  // namespace
+
+uint64_t content_length(const httplib::Request& request) {
+  return std::strtoull(request.get_header_value("Content-Length").c_str(), nullptr, 10);
+}
 
 Result<io::Address> HttpFront::open(const io::Address& address, const Options& options) {
   set_keep_alive_timeout(1);
@@ -165,16 +169,30 @@ void HttpFront::close() {
   threads_.clear();
 }
 
+template <class Self>
+bool HttpFront::process(Self& self, httplib::Stream& stream, bool is_last, bool& closes,
+                        const std::function<void(httplib::Request&)>& prepare) {
+  if constexpr (requires { self.process_request(stream, is_last, closes, prepare); }) {
+    return self.process_request(stream, is_last, closes, prepare);
+  } else {
+    // Version 0.18 does not ask the stream for the addresses. No handler reads the local one.
+    std::string peer;
+    int peer_port = -1;
+    stream.get_remote_ip_and_port(peer, peer_port);
+    return self.process_request(stream, peer, peer_port, "", -1, is_last, closes, prepare);
+  }
+}
+
 bool HttpFront::answer(HttpVisitor& visitor, const Options& options) {
   VisitorStream stream(visitor, *lobby_);
   uint64_t head = 0, body = 0;
   bool understood = false, closes = false;
   const bool is_last = !options.keeps_alive;
-  const bool answered = process_request(stream, is_last, closes, [&](httplib::Request& request) {
+  const bool answered = process(*this, stream, is_last, closes, [&](httplib::Request& request) {
     head = stream.consumed();
     stream.allow_only(options.body_bytes_max);
     understood = prepare_request(request);
-    body = request.get_header_value<uint64_t>("Content-Length");
+    body = content_length(request);
   });
   return answered && understood && !closes && !is_last && stream.consumed() == head + body;
 }

@@ -15,6 +15,9 @@
 
 namespace sp::api {
 
+// The number in the request's Content-Length, or 0 without one.
+uint64_t content_length(const httplib::Request& request);
+
 class HttpFront : public httplib::Server {
  public:
   struct Options {
@@ -35,6 +38,10 @@ class HttpFront : public httplib::Server {
  private:
   // Answers one request. False: the connection cannot be used for another one.
   bool answer(HttpVisitor& visitor, const Options& options);
+  // The library's process_request(), whose arguments depend on its version. `Self` is HttpFront.
+  template <class Self>
+  static bool process(Self& self, httplib::Stream& stream, bool is_last, bool& closes,
+                      const std::function<void(httplib::Request&)>& prepare);
 
   std::unique_ptr<HttpLobby> lobby_;
   std::vector<std::thread> threads_;

@@ -87,7 +87,8 @@ void Child::listen() {
     if (count == 0) output_watch_.reset();
     if (count <= 0) return;
     for (const char c : std::string_view(text, static_cast<size_t>(count))) {
-      if (c != '\n' && line_.size() < line_bytes_max) line_ += c >= 0 && c < ' ' ? ' ' : c;
+      if (c != '\n' && line_.size() < line_bytes_max)
+        line_ += static_cast<unsigned char>(c) < ' ' ? ' ' : c;
       if (c != '\n' || line_.empty()) continue;
       last_words_ = std::exchange(line_, {});
       if (plan_.said) plan_.said(last_words_);

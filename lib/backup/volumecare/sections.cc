@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view blanks = " \t";
 constexpr int64_t duration_s_max = 100ll * 366 * 86400;
 
-bool is_control(char c) { return (c >= 0 && c < ' ' && c != '\t') || c == 0x7f; }
+bool is_control(char c) { return (static_cast<unsigned char>(c) < ' ' && c != '\t') || c == 0x7f; }
 
 bool is_name_character(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||

@@ -166,7 +166,7 @@ class LibraryServer : public HttpServer {
     else if (request.method == "POST" && request.is_multipart_form_data())
       put(refusal(names::invalid_param, "the body is a multipart form: send JSON as it is"),
           response);
-    else if (request.get_header_value<uint64_t>("Content-Length") > limits::api_json_bytes_max)
+    else if (content_length(request) > limits::api_json_bytes_max)
       put(too_large(), response);
     else if (!coding.empty() && strcasecmp(coding.c_str(), "chunked") != 0)
       put(refusal(names::not_supported, "of transfer codings only 'chunked' is understood"),

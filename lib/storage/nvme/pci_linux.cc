@@ -165,7 +165,11 @@ std::vector<int> VfioPci::descriptors(bool with_lock) const {
 
 uint32_t VfioPci::read(uint32_t offset) {
   SP_ASSERT(offset < registers_.size());
-  return *reinterpret_cast<const volatile uint32_t*>(registers_.data() + offset);
+  const uint32_t value = *reinterpret_cast<const volatile uint32_t*>(registers_.data() + offset);
+#if defined(__aarch64__)
+  asm volatile("dmb oshld" ::: "memory");  // what follows sees memory as it is after this value
+#endif
+  return value;
 }
 
 void VfioPci::write(uint32_t offset, uint32_t value) {
@@ -179,6 +183,9 @@ void VfioPci::write(uint32_t offset, uint32_t value) {
 }
 
 Status VfioPci::map(MutableBytes memory, uint64_t address) {
+  // The IOMMU maps whole pages of the kernel. A larger one would show the drive all of the ledger.
+  if (sysconf(_SC_PAGESIZE) != static_cast<long>(page_bytes))
+    return Error(Code::invalid, "direct access to a drive needs a kernel with pages of 4 KiB");
   vfio_iommu_type1_dma_map mapping{.argsz = sizeof mapping,
                                    .flags = VFIO_DMA_MAP_FLAG_READ | VFIO_DMA_MAP_FLAG_WRITE,
                                    .vaddr = reinterpret_cast<uintptr_t>(memory.data()),

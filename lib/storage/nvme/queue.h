@@ -38,7 +38,11 @@ struct Completion {
   // The other members may be read once this has the expected value.
   uint16_t phase() const {
     const uint16_t word = *static_cast<const volatile uint16_t*>(&status_and_phase);
+#if defined(__aarch64__)
+    asm volatile("dmb oshld" ::: "memory");  // devices are outside the domain of C++'s fences
+#else
     std::atomic_thread_fence(std::memory_order_acquire);
+#endif
     return word & 1;
   }
 };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <deque>
 
@@ -21,6 +22,27 @@ namespace {
 std::string without_carriage_return(std::string word) {
   if (word.ends_with('\r')) word.pop_back();
   return word;
+}
+
+// CLI11 2.4 refuses to add an argument with a name such as NAME=VALUE. Only its help and its
+// messages use that name, so the argument gets it afterwards.
+struct ArgumentName : CLI::Option {
+  static void set(CLI::Option& option, const std::string& name) {
+    option.*(&ArgumentName::pname_) = name;
+  }
+};
+
+template <class Value>
+CLI::Option* add_named(CLI::App& app, const std::string& names, Value& into,
+                       const std::string& help) {
+  if (names.starts_with('-')) return app.add_option(names, into, help);
+  std::string accepted = names;
+  std::replace_if(
+      accepted.begin(), accepted.end(),
+      [](char c) { return c == '=' || c == ':' || c == '{' || c == ' '; }, '_');
+  CLI::Option* const option = app.add_option(accepted, into, help);
+  ArgumentName::set(*option, names);
+  return option;
 }
 
 std::vector<std::string> long_options_of(const CLI::App& app) {
@@ -93,7 +115,7 @@ Options& Options::flag(const std::string& names, bool& into, const std::string& 
 
 Options& Options::text(const std::string& names, const std::string& value, std::string& into,
                        const std::string& help) {
-  level_->last = level_->app->add_option(names, into, help)->type_name(value);
+  level_->last = add_named(*level_->app, names, into, help)->type_name(value);
   if (names != "VALUE") level_->last->transform(without_carriage_return);  // that one is data
   level_->checks.push_back([option = level_->last, &into]() -> Status {
     if (option->count() > 0 && into.empty())
@@ -223,7 +245,7 @@ Options& Options::arguments(const std::string& value, std::vector<std::string>& 
 Options& Options::optional_arguments(const std::string& value, std::vector<std::string>& into,
                                      const std::string& help) {
   level_->last =
-      level_->app->add_option(value, into, help)->type_name("")->transform(without_carriage_return);
+      add_named(*level_->app, value, into, help)->type_name("")->transform(without_carriage_return);
   return *this;
 }
 
