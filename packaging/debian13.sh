@@ -45,7 +45,9 @@ enter_system() {
   mount --rbind /sys "$root/sys"
   mount --rbind /dev "$root/dev"
   for file in /etc/hosts /etc/resolv.conf; do
-    [ ! -e "$file" ] || cp --remove-destination "$file" "$root$file"
+    [ -e "$file" ] || continue
+    touch "$root$file"
+    mount --bind -o ro "$file" "$root$file"
   done
   # The history of a linked work tree is outside of it.
   if history=$(git rev-parse --path-format=absolute --git-common-dir 2>/dev/null); then share "$history" ro; fi

@@ -8,7 +8,9 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
-cache=${GUEST_CACHE:-$build/guest} limit=${TIME_LIMIT:-1800} release=bookworm
+cache=${GUEST_CACHE:-$build/guest} limit=${TIME_LIMIT:-1800}
+# shellcheck source=/dev/null
+release=$(. /etc/os-release && echo "$VERSION_CODENAME")
 fail() { echo "guest_boot: $*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "needs root, to install a Debian into a folder"
 

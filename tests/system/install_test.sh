@@ -44,10 +44,13 @@ cleanup() {
 trap cleanup EXIT
 
 make_debian() {
-  local sources=() file
+  local sources=() file release
+  # The packages depend on the libraries of the release that built them.
+  # shellcheck source=/dev/null
+  release=$(. /etc/os-release && echo "$VERSION_CODENAME")
   for file in /etc/apt/sources.list /etc/apt/sources.list.d/debian.sources; do [ ! -s "$file" ] || sources+=("$file"); done
   [ -d "$debian" ] || mmdebstrap --quiet --variant=apt --include=systemd,systemd-sysv,dbus,iproute2,openssh-server,e2fsprogs \
-    --aptopt='Acquire::Check-Valid-Until "false"' bookworm "$debian" "${sources[@]}"
+    --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$debian" "${sources[@]}"
   # The systems reach each other only: what apt will want waits in its cache.
   cp "$dir"/packages/*.deb "$debian/tmp/"
   chroot "$debian" sh -c 'apt-get -qq update && apt-get -qq install -y --download-only /tmp/*.deb && rm /tmp/*.deb' >/dev/null
