@@ -3,6 +3,7 @@
 // the same each time. Exit codes: 0 done, 3 reservation conflict, 1 anything else.
 #include <iscsi/iscsi.h>
 #include <iscsi/scsi-lowlevel.h>
+#undef static_assert  // libiscsi 1.20 defines a macro that breaks the standard headers
 
 #include <array>
 #include <cstdio>
