@@ -53,7 +53,8 @@ void IndexSaver::begin(io::Disk& disk, const IndexBody& index, Saved saved) {
 void IndexSaver::append(uint8_t kind, std::initializer_list<Bytes> parts) {
   if (full_) return;
   const size_t size = record_bytes(parts);
-  SP_ASSERT_OP(size, <=, std::min<size_t>(index_payload_bytes, UINT16_MAX));
+  const size_t size_max = std::min<size_t>(index_payload_bytes, UINT16_MAX);
+  SP_ASSERT_OP(size, <=, size_max);
   if (chunk_bytes_ + size > index_payload_bytes) seal_chunk();
   if (full_) return;
   if (pieces_.empty() || pieces_.back().chunks == piece_chunks)
