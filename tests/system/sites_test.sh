@@ -98,7 +98,9 @@ grep -qxF "berlin:$(newest data)" <<<"$arrived" || fail "the newest point has no
 echo "$(wc -w <<<"$arrived") snapshots arrived between the kills"
 same "$(rows sp-replicate verify | cut -f5 | xargs)" "equal equal" "verify"
 
-# A copy that is not what was sent.
+# A copy that is not what was sent. sp-check tells of it until a verify finds a good one.
+bad_copies() { { sp-check sites || true; } | grep SiteCopyBad || true; }
+same "$(bad_copies)" "" "bad copies after a good verify"
 name=berlin:$(newest root)
 mapfile -t tags < <(there sp-snap show "$name" --json | jq -r '.[0].tags | to_entries[] | "--tag=\(.key)=\(.value)"')
 there sp-snap clone "$name" spoilt >/dev/null
@@ -106,8 +108,13 @@ there io spoilt "write -P 9 4k 4k"
 there sp-snap delete "$name" --yes >/dev/null
 there sp-snap create spoilt@it "${tags[@]}" >/dev/null
 expect 9 sp-replicate verify rome root
+expect 2 sp-check sites
+[[ $(bad_copies) == *"spoilt@it at site rome is not what was sent"* ]] || fail "sp-check does not name the bad copy: $(sp-check sites)"
 there sp-snap delete spoilt@it --yes >/dev/null
 sp-replicate run >/dev/null
+[ -n "$(bad_copies)" ] || fail "the bad copy is forgotten without a verify"
+expect 0 sp-replicate verify rome root
+same "$(bad_copies)" "" "bad copies after the new one was verified"
 
 # --- the receiver decides ---
 before=$(there sp-snap list --json)
