@@ -32,6 +32,20 @@ expect 1 "size is" sp-volume create data --size 32M --template demo --exist-ok
 expect 1 "exists already" sp-volume create data --size 16M --template demo
 expect 0 "while a server is stopped" sp-template create two --place-all demo --copies 2
 
+# One copy of three is a warning, but none that an upgrade waits for. While it is acknowledged it is a note.
+severity() { { sp-status --json || true; } | jq -r '.warnings[] | select(.code == "MIN-COPIES" and (.text | contains("template demo"))).severity'; }
+sp-template update demo --min-copies 1 >/dev/null
+expect 0 "" sp-status --wait healthy --timeout 60s
+expect 4 "" sp-status
+[ "$(severity)" = warning ] || fail "--min-copies 1 is no warning: $(sp-status)"
+expect 3 "no warning DISK-FULL" sp-status --acknowledge DISK-FULL
+expect 0 "" sp-status --acknowledge MIN-COPIES --for 2h
+expect 0 "" sp-status
+[ "$(severity)" = note ] || fail "what is acknowledged is no note: $(sp-status)"
+expect 0 "" sp-status --acknowledge MIN-COPIES --for 0
+expect 4 "" sp-status
+sp-template update demo --min-copies 2 >/dev/null
+
 # A process that had attached for itself, and was killed: nobody has to know of it.
 state() { sp-attach --list --format=tsv --no-header | cut -f 4; }
 sp-volume create short --size 16M --template demo >/dev/null
@@ -86,6 +100,11 @@ cluster start 4 >/dev/null
 wait_for 'grep -q "disk 401 on node 4 is down: .*401: .*No such file.*DISK-DOWN$" <(sp-status --format=tsv)'
 cluster kill 4
 wait_for 'grep -q "node 4 (node4) is down, with disk 401.*NODE-DOWN$" <(sp-status --format=tsv)'
+# An upgrade waits for that, also beside a warning for which it does not wait.
+sp-template update demo --min-copies 1 >/dev/null
+expect 2 "cannot be acknowledged" sp-status --acknowledge NODE-DOWN
+expect 6 "" sp-status --wait healthy --timeout 2s
+sp-template update demo --min-copies 2 >/dev/null
 
 # Another cluster key than the cluster's is said once, with its file, and not waited for.
 (umask 077; od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >"$dir/other.key")
