@@ -3,6 +3,7 @@
 # base or not whole is refused, and leaves nothing of the snapshot's name. Raw images go out and in again.
 # shellcheck disable=SC1091,SC2154 # what two_clusters.sh sets
 set -euo pipefail
+umask 022 # the modes below are to come from the programs
 . "$(dirname "$0")/two_clusters.sh"
 
 same() { # snapshot here, snapshot there
@@ -116,6 +117,9 @@ touch -d '2 hours ago' "$dir/v.raw.part.2000000000"
 touch "$dir/v.raw.part.2000000001"
 sp-volume export v@two "$dir/v.raw"
 [ "$(cd "$dir" && echo v.raw.part.*)" = v.raw.part.2000000001 ] || fail "the wrong remains of exports are left"
+for file in "$dir"/{v,one}.raw "$dir"/here/state[123]/state.db*; do
+  [ "$(stat -c %a "$file")" = 600 ] || fail "others may read $file: mode $(stat -c %a "$file")"
+done
 [ "$(stat -c %s "$dir/v.raw")" -eq $((104 << 20)) ] || fail "the image has not the size of the volume"
 [ "$(du -m "$dir/v.raw" | cut -f1)" -lt 25 ] || fail "the image has no holes"
 expect 1 sp-volume export v@two "$dir/v.raw"
