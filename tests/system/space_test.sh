@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
 # space_test.sh: a thin volume many times as large as the disks gets a file system and is trimmed, and leaves room to others. When the disks are full writers wait, reads and
 # discards go on; once a volume is deleted the writers go on, too, and the file system is whole. Then a disk whose log is damaged comes back by the commands that sp-status names.
-# Needs root and a FUSE device.
+# At last sp-disk retrim discards the free space of a drive, and nothing else. Needs root, a FUSE device and a loop device.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-leave() { timeout 10 umount -l "$dir/mnt" 2>/dev/null; }
+leave() {
+  timeout 10 umount -l "$dir/mnt" 2>/dev/null
+  [ -z "${loop:-}" ] || losetup -d "$loop"
+}
 
 cluster up --nodes 3 --disks 1 --size 256M >/dev/null
 for volume in thin:40G ballast:96M work:128M; do
@@ -62,4 +65,31 @@ cluster stop 3 >/dev/null
 eval "$make_anew" >/dev/null || fail "this does not make the disk anew: $make_anew"
 cluster start 3 >/dev/null
 sp-status --wait healthy --timeout 60s >/dev/null || fail "the disk does not come back: $(text)"
+
+# A drive that takes discards: a loop device, which punches holes into its file. A server sends none to what sysfs shows as a loop device, so this one gets
+# a view without that folder. The view must not keep the file systems of other tests mounted.
+used() { sp-status --json | jq .space.used; }
+held_mib() { du -m "$dir/drive" | cut -f1; }
+head -c 4M /dev/urandom >"$dir/kept"
+sp-volume import kept "$dir/kept" --template demo >/dev/null
+sp-attach work --detach >/dev/null
+sp-volume delete work --now --yes >/dev/null
+wait_for '[ "$(used)" -lt $((3 * 64 << 20)) ]'
+cluster stop 3 --only serve
+mv "$disk" "$dir/drive"
+loop=$(losetup --find --show "$dir/drive")
+ln -s "$loop" "$disk"
+unshare --mount --propagation private bash -ec '
+  findmnt -rno TARGET | grep -F "${TMPDIR:-/tmp}/sp-" | sort -r | xargs -r umount --lazy --no-canonicalize || true
+  mount -t tmpfs none "/sys/block/${1#/dev/}/loop"
+  "$2" start 3 --dir "$3"' bash "$loop" "$root/examples/local-cluster.sh" "$dir/cluster"
+wait_for 'sp-disk show 301 >/dev/null 2>&1'
+sp-status --wait healthy --timeout 60s >/dev/null || fail "the disk does not come back as a drive: $(text)"
+before=$(held_mib)
+[ "$before" -ge 128 ] || fail "the drive holds only $before MiB before the retrim"
+sp-disk retrim 301 >/dev/null || fail "retrim of a drive is refused"
+wait_for '[ "$(held_mib)" -le $((before - 112)) ]'
+cluster stop 3 --only serve
+echo "retrim: the drive held $before MiB, and holds $(held_mib)"
+sp-disk-read kept "$loop" 2>"$dir/read.log" | cmp - "$dir/kept" || fail "the retrim has taken data"
 echo "space_test: ok"
