@@ -90,6 +90,16 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   [ ! -e asked ]
 }
 
+@test "vmalert reads the state of its alarms back from the series that it writes it to" {
+  printf '[monitoring]\nsecond_series = "127.0.0.1:2"\nminute_series = "127.0.0.1:3"\n' >>"$SP_CONFIG"
+  printf '#!/bin/sh\nprintf "%%s\\n" "$@"\n' >bin/vmalert
+  chmod +x bin/vmalert
+  run watch run vmalert
+  assert_success
+  assert_line -- -remoteWrite.url=http://127.0.0.1:2
+  assert_line -- -remoteRead.url=http://127.0.0.1:2
+}
+
 @test "disable names only units that are shipped" {
   [ "$(id -u)" -eq 0 ] || skip "needs root"
   watch disable
