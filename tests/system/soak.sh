@@ -18,6 +18,7 @@ SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
 "$here/memory_soak.sh"
+"$here/erasure_full.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
