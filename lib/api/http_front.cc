@@ -5,12 +5,14 @@
 #include <httplib.h>
 #include <netdb.h>
 #include <poll.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 
 namespace sp::api {
 
@@ -61,12 +63,9 @@ class VisitorStream : public httplib::Stream {
     return -1;
   }
   void get_remote_ip_and_port(std::string& ip, int& port) const override {
-    sockaddr_storage peer{};
-    socklen_t size = sizeof(peer);
     char host[NI_MAXHOST], service[NI_MAXSERV];
-    auto* const address = reinterpret_cast<sockaddr*>(&peer);
-    if (::getpeername(visitor_.socket, address, &size) != 0 ||
-        ::getnameinfo(address, size, host, sizeof(host), service, sizeof(service),
+    const auto* const address = reinterpret_cast<const sockaddr*>(&visitor_.peer);
+    if (::getnameinfo(address, visitor_.peer_size, host, sizeof(host), service, sizeof(service),
                       NI_NUMERICHOST | NI_NUMERICSERV) != 0)
       return;
     ip = host;
@@ -106,9 +105,41 @@ class VisitorStream : public httplib::Stream {
       std::chrono::steady_clock::now() + body_max;
 };
 
+// The value of the header `name`, if `line` is that header. `line` includes its end.
+std::optional<std::string_view> header_value(std::string_view line, std::string_view name) {
+  if (line.find(':') != name.size() || ::strncasecmp(line.data(), name.data(), name.size()) != 0 ||
+      !line.ends_with("\r\n"))
+    return std::nullopt;
+  line.remove_prefix(name.size() + 1);
+  line.remove_suffix(2);
+  line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
+  return line.substr(0, line.find_last_not_of(" \t") + 1);
+}
+
+// Removes two headers from the head at the start of `received`, before the library parses them:
+// - Range. The library copies the answer for each range, also without a token. If the header is
+//   invalid, it does so before it calls prepare_request().
+// - Authorization. The library would decode each %XX in a token. Returns the first value as sent.
+std::optional<std::string> withhold_headers(std::string& received) {
+  std::optional<std::string> authorization;
+  size_t at = received.find('\n') + 1;
+  std::string kept = received.substr(0, at);
+  while (true) {
+    const size_t end = received.find('\n', at);
+    SP_ASSERT(end != std::string::npos);  // the lobby has seen the empty line
+    const std::string_view line = std::string_view(received).substr(at, end + 1 - at);
+    if (line == "\r\n") break;
+    at = end + 1;
+    const auto value = header_value(line, "Authorization");
+    if (value && !authorization) authorization = *value;
+    if (!value && !header_value(line, "Range")) kept += line;
+  }
+  received.replace(0, at, kept);
+  return authorization;
+}
+
 // False: the connection is closed after the answer, as where the request ends will not be known.
 bool prepare_request(httplib::Request& request) {
-  request.ranges.clear();  // the library would make a copy for each, also without a token
   // Brotli at the library's quality takes a hundred times as long as no compression.
   const bool gzip = request.get_header_value("Accept-Encoding").find("gzip") != std::string::npos;
   request.headers.erase("Accept-Encoding");
@@ -184,6 +215,7 @@ bool HttpFront::process(Self& self, httplib::Stream& stream, bool is_last, bool&
 }
 
 bool HttpFront::answer(HttpVisitor& visitor, const Options& options) {
+  const std::optional<std::string> authorization = withhold_headers(visitor.received);
   VisitorStream stream(visitor, *lobby_);
   uint64_t head = 0, body = 0;
   bool understood = false, closes = false;
@@ -191,6 +223,7 @@ bool HttpFront::answer(HttpVisitor& visitor, const Options& options) {
   const bool answered = process(*this, stream, is_last, closes, [&](httplib::Request& request) {
     head = stream.consumed();
     stream.allow_only(options.body_bytes_max);
+    if (authorization) request.headers.emplace("Authorization", *authorization);
     understood = prepare_request(request);
     body = content_length(request);
   });

@@ -20,7 +20,6 @@ namespace {
 
 constexpr auto idle_max = 1000ms;    // between requests
 constexpr auto head_max = 10'000ms;  // from a connection, or the first byte of a head, to its end
-constexpr auto leaving_max = 10'000ms;
 constexpr auto pause_after_error = 50ms;
 constexpr size_t chunk_bytes = 16u << 10;
 
@@ -58,9 +57,11 @@ bool is_final(int error) {
 
 HttpVisitor::~HttpVisitor() { ::close(socket); }
 
-HttpLobby::HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended)
+HttpLobby::HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended,
+                     std::chrono::milliseconds leaving_max)
     : listener_(listener),
       patience_(patience),
+      leaving_max_(leaving_max),
       ended_(std::move(ended)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   SP_ASSERT(wake_ >= 0);
@@ -167,7 +168,7 @@ void HttpLobby::take_back() {
   for (auto& visitor : returned) {
     const bool leaving = visitor->state == HttpVisitor::State::leaving;
     visitor->since = Clock::now();
-    visitor->deadline = visitor->since + (leaving ? leaving_max : idle_max);
+    visitor->deadline = visitor->since + (leaving ? leaving_max_ : idle_max);
     visitor->searched = 0;
     if (!leaving) visitor->state = HttpVisitor::State::idle;
     waiting_.push_back(std::move(visitor));
@@ -193,10 +194,15 @@ bool HttpLobby::make_room() {
 
 void HttpLobby::accept_all() {
   while (make_room()) {
-    const int socket = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    sockaddr_storage peer{};
+    socklen_t peer_size = sizeof(peer);
+    const int socket = ::accept4(listener_, reinterpret_cast<sockaddr*>(&peer), &peer_size,
+                                 SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (socket < 0) return cannot_accept(errno);
     failing_since_.reset();
     auto visitor = std::make_unique<HttpVisitor>(socket);
+    visitor->peer = peer;
+    visitor->peer_size = peer_size;
     visitor->since = Clock::now();
     visitor->deadline = visitor->since + head_max;
     waiting_.push_back(std::move(visitor));
@@ -243,7 +249,7 @@ HttpLobby::Fate HttpLobby::advance(HttpVisitor& visitor, bool readable) {
   using State = HttpVisitor::State;
   if (readable) {
     const Fate fate = receive(visitor);
-    if (fate != Fate::waits || visitor.state == State::leaving) return fate;
+    if (fate != Fate::waits) return fate;
   }
   const bool late = Clock::now() >= visitor.deadline;
   if (visitor.state == State::leaving || visitor.received.empty())
@@ -295,7 +301,7 @@ HttpLobby::Fate HttpLobby::refuse(HttpVisitor& visitor, int status, std::string_
   // Nothing else is on its way to the client, so there is room for these few bytes.
   (void)!::send(visitor.socket, answer.data(), answer.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
   leave(visitor);
-  visitor.deadline = Clock::now() + leaving_max;
+  visitor.deadline = Clock::now() + leaving_max_;
   return Fate::waits;
 }
 

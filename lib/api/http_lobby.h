@@ -9,6 +9,8 @@
 // do not end it, see HttpLobby::Ended. Thread rule: a thread of its own; next() and back() are for
 // the threads that serve.
 #pragma once
+#include <sys/socket.h>
+
 #include <chrono>
 #include <condition_variable>
 #include <deque>
@@ -38,6 +40,9 @@ struct HttpVisitor {
 
   enum class State { idle, sending_head, leaving };
   const int socket;
+  // From accept(2), because getpeername(2) fails after the client has reset the connection.
+  sockaddr_storage peer{};
+  socklen_t peer_size = sizeof(peer);
   std::string received;  // and not consumed yet
   size_t searched = 0;   // of it, without an end of the head
   State state = State::idle;
@@ -50,8 +55,10 @@ class HttpLobby {
   // `patience` though there are some. Called once, on the lobby's thread.
   using Ended = std::function<void(Error)>;
 
-  // Takes over `listener`.
-  HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended);
+  // Takes over `listener`. A connection is closed at the latest `leaving_max` after its last
+  // answer, even if the client still sends.
+  HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended,
+            std::chrono::milliseconds leaving_max = std::chrono::seconds(10));
   ~HttpLobby();  // after all threads that serve have ended
   HttpLobby(const HttpLobby&) = delete;
   HttpLobby& operator=(const HttpLobby&) = delete;
@@ -83,7 +90,7 @@ class HttpLobby {
   int wait_ms() const;
 
   int listener_;
-  const std::chrono::milliseconds patience_;
+  const std::chrono::milliseconds patience_, leaving_max_;
   Ended ended_;
   int wake_;                                           // an eventfd
   std::vector<std::unique_ptr<HttpVisitor>> waiting_;  // of the lobby's thread, as what follows

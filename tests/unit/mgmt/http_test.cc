@@ -1,6 +1,7 @@
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -261,6 +262,94 @@ TEST_CASE("clients that say nothing, or half a request, keep nobody out") {
   CHECK(service.client().get("X").ok());
   CHECK(service.requests == 2);
   for (const int fd : slow) close(fd);
+}
+
+TEST_CASE("a request keeps its address when the client resets the connection") {
+  std::string from;
+  std::atomic<bool> has_run = false;
+  Service service;
+  service.answer = [&](const Request& request) {
+    from = request.from;
+    has_run = true;
+    return Response{200, "{}"};
+  };
+  service.start();
+  accept_error = EAGAIN;  // so the reset arrives before a thread takes the request
+  accept_failures = 1'000'000'000;
+  const int fd = connected(service.address());
+  const std::string request = "POST /ctrl/1.0/X HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}";
+  CHECK(send(fd, request.data(), request.size(), 0) == std::ssize(request));
+  const linger reset{1, 0};
+  CHECK(setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset) == 0);
+  close(fd);
+  accept_failures = 0;
+  while (!has_run) std::this_thread::yield();
+  CHECK(from == "127.0.0.1");
+}
+
+TEST_CASE("a token with a percent sign is compared as it was sent") {
+  Service service;
+  service.token = "a%41%u0042%zz+%";
+  service.start();
+  CHECK(Client({{service.address()}, service.token, 5s}).get("X").ok());
+  const auto status_with = [&](const std::string& header) {
+    return raw(service.address(), "GET /ctrl/1.0/X HTTP/1.1\r\n" + header + "\r\n\r\n")
+        .substr(9, 3);
+  };
+  CHECK(status_with("authorization:\t Storpool v1:" + service.token + " \t") == "200");
+  CHECK(status_with("Authorization: Storpool v1:aAB%zz+%") == "401");
+  CHECK(status_with("Authorization:") == "401");
+  CHECK(status_with("X-Authorization: Storpool v1:" + service.token) == "401");
+}
+
+TEST_CASE("a Range header does not multiply an answer, even if it is invalid") {
+  Service service;
+  service.token = "token";
+  service.start();
+  const std::string start = "GET /ctrl/1.0/X HTTP/1.1\r\n";
+  const std::string plain = raw(service.address(), start + "\r\n");
+  REQUIRE(plain.starts_with("HTTP/1.1 401 "));
+  std::string ranges = "bytes=";
+  for (int i = 0; i < 100; ++i) ranges += "0-,";
+  for (const std::string& header : {"Range: " + ranges + "0-", "Range: " + ranges + "5-1",
+                                    "Range: bytes=0-\r\nrANGE:" + ranges + "5-1"})
+    CHECK(raw(service.address(), start + header + "\r\n\r\n").size() == plain.size());
+  // The body is not searched for headers, and the next request begins where it should.
+  std::string body;
+  Service open;
+  open.answer = [&](const Request& request) {
+    body += request.json;
+    return Response{200, "{}"};
+  };
+  open.start();
+  const std::string post =
+      "POST /ctrl/1.0/X HTTP/1.1\r\nRange: x\r\nContent-Length: 10\r\n\r\nRange: x\r\n";
+  raw(open.address(), post + post);
+  CHECK(body == "Range: x\r\nRange: x\r\n");
+}
+
+TEST_CASE("a refused client is disconnected at its deadline, although it has sent more") {
+  // A unix socket holds all bytes before the lobby starts, and reports if some were left unread.
+  const int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  sockaddr_storage at{.ss_family = AF_UNIX};
+  auto* const address = reinterpret_cast<sockaddr*>(&at);
+  REQUIRE(bind(listener, address, sizeof at.ss_family) == 0);  // the kernel chooses a name
+  REQUIRE(listen(listener, 1) == 0);
+  socklen_t length = sizeof at;
+  REQUIRE(getsockname(listener, address, &length) == 0);
+  const int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+  REQUIRE(connect(fd, address, length) == 0);
+  const std::string endless(100'000, 'x');
+  REQUIRE(send(fd, endless.data(), endless.size(), MSG_DONTWAIT) == std::ssize(endless));
+  HttpLobby lobby(listener, 1s, nullptr, 0ms);
+  pollfd closed{fd, 0, 0};
+  REQUIRE(poll(&closed, 1, -1) == 1);
+  lobby.close();
+  int error = 0;
+  length = sizeof error;
+  REQUIRE(getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length) == 0);
+  CHECK(error == ECONNRESET);
+  close(fd);
 }
 
 TEST_CASE("answers are not compressed with what takes a hundred times as long") {
