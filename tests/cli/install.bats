@@ -21,6 +21,12 @@ setup() {
   done < <(sed -nE 's/^\.Xr (sp[a-z.-]*) ([1-8]).*/\1.\2/p' "$SP_SOURCE"/man/*.[1-8] | sort -u)
 }
 
+@test "the HTTP services may open more files than they accept connections" {
+  for unit in sp-mgmt sp-stat; do
+    grep -qx LimitNOFILE=65536 "$root/lib/systemd/system/$unit.service" || fail "$unit lacks LimitNOFILE"
+  done
+}
+
 @test "the units are valid and start what is installed" {
   for unit in "$root"/lib/systemd/system/*.service; do
     program=$(sed -nE 's/^ExecStart=([^ ]+).*/\1/p' "$unit")
