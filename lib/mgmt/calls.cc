@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mgmt/audit.h"
 #include "mgmt/gate.h"
 #include "mgmt/jobs/emptier.h"
 #include "mgmt/jobs/expiry.h"
@@ -112,6 +113,7 @@ class ApiOverMember : public Api {
         expiry_(core_),
         emptier_(core_) {}
   ~ApiOverMember() override {
+    audit_unanswered();
     core_->closed = true;
     core_->drop_waits();
     core_->changes.clear();
@@ -121,9 +123,8 @@ class ApiOverMember : public Api {
   void handle(Request request, Callback<void(Response)> done) override {
     auto waiting = std::make_unique<std::pair<Request, Callback<void(Response)>>>(
         std::move(request), std::move(done));
-    core_->host.reactor.post([core = core_, waiting = std::move(waiting)]() mutable {
-      if (!core->closed)
-        CallRunner::run(core, std::move(waiting->first), std::move(waiting->second));
+    core_->host.reactor.post([this, core = core_, waiting = std::move(waiting)]() mutable {
+      if (!core->closed) run(core, std::move(waiting->first), std::move(waiting->second));
     });
   }
   void map_changed() override {
@@ -145,7 +146,35 @@ class ApiOverMember : public Api {
   }
 
  private:
+  struct OpenChange {
+    Request request;
+    Callback<void(Response)> done;
+  };
+
+  // A Context does not answer once the Core is closed, so its callback cannot outlive `this`.
+  void run(const std::shared_ptr<Core>& core, Request request, Callback<void(Response)> done) {
+    if (request.method != "POST") return CallRunner::run(core, std::move(request), std::move(done));
+    const uint64_t id = ++changes_begun_;
+    open_changes_.emplace(id, OpenChange{request, std::move(done)});
+    CallRunner::run(core, std::move(request), [this, id](Response response) {
+      open_changes_.extract(id).mapped().done.call_once(std::move(response));
+    });
+  }
+
+  // The beacons may still commit what these requests have proposed. All of them have reached their
+  // call, because CallRunner::run refuses the others at once. A Context cannot write this line when
+  // it is destroyed: it may outlive the Member and the log.
+  void audit_unanswered() {
+    for (const auto& [id, change] : open_changes_) {
+      auto json = parse_json(change.request.json);
+      audit_change(core_->host.log, change.request, json.ok() ? std::move(json).value() : Value(),
+                   "unknown", core_->member.map().index);
+    }
+  }
+
   std::shared_ptr<Core> core_;
+  std::map<uint64_t, OpenChange> open_changes_;  // without an answer, the oldest first
+  uint64_t changes_begun_ = 0;
   Expiry expiry_;
   Emptier emptier_;
 };

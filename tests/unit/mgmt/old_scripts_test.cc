@@ -170,6 +170,28 @@ TEST_CASE("the line of a change has no secret, no control character, and an end"
   CHECK_LT(line_of("VolumesReassign", many + "]").size(), 2200);
 }
 
+TEST_CASE("a change that the service drops when it stops is logged with an unknown outcome") {
+  LogLines lines;
+  Bench bench;
+  bench.host.host().log = lines.log;
+  bench.data("POST", "VolumeCreate", R"({"name":"a","template":"t3","size":4096})");
+  SUBCASE("proposed") { bench.member.hold_commands = true; }
+  SUBCASE("committed, and not confirmed") { bench.member.hold_confirms = true; }
+  const auto answer = bench.start("POST", "VolumeUpdate/a", R"({"size":8192})");
+  bench.settle();
+  REQUIRE_FALSE(answer->has_value());
+  REQUIRE_EQ(lines.all.size(), 1);
+  const uint64_t generation = bench.member.row.index;
+  bench.member.changed = nullptr;
+  bench.api.reset();
+  bench.member.release();
+  bench.settle();
+  REQUIRE_EQ(lines.all.size(), 2);
+  CHECK_EQ(lines.all.back(), fmt::format("mgmt: change from=here call=VolumeUpdate/a "
+                                         "outcome=unknown generation={} arguments={{size:8192}}",
+                                         generation));
+}
+
 TEST_CASE("two tokens are valid at a time, and wrong ones cannot flood the log") {
   Gate gate;
   LogLines lines;
