@@ -3,6 +3,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/balance.h"
+#include "cluster/map/group_placement.h"
 #include "mgmt/calls/drain.h"
 #include "mgmt/space_check.h"
 #include "mgmt/status/planned_warnings.h"
@@ -60,9 +61,41 @@ void disk_soft_eject_pause(const ContextPtr& context) {
     set_drain(context, disk, map::Drain::paused);
 }
 
+// Unlike placed_after(), this leaves on the disk the copies that have not moved yet, as the beacons
+// do. Otherwise the disk would be counted with its old copies and a full share of new ones.
+Rearrangement placed_after_cancel(map::Map then, DiskId disk) {
+  const auto care = then.disk_care.find(disk);
+  if (care == then.disk_care.end() || care->second.drain == map::Drain::off) return {};
+  care->second.drain = map::Drain::off;
+  const std::set<std::string> groups = placement_groups_with(then, disk);
+  Rearrangement change;
+  for (const auto& [name, row] : then.templates) {
+    const bool uses_disk = groups.contains(row.place_all) || groups.contains(row.place_tail) ||
+                           groups.contains(row.place_head);
+    if (!uses_disk || !then.groups.contains(row.group)) continue;
+    const map::PlacementResult result = map::place_group(then, row.group, disk);
+    for (size_t i = 0; i < result.sets.size(); ++i)
+      if (!result.sets[i].empty())
+        change.sets[{row.group, static_cast<uint16_t>(i)}] = result.sets[i];
+    for (size_t i = 0; i < result.columns.size(); ++i)
+      change.columns[{row.group, static_cast<uint16_t>(i)}] = result.columns[i];
+  }
+  return change;
+}
+
+// The disk gets its share of each template again, like a disk that is added. Drivers expect that a
+// cancel is never refused.
 void disk_soft_eject_cancel(const ContextPtr& context) {
-  if (const DiskId disk = drained_disk(*context); disk != 0)
-    set_drain(context, disk, map::Drain::off);
+  SpaceCheck check;
+  const DiskId disk = drained_disk(*context, &check.force);
+  if (disk == 0) return;
+  const auto cancel = [context, disk] { set_drain(context, disk, map::Drain::off); };
+  if (!context->careful()) return cancel();
+  check.refusal = fmt::format("the drain of disk {} cannot be cancelled", disk);
+  check.judge = [disk](Forecast& forecast, const map::Map& map) {
+    return forecast.check_relief(placed_after_cancel(map, disk));
+  };
+  check_space(context, check, cancel);
 }
 
 void disks_draining(const ContextPtr& context) {

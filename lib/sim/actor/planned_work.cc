@@ -71,7 +71,8 @@ bool has_planned_work(const map::Map& map) {
 void end_planned_work(Cluster& cluster, const map::Map& map) {
   for (const auto& [id, care] : map.disk_care)
     if (care.drain != map::Drain::off)
-      cluster.administrate(Management::post("DiskSoftEjectCancel/" + std::to_string(id)));
+      cluster.administrate(
+          Management::post("DiskSoftEjectCancel/" + std::to_string(id), R"({"force":true})"));
 }
 
 }  // namespace sp::sim

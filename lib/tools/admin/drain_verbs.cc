@@ -43,8 +43,7 @@ void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
     if (*wait && (v.pause || v.cancel))
       return Error(Code::invalid, "--wait excludes --pause and --cancel");
     if (v.pause && v.cancel) return Error(Code::invalid, "--pause or --cancel, not both");
-    if (v.force && (v.pause || v.cancel))
-      return Error(Code::invalid, "--force is for the beginning of a drain");
+    if (v.force && v.pause) return Error(Code::invalid, "--force or --pause, not both");
     if (v.disk.empty())
       return v.pause || v.cancel || v.force || *wait ? Status(Error(Code::invalid, "name the DISK"))
                                                      : Status();

@@ -161,6 +161,36 @@ TEST_CASE_FIXTURE(RoomBench, "a disk that is added may not become the fullest on
   CHECK(is_too_full("PlacementGroupUpdate/few", R"({"addDisks":[41]})"));
 }
 
+TEST_CASE_FIXTURE(RoomBench, "a drain is not cancelled unasked where its disk would fill") {
+  post("DiskSoftEject/41");
+  agree(map::UpdatePlacementGroup{.name = "left", .add = {10, 20, 30, 41}});
+  agree(map::UpdatePlacementGroup{.name = "right", .add = {11, 21, 31, 41}});
+  for (const char* name : {"left", "right"}) {
+    map::PutTemplate put = state::test::put_template(name, 64);
+    put.row.place_all = name;
+    agree(put);
+  }
+  activate_sets();
+  fill("a", "left", 800);
+  fill("b", "right", 800);  // disk 41 would get three quarters of both
+  CHECK(is_too_full("DiskSoftEjectCancel/41", ""));
+  SUBCASE("by force") { post("DiskSoftEjectCancel/41", R"({"force":true})"); }
+  SUBCASE("by the driver rules") {
+    careful = false;
+    post("DiskSoftEjectCancel/41");
+  }
+  CHECK_FALSE(member.row.disk_care.contains(41));
+}
+
+TEST_CASE_FIXTURE(RoomBench, "a drain can be cancelled while its copies are still on the disk") {
+  fill("big", "t", 2000);
+  post("DiskSoftEject/41");
+  SUBCASE("running") {}
+  SUBCASE("paused") { post("DiskSoftEjectPause/41"); }
+  post("DiskSoftEjectCancel/41");
+  CHECK_FALSE(member.row.disk_care.contains(41));
+}
+
 TEST_CASE_FIXTURE(RoomBench, "two operations that each fit are not both let in") {
   fill("a", "t", 380);
   fill("b", "t", 380);
