@@ -43,7 +43,11 @@ add_library(sp_library SHARED)
 set_target_properties(sp_library PROPERTIES OUTPUT_NAME sp-${PROJECT_VERSION} LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/sp LINKER_LANGUAGE CXX)
 target_include_directories(sp_library INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(sp_library INTERFACE fmt)
-target_link_options(sp_library PRIVATE -Wl,-Bsymbolic-functions $<$<NOT:$<BOOL:${SP_SANITIZE}>>:-Wl,--no-undefined>)
+target_link_options(sp_library PRIVATE -Wl,-Bsymbolic-functions)
+# The run-time library of a sanitizer comes with each program.
+if(NOT SP_SANITIZE)
+  target_link_options(sp_library PRIVATE -Wl,--no-undefined)
+endif()
 
 sp_module(platform/base LIBRARIES fmt isal)
 sp_module(platform/io USES base LIBRARIES uring Threads::Threads APART linux/uring_disk.cc)
