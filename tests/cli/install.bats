@@ -77,7 +77,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$1 == "->" { inside = ($3 == unit) } 
 
 @test "what the rule of udev reads is what sp-block writes, and names of users are not in it" {
   rule=$root/lib/udev/rules.d/90-storpool.rules
-  folder=$(sed -nE 's/.*folder = "([^"]+)".*/\1/p' "$SP_SOURCE/lib/access/attach/udev_linux.cc")
+  folder=$(grep -A1 'string_view folder =' "$SP_SOURCE/lib/access/attach/udev_linux.cc" | grep -oE '"/[^"]+"' | head -1 | tr -d '"')
   for kernel in loop nbd ublkb; do
     grep -E "KERNEL==\"([^\"]*\|)?$kernel\*" "$rule" | grep -qF "IMPORT{file}=\"$folder/\$kernel-\$attr{diskseq}\"" || fail "devices called $kernel get no names"
   done
