@@ -28,7 +28,7 @@ help:
 	@echo "make soak       SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
 	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs (GUEST=RUNNER: kernel drivers in another one)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
-	@echo "make cross-arm64  compile the programs for arm64"
+	@echo "make cross-arm64  compile the programs and the tests for arm64 (EMULATE=1: and run some unit tests in an emulator)"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
 	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
@@ -125,4 +125,4 @@ completions: programs
 	$(Q)completions/generate.sh
 
 clean:
-	$(Q)rm -rf $(BUILD) $(BUILD)-sanitize $(BUILD)-planted $(BUILD)-fuzz $(BUILD)-tidy
+	$(Q)rm -rf $(BUILD) $(BUILD)-sanitize $(BUILD)-planted $(BUILD)-fuzz $(BUILD)-tidy $(BUILD)-debian13 $(BUILD)-arm64
