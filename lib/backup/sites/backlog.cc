@@ -4,7 +4,6 @@
 
 #include "api/fields.h"
 #include "backup/volumecare/coverage.h"
-#include "backup/volumecare/gone_mark.h"
 #include "platform/base/planted.h"
 
 namespace sp::sites {
@@ -24,7 +23,8 @@ class Planner {
       const care::Policy* const policy = policy_for(in_.config, series, in_.site);
       const size_t before = backlog_.shipments.size();
       if (policy != nullptr && !was_told_gone(series))
-        plan_series(series, *policy, !is_overtaken(estate, series));
+        plan_series(series, *policy,
+                    !series[0].has_tag(care::tag::leftover) && !is_overtaken(estate, series));
       if ((backlog_.shipments.size() == before &&
            care::expected_by(estate, series, in_.site) == nullptr) ||
           is_undeleted(series))
@@ -147,8 +147,6 @@ class Planner {
   }
 
   bool was_told_gone(const care::Series& series) const {
-    const auto mark = care::GoneMark::parse(series[0].snapshots[0].tag(care::tag::gone));
-    if (mark && mark->is_leftover) return true;
     return series[0].has_tag(care::tag::gone) &&
            series[0].snapshots[0].tag(Ending::told_tag(in_.site)) == "gone";
   }

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "backup/volumecare/gone_mark.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/planted.h"
+#include "platform/base/units.h"
 
 namespace sp::care {
 
@@ -74,17 +74,19 @@ const Policy* policy_for(const Estate& estate, const Series& series, const Point
 
 const Row& marked_snapshot(const Series& series) { return series[0].snapshots[0]; }
 
-std::optional<GoneMark> gone_mark_of(const Series& series) {
-  return GoneMark::parse(marked_snapshot(series).tag(tag::gone));
+std::optional<int64_t> gone_since_s(const Series& series) {
+  const auto since_s = parse_number(marked_snapshot(series).tag(tag::gone), INT64_MAX / 2);
+  if (!since_s.ok()) return std::nullopt;
+  return static_cast<int64_t>(*since_s);
 }
 
 bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
-  const std::optional<GoneMark> mark = gone_mark_of(series);
+  const std::optional<int64_t> since_s = gone_since_s(series);
   const Policy* const policy = policy_for(estate, series, series[0]);
-  if (!mark || policy == nullptr || !is_gone(estate, series)) return false;
+  if (!since_s || policy == nullptr || !is_gone(estate, series)) return false;
   const auto span_s =
       series[0].site.empty() ? policy->after_delete_s : policy->remote_after_delete_s;
-  return span_s && has_passed(now, mark->since_s, *span_s);
+  return span_s && has_passed(now, *since_s, *span_s);
 }
 
 // What the rules say, as if the newest `skipped` points had not been taken.
@@ -136,12 +138,36 @@ void plan_marks(const Estate& estate, const Series& series, const Now& now, Prun
   if (is_gone(estate, series)) {
     const int64_t time_s = now.cluster_s > 0 ? now.cluster_s : std::max(now.host_s, now.due_s);
     if (!marked_snapshot(series).tags.contains(tag::gone))
-      pruning.marks.push_back({&marked_snapshot(series), std::to_string(time_s)});
+      pruning.marks.push_back({&marked_snapshot(series), tag::gone, std::to_string(time_s)});
     return;
   }
   for (const Point& point : series)
     if (point.snapshots[0].tags.contains(tag::gone))
-      pruning.marks.push_back({&point.snapshots[0], ""});
+      pruning.marks.push_back({&point.snapshots[0], tag::gone, ""});
+}
+
+// The newest points of a series go after after-delete, and when its volumes have newer points under
+// another name. An older point that stays must not pass for the last one of its machine, and it
+// takes over the date of the deletion.
+void plan_leftovers(const Estate& estate, const Series& series, const std::vector<Why>& whys,
+                    bool outlived, Pruning& pruning) {
+  // A sender can take back that volumes are gone only for a point that it still has.
+  const bool is_sure = outlived || (series[0].site.empty() && is_gone(estate, series));
+  const std::optional<int64_t> since_s = is_sure ? gone_since_s(series) : std::nullopt;
+  bool is_behind = false;
+  for (size_t i = 0; i < series.size(); ++i) {
+    const bool is_regular = series[i].whole() && counts(series[i]);
+    if (whys[i] == Why::none) {
+      is_behind = is_behind || is_regular;
+      continue;
+    }
+    const Row& snapshot = series[i].snapshots[0];
+    if (is_behind && series[i].site.empty() && !snapshot.tags.contains(tag::leftover))
+      pruning.marks.push_back({&snapshot, tag::leftover, "1"});
+    if (whys[0] == Why::none && since_s)
+      pruning.marks.push_back({&snapshot, tag::gone, std::to_string(*since_s)});
+    if (is_regular) return;
+  }
 }
 
 void plan_series(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
@@ -150,12 +176,7 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   const std::vector<Why> whys = judge(estate, series, now);
   if (std::find(whys.begin(), whys.end(), Why::none) == whys.end()) return;
   const bool outlived = has_outlived(estate, series, now);
-  // What is held beyond after-delete must not pass for the last point of its machine.
-  const auto stays =
-      std::find_if(whys.begin(), whys.end(), [](Why why) { return why != Why::none; });
-  if (outlived && stays != whys.end() && stays != whys.begin())
-    pruning.marks.push_back({&series[static_cast<size_t>(stays - whys.begin())].snapshots[0],
-                             GoneMark{gone_mark_of(series)->since_s, true}.text()});
+  plan_leftovers(estate, series, whys, outlived, pruning);
   const std::vector<Why> before = by_rules(estate, series, 1);
   // With each point that travels, a base is let go at one end and a delay ends at the other.
   const Policy* const policy = policy_for(estate, series, series[0]);

@@ -45,9 +45,10 @@ struct Pruning {
     bool usual = true;      // a newer point has taken its place; else a policy changed, or the like
     bool for_good = false;  // nothing is in doubt; else it goes through the trash
   };
-  struct Mark {  // tag::gone of a snapshot
+  struct Mark {  // a tag for a snapshot
     const Row* snapshot = nullptr;
-    std::string value;
+    const char* key = nullptr;
+    std::string value;  // empty: the tag is removed
   };
   std::vector<Deletion> deletions;  // of each series the oldest first
   std::vector<Mark> marks;

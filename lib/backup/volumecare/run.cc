@@ -18,8 +18,8 @@ std::vector<care::Row> marked_rows(const care::Point& point, const care::Pruning
   std::vector<care::Row> rows = point.snapshots;
   for (const care::Pruning::Mark& mark : pruning.marks) {
     if (mark.snapshot != &point.snapshots.front()) continue;
-    rows.front().tags.erase(care::tag::gone);
-    if (!mark.value.empty()) rows.front().tags[care::tag::gone] = mark.value;
+    rows.front().tags.erase(mark.key);
+    if (!mark.value.empty()) rows.front().tags[mark.key] = mark.value;
   }
   return rows;
 }
@@ -113,7 +113,7 @@ void Run::begin_pruning() {
 void Run::mark_next(size_t index) {
   if (index == pruning_.marks.size()) return delete_next(0);
   const care::Pruning::Mark& mark = pruning_.marks[index];
-  change(tag_snapshot(*mark.snapshot, {{care::tag::gone, mark.value}}),
+  change(tag_snapshot(*mark.snapshot, {{mark.key, mark.value}}),
          [this, index](const Status&) { mark_next(index + 1); });
 }
 

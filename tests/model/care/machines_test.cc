@@ -168,7 +168,8 @@ TEST_CASE("a point that is held beyond after-delete is marked, and goes when it 
   shelf.snapshots[0].tags[tag::hold] = "1";
   shelf.volumes.clear();
   CHECK(shelf.run(epoch + day) + shelf.run(epoch + 31 * day) == 2);
-  CHECK(shelf.snapshots.at(0).tag(tag::gone) == std::to_string(epoch + day) + ".leftover");
+  CHECK(shelf.snapshots.at(0).tag(tag::gone) == std::to_string(epoch + day));
+  CHECK(shelf.snapshots.at(0).tags.contains(tag::leftover));
   shelf.snapshots[0].tags.erase(tag::hold);
   SUBCASE("at once") { CHECK(shelf.run(epoch + 31 * day) == 1); }
   SUBCASE("later, when after-delete was raised meanwhile") {
@@ -176,6 +177,28 @@ TEST_CASE("a point that is held beyond after-delete is marked, and goes when it 
     CHECK(shelf.run(epoch + 60 * day) == 0);
     CHECK(shelf.run(epoch + 62 * day) == 1);
   }
+}
+
+TEST_CASE("a point that outlives newer ones of its old name is marked, and keeps their date") {
+  Shelf shelf(gold_for_all);
+  shelf.add_volume("v", {});
+  run_hours(shelf, epoch, 3);
+  shelf.snapshots[0].tags[tag::hold] = "1";
+  shelf.volumes[0].tags["vmid"] = "17";
+  run_hours(shelf, epoch + day, 2);
+  CHECK_FALSE(shelf.snapshots.at(0).tags.contains(tag::leftover));
+  shelf.take_due(epoch + 2 * day);
+  SUBCASE("the volume lives") {
+    CHECK(shelf.run(epoch + 2 * day) == 1);
+    CHECK_FALSE(shelf.snapshots.at(0).tags.contains(tag::gone));
+  }
+  SUBCASE("the volume is deleted") {
+    shelf.volumes.clear();
+    shelf.snapshots[1].tags[tag::gone] = std::to_string(epoch + 2 * day);
+    CHECK(shelf.run(epoch + 3 * day) == 1);
+    CHECK(shelf.snapshots.at(0).tag(tag::gone) == std::to_string(epoch + 2 * day));
+  }
+  CHECK(shelf.snapshots.at(0).tags.contains(tag::leftover));
 }
 
 TEST_CASE("the latest point of a deleted volume is the last one that has it") {

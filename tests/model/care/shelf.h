@@ -55,7 +55,7 @@ struct Shelf {
     braked = pruning.braked && !past_brake;
     for (const Pruning::Mark& mark : pruning.marks) {
       Tags& tags = std::ranges::find(snapshots, mark.snapshot->serial, &Row::serial)->tags;
-      if (tags[tag::gone] = mark.value; mark.value.empty()) tags.erase(tag::gone);
+      if (tags[mark.key] = mark.value; mark.value.empty()) tags.erase(mark.key);
     }
     if (braked) return 0;
     std::set<uint64_t> gone;

@@ -205,14 +205,14 @@ std::string Oracle::check_usage(ModelSite& site) {
 }
 
 // A received point counts only if own points show that a plan moved the machine. After the machine
-// was deleted they expire, and a held one that stays may be too old to show that.
+// was deleted they expire, and one that was held may be too old to show that.
 bool Oracle::may_ask_for_a_choice(const ModelSite& site, const std::vector<SeenPoint>& points,
                                   const SeenPoint& newest) const {
   const auto own = std::ranges::find_if(
       points, [&](const SeenPoint& one) { return one.machine == newest.machine && !one.received; });
   return newest.received && own != points.end() && deletions_.contains(newest.machine) &&
          !machines_at(site).contains(newest.machine) &&
-         site.cluster.map().volumes.at(own->snapshots[0]).tags.contains("sp-hold");
+         site.cluster.map().volumes.at(own->snapshots[0]).tags.contains("sp-leftover");
 }
 
 // When the point that undoes a revert has expired, its site sends the point that it calls the

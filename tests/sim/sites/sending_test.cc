@@ -180,6 +180,17 @@ TEST_CASE("a site hears that a machine is not deleted after all") {
   for (const auto& [id, row] : rig.map().volumes) CHECK_FALSE(row.tags.contains(care::tag::gone));
 }
 
+TEST_CASE("a point is not sent when retention has deleted a newer one of its machine") {
+  Rig rig;
+  rig.create("a", 100);
+  rig.write("a", 0, 10, 1);
+  const std::string update = "SnapshotUpdate/a@" + rig.take("vm=1", {"a"});
+  REQUIRE(rig.call(update, R"({"tags":{"sp-leftover":"1"}})").ok());
+  CHECK_EQ(sent(rig.run()), "");
+  rig.take("vm=1", {"a"});
+  CHECK_EQ(sent(rig.run()), "full 10");
+}
+
 TEST_CASE("a site without room takes nothing more, and goes on when it has some") {
   Rig rig;
   rig.create("a", 1000);
