@@ -20,6 +20,8 @@ bool is_dated(const Point& point) {
 // Dated and fetched points come and go by themselves: no period may rely on one.
 bool counts(const Point& point) { return !is_dated(point) && !point.has_tag(tag::fetched); }
 
+bool is_regular(const Point& point) { return point.whole() && counts(point); }
+
 bool has_passed(const Now& now, int64_t since_s, int64_t length_s) {
   const int64_t sure_s = SP_PLANTED_BUG(care_ages_by_own_clock) ? now.host_s : now.due_s;
   return length_s == 0 || since_s + length_s <= sure_s;
@@ -156,17 +158,16 @@ void plan_leftovers(const Estate& estate, const Series& series, const std::vecto
   const std::optional<int64_t> since_s = is_sure ? gone_since_s(series) : std::nullopt;
   bool is_behind = false;
   for (size_t i = 0; i < series.size(); ++i) {
-    const bool is_regular = series[i].whole() && counts(series[i]);
     if (whys[i] == Why::none) {
-      is_behind = is_behind || is_regular;
+      is_behind = is_behind || is_regular(series[i]);
       continue;
     }
     const Row& snapshot = series[i].snapshots[0];
     if (is_behind && series[i].site.empty() && !snapshot.tags.contains(tag::leftover))
-      pruning.marks.push_back({&snapshot, tag::leftover, "1"});
+      pruning.marks.push_back({&snapshot, tag::leftover, "1", &series});
     if (whys[0] == Why::none && since_s)
-      pruning.marks.push_back({&snapshot, tag::gone, std::to_string(*since_s)});
-    if (is_regular) return;
+      pruning.marks.push_back({&snapshot, tag::gone, std::to_string(*since_s), &series});
+    if (is_regular(series[i])) return;
   }
 }
 
@@ -185,6 +186,10 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   for (size_t i = 0; i < series.size(); ++i)
     if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));
   const bool is_renewed = !outlived && successor_of(estate, series) == nullptr;
+  size_t first_staying = 0;
+  while (first_staying < series.size() &&
+         (whys[first_staying] == Why::none || !is_regular(series[first_staying])))
+    ++first_staying;
   for (size_t i = series.size(); i-- > 0;) {
     if (whys[i] != Why::none) continue;
     bool usual = !outlived && before[i] != Why::none;
@@ -192,7 +197,7 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
     const bool for_good = is_renewed && (usual || was_just_let_go(estate, series, i, now)) &&
                           series[i].whole() && staying.covers(volumes_of(series[i]));
     if (!outlived && !usual && let_go > 0) usual = true, --let_go;
-    pruning.deletions.push_back({&series[i], usual, usual && for_good});
+    pruning.deletions.push_back({&series[i], usual, usual && for_good, &series, i < first_staying});
     pruning.unusual += usual ? 0 : 1;
   }
 }

@@ -44,11 +44,16 @@ struct Pruning {
     const Point* point = nullptr;
     bool usual = true;      // a newer point has taken its place; else a policy changed, or the like
     bool for_good = false;  // nothing is in doubt; else it goes through the trash
+    const Series* series = nullptr;
+    // No newer point of the series stays. Such a deletion must wait if a mark or an older deletion
+    // of the series has failed: an older point would be left without the tag::leftover.
+    bool is_last = false;
   };
   struct Mark {  // a tag for a snapshot
     const Row* snapshot = nullptr;
     const char* key = nullptr;
-    std::string value;  // empty: the tag is removed
+    std::string value;               // empty: the tag is removed
+    const Series* series = nullptr;  // set if deletions of this series depend on it
   };
   std::vector<Deletion> deletions;  // of each series the oldest first
   std::vector<Mark> marks;

@@ -114,11 +114,24 @@ void Run::mark_next(size_t index) {
   if (index == pruning_.marks.size()) return delete_next(0);
   const care::Pruning::Mark& mark = pruning_.marks[index];
   change(tag_snapshot(*mark.snapshot, {{mark.key, mark.value}}),
-         [this, index](const Status&) { mark_next(index + 1); });
+         [this, &mark, index](const Status& status) {
+           if (!status.ok() && status.error().code() != Code::not_found && mark.series != nullptr) {
+             unsettled_.insert(mark.series);
+             const care::Point& last = mark.series->front();
+             note(last.entity, fmt::format("point {} is not deleted, because an older one cannot "
+                                           "be tagged: {}",
+                                           last.slot, status.error().message()));
+           }
+           mark_next(index + 1);
+         });
 }
 
 // What has changed meanwhile, or is gone, is left to the next run.
 void Run::delete_next(size_t index) {
+  const auto must_wait = [this](const care::Pruning::Deletion& deletion) {
+    return deletion.is_last && unsettled_.contains(deletion.series);
+  };
+  while (index < pruning_.deletions.size() && must_wait(pruning_.deletions[index])) ++index;
   if (index == pruning_.deletions.size()) return finish();
   const care::Point& point = *pruning_.deletions[index].point;
   change(
@@ -130,6 +143,8 @@ void Run::delete_next(size_t index) {
               {care::shown_entity(view_.estate, point.entity), point.site, point.slot});
         else if (status.error().code() != Code::stale && status.error().code() != Code::not_found)
           note(point.entity, fmt::format("delete {}: {}", point.slot, status.error().message()));
+        if (!status.ok() && status.error().code() != Code::not_found)
+          unsettled_.insert(pruning_.deletions[index].series);
         delete_next(index + 1);
       });
 }

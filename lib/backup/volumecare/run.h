@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,7 @@ class Run {
   size_t stuck_ = 0;
   io::Instant next_take_;
   care::Pruning pruning_;
+  std::set<const care::Series*> unsettled_;  // a mark or a deletion of each has failed
 };
 
 }  // namespace sp::keeper

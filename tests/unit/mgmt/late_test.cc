@@ -70,6 +70,10 @@ struct CaringBench : LateBench, keeper::Line {
       if (!asked) continue;
       const auto [request, done] = *std::exchange(asked, std::nullopt);
       if (meanwhile && request.path == "SpPurge") std::exchange(meanwhile, nullptr)();
+      if (refuses_tags && request.path.starts_with("SnapshotUpdate/")) {
+        done(Error(Code::no_space, "full"));
+        continue;
+      }
       const Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
       const Value body = parse_json(answer.body).value();
       if (answer.status == 200)
@@ -78,7 +82,7 @@ struct CaringBench : LateBench, keeper::Line {
         done(Error(error_kind(body["error"]["name"].text_or_empty())->code, answer.body));
     }
     CHECK_EQ(report->ended_by ? report->ended_by->message() : "", "");
-    CHECK_EQ(report->problems.empty() ? "" : report->problems[0].text, "");
+    if (!refuses_tags) CHECK_EQ(report->problems.empty() ? "" : report->problems[0].text, "");
     return *report;
   }
   size_t left_of_first() const {
@@ -96,6 +100,7 @@ struct CaringBench : LateBench, keeper::Line {
   int64_t wall_ms() const override { return 1'800'000'000'000 + ahead_ms; }
 
   int64_t ahead_ms = 0;
+  bool refuses_tags = false;
   std::optional<std::pair<keeper::Call, Answered>> asked;
   std::vector<VolumeId> first_point;
 };
@@ -165,6 +170,35 @@ TEST_CASE("late: retention spares all of a point that was pinned after it had lo
       return bench.member.row.volumes.contains(id) && !map::is_in_trash(bench.member.row, id);
     }));
   }
+}
+
+TEST_CASE("late: the last point of an old name stays until an older one is known as a leftover") {
+  CaringBench bench(map::level_of_premises);
+  bench.keep_last(2);
+  bench.run();
+  bench.keep_last(1);
+  for (const std::string name : {"a", "b"})
+    bench.data("POST", "VolumeUpdate/" + name, R"({"tags":{"cvm":"2"}})");
+  const auto hold_first = [&] {
+    for (const VolumeId id : bench.first_point)
+      bench.data("POST", "SnapshotUpdate/~" + global_id(bench.member.row.cluster.id, id),
+                 R"({"tags":{"sp-hold":"1"}})");
+  };
+  SUBCASE("the older one is held after retention has looked") {
+    CHECK(bench.run(hold_first).deleted.empty());
+  }
+  SUBCASE("the older one cannot be tagged") {
+    hold_first();
+    bench.refuses_tags = true;
+    const keeper::Report report = bench.run();
+    CHECK(report.deleted.empty());
+    CHECK_EQ(report.problems.size(), 1);
+    bench.refuses_tags = false;
+  }
+  CHECK_EQ(std::ranges::count(bench.run().deleted, "cvm=1", &keeper::Report::Action::entity), 1);
+  CHECK(std::ranges::any_of(bench.first_point, [&](VolumeId id) {
+    return bench.member.row.volumes.at(id).tags.contains(care::tag::leftover);
+  }));
 }
 
 TEST_CASE("late: retention deletes nothing by a policy that was replaced after it had looked") {
