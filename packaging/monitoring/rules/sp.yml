@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical, sc: "yes"}
         annotations:
           summary: 'no quorum: all reads and writes stand still'
-          when: 'No beacon is part of a quorum. Either a beacon reports that it has no quorum, or most nodes answer and none of them reports a quorum.'
+          when: 'The beacons (monitors) have no quorum, so all reads and writes hang. Either a beacon reports that it has no quorum, or most nodes answer and none of them reports a quorum.'
           fix: 'sp-status'
           see: 'NO-QUORUM STATE-LOST'
       - alert: NotServing
@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} disk sets do not serve: their users wait'
-          when: 'At least one disk set serves neither reads nor writes.'
+          when: 'At least one disk set (the disks that hold copies of the same data) serves neither reads nor writes. Applications that use this data hang.'
           fix: 'sp-status'
           see: 'SETS-DOWN'
       - alert: BandsDown
@@ -48,7 +48,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} bands have too few columns: reads of coded data wait'
-          when: 'At least one erasure coding band has more than two missing columns.'
+          when: 'Some erasure-coded data (a band) lacks more than two of its shards (columns), so reads of that data wait.'
           fix: 'sp-status'
           see: 'BANDS-DOWN'
       - alert: RequestsStuck
@@ -99,7 +99,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'an export or a share has no owner: its hosts wait'
-          when: 'No target service that could serve a certain export or share is up.'
+          when: 'An exported volume or an NFS share is not served, because all NVMe/TCP, iSCSI or NFS services that could serve it are down.'
           fix: 'sp-status'
           see: 'EXPORT-UNSERVED'
       - alert: StateOld
@@ -109,7 +109,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'disks know a newer state than the beacons, and serve nothing'
-          when: 'The beacons run with an agreed state that is older than the state that the disks know.'
+          when: 'The beacons (monitors) hold an older cluster configuration than the one that the disks have already seen. These disks serve no data.'
           fix: 'sp-status'
           see: 'STATE-OLD'
       - alert: ReadOnlySets
@@ -119,7 +119,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} disk sets have fewer than min_copies: writes wait'
-          when: 'At least one disk set has too few copies in service to accept writes.'
+          when: 'Some data has fewer copies in service than the setting min_copies of its template requires, so writes to that data wait.'
           fix: 'sp-status'
           see: 'WRITES-WAIT'
       - alert: BlocksLost
@@ -138,7 +138,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'more is gone of {{ $value | printf "%.0f" }} stripes than can be computed'
-          when: 'In an erasure-coded stripe, the block at the same position is lost in more than two columns.'
+          when: 'Some erasure-coded data cannot be reconstructed, because the block at the same position of a stripe is lost in more than two shards (columns).'
           fix: 'sp-status'
           see: 'STRIPES-LOST'
       # A standby that lives would take over: so beside one, the active service is on a silent node.
@@ -183,7 +183,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'nodes, servers or disks are down in {{ $value | printf "%.0f" }} fault sets'
-          when: 'Disks are out of service in two or more fault sets. Disks on nodes in maintenance are not counted.'
+          when: 'Disks are out of service in two or more fault sets (failure domains, such as racks). Disks on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'NODE-DOWN DISK-DOWN'
       - alert: BandsWithoutSpare
@@ -194,7 +194,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} bands stand no more loss: stop nothing'
-          when: 'Erasure coding bands have missing columns, and cannot survive the loss of one more node or disk. The alarm does not fire if only columns on nodes in maintenance are missing.'
+          when: 'Some erasure-coded data (bands) lacks shards (columns), and cannot survive the loss of one more node or disk. The alarm does not fire if only columns on nodes in maintenance are missing.'
           fix: 'sp-status'
           see: 'COLUMNS-MISSING'
       - alert: NodeDown
@@ -233,7 +233,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $labels.service }} on node {{ $labels.node }} is down'
-          when: 'A management service or a target service is down, although its node is up and not in maintenance.'
+          when: 'A management service or a target service (NVMe/TCP, iSCSI or NFS gateway) is down, although its node is up and not in maintenance.'
           fix: 'sp-check node {{ $labels.node }}'
           see: 'SERVICE-DOWN'
       # One that is being tested is down as well. What is retired meanwhile goes on as DiskRetired.
@@ -344,7 +344,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'nobody answers at the address of a portal'
-          when: 'No target service listens at a portal address of a target group that is in use.'
+          when: 'No NVMe/TCP or iSCSI service listens at one of the addresses (portals) where hosts connect to a target group that is in use.'
           fix: 'sp-target portals'
           see: 'PORTAL-DOWN'
       - alert: TargetAlone
@@ -354,7 +354,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'one service is left for a target group, or for the shares'
-          when: 'Only one target service is up for a target group or for the shares. The other services are down, and their nodes are not in maintenance.'
+          when: 'Only one gateway (target service) is up for an NVMe/TCP or iSCSI target group, or for the NFS shares, so no other can take over if it fails. The other services are down, and their nodes are not in maintenance.'
           fix: 'sp-status'
           see: 'TARGET-ALONE'
       - alert: TargetTrouble
@@ -364,7 +364,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a target service cannot do a part of its work'
-          when: 'A target service cannot configure an IP address, listen at a portal, or mount a share.'
+          when: 'An NVMe/TCP, iSCSI or NFS gateway cannot configure an IP address, listen at an address for hosts, or mount the file system of an NFS share.'
           fix: 'sp-status'
           see: 'TARGET-TROUBLE'
 
@@ -384,7 +384,7 @@ groups:
         labels: {severity: unknown}
         annotations:
           summary: 'nothing is heard of sp-stat on node {{ $labels.node }}'
-          when: 'The sp-stat service of a node does not answer, or it is not scraped. The node is not known to be down or in maintenance.'
+          when: 'The service sp-stat, which delivers the metrics of a node, does not answer, or the monitoring database does not query it. The node is not known to be down or in maintenance.'
           fix: 'systemctl status sp-stat'
       # These two fire before any other window is over, so that Alertmanager holds back what only
       # seems to be resolved. It waits for two minutes before it tells of them.
@@ -403,7 +403,7 @@ groups:
         labels: {severity: unknown}
         annotations:
           summary: 'the series ask no node: no alarm can be raised'
-          when: 'The time series database scrapes no node at all. Alertmanager waits 2 minutes before it sends this alarm.'
+          when: 'The monitoring database collects metrics from no node at all. Alertmanager waits 2 minutes before it sends this alarm.'
           fix: 'sp-stat targets'
       - alert: Watchdog
         expr: |
@@ -552,7 +552,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'too few disks keep a copy of the agreed state'
-          when: 'At least half of the disks have no copy of the agreed state, or only an old copy.'
+          when: 'At least half of the disks have no backup copy of the cluster configuration (the agreed state), or only an old copy.'
           fix: 'sp-status'
           see: 'STATE-COPY'
 
@@ -566,7 +566,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'disk sets have had fewer copies than they should for half an hour'
-          when: 'Disk sets have missing copies. Copies on nodes in maintenance are not counted.'
+          when: 'Some data has fewer copies than its template asks for. Copies on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'COPIES-MISSING'
       - alert: RecoveryStalled
@@ -602,7 +602,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'bands have lacked columns for half an hour'
-          when: 'Erasure coding bands have missing columns. Columns on nodes in maintenance are not counted.'
+          when: 'Some erasure-coded data (bands) lacks shards (columns). Columns on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'COLUMNS-MISSING'
       - alert: ColumnsCrowded
@@ -612,7 +612,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'bands have two columns in one node or fault set'
-          when: 'Two columns of an erasure coding band are in one node or fault set. Either there are too few fault sets for the scheme, or the cluster has not moved the columns apart yet.'
+          when: 'Two shards (columns) of the same erasure-coded data are in one node or fault set (failure domain). Either there are too few fault sets for the scheme, or the cluster has not moved the columns apart yet.'
           fix: 'sp-template status'
           see: 'COLUMNS-CROWDED'
       - alert: StripesWrong
@@ -641,7 +641,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a template cannot place its copies as it should'
-          when: 'The placement group of a template has too few disks or fault sets.'
+          when: 'The set of disks that a template uses (its placement group) has too few disks or fault sets (failure domains).'
           fix: 'sp-placement list'
           see: 'PLACEMENT'
       - alert: UpgradeUnfinished
@@ -661,7 +661,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the cluster has {{ $value | printf "%.0f" }} % of the volumes and snapshots that it can have'
-          when: 'The cluster uses at least 80 % of the maximum number of layers. Volumes and snapshots are stored in layers.'
+          when: 'The cluster uses at least 80 % of the maximum number of layers. A layer holds the blocks that were written to a volume between two snapshots, or since the last one.'
           fix: 'sp-vcctl plan'
       # Idle minutes have no mean, and are left out.
       - record: sp:write_seconds:mean5m
@@ -733,7 +733,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'the kernel drives a drive for which sp.toml asks for the direct way'
-          when: 'sp.toml names a disk by its serial number, which selects the direct driver. That driver needs vfio, which is not available for the drive.'
+          when: 'sp.toml names a disk by its serial number, which selects the direct driver. That user-space NVMe driver needs vfio, which is not available for the drive. So the server accesses the drive through the kernel.'
           fix: 'sp-status'
           see: 'DRIVE-BY-KERNEL'
 
@@ -804,7 +804,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'the other site has taken plan {{ $labels.plan }} over, and its volumes are attached here'
-          when: 'The other site has taken over a fail-over plan more recently than this site, but volumes of the plan are still attached here.'
+          when: 'The virtual machines of a disaster recovery plan may be running at two sites. The other site has taken over the plan more recently than this site, but volumes of the plan are still attached here.'
           fix: 'sp-dr rejoin {{ $labels.plan }} --dry-run'
       - alert: CareBrake
         expr: |
@@ -812,7 +812,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'far more recovery points would be deleted than usual, so none is'
-          when: 'The brake of sp-vcctl is active. This safety stop blocks the deletion of recovery points when a run would delete far more than usual.'
+          when: 'The brake of sp-vcctl is active. This safety stop blocks the deletion of recovery points (scheduled snapshots) when a run would delete far more than usual.'
           fix: 'sp-vcctl plan'
       - alert: SiteCopyBad
         expr: |
@@ -820,7 +820,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'copies at site {{ $labels.site }} are not what was sent'
-          when: 'The last sp-replicate verify of a virtual machine or backup found that the copy at another site differs or is damaged.'
+          when: 'The copy of a virtual machine or backup at another site differs from the original or is damaged. The last run of the command "sp-replicate verify" found this.'
           fix: 'sp-check sites'
       - alert: SiteFarBehind
         expr: |
@@ -869,7 +869,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a fail-over of plan {{ $labels.plan }} would be refused, or lose too much'
-          when: 'For a virtual machine of a fail-over plan, the standby site has no recovery point within the objective. The alarm also fires if the names of its volumes are already in use at the standby site.'
+          when: 'For a virtual machine of a fail-over plan, the standby site has no recovery point (replicated snapshots) that is recent enough for the lag that is allowed (the objective). The alarm also fires if the names of its volumes are already in use at the standby site.'
           fix: 'sp-dr check {{ $labels.plan }}'
       - alert: PlanUntested
         expr: |
@@ -888,7 +888,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} machines or volumes get no recovery points'
-          when: 'The newest recovery point of a virtual machine or volume is older than 3 times the interval of its policy.'
+          when: 'The newest recovery point (scheduled snapshot) of a virtual machine or volume is older than 3 times the interval of its policy.'
           fix: 'sp-check care'
       - alert: CareMisconfigured
         expr: |
@@ -907,7 +907,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} machines or volumes have lost their policy'
-          when: 'A volume had recovery points, but it has lost its policy. This can happen after a template was renamed or the volume was moved.'
+          when: 'A volume had recovery points (scheduled snapshots), but no retention policy applies to it any more, so it gets no new ones. This can happen after a template was renamed or the volume was moved.'
           fix: 'sp-check care'
       - alert: CareStopped
         expr: |
