@@ -116,7 +116,7 @@ void Run::mark_next(size_t index) {
   change(tag_snapshot(*mark.snapshot, {{mark.key, mark.value}}),
          [this, &mark, index](const Status& status) {
            if (!status.ok() && status.error().code() != Code::not_found && mark.series != nullptr) {
-             unsettled_.insert(mark.series);
+             unsettled_.insert(mark.series->front().serial);
              const care::Point& last = mark.series->front();
              note(last.entity, fmt::format("point {} is not deleted, because an older one cannot "
                                            "be tagged: {}",
@@ -129,7 +129,7 @@ void Run::mark_next(size_t index) {
 // What has changed meanwhile, or is gone, is left to the next run.
 void Run::delete_next(size_t index) {
   const auto must_wait = [this](const care::Pruning::Deletion& deletion) {
-    return deletion.is_last && unsettled_.contains(deletion.series);
+    return deletion.is_last && unsettled_.contains(deletion.series->front().serial);
   };
   while (index < pruning_.deletions.size() && must_wait(pruning_.deletions[index])) ++index;
   if (index == pruning_.deletions.size()) return finish();
@@ -144,7 +144,7 @@ void Run::delete_next(size_t index) {
         else if (status.error().code() != Code::stale && status.error().code() != Code::not_found)
           note(point.entity, fmt::format("delete {}: {}", point.slot, status.error().message()));
         if (!status.ok() && status.error().code() != Code::not_found)
-          unsettled_.insert(pruning_.deletions[index].series);
+          unsettled_.insert(pruning_.deletions[index].series->front().serial);
         delete_next(index + 1);
       });
 }

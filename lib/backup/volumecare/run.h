@@ -66,7 +66,8 @@ class Run {
   size_t stuck_ = 0;
   io::Instant next_take_;
   care::Pruning pruning_;
-  std::set<const care::Series*> unsettled_;  // a mark or a deletion of each has failed
+  // Series of which a mark or a deletion has failed, by the serials of their newest points.
+  std::set<uint64_t> unsettled_;
 };
 
 }  // namespace sp::keeper
