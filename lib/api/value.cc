@@ -125,6 +125,15 @@ const Value nothing;
 
 }  // namespace
 
+Value::Value() = default;
+Value::Value(const Value& other) = default;
+Value::Value(Value&& other) noexcept = default;
+Value& Value::operator=(const Value& other) = default;
+Value& Value::operator=(Value&& other) noexcept = default;
+Value::~Value() = default;
+Value::Value(std::variant<std::monostate, bool, int64_t, double, std::string, Array, Object> value)
+    : value_(std::move(value)) {}
+
 const Value& Value::operator[](std::string_view key) const {
   if (const Object* members = object()) {
     for (const auto& [name, value] : *members) {

@@ -23,10 +23,15 @@ class Value {
   using Object =
       std::vector<std::pair<std::string, Value>>;  // in the order of the text; keys are unique
 
-  Value() = default;
+  // Out of line: these are recursive, which is much code for every source that has a Value.
+  Value();
+  Value(const Value& other);
+  Value(Value&& other) noexcept;
+  Value& operator=(const Value& other);
+  Value& operator=(Value&& other) noexcept;
+  ~Value();
   explicit Value(
-      std::variant<std::monostate, bool, int64_t, double, std::string, Array, Object> value)
-      : value_(std::move(value)) {}
+      std::variant<std::monostate, bool, int64_t, double, std::string, Array, Object> value);
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
   const bool* boolean() const { return std::get_if<bool>(&value_); }

@@ -10,7 +10,8 @@
 namespace sp {
 
 [[noreturn]] void assertion_failed(const char* file, int line, const char* expression,
-                                   std::string_view values);
+                                   std::string_view values) noexcept;
+[[noreturn]] void assertion_failed(const char* file, int line, const char* expression) noexcept;
 
 namespace detail {
 template <class T>
@@ -28,24 +29,33 @@ std::string assert_text(const T& value) {
   else
     return "?";
 }
+
+[[noreturn]] void fail_with_values(const char* file, int line, const char* expression,
+                                   const std::string& left, const std::string& right) noexcept;
+
+template <class Left, class Right>
+[[noreturn, gnu::noinline, gnu::cold]] void comparison_failed(const char* file, int line,
+                                                              const char* expression, Left left,
+                                                              Right right) noexcept {
+  fail_with_values(file, line, expression, assert_text(left), assert_text(right));
+}
 }  // namespace detail
 
 }  // namespace sp
 
-#define SP_ASSERT(condition)                                      \
-  do {                                                            \
-    if (!(condition)) [[unlikely]]                                \
-      ::sp::assertion_failed(__FILE__, __LINE__, #condition, ""); \
+#define SP_ASSERT(condition)                                  \
+  do {                                                        \
+    if (!(condition)) [[unlikely]]                            \
+      ::sp::assertion_failed(__FILE__, __LINE__, #condition); \
   } while (0)
 
 // SP_ASSERT_OP(a, <=, b): as SP_ASSERT(a <= b), and prints a and b when it fails.
-#define SP_ASSERT_OP(left, op, right)                                                            \
-  do {                                                                                           \
-    const auto& sp_left_ = (left);                                                               \
-    const auto& sp_right_ = (right);                                                             \
-    if (!(sp_left_ op sp_right_)) [[unlikely]]                                                   \
-      ::sp::assertion_failed(                                                                    \
-          __FILE__, __LINE__, #left " " #op " " #right,                                          \
-          ::sp::detail::assert_text(sp_left_) + " and " + ::sp::detail::assert_text(sp_right_)); \
+#define SP_ASSERT_OP(left, op, right)                                                         \
+  do {                                                                                        \
+    const auto& sp_left_ = (left);                                                            \
+    const auto& sp_right_ = (right);                                                          \
+    if (!(sp_left_ op sp_right_)) [[unlikely]]                                                \
+      ::sp::detail::comparison_failed(__FILE__, __LINE__, #left " " #op " " #right, sp_left_, \
+                                      sp_right_);                                             \
   } while (0)
-#define SP_UNREACHABLE() ::sp::assertion_failed(__FILE__, __LINE__, "unreachable", "")
+#define SP_UNREACHABLE() ::sp::assertion_failed(__FILE__, __LINE__, "unreachable")

@@ -10,6 +10,10 @@ std::string_view log_level_name(LogLevel level) {
   return names[static_cast<size_t>(level)];
 }
 
+void LogField::set_text(std::string_view value) { text_ = value; }
+void LogField::set_unsigned(uint64_t value) { text_ = std::to_string(value); }
+void LogField::set_signed(int64_t value) { text_ = std::to_string(value); }
+
 Log::Log(std::string name, LogLevel least, Sink sink)
     : name_(std::move(name)), least_(least), sink_(std::move(sink)) {}
 

@@ -21,20 +21,23 @@ enum class LogLevel : uint8_t { debug, info, warning, error };
 class LogField {
  public:
   template <class T>
-  LogField(std::string_view name, const T& value) : name_(name) {
+  [[gnu::noinline]] LogField(std::string_view name, const T& value) noexcept : name_(name) {
     if constexpr (std::is_same_v<T, bool>)
-      text_ = value ? "true" : "false";
-    else if constexpr (std::is_integral_v<T>)
-      text_ = std::to_string(value);
-    else if constexpr (std::is_enum_v<T>)
-      text_ = std::to_string(static_cast<long long>(value));
+      set_text(value ? "true" : "false");
+    else if constexpr (std::is_unsigned_v<T>)
+      set_unsigned(value);
+    else if constexpr (std::is_integral_v<T> || std::is_enum_v<T>)
+      set_signed(static_cast<int64_t>(value));
     else
-      text_ = std::string_view(value);
+      set_text(std::string_view(value));
   }
   std::string_view name() const { return name_; }
   std::string_view text() const { return text_; }
 
  private:
+  void set_text(std::string_view value);
+  void set_unsigned(uint64_t value);
+  void set_signed(int64_t value);
   std::string_view name_;
   std::string text_;
 };

@@ -2,6 +2,19 @@
 
 namespace sp {
 
+Error::Error(Code code, std::string message) : body_(new Body{code, std::move(message)}) {}
+
+Error::Error(Code code, const char* message) : body_(new Body{code, message}) {}
+
+Error::Error(const Error& other) : body_(new Body(*other.body_)) {}
+
+void Error::destroy(Body* body) noexcept { delete body; }
+
+Error&& Error::with(std::string_view context) && {
+  body_->message.insert(0, ": ").insert(0, context);
+  return std::move(*this);
+}
+
 std::string_view code_name(Code code) {
   switch (code) {
     case Code::failed: return "failed";

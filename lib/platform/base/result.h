@@ -39,31 +39,32 @@ std::string_view code_name(Code code);
 
 class [[nodiscard]] Error {
  public:
-  Error(Code code, std::string message)
-      : body_(std::make_unique<Body>(Body{code, std::move(message)})) {}
-  Error(const Error& other) : body_(std::make_unique<Body>(*other.body_)) {}
-  Error(Error&&) noexcept = default;
-  Error& operator=(Error&&) noexcept = default;
-  Error& operator=(const Error& other) {
-    body_ = std::make_unique<Body>(*other.body_);
+  // What allocates or frees is out of line: thousands of places handle an Error, and few run often.
+  Error(Code code, std::string message);
+  Error(Code code, const char* message);
+  Error(const Error& other);
+  Error(Error&& other) noexcept : body_(other.body_) { other.body_ = nullptr; }
+  Error& operator=(Error other) noexcept {
+    std::swap(body_, other.body_);
     return *this;
+  }
+  ~Error() {
+    if (body_ != nullptr) destroy(body_);
   }
 
   Code code() const { return body_->code; }
   const std::string& message() const { return body_->message; }
 
   // Puts "context: " before the message.
-  Error&& with(std::string_view context) && {
-    body_->message.insert(0, ": ").insert(0, context);
-    return std::move(*this);
-  }
+  Error&& with(std::string_view context) &&;
 
  private:
   struct Body {
     Code code;
     std::string message;
   };
-  std::unique_ptr<Body> body_;
+  static void destroy(Body* body) noexcept;
+  Body* body_;  // owned; nullptr after a move
 };
 
 template <class T>
