@@ -15,8 +15,8 @@ set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g1")
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  # With relative paths one checkout is served what another has compiled.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
+  # With relative paths one checkout is served what another has compiled. CCACHE_DEPEND saves a run of the preprocessor for each miss.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${CCACHE})
 endif()
 
 # Another compiler has other warnings, and these must not stop a user's build.
@@ -26,6 +26,8 @@ if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} ${CMAKE_SYSTEM_PROCES
 endif()
 option(SP_WERROR "warnings are errors: the default for the compilers that the project's checks use" ${is_checked})
 add_compile_options(-Wall -Wextra $<$<BOOL:${SP_WERROR}>:-Werror> -Wno-missing-field-initializers -fno-omit-frame-pointer)
+# g++ collects its garbage from 128 MiB on, and finds little. This lets it begin at 1 GiB.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
@@ -45,6 +47,7 @@ add_compile_definitions(SP_VERSION="${PROJECT_VERSION}")
 
 include(lib/sources.cmake)
 include(lib/together.cmake)
+include(lib/precompiled.cmake)
 enable_testing()
 add_subdirectory(lib)
 add_subdirectory(cmd)

@@ -18,6 +18,7 @@ foreach(source ${sources})
   # The others only ask the library and print. Optimising them would double their time to compile.
   if(NOT SP_OPTIMISE_CONTROL OR NOT name MATCHES "^sp-(serve|block|sim|compare)$")
     target_compile_options(${name} PRIVATE -O0)
+    sp_precompiled(${name})
   endif()
 endforeach()
 

@@ -33,6 +33,7 @@ function(sp_module folder)
   target_include_directories(sp_${name} PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
   list(TRANSFORM M_USES PREPEND sp_)
   target_link_libraries(sp_${name} PUBLIC ${M_USES} ${M_LIBRARIES})
+  set(modules ${modules} ${name} PARENT_SCOPE)
   if(NOT name STREQUAL "sim")
     target_link_libraries(sp_library PRIVATE sp_${name}_objects ${M_LIBRARIES})
   endif()
@@ -108,16 +109,29 @@ sp_module(tools/compat USES cli)
 
 sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_load.cc)
 
-# These wait for the control API, or for the modules below them, most of the time.
-set(waiting nfs health cli volume admin drive exports offline vcctl replicate dr check stats usage compat)
-foreach(name ${waiting})
-  target_compile_options(sp_${name}_objects PRIVATE -O1)
-endforeach()
-if(NOT SP_OPTIMISE_CONTROL)
-  foreach(name ${waiting} api mgmt volumecare sites bench extract rebuild)
-    target_compile_options(sp_${name}_objects PRIVATE -O0)
+# sp_optimise_less(LEVEL module...): for modules that no read or write of a volume passes through.
+function(sp_optimise_less level)
+  if(NOT SP_OPTIMISE_CONTROL)
+    set(level -O0)
+  endif()
+  foreach(name ${ARGN})
+    target_compile_options(sp_${name}_objects PRIVATE ${level})
   endforeach()
-endif()
+endfunction()
+# These go through lists of all volumes or objects.
+sp_optimise_less(-O1 api mgmt volumecare extract)
+# These wait for the control API, or for the modules below them, most of the time.
+sp_optimise_less(-Og nfs health sites rebuild cli volume admin drive exports offline vcctl replicate dr check stats usage compat)
+
+# Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
+# after it would never run.
+set(catching api mgmt health cli check stats usage)
+foreach(name ${modules})
+  if(NOT name IN_LIST catching)
+    target_compile_options(sp_${name}_objects PRIVATE -fno-exceptions)
+  endif()
+  sp_precompiled(sp_${name}_objects)
+endforeach()
 
 # g++ 12 takes the storage of an empty std::optional for an uninitialised read once it inlines enough (-O2); clang++ and the sanitizers see nothing there.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -6,7 +6,7 @@
 # collide with headers of others. OVERLOADS: functions of which a header declares all overloads, so that their definitions may meet.
 # After a name was added that a neighbour has, cmake has to run again.
 option(SP_TOGETHER "compile the sources of a folder some at a time" ON)
-set(sp_sources_per_unit 16)
+set(sp_sources_per_unit 48)
 
 function(sp_own_names source result)
   file(READ ${source} text)

@@ -5,6 +5,8 @@ set -euo pipefail
 cd "$1"
 shift
 ninja=(ninja -j"${JOBS:-$(nproc)}")
+# The compiler's heap gets huge pages, which saves it many page faults.
+export GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1}
 export NINJA_STATUS='[%f of %t steps, %e s] '
 
 [ -z "${V:-}" ] || exec "${ninja[@]}" -v "$@"

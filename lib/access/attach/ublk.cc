@@ -38,6 +38,7 @@ Status control(uint32_t operation, uint32_t device, void* memory, size_t size, u
   if (const int error = io_uring_queue_init(4, &ring, IORING_SETUP_SQE128); error < 0)
     return os::system_error("make an io_uring", -error);
   io_uring_sqe* sqe = io_uring_get_sqe(&ring);
+  SP_ASSERT(sqe != nullptr);
   std::memset(sqe, 0, 2 * sizeof *sqe);
   sqe->opcode = IORING_OP_URING_CMD;
   sqe->fd = fd.number();

@@ -23,7 +23,7 @@ bool is_hex(char c) {
 }
 bool is_visible(char c) { return c > 0x20 && c < 0x7f; }
 
-std::string quoted(std::string_view text) {
+std::string toml_string(std::string_view text) {
   std::string out = "\"";
   for (const char c : text) {
     if (c == '"' || c == '\\') out += '\\';
@@ -79,27 +79,28 @@ std::string show_config(const Config& config) {
   std::string out = fmt::format(
       "[cluster]\nname = {}\nid = \"{:016x}\"\nkey_file = {}\n\n[api]\nport = {}\n"
       "keep_deleted = \"{}ms\"\n",
-      quoted(config.cluster_name), config.cluster_id, quoted(config.key_file), config.api_port,
-      config.keep_deleted.count());
+      toml_string(config.cluster_name), config.cluster_id, toml_string(config.key_file),
+      config.api_port, config.keep_deleted.count());
   if (!config.token_file.empty())
-    out += fmt::format("token_file = {}\n", quoted(config.token_file));
+    out += fmt::format("token_file = {}\n", toml_string(config.token_file));
   if (config.careful_by_default)
     out +=
         fmt::format("default_rules = \"{}\"\n", *config.careful_by_default ? "careful" : "driver");
   if (!config.floating_address.empty())
-    out += fmt::format("floating_address = {}\n", quoted(config.floating_address));
+    out += fmt::format("floating_address = {}\n", toml_string(config.floating_address));
   out += fmt::format(
       "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
-      config.web, config.stat_port, quoted(config.second_series.text()),
-      quoted(config.minute_series.text()));
+      config.web, config.stat_port, toml_string(config.second_series.text()),
+      toml_string(config.minute_series.text()));
   for (const auto& [id, node] : config.nodes) {
-    out +=
-        fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n", id,
-                    quoted(node.name), quoted(node.address), node.beacon_port, node.api_port);
+    out += fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n",
+                       id, toml_string(node.name), toml_string(node.address), node.beacon_port,
+                       node.api_port);
     out += fmt::format("stat_port = {}\n", node.stat_port);
-    if (!node.fault_set.empty()) out += fmt::format("fault_set = {}\n", quoted(node.fault_set));
+    if (!node.fault_set.empty())
+      out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
     out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
-                       node.mgmt, quoted(node.state_dir), quoted(node.block_dir));
+                       node.mgmt, toml_string(node.state_dir), toml_string(node.block_dir));
     out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
     for (const auto& [instance, server] : node.servers) {
       out += fmt::format(
@@ -109,7 +110,7 @@ std::string show_config(const Config& config) {
       out += fmt::format("spin = \"{}us\"\nsums_memory = \"{}\"\ndisks = [", server.spin.count(),
                          server.sums_memory);
       for (size_t i = 0; i < server.disks.size(); ++i)
-        out += (i == 0 ? "" : ", ") + quoted(server.disks[i]);
+        out += (i == 0 ? "" : ", ") + toml_string(server.disks[i]);
       out += "]\n";
     }
   }
@@ -134,7 +135,7 @@ Result<NodeConfig> node_named(const Config& config, const std::string& host) {
                                                       alike[0]->id, alike[1]->id, config.path);
   return Error(Code::invalid, fmt::format("{} {} as this host is: say which node this is with "
                                           "--node N or SP_NODE",
-                                          why, quoted(host)));
+                                          why, toml_string(host)));
 }
 
 Result<io::Duration> parse_room_wait(std::string_view text) {
