@@ -68,13 +68,12 @@ sp-status --wait healthy --timeout 60s >/dev/null || fail "the disk does not com
 
 # A drive that takes discards: a loop device, which punches holes into its file. A server sends none to what sysfs shows as a loop device, so this one gets
 # a view without that folder. The view must not keep the file systems of other tests mounted.
-used() { sp-status --json | jq .space.used; }
+used_on_301() { sp-disk list --format=tsv --no-header | awk -F'\t' '$1 == 301 { print $5 }'; }
 held_mib() { du -m "$dir/drive" | cut -f1; }
 head -c 4M /dev/urandom >"$dir/kept"
 sp-volume import kept "$dir/kept" --template demo >/dev/null
 sp-attach work --detach >/dev/null
 sp-volume delete work --now --yes >/dev/null
-wait_for '[ "$(used)" -lt $((3 * 64 << 20)) ]'
 cluster stop 3 --only serve
 mv "$disk" "$dir/drive"
 loop=$(losetup --find --show "$dir/drive")
@@ -85,6 +84,8 @@ unshare --mount --propagation private bash -ec '
   "$2" start 3 --dir "$3"' bash "$loop" "$root/examples/local-cluster.sh" "$dir/cluster"
 wait_for 'sp-disk show 301 >/dev/null 2>&1'
 sp-status --wait healthy --timeout 60s >/dev/null || fail "the disk does not come back as a drive: $(text)"
+# A retrim takes only what is free by then, and each disk frees a deleted volume in its own time.
+wait_for 'used=$(used_on_301) && ((used > 0 && used < 64 << 20))'
 before=$(held_mib)
 [ "$before" -ge 128 ] || fail "the drive holds only $before MiB before the retrim"
 sp-disk retrim 301 >/dev/null || fail "retrim of a drive is refused"
