@@ -5,7 +5,7 @@
 
 function(sp_add_parsed_header name options is_pic)
   set(source ${CMAKE_BINARY_DIR}/precompiled/${name}/source.cc)
-  file(CONFIGURE OUTPUT ${source} CONTENT "#include \"${CMAKE_SOURCE_DIR}/lib/precompiled.hh\"\n")
+  file(CONFIGURE OUTPUT ${source} CONTENT "#include <precompiled.hh>\n")
   add_library(${name}_object OBJECT EXCLUDE_FROM_ALL ${source})
   target_include_directories(${name}_object PRIVATE ${CMAKE_SOURCE_DIR}/lib)
   set_target_properties(${name}_object PROPERTIES COMPILE_OPTIONS "${options}" POSITION_INDEPENDENT_CODE ${is_pic} CXX_COMPILER_LAUNCHER "")
