@@ -13,18 +13,47 @@ using namespace sp::map;
 
 constexpr int schema_version = 2;
 
-template <class Row>
-std::vector<ColumnNames::Column> columns_of() {
-  ColumnNames names;
-  Row row;
-  fields(names, row);
-  return names.columns;
-}
-
 template <class F>
 void for_each_table(F&& f) {
   f(std::type_identity<Cluster>{});
   for_each_row_type(f);
+}
+
+// What the statements of a table are made from.
+struct TableShape {
+  Table table;
+  std::string name;
+  size_t key_columns;
+  std::vector<ColumnNames::Column> columns;
+};
+
+template <class Row>
+[[gnu::cold]] TableShape shape_of() {
+  ColumnNames names;
+  Row row;
+  fields(names, row);
+  return {Rows<Row>::table, Rows<Row>::name, Rows<Row>::key_columns, std::move(names.columns)};
+}
+
+[[gnu::cold]] std::vector<TableShape> table_shapes() {
+  std::vector<TableShape> shapes;
+  for_each_table([&]<class Row>(std::type_identity<Row>) { shapes.push_back(shape_of<Row>()); });
+  return shapes;
+}
+
+// False: the row is malformed.
+template <class Row>
+bool load_row(sqlite3_stmt* statement, Map& map) {
+  Row row;
+  Loader loader(statement);
+  fields(loader, row);
+  if constexpr (std::is_same_v<Row, Cluster>) {
+    map.cluster = std::move(row);
+  } else {
+    const auto key = Rows<Row>::key(row);
+    Rows<Row>::in(map)[key] = std::move(row);
+  }
+  return !loader.failed();
 }
 
 struct KeyBinder {
@@ -132,19 +161,15 @@ Status Database::make_schema() {
   SP_CHECK(execute("CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID"));
   SP_CHECK(execute("INSERT INTO meta VALUES ('schema_version', '" + std::to_string(schema_version) +
                    "')"));
-  Status status;
-  for_each_table([&]<class Row>(std::type_identity<Row>) {
-    std::string sql = std::string("CREATE TABLE ") + Rows<Row>::name + " (";
+  for (const auto& [table, name, key_columns, columns] : table_shapes()) {
+    std::string sql = "CREATE TABLE " + name + " (";
     std::string keys;
-    const auto columns = columns_of<Row>();
     for (size_t i = 0; i < columns.size(); ++i) {
       sql += columns[i].name + (columns[i].integer ? " INTEGER, " : " TEXT, ");
-      if (i < static_cast<size_t>(Rows<Row>::key_columns))
-        keys += (i > 0 ? ", " : "") + columns[i].name;
+      if (i < key_columns) keys += (i > 0 ? ", " : "") + columns[i].name;
     }
-    if (status.ok()) status = execute(sql + "PRIMARY KEY (" + keys + ")) WITHOUT ROWID");
-  });
-  SP_CHECK(std::move(status));
+    SP_CHECK(execute(sql + "PRIMARY KEY (" + keys + ")) WITHOUT ROWID"));
+  }
   SP_CHECK(prepare_all());
   SP_CHECK(write_rows({to_change(Cluster{})}, 0, row_hash(to_change(Cluster{})), false));
   for (Statement& statement : statements_) {
@@ -157,22 +182,17 @@ Status Database::make_schema() {
 
 Status Database::prepare_all() {
   SP_CHECK(prepare("INSERT OR REPLACE INTO meta VALUES (?, ?)", put_meta_));
-  Status status;
-  for_each_table([&]<class Row>(std::type_identity<Row>) {
-    if (!status.ok()) return;
-    const auto columns = columns_of<Row>();
-    std::string put = std::string("INSERT OR REPLACE INTO ") + Rows<Row>::name + " VALUES (";
+  for (const auto& [table, name, key_columns, columns] : table_shapes()) {
+    std::string put = "INSERT OR REPLACE INTO " + name + " VALUES (";
     for (size_t i = 0; i < columns.size(); ++i) put += i > 0 ? ", ?" : "?";
-    std::string erase = std::string("DELETE FROM ") + Rows<Row>::name;
-    if constexpr (!std::is_same_v<Row, Cluster>)
-      for (int i = 0; i < Rows<Row>::key_columns; ++i)
-        erase += (i > 0 ? " AND " : " WHERE ") + columns[static_cast<size_t>(i)].name + " = ?";
-    static_assert(static_cast<size_t>(Rows<Row>::table) < statement_count);
-    Statement& statement = statements_[static_cast<size_t>(Rows<Row>::table)];
-    status = prepare(put + ")", statement.put);
-    if (status.ok()) status = prepare(erase, statement.erase);
-  });
-  return status;
+    std::string erase = "DELETE FROM " + name;
+    for (size_t i = 0; i < key_columns && table != Table::cluster; ++i)
+      erase += (i > 0 ? " AND " : " WHERE ") + columns[i].name + " = ?";
+    Statement& statement = statements_[static_cast<size_t>(table)];
+    SP_CHECK(prepare(put + ")", statement.put));
+    SP_CHECK(prepare(erase, statement.erase));
+  }
+  return {};
 }
 
 Status Database::check() {
@@ -197,39 +217,31 @@ Status Database::check() {
   return {};
 }
 
-template <class Row>
 Status Database::load_rows(Map& map) {
-  sqlite3_stmt* statement = nullptr;
-  std::string list;
-  for (const auto& column : columns_of<Row>()) list += (list.empty() ? "" : ", ") + column.name;
-  SP_CHECK(prepare("SELECT " + list + " FROM " + Rows<Row>::name, statement));
-  bool sound = true;
-  int code = SQLITE_ROW;
-  while (sound && (code = sqlite3_step(statement)) == SQLITE_ROW) {
-    Row row;
-    Loader loader(statement);
-    fields(loader, row);
-    sound = !loader.failed();
-    if constexpr (std::is_same_v<Row, Cluster>)
-      map.cluster = std::move(row);
-    else
-      Rows<Row>::in(map).insert_or_assign(Rows<Row>::key(row), std::move(row));
+  for (const TableShape& shape : table_shapes()) {
+    std::string list;
+    for (const auto& column : shape.columns) list += (list.empty() ? "" : ", ") + column.name;
+    sqlite3_stmt* statement = nullptr;
+    SP_CHECK(prepare("SELECT " + list + " FROM " + shape.name, statement));
+    bool sound = true;
+    int code = SQLITE_ROW;
+    while (sound && (code = sqlite3_step(statement)) == SQLITE_ROW) {
+      for_each_table([&]<class Row>(std::type_identity<Row>) {
+        if (Rows<Row>::table == shape.table) sound = load_row<Row>(statement, map);
+      });
+    }
+    sqlite3_finalize(statement);
+    if (!sound)
+      return Error(Code::damaged, "state database " + path_ + ": a row of table " + shape.name +
+                                      " is malformed; it is rebuilt");
+    if (code != SQLITE_DONE) return error("reading table " + shape.name);
   }
-  sqlite3_finalize(statement);
-  if (!sound)
-    return Error(Code::damaged, "state database " + path_ + ": a row of table " + Rows<Row>::name +
-                                    " is malformed; it is rebuilt");
-  if (code != SQLITE_DONE) return error(std::string("reading table ") + Rows<Row>::name);
   return {};
 }
 
 Result<Database::Loaded> Database::load() {
   Loaded loaded{};
-  Status status;
-  for_each_table([&]<class Row>(std::type_identity<Row>) {
-    if (status.ok()) status = load_rows<Row>(loaded.map);
-  });
-  SP_CHECK(std::move(status));
+  SP_CHECK(load_rows(loaded.map));
   sqlite3_stmt* statement = nullptr;
   SP_CHECK(prepare(
       "SELECT value FROM meta WHERE name IN ('applied_index', 'content_hash') ORDER BY name",
@@ -254,6 +266,7 @@ Status Database::write_row(const Change& change) {
   if (change.table == Table::cluster) SP_CHECK(run(statement.erase));
   Status status;
   for_each_table([&]<class Row>(std::type_identity<Row>) {
+    static_assert(static_cast<size_t>(Rows<Row>::table) < statement_count);
     if (Rows<Row>::table != change.table) return;
     if (change.row) {
       Binder binder(statement.put);
@@ -274,11 +287,7 @@ Status Database::write_row(const Change& change) {
 Status Database::write_rows(const std::vector<Change>& changes, uint64_t index,
                             uint64_t content_hash, bool replace) {
   if (replace) {
-    Status status;
-    for_each_table([&]<class Row>(std::type_identity<Row>) {
-      if (status.ok()) status = execute(std::string("DELETE FROM ") + Rows<Row>::name);
-    });
-    SP_CHECK(std::move(status));
+    for (const TableShape& shape : table_shapes()) SP_CHECK(execute("DELETE FROM " + shape.name));
   }
   for (const Change& change : changes) SP_CHECK(write_row(change));
   if (SP_PLANTED_BUG(database_index_after_rows)) {

@@ -48,7 +48,6 @@ class Database {
   Status write_rows(const std::vector<map::Change>& changes, uint64_t index, uint64_t content_hash,
                     bool replace);
   Status write_row(const map::Change& change);
-  template <class Row>
   Status load_rows(map::Map& map);
   Error error(const std::string& what) const;
 
