@@ -5,6 +5,9 @@ set(CMAKE_BUILD_WITH_INSTALL_RPATH ON)
 set(CMAKE_INSTALL_RPATH "$ORIGIN/../lib/sp")
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
+# With the options of the library, the programs share its parsed header.
+add_compile_options(${sp_library_options})
+
 sp_folder_sources(sources ${CMAKE_CURRENT_SOURCE_DIR})
 foreach(source ${sources})
   get_filename_component(name ${source} NAME_WE)
@@ -15,11 +18,16 @@ foreach(source ${sources})
   else()
     target_link_libraries(${name} PRIVATE sp_library)
   endif()
-  # The others only ask the library and print. Optimising them would double their time to compile.
-  if(NOT SP_OPTIMISE_CONTROL OR NOT name MATCHES "^sp-(serve|block|sim|compare)$")
+  # The others only ask the library and print.
+  if(NOT SP_OPTIMISE_CONTROL)
     target_compile_options(${name} PRIVATE -O0)
-    sp_precompiled(${name})
+  elseif(NOT name MATCHES "^sp-(serve|block|sim|compare)$")
+    target_compile_options(${name} PRIVATE -Og)
   endif()
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    target_compile_options(${name} PRIVATE -Wno-maybe-uninitialized) # as in together.cmake
+  endif()
+  sp_precompiled(${name})
 endforeach()
 
 # A server allocates some small things for each request: with this it takes a twentieth less CPU for a write, a tenth less for a read.

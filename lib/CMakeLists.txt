@@ -6,8 +6,9 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(HTTPLIB REQUIRED cpp-httplib)
 
 # Calls and thread-local variables inside libsp cost what they cost inside a program: nobody replaces its functions, and nobody loads it later.
-set(CMAKE_POSITION_INDEPENDENT_CODE ON)
-add_compile_options(-fno-semantic-interposition -ftls-model=initial-exec)
+set(sp_library_options -fPIC -fno-semantic-interposition -ftls-model=initial-exec)
+set(sp_library_options ${sp_library_options} PARENT_SCOPE)
+add_compile_options(${sp_library_options})
 
 # sp_module([GROUP/]NAME USES module... LIBRARIES library... APART file... OVERLOADS name...): all *.cc in that folder and below it, as the archive
 # sp_NAME. together.cmake says what APART and OVERLOADS are.

@@ -3,12 +3,12 @@
 #
 # With target_precompile_headers(), ccache would hash the parsed copy, which differs in each checkout. Here ccache sees only the text of the header.
 
-function(sp_add_parsed_header name options is_pic)
+function(sp_add_parsed_header name options)
   set(source ${CMAKE_BINARY_DIR}/precompiled/${name}/source.cc)
   file(CONFIGURE OUTPUT ${source} CONTENT "#include <precompiled.hh>\n")
   add_library(${name}_object OBJECT EXCLUDE_FROM_ALL ${source})
   target_include_directories(${name}_object PRIVATE ${CMAKE_SOURCE_DIR}/lib)
-  set_target_properties(${name}_object PROPERTIES COMPILE_OPTIONS "${options}" POSITION_INDEPENDENT_CODE ${is_pic} CXX_COMPILER_LAUNCHER "")
+  set_target_properties(${name}_object PROPERTIES COMPILE_OPTIONS "${options}" CXX_COMPILER_LAUNCHER "")
   target_compile_options(${name}_object PRIVATE -xc++-header $<$<CXX_COMPILER_ID:Clang>:-fpch-instantiate-templates>)
   set(parsed ${CMAKE_BINARY_DIR}/precompiled/${name}/precompiled.hh.gch)
   add_custom_command(OUTPUT ${parsed} COMMAND ${CMAKE_COMMAND} -E create_symlink $<TARGET_OBJECTS:${name}_object> ${parsed}
@@ -24,11 +24,10 @@ function(sp_precompiled)
     get_property(options TARGET ${target} PROPERTY COMPILE_OPTIONS)
     # A parsed copy depends on whether the compiler optimises, but not on how much.
     list(FILTER options EXCLUDE REGEX "^-(O[1g]|Wno-maybe-uninitialized|Wno-subobject-linkage)$")
-    get_property(is_pic TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE SET)
-    string(MD5 hash "${options} ${is_pic}")
+    string(MD5 hash "${options}")
     string(SUBSTRING parsed_${hash} 0 15 name)
     if(NOT TARGET ${name})
-      sp_add_parsed_header(${name} "${options}" ${is_pic})
+      sp_add_parsed_header(${name} "${options}")
     endif()
     add_dependencies(${target} ${name})
     # Ninja runs the compiler in the top build folder. A relative path is the same in every checkout.
