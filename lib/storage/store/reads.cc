@@ -121,23 +121,24 @@ void StoreImpl::start_read(ReadCall* call, Bytes target) {
   bool absent = false;
   const Object* object = nullptr;
   const auto count = static_cast<uint32_t>(call->slots.size());
+  call->blocks.reserve(count);
   for (uint32_t i = 0; i < count && call->status.ok(); i++) {
     const uint32_t slot = call->slots[i];
     if (slot == no_slot) {
       call->blocks.push_back({Version{}, crc_of_zeros()});
       continue;
     }
-    call->blocks.push_back({});
-    const Descriptor* const owner = state_.table().find(slot);
-    if (owner != nullptr) {
-      take_owner(call, i, *owner);
-      continue;
-    }
+    // The sums come first: those of an object lie together, and its table entries are scattered.
     if (call->by_sums && object == nullptr) object = state_.find(call->object);
     const auto sum =
         call->by_sums ? state_.sums().find(*object, call->first_block + i) : std::nullopt;
-    if (sum) call->blocks[i] = *sum;
-    (sum ? call->from_sums : absent) = true;
+    call->blocks.push_back(sum.value_or(BlockRead{}));
+    if (sum)
+      call->from_sums = true;
+    else if (const Descriptor* const owner = state_.table().find(slot))
+      take_owner(call, i, *owner);
+    else
+      absent = true;
   }
   if (absent && call->status.ok()) load_owners(call);
   for (uint32_t i = 0; i < count && call->status.ok();) {

@@ -229,8 +229,10 @@ unsigned UringDisk::fill_vectors(Operation& operation) {
 void UringDisk::transfer_at_once(Operation& operation) {
   const auto count = static_cast<int>(fill_vectors(operation));
   const auto offset = static_cast<off_t>(operation.request.offset + operation.progress);
-  const auto transfer = operation.request.kind == Kind::read ? preadv : pwritev;
-  const ssize_t result = transfer(file_.fd.get(), operation.vectors.data(), count, offset);
+  const iovec& first = operation.vectors[0];  // a read has no other
+  const ssize_t result = operation.request.kind == Kind::read
+                             ? pread(file_.fd.get(), first.iov_base, first.iov_len, offset)
+                             : pwritev(file_.fd.get(), operation.vectors.data(), count, offset);
   reactor_.complete_later(operation, result < 0 ? -errno : static_cast<int>(result));
 }
 
@@ -346,6 +348,8 @@ Result<std::unique_ptr<Disk>> UringDiskOpener::open(const std::string& path,
   SP_TRY(OpenedFile file, open_locked(path, options));
   const int fd = file.fd.get();
   const bool direct = fcntl(fd, F_SETFL, O_DIRECT) == 0;
+  // Saves each read a look at the time of the last access. Only the owner of a file may set it.
+  fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NOATIME);
   uint32_t alignment = file.sector_bytes;
   if (direct && !file.is_block_device) {
     const std::string sector = queue_attribute(fd, "logical_block_size");
