@@ -22,8 +22,11 @@ function(sp_precompiled)
   endif()
   foreach(target ${ARGN})
     get_property(options TARGET ${target} PROPERTY COMPILE_OPTIONS)
-    # A parsed copy depends on whether the compiler optimises, but not on how much.
-    list(FILTER options EXCLUDE REGEX "^-(O[1g]|Wno-maybe-uninitialized|Wno-subobject-linkage)$")
+    list(REMOVE_ITEM options -Wno-maybe-uninitialized -Wno-subobject-linkage)
+    # For these compilers a parsed copy depends on whether they optimise, but not on how much.
+    if(is_checked)
+      list(REMOVE_ITEM options -O1 -Og)
+    endif()
     string(MD5 hash "${options}")
     string(SUBSTRING parsed_${hash} 0 15 name)
     if(NOT TARGET ${name})
