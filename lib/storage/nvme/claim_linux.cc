@@ -4,6 +4,7 @@
 #include <libnvme.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "storage/disk/superblock.h"
@@ -49,6 +50,18 @@ Status check_isolation(const Roots& roots, const KernelDrive& drive) {
   return {};
 }
 
+Status check_all_shown(const KernelDrive& drive, std::span<const uint32_t> active) {
+  for (const uint32_t number : active) {
+    const auto has_number = [number](const KernelDrive::Namespace& space) {
+      return space.whole.extent.space == number;
+    };
+    if (number != 0 && std::ranges::none_of(drive.namespaces, has_number))
+      return Error(Code::refused,
+                   "the kernel shows no block device for its namespace " + std::to_string(number));
+  }
+  return {};
+}
+
 Result<Claim> claim(const KernelDrive& drive, ClusterId cluster) {
   Claim claim;
   for (const KernelDrive::Namespace& space : drive.namespaces) {
@@ -70,6 +83,10 @@ Result<Claim> claim(const KernelDrive& drive, ClusterId cluster) {
   }
   if (claim.extents.empty() || claim.extents.size() > extents_max)
     return Error(Code::refused, "it has " + std::to_string(claim.extents.size()) + " disks");
+  // Controllers before NVMe 1.1 have no such list.
+  alignas(page_bytes) nvme_ns_list active{};
+  if (nvme_identify_active_ns_list(claim.held.front().get(), 0, &active) == 0)
+    SP_CHECK(check_all_shown(drive, active.ns));
   return claim;
 }
 

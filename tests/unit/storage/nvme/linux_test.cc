@@ -7,6 +7,7 @@
 #include "platform/base/buffer.h"
 #include "storage/disk/superblock.h"
 #include "storage/nvme/bus_linux.h"
+#include "storage/nvme/claim_linux.h"
 #include "storage/nvme/offline_linux.h"
 #include "storage/nvme/server_disks_linux.h"
 #include "storage/nvme/service.h"
@@ -147,6 +148,16 @@ TEST_CASE("a folder has one service, which answers on its socket") {
   CHECK(answers[0].text.starts_with("there is no IOMMU"));
   CHECK(answers[1].verb == Verb::refused);
   CHECK(answers[2].verb == Verb::done);
+}
+
+TEST_CASE("a drive with a namespace that the kernel does not show is not taken") {
+  KernelDrive drive;
+  for (const uint32_t number : {1, 3}) drive.namespaces.emplace_back().whole.extent.space = number;
+  CHECK(check_all_shown(drive, std::vector<uint32_t>{1, 3, 0, 0}).ok());
+  const Status hidden = check_all_shown(drive, std::vector<uint32_t>{1, 2, 3, 0});
+  REQUIRE(!hidden.ok());
+  CHECK(hidden.error().code() == Code::refused);
+  CHECK(hidden.error().message().ends_with("namespace 2"));
 }
 
 TEST_CASE("model:PATH keeps its data in the memory disk PATH") {
