@@ -14,6 +14,7 @@ expect() { # exit code, words of the message, command...
 
 cluster up --memory --nodes 4 --disks 1 --size 256M >/dev/null
 sp-status --wait healthy --timeout 60s >/dev/null
+if grep 'is to leave those that vote' "$dir"/cluster/log/beacon*.log; then fail "the first node of a new cluster wants to leave it"; fi
 sp-volume create data --size 16M --template demo >/dev/null
 sp-attach data --client 2 --timeout 20s >/dev/null
 

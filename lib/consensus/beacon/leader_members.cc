@@ -92,6 +92,7 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
   using Kind = raft::MemberChange::Kind;
   const raft::Raft& raft = consensus_.raft();
   const auto& nodes = consensus_.state().map().nodes;
+  if (nodes.empty()) return std::nullopt;  // a new cluster: keep_nodes has yet to add them
   // A change counts at once, and another voter may have failed since a leave was agreed: until that
   // one is back, the node that leaves votes on. A leader only hands over.
   const auto may_leave = [this](const raft::Member& member) {
