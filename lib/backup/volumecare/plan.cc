@@ -211,9 +211,7 @@ std::vector<const Entity*> due_entities(const Estate& estate, int64_t host_s) {
     if (policy == nullptr) continue;
     int64_t since_s = INT64_MIN;
     if (const Series* const series = estate.series(name)) {
-      const auto newest = std::find_if(series->begin(), series->end(), [](const Point& point) {
-        return point.whole() && counts(point);
-      });
+      const auto newest = std::find_if(series->begin(), series->end(), is_regular);
       if (newest != series->end())
         since_s = slot_start(name, policy->every_s, newest->time_s) + policy->every_s;
     }
