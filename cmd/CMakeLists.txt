@@ -41,6 +41,10 @@ sp_require_files(sp ${CMAKE_CURRENT_SOURCE_DIR} sp.sh)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/sp.sh ${CMAKE_BINARY_DIR}/bin/sp SYMBOLIC)
 
+# sp-mgmt finds the files of the web page at the same place as in an installation.
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/share/sp)
+file(CREATE_LINK ${CMAKE_SOURCE_DIR}/lib/mgmt/web ${CMAKE_BINARY_DIR}/share/sp/web SYMBOLIC)
+
 # Groups for the Makefile: what `make demo` runs, and all commands without the tests.
 add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-check sp-disk sp-disk-init sp-mgmt sp-node sp-placement sp-serve sp-snap sp-stat sp-status sp-template sp-top sp-usage sp-volume)
 get_property(programs DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)

@@ -39,9 +39,9 @@ PagePlaces installed_page() {
   std::error_code ignored;
   const auto above =
       std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
-  for (const auto& folder : {above / "share/sp/web", above.parent_path() / "lib/mgmt/web"})
-    if (folder.is_absolute() && std::filesystem::exists(folder / "index.html", ignored))
-      return {folder};
+  const auto folder = above / "share/sp/web";
+  if (folder.is_absolute() && std::filesystem::exists(folder / "index.html", ignored))
+    return {folder};
   return {"/usr/share/sp/web"};
 }
 
