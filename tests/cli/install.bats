@@ -58,7 +58,7 @@ compute_order() {
   SYSTEMD_LOG_LEVEL=debug systemd-analyze verify --man=no "$units"/*.{service,mount} >"$units/computed" 2>"$units/messages" || fail "$(tail -n 5 "$units/messages")"
   ! grep -i 'ordering cycle' "$units/messages" || fail "units wait for each other"
 }
-order() { awk -v unit="$1:" -v list="$2:" '$1 == "->" { inside = ($3 == unit) } inside && $1 == list { print $2 }' "$BATS_TEST_TMPDIR/order/computed" | sort -u; }
+order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) } inside && $1 == list { print $2 }' "$BATS_TEST_TMPDIR/order/computed" | sort -u; }
 
 @test "at a shutdown file systems are unmounted first, then devices end, then servers, then the beacon" {
   command -v systemd-analyze >/dev/null || skip "systemd-analyze is not here"

@@ -158,12 +158,22 @@ load helper
   assert_output --regexp "^(info|warning) +sp-mgmt"
 }
 
+# The start of the list in a ZFS label, in XDR: each value is 1. libblkid 2.41 looks for it instead of uberblocks.
+zfs_label_list() {
+  perl -e 'print pack("C4 N2", 1, 1, 0, 0, 0, 1);
+    for (qw(version state txg pool_guid guid)) {
+      $pair = pack("N/a x!4 N4", $_, 8, 1, 0, 1);
+      print pack("N2", 8 + length $pair, 32), $pair;
+    }'
+}
+
 @test "a device of a ZFS pool is refused, and is none any more once that may be lost" {
   disk=$BATS_TEST_TMPDIR/disk
   truncate -s 64M "$disk"
   for at in $(seq 131072 1024 139264) $(seq $((66846720 + 131072)) 1024 $((66846720 + 139264))); do # uberblocks of the first label, and of the last
     printf '\x0c\xb1\xba\0\0\0\0\0' | dd of="$disk" bs=1 seek="$at" conv=notrunc status=none
   done
+  for at in 16384 $((66846720 + 16384)); do zfs_label_list | dd of="$disk" bs=1 seek="$at" conv=notrunc status=none; done
   init() { run sp-disk-init --cluster 1122334455667788 --id 7 --sparse "$@" "$disk"; }
   init
   assert_failure 5

@@ -43,6 +43,18 @@ std::string image(const Folder& folder,
   return path.string();
 }
 
+// The start of the list in a ZFS label, in XDR. libblkid 2.41 looks for it instead of uberblocks.
+std::string zfs_label_list() {
+  const auto word = [](size_t value) { return "\0\0\0"s + static_cast<char>(value); };
+  std::string list = "\1\1\0\0"s + word(0) + word(1);
+  for (const std::string& name : {"version"s, "state"s, "txg"s, "pool_guid"s, "guid"s}) {
+    const std::string padded = name + std::string(-name.size() % 4, '\0');
+    list += word(28 + padded.size()) + word(32) + word(name.size()) + padded;
+    list += word(8) + word(1) + word(0) + word(1);  // one number of 64 bits, which is 1
+  }
+  return list;
+}
+
 std::string names_in(const std::string& path) {
   const auto found = foreign_holdings(path);
   if (!found.ok()) return found.error().message();
@@ -100,6 +112,8 @@ TEST_CASE("what others keep on a device is named, and gone once it was wiped") {
   for (uint64_t i = 0; i < 8; i++)
     for (const uint64_t label : {uint64_t{0}, image_bytes - (256 << 10)})
       zfs.emplace_back(label + (128 << 10) + i * 1024, "\x0c\xb1\xba\0\0\0\0\0"s);
+  for (const uint64_t label : {uint64_t{0}, image_bytes - (256 << 10)})
+    zfs.emplace_back(label + (16 << 10), zfs_label_list());
   // Where the formats' own documents have them. DRBD's metadata are the last 4 KiB.
   const struct {
     std::string name;
@@ -116,7 +130,8 @@ TEST_CASE("what others keep on a device is named, and gone once it was wiped") {
       {"refs", {{0, "\0\0\0ReFS\0"s}}},
       {"vdo", {{0, "dmvdo001"}}},
       {"erofs", {{1024, "\xe2\xe1\xf5\xe0"s}, {1024 + 12, "\x0c"}}},
-      {"drbd", {{image_bytes - 4096 + 60, "\x83\x74\x02\x6b"s}}},
+      {"drbd",
+       {{image_bytes - 4096 + 60, "\x83\x74\x02\x6b"s}, {image_bytes - 4096 + 80, "\0\0\x10\0"s}}},
   };
   for (const auto& format : formats) {
     CAPTURE(format.name);
