@@ -92,6 +92,7 @@ TEST_CASE("a primary that became a copy, and is evicted before it promises, is w
     Sets c(seed);
     const DiskId first = c.row().acting[0], old_disk = c.row().acting[1];
     REQUIRE(c.command(c.server_of(old_disk), map::SetEvict{c.set, c.row().epoch, first}).ok());
+    REQUIRE(c.run_until([&] { return c.row().acting.front() != first; }, 1s));
     REQUIRE(c.activate().ok());
     REQUIRE(c.run_until([&] { return c.row().activated; }, 1s));
     REQUIRE_EQ(c.row().acting.front(), old_disk);

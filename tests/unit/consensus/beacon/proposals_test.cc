@@ -113,19 +113,20 @@ TEST_CASE("a proposal that is sent again within a term is applied once") {
     Cluster cluster(3, seed);
     cluster.start_all();
     REQUIRE(cluster.run_until([&] { return cluster.formed() && cluster.leader() != 0; }, 30s));
-    const NodeId origin = cluster.leader() == 1 ? 2 : 1;
+    const NodeId leader = cluster.leader();
+    const NodeId origin = leader == 1 ? 2 : 1;
     auto& mgmt = cluster.add_management(origin);
     REQUIRE(cluster.command(mgmt, map::CreateBucket{"b"}).ok());
     const uint64_t before = cluster.map(origin).buckets.at("b").version;
-    const uint64_t term = cluster.view(cluster.leader()).term;
-    cluster.world.net().clog(ip_of(cluster.leader()), ip_of(origin),
+    const uint64_t term = cluster.view(leader).term;
+    cluster.world.net().clog(ip_of(leader), ip_of(origin),
                              3 * limits::command_retry / 2);  // answers come late
     map::SetBucket set;
     set.name = "b";
     set.set["k"] = "v";
     REQUIRE(cluster.command(mgmt, set).ok());
     cluster.world.run_for(2s);
-    CHECK(cluster.view(cluster.leader()).term == term);
+    CHECK(cluster.view(leader).term == term);
     CHECK(cluster.map(origin).buckets.at("b").version == before + 1);
   }
 }
