@@ -102,4 +102,13 @@ Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,
       fmt::arg("access", has(option::read_only) ? "RO" : "RW"));
 }
 
+bool amend_config(std::string& config, std::string_view complaint) {
+  constexpr std::string_view option = "allow_set_io_flusher_fail";
+  const std::string line = fmt::format("\n  {} = true;", option);
+  if (complaint.find(option) == std::string::npos || config.find(line) != std::string::npos)
+    return false;
+  config.insert(config.find('\n'), line);  // NFS_CORE_PARAM comes first
+  return true;
+}
+
 }  // namespace sp::share

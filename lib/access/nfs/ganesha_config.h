@@ -20,4 +20,9 @@ constexpr uint32_t grace_seconds = 90;  // ends sooner when all clients are back
 Result<std::string> ganesha_config(ClusterId cluster, const map::Share& share,
                                    const std::string& mount_point);
 
+// Adds what ganesha has asked for in `complaint`, when it refused to start with `config`. False:
+// there is nothing to add. Without CAP_SYS_RESOURCE, as in a container, version 6 needs an option
+// that version 4 refuses.
+bool amend_config(std::string& config, std::string_view complaint);
+
 }  // namespace sp::share

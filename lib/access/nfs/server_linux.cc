@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "access/nfs/ganesha_config.h"
+
 namespace sp::share {
 
 namespace {
@@ -24,8 +26,8 @@ Result<std::string> find_ganesha() {
   return find_program("ganesha.nfsd", "nfs-ganesha and nfs-ganesha-vfs");
 }
 
-FileServer::FileServer(io::Host& host, const Gate& gate, Plan plan)
-    : host_(host), gate_(gate), plan_(std::move(plan)), timer_(host.reactor) {}
+FileServer::FileServer(io::RealHost& real, const Gate& gate, Plan plan)
+    : real_(real), host_(real.host()), gate_(gate), plan_(std::move(plan)), timer_(host_.reactor) {}
 
 FileServer::~FileServer() {
   ::unlink((plan_.files + ".conf").c_str());
@@ -34,29 +36,33 @@ FileServer::~FileServer() {
 
 Result<std::unique_ptr<FileServer>> FileServer::start(io::RealHost& real, const Gate& gate,
                                                       Plan plan) {
+  std::unique_ptr<FileServer> server(new FileServer(real, gate, std::move(plan)));
+  SP_CHECK(server->launch());
+  return server;
+}
+
+Status FileServer::launch() {
   SP_TRY(const std::string program, find_ganesha());
-  std::unique_ptr<FileServer> server(new FileServer(real.host(), gate, std::move(plan)));
-  FileServer* const raw = server.get();
-  const std::string& files = raw->plan_.files;
-  SP_CHECK(os::write_small_file(files + ".conf", raw->plan_.config));
-  SP_TRY(raw->trap_,
-         ListenTrap::make(real.watcher(), [raw](int socket) { return raw->may_listen(socket); }));
+  const std::string& files = plan_.files;
+  SP_CHECK(os::write_small_file(files + ".conf", plan_.config));
+  SP_TRY(trap_,
+         ListenTrap::make(real_.watcher(), [this](int socket) { return may_listen(socket); }));
   // The epoch is the write verifier, and a part of the ids of clients. By default it is the second
   // of the start, which two nodes can share: a client would not repeat its unstable writes.
-  const uint64_t epoch = 1 + real.host().random.below(UINT32_MAX);
+  const uint64_t epoch = 1 + host_.random.below(UINT32_MAX);
   Child::Plan run{{program, "-F", "-L", "STDERR", "-N", "NIV_WARN", "-f", files + ".conf", "-p",
                    files + ".pid", "-E", std::to_string(epoch)},
                   // File handles have the file system's UUID, and blkid's cache may have that of an
                   // earlier device of the same name. On D-Bus there is one name for all ganeshas.
                   {"BLKID_FILE=/dev/null", "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/dev/null"},
-                  [raw] { return raw->trap_->set_in_child(); },
-                  [raw](const std::string& line) { raw->said(line); },
-                  [raw](Status status) { raw->ended(std::move(status)); }};
-  SP_TRY(raw->child_, Child::start(real.watcher(), std::move(run)));
-  raw->timer_.arm(start_patience, [raw] {
-    raw->give_up(Error(Code::timed_out, "ganesha.nfsd does not listen after a minute"));
+                  [this] { return trap_->set_in_child(); },
+                  [this](const std::string& line) { said(line); },
+                  [this](Status status) { ended(std::move(status)); }};
+  SP_TRY(child_, Child::start(real_.watcher(), std::move(run)));
+  timer_.arm(start_patience, [this] {
+    give_up(Error(Code::timed_out, "ganesha.nfsd does not listen after a minute"));
   });
-  return server;
+  return {};
 }
 
 // Without its export it would go on, and tell clients that their files are gone.
@@ -91,12 +97,22 @@ bool FileServer::may_listen(int socket) {
 
 void FileServer::give_up(Error why) {
   if (!fault_) fault_ = std::move(why);
-  kill();
+  child_->kill();
+}
+
+void FileServer::kill() {
+  killed_ = true;
+  child_->kill();
 }
 
 void FileServer::ended(Status status) {
   timer_.cancel();
   if (fault_) status = *fault_;
+  if (fault_ && !killed_ && !listens_ && amend_config(plan_.config, fault_->message())) {
+    fault_.reset();
+    status = launch();
+    if (status.ok()) return;
+  }
   Error why = status.ok() ? Error(Code::failed, "ganesha.nfsd has ended") : status.error();
   if (plan_.started) return plan_.started.call_once(std::move(why));
   plan_.ended.call_once(std::move(why));

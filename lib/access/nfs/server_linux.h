@@ -25,19 +25,22 @@ class FileServer {
   // The gate outlives it.
   static Result<std::unique_ptr<FileServer>> start(io::RealHost& real, const Gate& gate, Plan plan);
   ~FileServer();
-  void kill() const { child_->kill(); }
+  void kill();
 
  private:
-  FileServer(io::Host& host, const Gate& gate, Plan plan);
+  FileServer(io::RealHost& real, const Gate& gate, Plan plan);
+  Status launch();
   void said(const std::string& line);
   bool may_listen(int socket);
   void give_up(Error why);
   void ended(Status status);
 
+  io::RealHost& real_;
   io::Host& host_;
   const Gate& gate_;
   Plan plan_;
   bool listens_ = false;
+  bool killed_ = false;
   std::optional<Error> fault_;
   io::Timer timer_;
   std::unique_ptr<ListenTrap> trap_;

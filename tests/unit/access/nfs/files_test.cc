@@ -27,6 +27,15 @@ struct Folder {
 
 }  // namespace
 
+TEST_CASE("ganesha gets the option for a refused I/O flusher only when it asks, and only once") {
+  std::string config = ganesha_config(1, {7, "home", "fd00::5", 64, "10.0.0.0/24"}, "/m").value();
+  CHECK_FALSE(amend_config(config, "Error binding to V6 interface"));
+  CHECK(config.find("flusher") == std::string::npos);
+  CHECK(amend_config(config, "see config option allow_set_io_flusher_fail"));
+  CHECK(config.starts_with("NFS_CORE_PARAM {\n  allow_set_io_flusher_fail = true;\n  Bind_addr"));
+  CHECK_FALSE(amend_config(config, "see config option allow_set_io_flusher_fail"));
+}
+
 TEST_CASE("the configuration says who may do what, in the forms that ganesha reads") {
   map::Share share{7, "home", "fd00::5", 64, "0.0.0.0/0 10.0.0.0/24 fd00::9/128"};
   const auto says = [&share](std::string_view part) {
