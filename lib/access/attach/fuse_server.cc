@@ -19,6 +19,8 @@ namespace {
 constexpr uint64_t root_node = FUSE_ROOT_ID;
 constexpr size_t bytes_in_flight_max = limits::nbd_bytes_in_flight;
 constexpr uint32_t minor_least = 26;  // FUSE_MAX_PAGES arrived in 7.28; 7.26 is Linux 4.14
+// FOPEN_PARALLEL_DIRECT_WRITES, which the headers of Debian 12's cross compiler lack.
+constexpr uint32_t parallel_direct_writes = 1 << 6;
 static_assert(FuseServer::head_bytes == sizeof(fuse_in_header) + sizeof(fuse_write_in));
 
 int errno_of(Code code) {
@@ -171,7 +173,7 @@ void FuseServer::open(uint64_t unique, uint64_t node, Bytes arguments, bool dire
   if (read_only_ && (load<fuse_open_in>(arguments).flags & O_ACCMODE) != O_RDONLY)
     return reply(unique, EROFS);
   fuse_open_out out{};
-  if (!directory) out.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+  if (!directory) out.open_flags = FOPEN_DIRECT_IO | parallel_direct_writes;
   reply(unique, 0, struct_bytes(out));
 }
 
