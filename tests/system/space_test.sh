@@ -23,7 +23,8 @@ SECONDS=0
 timeout 60 blkdiscard "$dir/dev/thin"
 timeout 60 mkfs.ext4 -q "$dir/dev/thin" || fail "a large thin volume gets no file system"
 mkdir "$dir/mnt"
-mount "$dir/dev/thin" "$dir/mnt"
+# With access times a read is also a write, which would wait for free space.
+mount -o noatime "$dir/dev/thin" "$dir/mnt"
 fill ballast 96M || fail "another volume finds no room"
 timeout 60 fstrim "$dir/mnt" || fail "a thin volume cannot be trimmed"
 [ "$SECONDS" -lt 60 ] || fail "a file system on a thin volume takes $SECONDS s"
@@ -42,7 +43,7 @@ wait_for 'sp-status --requests --format=tsv | grep -q "^client on node 1.work.wr
 code=0
 sp-disk retrim 101 2>"$dir/said" || code=$?
 if [ "$code" -eq 0 ] || ! grep -q 'takes no discards' "$dir/said"; then fail "retrim of a file: $code, $(cat "$dir/said")"; fi
-[ "$(cat "$dir/mnt/file")" = before ] || fail "reads do not go on"
+[ "$(dd if="$dir/mnt/file" bs=4k iflag=direct status=none)" = before ] || fail "reads do not go on"
 timeout 20 blkdiscard --offset 0 --length 4096 "$dir/dev/ballast" || fail "discards do not go on"
 
 sp-attach ballast --detach >/dev/null
