@@ -46,7 +46,7 @@ chmod 755 "$safe/sp-mgmt"
 for node in 1 2 3; do
   sed "s#/usr/sbin/sp-mgmt#$safe/sp-mgmt --node $node#; s#eth0#port#; s#10.0.0.100#$floating#" "$root/examples/keepalived.conf" >"$safe/$node.conf"
   at "$node" keepalived --dont-fork --log-console --no-syslog --vrrp --use-file "$safe/$node.conf" --pid "$dir/keepalived$node.pid" \
-    --vrrp_pid "$dir/vrrp$node.pid" >"$dir/keepalived$node.log" 2>&1 &
+    --vrrp_pid "$dir/vrrp$node.pid" --bfd_pid "$dir/bfd$node.pid" >"$dir/keepalived$node.log" 2>&1 &
   disown
 done
 wait_for settled

@@ -33,6 +33,22 @@ WriteSame1[06].InvalidDataOutSize skipped
 WriteSame1[06].UnmapUnaligned skipped'
 fi
 
+iscsi-test-cu --list | sed -nE 's/^ALL\.([^.]+\.[^.]+)$/\1/p' >"$dir/tests"
+# libiscsi 1.20 has more tests. sp-iscsi(8) explains those that do not pass. iSCSISendTargets.Invalid never ends, so that suite is left out.
+if grep -q '^iSCSISendTargets\.' "$dir/tests"; then
+  sed -i '/^iSCSISendTargets\./d' "$dir/tests"
+  skipped_most=$((skipped_most + 4)) expected+='
+ExtendedCopy.Large skipped
+ReceiveCopyResults.CopyStatus skipped
+iSCSICHAP.* skipped'
+  [ "$physical" != 4096 ] || expected+='
+CompareAndWrite.InvalidDataOutSize failed at test_compareandwrite_invalid_dataout_size.c:63 test_compareandwrite_invalid_dataout_size.c:73'
+  # Its first test of task management ends the session, and the others would skip themselves.
+  mapfile -t management < <(grep '^iSCSITMF\.' "$dir/tests")
+else
+  management=(iSCSITMF)
+fi
+
 # The suites that mostly sleep have a volume each; the others share two.
 volumes=(reserve6 sequence odd even read-only small)
 cluster up --nodes 3 --disks 1 --size 512M --memory --targets >/dev/null
@@ -73,8 +89,8 @@ outcomes() {
     END { tell() }' "$@" | sort
 }
 
-iscsi-test-cu --list | sed -nE 's/^ALL\.([^.]+\.[^.]+)$/\1/p' >"$dir/tests"
-mapfile -t suites < <(cut -d. -f1 "$dir/tests" | uniq | grep -vxE 'Reserve6|iSCSIcmdsn')
+mapfile -t suites < <(cut -d. -f1 "$dir/tests" | uniq | grep -vxE 'Reserve6|iSCSIcmdsn|iSCSITMF')
+suites+=("${management[@]}")
 mapfile -t odd < <(printf '%s\n' "${suites[@]}" | sed -n '1~2p')
 mapfile -t even < <(printf '%s\n' "${suites[@]}" | sed -n '2~2p')
 lane reserve6 Reserve6
@@ -96,7 +112,7 @@ while read -r test; do
 done <"$dir/tests" | sort >"$dir/wanted"
 outcomes "$dir"/{reserve6,sequence,odd,even}.*.out >"$dir/seen"
 if ! diff "$dir/wanted" "$dir/seen" >"$dir/differences"; then
-  for suite in $(sed -nE 's/^[<>] ([^.]+)\..*/\1/p' "$dir/differences" | sort -u); do tail -n 40 "$dir"/*."$suite".out >&2; done
+  for suite in $(sed -nE 's/^[<>] ([^.]+)\..*/\1/p' "$dir/differences" | sort -u); do tail -n 40 "$dir"/*."$suite".*out >&2; done
   fail "wanted (<) and seen (>): $(cat "$dir/differences")"
 fi
 count() { grep -c " $1" "$dir/seen"; }
