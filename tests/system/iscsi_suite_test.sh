@@ -49,14 +49,14 @@ else
   management=(iSCSITMF)
 fi
 
-# The suites that mostly sleep have a volume each; the others share two.
-volumes=(reserve6 sequence odd even read-only small)
+# The suites that mostly sleep have a volume each. So has MultipathIO, which expects zeros in one block more than it has zeroed. The others share two.
+volumes=(reserve6 sequence paths odd even read-only small)
 cluster up --nodes 3 --disks 1 --size 512M --memory --targets >/dev/null
 portal=127.0.0.1:$((port + 300))
 sp-target add-group suite --protocol iscsi >/dev/null
 sp-target add-portal suite "$portal" --node 1 --fixed >/dev/null
 for volume in "${volumes[@]}"; do sp-volume create "$volume" --size 32M --template demo >/dev/null; done
-sp-target export "${volumes[@]:0:4}" --group suite --all-hosts ${PHYSICAL_BLOCK:+--physical-block "$physical"} >/dev/null
+sp-target export "${volumes[@]:0:5}" --group suite --all-hosts ${PHYSICAL_BLOCK:+--physical-block "$physical"} >/dev/null
 sp-target export small --group suite --all-hosts --physical-block 512 >/dev/null
 sp-target export read-only --group suite --all-hosts --read-only >/dev/null
 wait_for '[ "$(sp-target exports --json | jq "map(select(.serving)) | length")" = "${#volumes[@]}" ]'
@@ -89,12 +89,13 @@ outcomes() {
     END { tell() }' "$@" | sort
 }
 
-mapfile -t suites < <(cut -d. -f1 "$dir/tests" | uniq | grep -vxE 'Reserve6|iSCSIcmdsn|iSCSITMF')
+mapfile -t suites < <(cut -d. -f1 "$dir/tests" | uniq | grep -vxE 'Reserve6|iSCSIcmdsn|iSCSITMF|MultipathIO')
 suites+=("${management[@]}")
 mapfile -t odd < <(printf '%s\n' "${suites[@]}" | sed -n '1~2p')
 mapfile -t even < <(printf '%s\n' "${suites[@]}" | sed -n '2~2p')
 lane reserve6 Reserve6
 lane sequence iSCSIcmdsn
+lane paths MultipathIO
 lane odd "${odd[@]}"
 lane even "${even[@]}"
 lane read-only ReadOnly
@@ -110,7 +111,7 @@ while read -r test; do
   done <<<"$expected"
   echo "$test $outcome"
 done <"$dir/tests" | sort >"$dir/wanted"
-outcomes "$dir"/{reserve6,sequence,odd,even}.*.out >"$dir/seen"
+outcomes "$dir"/{reserve6,sequence,paths,odd,even}.*.out >"$dir/seen"
 if ! diff "$dir/wanted" "$dir/seen" >"$dir/differences"; then
   for suite in $(sed -nE 's/^[<>] ([^.]+)\..*/\1/p' "$dir/differences" | sort -u); do tail -n 40 "$dir"/*."$suite".*out >&2; done
   fail "wanted (<) and seen (>): $(cat "$dir/differences")"
