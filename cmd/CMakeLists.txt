@@ -24,9 +24,6 @@ foreach(source ${sources})
   elseif(NOT name MATCHES "^sp-(serve|block|sim|compare)$")
     target_compile_options(${name} PRIVATE -Og)
   endif()
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    target_compile_options(${name} PRIVATE -Wno-maybe-uninitialized) # as in together.cmake
-  endif()
   sp_precompiled(${name})
 endforeach()
 
