@@ -17,7 +17,7 @@ uint64_t Volume::end() const {
 Map::Map() = default;
 Map::Map(const Map& other) = default;
 Map::Map(Map&& other) noexcept = default;
-Map& Map::operator=(const Map& other) { return *this = Map(other); }
+Map& Map::operator=(const Map& other) = default;
 Map& Map::operator=(Map&& other) noexcept = default;
 Map::~Map() = default;
 
