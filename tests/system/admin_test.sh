@@ -126,7 +126,9 @@ expect 7 "not all copies answer" sp-compare
 expect 6 "nothing has moved" sp-volume export data "$dir/image" --timeout 2s
 expect 6 "the last requests" sp-bench data --time 100ms --timeout 2s --yes
 
-# Without quorum a service that answers says why, though others do not.
+# Without quorum a service that answers says why, though others do not. It has to be the active one: a standby only names the node that was active last.
+for node in 2 3; do cluster kill "$node" --only mgmt; done
+expect 0 "" sp-volume list --timeout 60s
 cluster kill 2
 cluster kill 3
 wait_for '! sp-volume list --timeout 1s >/dev/null 2>&1'
