@@ -40,6 +40,7 @@ struct Identity {
   ServiceId service;
   uint64_t start_id = 0;  // of the process
   Versions versions;      // of a peer only its protocol versions are known
+  uint8_t lane = 0;       // tells the threads of a client apart
 };
 
 class Connection {

@@ -12,6 +12,16 @@ namespace {
 constexpr std::string_view proof_tags[] = {"sp handshake 1: connecting side",
                                            "sp handshake 1: accepting side"};
 
+constexpr int lane_shift = 4;
+static_assert(limits::lanes_max << lane_shift == 256);
+
+uint8_t lane_of(const Hello& hello) { return hello.role >> lane_shift; }
+
+uint8_t role_of(ServiceKind kind, uint8_t lane) {
+  const auto role = static_cast<uint8_t>(kind);
+  return kind == ServiceKind::client ? static_cast<uint8_t>(lane << lane_shift | role) : role;
+}
+
 uint8_t least_of(const Hello& hello) {
   return hello.protocol_least != 0 ? hello.protocol_least : hello.protocol_newest;
 }
@@ -20,8 +30,8 @@ Identity identity_of(const Hello& hello) {
   Versions versions;
   versions.protocol_least = least_of(hello);
   versions.protocol_newest = hello.protocol_newest;
-  return {hello.cluster, hello.incarnation, ServiceId::from_packed(hello.service), hello.start_id,
-          versions};
+  return {hello.cluster,  hello.incarnation, ServiceId::from_packed(hello.service),
+          hello.start_id, versions,          lane_of(hello)};
 }
 
 std::string range_text(const Hello& hello) {
@@ -72,7 +82,7 @@ Handshake::Handshake(const ClusterKey& key, const Identity& self, bool accepting
   own_.protocol_newest = self.versions.protocol_newest;
   own_.protocol_least = self.versions.protocol_least;
   own_.side = accepting ? accepted : connected;
-  own_.role = static_cast<uint8_t>(self.service.kind);
+  own_.role = role_of(self.service.kind, self.lane);
   own_.cluster = self.cluster;
   own_.incarnation = self.incarnation;
   own_.service = self.service.packed();
@@ -95,10 +105,11 @@ Status Handshake::take_hello(Bytes bytes) {
   if (hello.side == own_.side || hello.side < connected || hello.side > accepted) {
     return Error(Code::not_authorised, "handshake: the peer sends back what it was sent");
   }
-  if (hello.role != hello.service >> 24 || !sound_service(ServiceId::from_packed(hello.service))) {
+  const ServiceId service = ServiceId::from_packed(hello.service);
+  if (hello.role != role_of(service.kind, lane_of(hello)) || !sound_service(service)) {
     return Error(Code::invalid, "handshake: the peer names no possible service");
   }
-  const std::string who = service_text(ServiceId::from_packed(hello.service));
+  const std::string who = service_text(service);
   if (hello.cluster != own_.cluster) {
     return Error(Code::not_authorised, "handshake: " + who + " belongs to cluster " +
                                            hex(hello.cluster) + ", this service to " +

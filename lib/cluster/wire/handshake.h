@@ -20,12 +20,15 @@ namespace sp::wire {
 
 constexpr uint32_t hello_magic = 0x4c485053;  // "SPHL"
 
+// Servers refuse a lane other than 0 unless they support this feature level.
+constexpr uint32_t level_of_lanes = 9;
+
 struct Hello {
   uint32_t magic = hello_magic;
   uint8_t protocol_newest = 0;
   uint8_t protocol_least = 0;  // 0: speaks the newest only
   uint8_t side = 0;            // 1: connected, 2: accepted
-  uint8_t role = 0;
+  uint8_t role = 0;            // the lane is in the upper four bits
   uint64_t cluster = 0;
   uint32_t incarnation = 0;
   uint32_t service = 0;  // ServiceId::packed

@@ -51,6 +51,7 @@ constexpr uint64_t kv_bytes_max = 8u << 20;
 constexpr uint32_t message_body_bytes_max = 1u << 20;      // encoded fields of one message
 constexpr uint32_t message_data_bytes_max = io_bytes_max;  // block data of one message
 constexpr uint32_t connections_per_service_max = 4096;
+constexpr uint32_t lanes_max = 16;  // connections of one client to one server: one for each thread
 constexpr uint32_t send_queue_messages_max = 4096;  // per connection; beyond it the peer is cut off
 constexpr size_t detour_window_bytes = 1u << 20;    // on their way, of one stream and direction
 constexpr size_t detours_per_link_max = 64;         // through one server for one client

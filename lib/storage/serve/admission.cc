@@ -39,17 +39,24 @@ Admission::Admission(io::Host& host, uint32_t in_service_first,
       turn_(host.reactor),
       due_(host.reactor) {}
 
-uint32_t Admission::share() const {
+uint32_t Admission::share(const Client& client) const {
   const uint32_t active = std::max(active_, was_active_);
   if (active <= 1) return UINT32_MAX;
-  return std::max(disks_ * window_.size() / active, limits::client_in_service_min);
+  const uint32_t part = std::max(disks_ * window_.size() / active, limits::client_in_service_min);
+  const Process& process = processes_.at(client.process);
+  return std::max(part / std::max({process.active, process.was_active, 1u}), 1u);
+}
+
+void Admission::activate(Client& client) {
+  if (!std::exchange(client.active, true) && processes_[client.process].active++ == 0) ++active_;
 }
 
 void Admission::arrive(ClientRequest request) {
   const uint64_t link = request.link;
   Client& client = clients_[link];
-  if (!std::exchange(client.active, true)) ++active_;
-  if (client.waiting.empty() && client.in_service < share()) {
+  client.process = request.client_start != 0 ? request.client_start : link;
+  activate(client);
+  if (client.waiting.empty() && client.in_service < share(client)) {
     const uint32_t cost = cost_of(request);
     return begin(link, client, std::move(request), cost);
   }
@@ -93,7 +100,7 @@ void Admission::take_turns() {
     if (found == clients_.end()) continue;
     Client& client = found->second;
     client.in_turn = false;
-    if (client.waiting.empty() || client.in_service >= share()) continue;
+    if (client.waiting.empty() || client.in_service >= share(client)) continue;
     ClientRequest request = std::move(client.waiting.front());
     client.waiting.pop_front();
     --waiting_;
@@ -137,8 +144,9 @@ void Admission::link_closed(uint64_t link) {
   guarantees_.link_closed(link);
   const auto found = clients_.find(link);
   if (found == clients_.end()) return;
-  active_ -= found->second.active ? 1 : 0;
-  was_active_ -= found->second.was_active ? 1 : 0;
+  Process& process = processes_.at(found->second.process);
+  if (found->second.active && --process.active == 0) --active_;
+  if (found->second.was_active && --process.was_active == 0) --was_active_;
   waiting_ -= found->second.waiting.size();
   const Client gone = std::move(found->second);
   clients_.erase(found);
@@ -168,9 +176,11 @@ void Admission::turn_over() {
 void Admission::tick(size_t disks) {
   disks_ = static_cast<uint32_t>(std::max<size_t>(disks, 1));
   was_active_ = std::exchange(active_, 0);
+  processes_.clear();
   for (auto& [link, client] : clients_) {
-    client.was_active = std::exchange(client.active, !client.waiting.empty());
-    active_ += client.active ? 1 : 0;
+    client.was_active = std::exchange(client.active, false);
+    processes_[client.process].was_active += client.was_active ? 1 : 0;
+    if (!client.waiting.empty()) activate(client);
     // Its share may have grown.
     if (client.waiting.empty() || std::exchange(client.in_turn, true)) continue;
     turns_.push_back(link);

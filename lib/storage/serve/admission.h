@@ -38,14 +38,20 @@ class Admission {
 
  private:
   friend class Ticket;
+  // The lanes of a client are Clients here, and share the part of their process.
+  struct Process {
+    uint32_t active = 0, was_active = 0;  // lanes
+  };
   struct Client {
+    uint64_t process = 0;
     uint32_t in_service = 0;
     Window::Served served;
     bool active = false, was_active = false;
     bool in_turn = false;  // is in turns_
     std::deque<ClientRequest> waiting;
   };
-  uint32_t share() const;
+  uint32_t share(const Client& client) const;
+  void activate(Client& client);
   void begin(uint64_t link, Client& client, ClientRequest request, uint32_t cost);
   void ended(uint64_t link, uint32_t cost);
   void take_turns();
@@ -57,8 +63,9 @@ class Admission {
   std::function<void(ClientRequest)> serve_;
   std::function<uint32_t(VolumeId)> guaranteed_;
   Guarantees guarantees_;
-  std::unordered_map<uint64_t, Client> clients_;  // by link
-  uint32_t active_ = 0, was_active_ = 0;          // clients of them
+  std::unordered_map<uint64_t, Client> clients_;     // by link
+  std::unordered_map<uint64_t, Process> processes_;  // by start id
+  uint32_t active_ = 0, was_active_ = 0;             // processes
   uint32_t disks_ = 1;
   std::deque<uint64_t> turns_;  // links of which something may be served
   size_t waiting_ = 0;

@@ -1,5 +1,7 @@
 #include "storage/serve/links.h"
 
+#include <algorithm>
+
 #include "cluster/wire/garbled.h"
 #include "cluster/wire/handshake.h"
 #include "platform/base/limits.h"
@@ -168,19 +170,34 @@ io::Instant Links::heard(uint64_t link) const {
   return found == links_.end() ? io::Instant{INT64_MIN / 2} : found->second->heard;
 }
 
+// The links of the same service that are on the same lane, or belong to another process.
+std::vector<uint64_t> Links::replaced_by(const wire::Identity& identity) const {
+  std::vector<uint64_t> replaced;
+  for (auto at = by_service_.lower_bound({identity.service, 0});
+       at != by_service_.end() && at->first.first == identity.service; ++at) {
+    const wire::Identity& other = links_.at(at->second)->peer.identity;
+    if (other.lane == identity.lane ||
+        (other.start_id != identity.start_id && !SP_PLANTED_BUG(serve_keeps_old_lanes)))
+      replaced.push_back(at->second);
+  }
+  return replaced;
+}
+
 void Links::became_ready(uint64_t id, const wire::Identity& identity) {
   const auto found = links_.find(id);
   if (found == links_.end()) return;
   Link& link = *found->second;
   link.peer.identity = identity;
   if (link.accepted) {
-    const auto before = by_service_.find(identity.service);
+    const std::vector<uint64_t> replaced = replaced_by(identity);
     // One that was opened earlier and is ready only now was given up meanwhile.
-    if (before != by_service_.end() && before->second > id)
+    if (std::any_of(replaced.begin(), replaced.end(), [id](uint64_t other) { return other > id; }))
       return drop(id, Error(Code::closed, "the service has opened another connection since"));
-    if (before != by_service_.end() && !SP_PLANTED_BUG(serve_applies_retries_again))
-      drop(before->second, Error(Code::closed, "the service has opened another connection"));
-    by_service_[identity.service] = id;
+    for (const uint64_t other : replaced) {
+      if (!SP_PLANTED_BUG(serve_applies_retries_again))
+        drop(other, Error(Code::closed, "the service has opened another connection"));
+    }
+    by_service_[{identity.service, identity.lane}] = id;
   }
   on_ready(Peer(link.peer));
 }
@@ -190,7 +207,7 @@ void Links::drop(uint64_t id, const Error& why) {
   if (found == links_.end()) return;
   const auto link = std::move(found->second);
   links_.erase(found);
-  const auto place = by_service_.find(link->peer.identity.service);
+  const auto place = by_service_.find({link->peer.identity.service, link->peer.identity.lane});
   if (place != by_service_.end() && place->second == id) by_service_.erase(place);
   on_closed(id, why);
 }
@@ -203,7 +220,7 @@ void Links::send(uint64_t link, wire::Message message) {
 }
 
 uint64_t Links::from(ServiceId service, uint64_t start_id) const {
-  const auto place = by_service_.find(service);
+  const auto place = by_service_.find({service, 0});
   if (place == by_service_.end()) return 0;
   const Link& link = *links_.at(place->second);
   const bool both_ways = link.connection->protocol() >= wire::protocol_of_links_for_both;

@@ -12,8 +12,8 @@
 //
 // A message is sent by the number of its link; one for a link that is gone is dropped. A new
 // connection that the same service opened (a reconnect, or a newer start) takes the place of the
-// old one, which is closed: what has not been read of the old one is never read. Thread rule: one
-// reactor.
+// old one, which is closed: what has not been read of the old one is never read. A client has one
+// connection for each lane, and a newer start closes those of all lanes. Thread rule: one reactor.
 #pragma once
 #include <deque>
 #include <functional>
@@ -82,6 +82,7 @@ class Links {
   void hand_on(Link& link, wire::Message request);
   void speaks_over(Link& link, uint64_t count);
   void became_ready(uint64_t id, const wire::Identity& identity);
+  std::vector<uint64_t> replaced_by(const wire::Identity& identity) const;
   void drop(uint64_t id, const Error& why);
 
   io::Host& host_;
@@ -89,8 +90,8 @@ class Links {
   wire::Identity self_;
   std::unique_ptr<io::Listener> listener_;
   uint64_t last_id_ = 0;
-  std::unordered_map<uint64_t, std::unique_ptr<Link>> links_;  // never iterated
-  std::map<ServiceId, uint64_t> by_service_;                   // that the service opened
+  std::unordered_map<uint64_t, std::unique_ptr<Link>> links_;     // never iterated
+  std::map<std::pair<ServiceId, uint8_t>, uint64_t> by_service_;  // that it opened, by lane
   std::map<ServiceId, Spoken> spoken_;
   uint64_t spoken_count_ = 0;  // how often this server has said over which link it asks
   uint64_t garbled_ = 0;

@@ -22,11 +22,12 @@ struct Scene {
             [this](ClientRequest request) { served.push_back(std::move(request)); },
             [](VolumeId volume) { return volume == promised ? 1000 : 0; }) {}
   static constexpr VolumeId promised = 7;
-  void arrive(uint64_t link, uint64_t count, VolumeId volume = 1) {
+  void arrive(uint64_t link, uint64_t count, VolumeId volume = 1, uint64_t process = 0) {
     for (uint64_t i = 0; i < count; ++i) {
       ClientRequest request;
       request.link = link;
       request.request = i;
+      request.client_start = process;
       request.read.object.volume = volume;
       admission.arrive(std::move(request));
     }
@@ -64,6 +65,21 @@ TEST_CASE("a client that asks much has its share in service, and another one is 
   scene.arrive(2, 7);
   CHECK_EQ(scene.in_service(2), 8);
   CHECK_EQ(scene.admission.waiting(), 192);
+}
+
+TEST_CASE("the lanes of a client count as one client") {
+  Scene scene;
+  constexpr uint64_t process = 77;
+  for (const uint64_t link : {1, 3}) scene.arrive(link, 100, 1, process);
+  CHECK_EQ(scene.admission.waiting(), 0);
+  scene.served.clear();
+  scene.admission.tick(1);
+  scene.arrive(1, 1, 1, process);
+  scene.arrive(2, 100);
+  for (const uint64_t link : {1, 3}) scene.arrive(link, 100, 1, process);
+  CHECK_EQ(scene.in_service(1), 4);
+  CHECK_EQ(scene.in_service(3), 4);
+  CHECK_EQ(scene.in_service(2), 8);
 }
 
 TEST_CASE("what waits is served in its order, as what was served ends, by turns") {

@@ -167,3 +167,23 @@ TEST_CASE("a connection that is ready after a newer one does not take its place"
   pair.world.run_for(500ms);
   CHECK(b.ready == std::vector<uint64_t>{newer});
 }
+
+TEST_CASE("a client has one connection for each lane and its next process closes them all") {
+  Pair pair;
+  io::Host& host = pair.world.add_host("client", "10.0.0.9").host();
+  std::vector<std::unique_ptr<wire::Connection>> connections;
+  const auto open_after_connecting = [&](uint64_t start_id, uint8_t lane) {
+    const wire::Identity self{1, 1, {ServiceKind::client, 9, 1}, start_id, {}, lane};
+    const auto attempt = host.net.connect({pair.a.ip, 4100}, 1s, [&](auto socket) {
+      wire::Connection::Events events{[](const auto&) {}, [](auto) {}, [](const auto&) {}};
+      connections.push_back(wire::Connection::start(host, std::move(socket).value(), {}, self,
+                                                    false, std::move(events)));
+    });
+    pair.world.run_for(100ms);
+    return pair.a.ready.size();
+  };
+  CHECK(open_after_connecting(5, 0) == 1);
+  CHECK(open_after_connecting(5, 15) == 2);
+  CHECK(open_after_connecting(5, 15) == 2);
+  CHECK(open_after_connecting(6, 3) == 1);
+}
