@@ -219,15 +219,16 @@ void FuseServer::read(uint64_t unique, Bytes arguments) {
   if (in.size > data_bytes_max) return reply(unique, EINVAL);
   if (in.offset >= size || in.size == 0) return reply(unique, 0);
   const size_t length = std::min<uint64_t>(in.size, size - in.offset);
-  Buffer buffer = Buffer::allocate(length);
+  const auto buffer = std::make_shared<Buffer>();
   begin(length);
-  bytes_.read(in.offset, buffer.mutable_bytes(), [this, unique, buffer](const Status& status) {
-    if (status.ok())
-      reply(unique, 0, buffer.bytes());
-    else
-      reply(unique, errno_of(status.error().code()));
-    end(buffer.size());
-  });
+  bytes_.read_buffer(in.offset, length, *buffer,
+                     [this, unique, buffer, length](const Status& status) {
+                       if (status.ok())
+                         reply(unique, 0, buffer->bytes());
+                       else
+                         reply(unique, errno_of(status.error().code()));
+                       end(length);
+                     });
 }
 
 void FuseServer::write(uint64_t unique, Bytes arguments, Buffer data, size_t data_bytes) {
@@ -243,8 +244,9 @@ void FuseServer::write(uint64_t unique, Bytes arguments, Buffer data, size_t dat
     return reply(unique, 0, struct_bytes(out));
   }
   begin(data.size());
-  bytes_.write(in.offset, data.bytes().first(data_bytes),
-               answer(unique, data, data.size(), in.size));
+  auto done = answer(unique, data, data.size(), in.size);
+  if (data.size() == data_bytes) return bytes_.write_buffer(in.offset, data, std::move(done));
+  bytes_.write(in.offset, data.bytes().first(data_bytes), std::move(done));
 }
 
 void FuseServer::sync(uint64_t unique) {

@@ -160,7 +160,7 @@ bool NbdConnection::take_payload() {
 void NbdConnection::issue_write(Request* request) {
   const Buffer& piece = request->pieces[request->issued++];
   const uint64_t offset = request->wire.offset + request->allocated - piece.size();
-  export_->bytes.write(offset, piece.bytes(), operation(request));
+  export_->bytes.write_buffer(offset, piece, operation(request));
 }
 
 void NbdConnection::begin(Request* request) {
@@ -188,18 +188,19 @@ void NbdConnection::begin(Request* request) {
 
 void NbdConnection::begin_read(Request* request) {
   const auto& wire = request->wire;
-  while (request->allocated < wire.length) {
+  // The device keeps a reference to each piece, so the list is complete before the first read.
+  for (uint64_t at = 0; at < wire.length; at += piece_size(wire.offset + at, wire.length - at))
+    request->pieces.emplace_back();
+  for (size_t index = 0; index < request->pieces.size(); ++index) {
     const uint64_t offset = wire.offset + request->allocated;
-    const size_t index = request->pieces.size();
-    request->pieces.push_back(
-        Buffer::allocate(piece_size(offset, wire.length - request->allocated)));
-    request->allocated += request->pieces.back().size();
+    const size_t size = piece_size(offset, wire.length - request->allocated);
+    request->allocated += size;
     ++request->parts;
     ++operations_;
-    export_->bytes.read(offset, request->pieces.back().mutable_bytes(),
-                        [this, request, index, offset](const Status& status) {
-                          read_ended(request, index, offset, status);
-                        });
+    export_->bytes.read_buffer(offset, size, request->pieces[index],
+                               [this, request, index, offset](const Status& status) {
+                                 read_ended(request, index, offset, status);
+                               });
   }
 }
 

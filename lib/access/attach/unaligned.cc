@@ -19,9 +19,11 @@ struct Unaligned::Operation {
   uint64_t offset, size;
   std::byte* into;
   const std::byte* from;
-  bool partial;    // covers a part of a block
-  uint32_t parts;  // under way
-  size_t at;       // index in reads_ or active_
+  Buffer* into_buffer;  // in place of `into`
+  Buffer from_buffer;   // owns `from`
+  bool partial;         // covers a part of a block
+  uint32_t parts;       // under way
+  size_t at;            // index in reads_ or active_
   Status status;
   Done done;
 
@@ -49,7 +51,8 @@ Unaligned::Operation* Unaligned::make(Kind kind, uint64_t offset, uint64_t size,
   operation->size = size;
   operation->into = nullptr;
   operation->from = nullptr;
-  operation->partial = offset % block != 0 || size % block != 0;
+  operation->into_buffer = nullptr;
+  operation->partial = (offset % block != 0 || size % block != 0) && !device_.takes_any_range();
   operation->parts = 0;
   operation->at = none;
   operation->status = ok_status();
@@ -73,6 +76,25 @@ void Unaligned::write(uint64_t offset, Bytes from, Done done) {
 void Unaligned::write_stored(uint64_t offset, Bytes from, Done done) {
   Operation* operation = make(Kind::write_stored, offset, from.size(), std::move(done));
   operation->from = from.data();
+  enqueue(operation);
+}
+
+void Unaligned::read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
+  Operation* operation = make(Kind::read, offset, size, std::move(done));
+  if (operation->partial) {
+    into = Buffer::allocate(size);
+    operation->into = into.data();
+  } else {
+    operation->into_buffer = &into;
+  }
+  put(reads_, operation);
+  start(operation);
+}
+
+void Unaligned::write_buffer(uint64_t offset, const Buffer& from, Done done) {
+  Operation* operation = make(Kind::write, offset, from.size(), std::move(done));
+  operation->from = from.data();
+  operation->from_buffer = from;
   enqueue(operation);
 }
 
@@ -124,7 +146,9 @@ void Unaligned::start(Operation* operation) {
   const uint64_t offset = operation->offset, end = operation->end();
   const uint64_t first_whole = round_up(offset), last_whole = round_down(end);
   operation->parts = 1;  // held until all parts are started
-  if (first_whole > last_whole) {
+  if (!operation->partial) {
+    start_middle(operation, offset, end);
+  } else if (first_whole > last_whole) {
     start_edge(operation, round_down(offset));  // inside one block
   } else {
     if (offset < first_whole) start_edge(operation, round_down(offset));
@@ -138,6 +162,10 @@ void Unaligned::start_middle(Operation* operation, uint64_t begin, uint64_t end)
   ++operation->parts;
   const uint64_t skip = begin - operation->offset, size = end - begin;
   const auto done = [this, operation](Status status) { part_done(operation, std::move(status)); };
+  if (operation->into_buffer != nullptr)
+    return device_.read_buffer(begin, size, *operation->into_buffer, done);
+  if (operation->from_buffer.size() == size)
+    return device_.write_buffer(begin, operation->from_buffer, done);
   switch (operation->kind) {
     case Kind::read: return device_.read(begin, {operation->into + skip, size}, done);
     case Kind::write: return device_.write(begin, {operation->from + skip, size}, done);
@@ -189,6 +217,7 @@ void Unaligned::finish(Operation* operation) {
     remove(active_, operation);
     if (operation->partial) --partial_count_;
   }
+  operation->from_buffer = {};
   Done done = std::move(operation->done);
   Status status = std::move(operation->status);
   if (spare_.size() < spare_operations_max)

@@ -34,6 +34,9 @@ class Unaligned {
   void read(uint64_t offset, MutableBytes into, Done done);
   void write(uint64_t offset, Bytes from, Done done);
   void write_stored(uint64_t offset, Bytes from, Done done);
+  // As of BlockDevice. Whole blocks are passed on without a copy.
+  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done);
+  void write_buffer(uint64_t offset, const Buffer& from, Done done);
   void write_zeroes(uint64_t offset, uint64_t size, Done done);
   void discard(uint64_t offset, uint64_t size,
                Done done);  // whole blocks inside the range; the rest keeps its content

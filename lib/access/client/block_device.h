@@ -1,4 +1,4 @@
-// BlockDevice: a volume as its front ends (NBD, FUSE, ublk, NVMe/TCP, iSCSI) see it,
+// BlockDevice: a volume as its front ends (NBD, FUSE, ublk, vhost-user, NVMe/TCP, iSCSI) see it,
 // whatever stands behind it: client::Volume, or client::MemoryDevice in tests.
 //
 // Offsets and sizes are multiples of 4096 (limits::block_bytes) and inside size_bytes(); any length
@@ -30,6 +30,8 @@ class BlockDevice {
 
   virtual uint64_t size_bytes() const = 0;  // may change while open (resize)
   virtual bool read_only() const = 0;
+  // True: offsets and sizes need not be multiples of 4096 (attach/shared_device.h).
+  virtual bool takes_any_range() const { return false; }
   virtual void read(uint64_t offset, MutableBytes into, Done done) = 0;
   virtual void write(uint64_t offset, Bytes from, Done done) = 0;
   // As write, but zeros among the data take their room as well, where write may leave them out: for

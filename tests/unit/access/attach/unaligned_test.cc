@@ -7,6 +7,7 @@
 #include <cstring>
 #include <vector>
 
+#include "access/attach/shared_device.h"
 #include "access/client/memory_device.h"
 #include "platform/io/sim/world.h"
 
@@ -202,4 +203,22 @@ TEST_CASE("changes that wait for one another are made in the order of their arri
   CHECK(stage.world.run_until([&] { return done == 4; }, 1s));
   CHECK(stage.all_are(stage.content(2048, 2048), 2));
   CHECK(stage.all_are(stage.content(4096, 4096), 3));
+}
+
+TEST_CASE("two front ends of a shared device do not undo each other within a block") {
+  Stage stage(1, 4096);
+  attach::SharedDevice shared(client::make_memory_device(stage.host.host(), 4096));
+  attach::Unaligned kernel(shared);
+  const std::vector<std::byte> expected(4096, std::byte{7});
+  const Buffer sector = Buffer::copy_of(Bytes(expected).first(512));
+  const auto check = [](const Status& status) { CHECK(status.ok()); };
+  for (uint64_t offset = 0; offset < 4096; offset += 1024) {
+    kernel.write_buffer(offset, sector, check);
+    shared.write_buffer(offset + 512, sector, check);
+  }
+  stage.world.run_for(1s);
+  Buffer block;
+  kernel.read_buffer(0, 4096, block, check);
+  stage.world.run_for(1s);
+  CHECK(std::ranges::equal(block.bytes(), expected));
 }
