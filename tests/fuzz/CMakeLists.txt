@@ -43,6 +43,7 @@ sp_fuzz(agreed SOURCES cluster/map/codec.cc cluster/map/command_codec.cc cluster
   consensus/state/layers.cc consensus/state/apply_trash.cc cluster/map/premise.cc consensus/state/apply_coding.cc cluster/map/bands.cc cluster/map/band_rules.cc USES beacon)
 sp_fuzz(log SOURCES consensus/beacon/raft_log.cc consensus/beacon/raft_log_open.cc consensus/beacon/raft_log_format.cc consensus/beacon/snapshot_file.cc consensus/raft/log.cc USES beacon)
 sp_fuzz(nbd SOURCES access/attach/nbd_connection.cc access/attach/nbd_transmission.cc access/attach/nbd_protocol.cc access/attach/unaligned.cc USES attach)
+sp_fuzz(vhost SOURCES access/vhost/disk.cc access/vhost/guest_memory.cc access/vhost/request.cc access/vhost/ring.cc access/attach/unaligned.cc USES attach)
 sp_fuzz(scsi SOURCES access/scsi/unit.cc access/scsi/server.cc access/scsi/operations.cc access/scsi/blocks.cc access/scsi/copy.cc access/scsi/inquiry.cc access/scsi/mode.cc access/scsi/reservations.cc
   access/scsi/sense.cc USES scsi)
 sp_fuzz(nvmf SOURCES access/nvmf/admin_commands.cc access/nvmf/authentication.cc access/nvmf/controller.cc access/nvmf/identify.cc access/nvmf/io_commands.cc access/nvmf/log_pages.cc

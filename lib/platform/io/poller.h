@@ -24,6 +24,9 @@ class Poller {
   virtual void ring() = 0;
   // Whether a command is under way that no interrupt will announce.
   virtual bool has_open_commands() const = 0;
+  // The reactor stops polling, and sleeps unless this posts work. It may end its own Polling, as
+  // ring() may.
+  virtual void before_sleep() {}
 
  protected:
   ~Poller() = default;

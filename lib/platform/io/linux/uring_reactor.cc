@@ -380,6 +380,10 @@ void UringReactor::await_event(int64_t until_ns) {
     const int64_t end_ns = std::min(until_ns, spin_.poll_until_ns(now_ns, commands_open));
     if (end_ns > now_ns && (spin_for_completion(end_ns) || end_ns == until_ns)) return;
   }
+  for (Poller* poller : pollers_) {
+    if (poller != nullptr) poller->before_sleep();
+  }
+  if (!posted_.empty() || !last_.empty()) return;
   if (commands_open) {
     until_ns = std::min(until_ns, clock_ns() + nap_ns_);
     nap_ns_ = std::min(2 * nap_ns_, nap_ns_max);
