@@ -17,7 +17,7 @@ using namespace sp;
 namespace {
 
 struct Running {
-  os::Fd lock;
+  os::Fd lock, sockets_lock;
   std::unique_ptr<attach::AttachManager> released;  // by --release, else:
   std::shared_ptr<attach::BlockService> service;
 };
@@ -49,14 +49,18 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   driver_options.passed_names = environment("LISTEN_FDNAMES");
   auto running = std::make_shared<Running>();
   SP_TRY(running->lock, os::lock_folder(driver_options.run_folder, std::chrono::seconds(5)));
-  options.way = way;
+  options.way = node.block_devices ? way : attach::Way::vhost;
+  options.threads = node.block_threads;
+  options.cpus = node.block_cpus;
+  options.poll = node.block_poll;
   options.id_text = api::global_id;
   options.room_wait = node.wait_for_room;
   options.folders = {.name_folder = node.block_dir,
                      .id_folder = node.block_dir + "-byid",
                      .generation_folder = driver_options.run_folder + "/generation"};
+  SP_TRY(running->sockets_lock, options.use_sockets(node.vhost_dir, node.vhost_group));
   if (release) {
-    SP_TRY(auto drivers, attach::make_drivers(daemon.real(), driver_options, way));
+    SP_TRY(auto drivers, attach::make_drivers(daemon.real(), driver_options, options.way));
     running->released =
         std::make_unique<attach::AttachManager>(daemon.host(), std::move(drivers), options.folders);
     running->released->take_down_left_behind(true, [&daemon](Status s) { daemon.finish(s); });

@@ -1,12 +1,15 @@
 #include "access/attach/block_service_linux.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <sstream>
 #include <vector>
 
 #include "access/attach/mounts_linux.h"
+#include "access/attach/threads_linux.h"
 #include "platform/io/linux/real_host.h"
+#include "platform/io/poller.h"
 
 namespace sp::attach {
 
@@ -46,6 +49,47 @@ bool others_are_ending() {
 
 }  // namespace
 
+Result<os::Fd> BlockServiceOptions::use_sockets(const std::string& folder,
+                                                const std::string& group) {
+  SocketOptions sockets{folder + "-sockets", drivers.run_folder + "/vhost"};
+  if (!group.empty()) {
+    SP_TRY(sockets.group, group_number(group));
+  } else if (os::list_folder(sockets.list_folder).empty()) {
+    return os::Fd();
+  }
+  drivers.sockets = sockets;
+  folders.socket_folder = sockets.folder;
+  folders.socket_name_folder = folder;
+  folders.socket_id_folder = folder + "-byid";
+  auto lock = os::lock_folder(sockets.folder, std::chrono::seconds(5));
+  if (!lock.ok()) return std::move(lock).error().with("vhost_dir");
+  return lock;
+}
+
+Result<Drivers> BlockService::start_drivers(io::RealHost& real, const member::Options& member,
+                                            const BlockServiceOptions& options) {
+  constexpr uint32_t cpus_per_thread = 16;
+  uint32_t count =
+      options.threads != 0 ? options.threads : static_cast<uint32_t>(options.cpus.size());
+  if (count == 0)
+    count =
+        std::clamp(std::thread::hardware_concurrency() / cpus_per_thread, 1u, limits::lanes_max);
+  if (count == 1 && options.cpus.empty() && options.poll == io::Duration(0))
+    return make_drivers(real, options.drivers, options.way);
+
+  DriverOptions shared = options.drivers;
+  shared.store = make_store(shared);
+  WorkerOptions worker{.key = member.key, .self = member.self, .poll = options.poll};
+  if (worker.poll == io::Duration(0)) worker.poll = real.pollers().spin();  // that of --spin
+  worker.make_drivers = [&](io::RealHost& host, uint8_t lane) {
+    shared.lane = lane;
+    return make_drivers(host, shared, options.way);
+  };
+  SP_TRY(std::shared_ptr<Threads> threads, Threads::start(real, worker, count, options.cpus));
+  threads_ = threads;
+  return threads->drivers();
+}
+
 BlockService::BlockService(io::RealHost& real)
     : host_(real.host()),
       timer_(real.host().reactor),
@@ -56,20 +100,22 @@ Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
                                                           member::Options member,
                                                           const BlockServiceOptions& options,
                                                           Ready ready) {
-  SP_TRY(auto drivers, make_drivers(real, options.drivers, options.way));
+  std::shared_ptr<BlockService> service(new BlockService(real));
+  SP_TRY(auto drivers, service->start_drivers(real, member, options));
   const Way way = drivers.front()->way();
   real.host().log.info("new devices are made", {{"way", way_name(way)}});
   if (const std::string weakness = weakness_of(way); !weakness.empty())
     real.host().log.warning("file systems on these devices fail when sp-block is killed",
                             {{"why", weakness}});
-  std::shared_ptr<BlockService> service(new BlockService(real));
   service->client_ = "client " + std::to_string(member.self.service.node);
-  service->folder_ = options.folders.name_folder;
+  service->folder_ =
+      way == Way::vhost ? options.folders.socket_name_folder : options.folders.name_folder;
   service->ready_ = std::move(ready);
   service->presenter_ =
       std::make_unique<DevicePresenter>(real.host(), std::move(drivers), options.folders);
-  service->follower_ = std::make_unique<Follower>(
-      real.host(), std::move(member), *service->presenter_, options.id_text, options.room_wait);
+  service->follower_ =
+      std::make_unique<Follower>(real.host(), std::move(member), *service->presenter_,
+                                 options.id_text, options.room_wait, service->threads_);
   service->look();
   return service;
 }

@@ -22,6 +22,15 @@ struct BlockServiceOptions {
   AttachOptions folders;
   Follower::IdText id_text = nullptr;
   io::Duration room_wait = io::Duration::max();  // see Follower
+  // One thread that is not pinned and does not poll is the main thread itself.
+  uint32_t threads = 0;  // 0: one for each of `cpus`, or else for each 16 CPUs of the host
+  std::vector<uint32_t> cpus;
+  io::Duration poll{0};
+
+  // Gives volumes vhost-user sockets, with links in `folder`, if `group` is not empty. Sockets that
+  // a predecessor left are served even without a group. Returns the lock of the folder, if it is
+  // used.
+  Result<os::Fd> use_sockets(const std::string& folder, const std::string& group);
 };
 
 class BlockService {
@@ -47,6 +56,9 @@ class BlockService {
 
  private:
   explicit BlockService(io::RealHost& real);
+  Result<std::vector<std::unique_ptr<Driver>>> start_drivers(io::RealHost& real,
+                                                             const member::Options& member,
+                                                             const BlockServiceOptions& options);
   void look();
   void unmount(const std::string& node);
   void hand_over(const std::shared_ptr<Callback<void(Status)>>& done);
@@ -57,6 +69,7 @@ class BlockService {
   std::string client_, folder_, told_;
   std::set<std::string> unmounting_;
   Ready ready_;
+  std::shared_ptr<Volumes> threads_;  // null: the volumes run on the main thread
   std::unique_ptr<DevicePresenter> presenter_;
   std::unique_ptr<Follower> follower_;
   os::BlockingJobs jobs_;  // last: its completions use the others

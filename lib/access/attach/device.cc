@@ -15,6 +15,7 @@ std::string_view way_name(Way way) {
     case Way::ublk: return "ublk";
     case Way::nbd: return "nbd";
     case Way::fuse: return "fuse";
+    case Way::vhost: return "vhost";
   }
   SP_UNREACHABLE();
 }
@@ -31,7 +32,11 @@ AttachManager::AttachManager(io::Host& host, std::vector<std::unique_ptr<Driver>
     : host_(host), options_(std::move(options)), drivers_(std::move(drivers)) {
   SP_ASSERT(!drivers_.empty());
   for (const auto& each : drivers_)
-    for (const uint64_t id : each->left_behind()) left_behind_.try_emplace(id, each->way());
+    for (const uint64_t id : each->left_behind()) {
+      // The driver of a device also looks after its socket.
+      Way& way = left_behind_.try_emplace(id, each->way()).first->second;
+      if (way == Way::vhost) way = each->way();
+    }
 }
 
 AttachManager::~AttachManager() = default;
@@ -44,7 +49,8 @@ Driver* AttachManager::driver(Way way) const {
 
 Result<Driver*> AttachManager::choose(const AttachRequest& request) const {
   // What is there already is kept going, whatever would be chosen today.
-  if (const auto found = left_behind_.find(request.id); found != left_behind_.end())
+  if (const auto found = left_behind_.find(request.id);
+      found != left_behind_.end() && found->second != Way::vhost)
     return driver(found->second);
   if (!request.way) return drivers_.front().get();
   if (Driver* wanted = driver(*request.way); wanted != nullptr) return wanted;
@@ -129,7 +135,10 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
     else
       status = std::move(choice).error();
   }
-  const bool anew = status.ok() && outdated(request);
+  const auto left = left_behind_.find(request.id);
+  const bool taken_over =
+      status.ok() && left != left_behind_.end() && left->second == chosen->way();
+  const bool anew = taken_over && outdated(request);
   if (status.ok() && !anew) status = mark(request.id, request.generation);
   if (!status.ok()) {
     struct Refusal {
@@ -142,14 +151,15 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
         [refusal = std::move(refusal)] { refusal->attached.call_once(std::move(refusal->error)); });
     return;
   }
-  const bool taken_over = left_behind_.erase(request.id) > 0;
-  const DeviceSpec spec{request.id, request.read_only || device->read_only(), request.sector_bytes};
+  left_behind_.erase(request.id);
+  const DeviceSpec spec{request.id, request.read_only || device->read_only(), request.sector_bytes,
+                        std::make_shared<GuestView>(request.guest)};
   AttachedDevice& entry = devices_[request.name];
   entry.name = request.name;
   entry.id = request.id;
   entry.id_text = request.id_text;
-  entry.path = options_.name_folder + "/" + request.name;
   entry.way = chosen->way();
+  entry.path = targets(entry).front().name_folder + "/" + request.name;
   entry.read_only = spec.read_only;
   struct Pending {
     std::string name;
@@ -204,15 +214,28 @@ void AttachManager::made(const std::string& name, Result<std::string> node, Atta
       });
 }
 
+std::vector<AttachManager::Target> AttachManager::targets(const AttachedDevice& device) const {
+  std::vector<Target> all;
+  if (device.way != Way::vhost)
+    all.push_back({device.node, options_.name_folder, options_.id_folder});
+  if (!options_.socket_folder.empty())
+    all.push_back({options_.socket_folder + "/" + std::to_string(device.id),
+                   options_.socket_name_folder, options_.socket_id_folder});
+  return all;
+}
+
 Result<std::string> AttachManager::link(const AttachedDevice& device) const {
-  SP_CHECK(set_link(options_.name_folder, device.name, device.node));
-  SP_CHECK(set_link(options_.id_folder, device.id_text, device.node));
+  for (const Target& target : targets(device)) {
+    SP_CHECK(set_link(target.name_folder, device.name, target.path));
+    SP_CHECK(set_link(target.id_folder, device.id_text, target.path));
+  }
   tell(device);
   return device.path;
 }
 
 // Who mounts by hand needs no unit: the device is of use all the same.
 void AttachManager::tell(const AttachedDevice& device) const {
+  if (device.way == Way::vhost) return;
   const Status told =
       tell_udev(device.node, {device.path, options_.id_folder + "/" + device.id_text});
   if (!told.ok())
@@ -221,11 +244,12 @@ void AttachManager::tell(const AttachedDevice& device) const {
 }
 
 void AttachManager::unlink(const AttachedDevice& device) {
-  withdraw_from_udev(device.node);
-  for (const Status& status : {remove_link(options_.name_folder, device.name),
-                               remove_link(options_.id_folder, device.id_text)})
-    if (!status.ok())
-      host_.log.warning("link left", {{"name", device.name}, {"why", status.error().message()}});
+  if (device.way != Way::vhost) withdraw_from_udev(device.node);
+  for (const Target& target : targets(device))
+    for (const Status& status : {remove_link(target.name_folder, device.name),
+                                 remove_link(target.id_folder, device.id_text)})
+      if (!status.ok())
+        host_.log.warning("link left", {{"name", device.name}, {"why", status.error().message()}});
 }
 
 void AttachManager::later(Done done, Status status) {
@@ -282,12 +306,14 @@ void AttachManager::rename(const std::string& name, const std::string& new_name,
   devices_.erase(name);
   AttachRequest request{new_name, device.id, device.id_text, device.read_only, device.way};
   Status status = check(request);
-  if (status.ok()) status = set_link(options_.name_folder, new_name, device.node);
+  for (const Target& target : targets(device))
+    if (status.ok()) status = set_link(target.name_folder, new_name, target.path);
   if (status.ok()) {
-    if (const auto removed = remove_link(options_.name_folder, name); !removed.ok())
-      host_.log.warning("link left", {{"name", name}, {"why", removed.error().message()}});
+    for (const Target& target : targets(device))
+      if (const auto removed = remove_link(target.name_folder, name); !removed.ok())
+        host_.log.warning("link left", {{"name", name}, {"why", removed.error().message()}});
     device.name = new_name;
-    device.path = options_.name_folder + "/" + new_name;
+    device.path = targets(device).front().name_folder + "/" + new_name;
     tell(device);
   }
   const std::string key = device.name;
@@ -308,6 +334,10 @@ Status AttachManager::remove_stale_links() {
   for (const auto& [name, device] : devices_) {
     names.insert(name);
     ids.insert(device.id_text);
+  }
+  if (!options_.socket_folder.empty()) {
+    SP_CHECK(keep_only_links(options_.socket_name_folder, names));
+    SP_CHECK(keep_only_links(options_.socket_id_folder, ids));
   }
   SP_CHECK(keep_only_links(options_.name_folder, names));
   return keep_only_links(options_.id_folder, ids);

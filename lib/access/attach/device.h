@@ -26,6 +26,8 @@ struct AttachOptions {
   // Keeps the generation of each device (generations_linux.h). Empty: none is kept, and whatever is
   // left behind is taken over.
   std::string generation_folder;
+  // If the drivers create vhost-user sockets: the folder of those, and the folders of their links.
+  std::string socket_folder, socket_name_folder, socket_id_folder;
 };
 
 struct AttachRequest {
@@ -37,6 +39,7 @@ struct AttachRequest {
   std::optional<Way> way;     // empty: the first driver
   uint32_t generation = 0;    // of the attachment; a device left behind by another one is made anew
   uint32_t sector_bytes = 0;  // as of DeviceSpec
+  GuestView guest;
 };
 
 struct AttachedDevice {
@@ -87,6 +90,11 @@ class AttachManager {
  private:
   struct Sweep;
   struct Making;
+  // A device node or a socket, and the folders in which it has links.
+  struct Target {
+    std::string path, name_folder, id_folder;
+  };
+  std::vector<Target> targets(const AttachedDevice& device) const;  // users are told of the first
   Driver* driver(Way way) const;
   Result<Driver*> choose(const AttachRequest& request) const;
   Status check(const AttachRequest& request) const;

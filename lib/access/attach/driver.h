@@ -8,14 +8,15 @@
 #include <string_view>
 #include <vector>
 
+#include "access/attach/guest_view.h"
 #include "access/client/block_device.h"
 #include "platform/base/callback.h"
 #include "platform/base/result.h"
 
 namespace sp::attach {
 
-enum class Way : uint8_t { ublk, nbd, fuse };
-std::string_view way_name(Way way);  // "ublk", "nbd", "fuse"
+enum class Way : uint8_t { ublk, nbd, fuse, vhost };  // vhost: a socket stands for the device
+std::string_view way_name(Way way);                   // "ublk", "nbd", "fuse", "vhost"
 Result<Way> parse_way(std::string_view name);
 
 // What a driver needs to know of a volume.
@@ -23,6 +24,7 @@ struct DeviceSpec {
   uint64_t id = 0;  // the volume's, of 32 bits; never 0; the same after a restart
   bool read_only = false;
   uint32_t sector_bytes = 0;  // logical, of a new device; 0: as the volume's content has it
+  std::shared_ptr<const GuestView> guest;  // for drivers with sockets
 };
 
 // Kernels keep a number with each device. There may be several of us on one host, of other clusters

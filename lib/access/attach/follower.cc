@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "access/attach/sectors.h"
-#include "access/client/servers.h"
 #include "platform/base/client_id.h"
 
 namespace sp::attach {
@@ -23,68 +22,32 @@ struct Follower::Entry {
   Presenter::Item item;
   uint32_t generation = 0;
   uint64_t size_bytes = 0;
-  std::string path;                  // empty until presented
-  client::Volume* volume = nullptr;  // while the presenter holds the device
-  bool busy = false;                 // an operation of the presenter is under way
-  bool told = false;                 // the cluster knows that it is ready
-  bool telling = false;              // its answer to that is awaited
+  std::string path;      // empty until presented
+  bool busy = false;     // an operation of the presenter is under way
+  bool told = false;     // the cluster knows that it is ready
+  bool telling = false;  // its answer to that is awaited
   bool fenced = false;
   bool complained_of_size = false;
   bool complained = false;                // of being in use, or of failing to appear: once
   std::optional<io::Instant> open_since;  // of an attachment that is offered to go
 };
 
-// Owned by the presenter; tells the entry when the volume dies with it.
-class Follower::Guard : public client::BlockDevice {
- public:
-  Guard(std::unique_ptr<client::Volume> volume, std::shared_ptr<Entry> entry)
-      : volume_(std::move(volume)), entry_(std::move(entry)) {
-    entry_->volume = volume_.get();
-  }
-  ~Guard() override { entry_->volume = nullptr; }
-  uint64_t size_bytes() const override { return volume_->size_bytes(); }
-  bool read_only() const override { return volume_->read_only(); }
-  void read(uint64_t offset, MutableBytes into, Done done) override {
-    volume_->read(offset, into, std::move(done));
-  }
-  void write(uint64_t offset, Bytes from, Done done) override {
-    volume_->write(offset, from, std::move(done));
-  }
-  void write_stored(uint64_t offset, Bytes from, Done done) override {
-    volume_->write_stored(offset, from, std::move(done));
-  }
-  void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override {
-    volume_->read_buffer(offset, size, into, std::move(done));
-  }
-  void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
-    volume_->write_buffer(offset, from, std::move(done));
-  }
-  void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
-    volume_->write_zeroes(offset, size, std::move(done));
-  }
-  void discard(uint64_t offset, uint64_t size, Done done) override {
-    volume_->discard(offset, size, std::move(done));
-  }
-  void flush(Done done) override { volume_->flush(std::move(done)); }
-  client::Inventory* inventory() override { return volume_->inventory(); }
-
- private:
-  std::unique_ptr<client::Volume> volume_;
-  std::shared_ptr<Entry> entry_;
-};
-
 Follower::Follower(io::Host& host, member::Options options, Presenter& presenter, IdText id_text,
-                   io::Duration room_wait)
+                   io::Duration room_wait, std::shared_ptr<Volumes> volumes)
     : host_(host),
       presenter_(presenter),
       id_text_(id_text),
       room_wait_(room_wait),
       client_(client_of(options.self.service.node, options.self.service.instance)),
       self_(options.self),
+      volumes_(std::move(volumes)),
       retry_(host.reactor) {
-  servers_ = client::make_servers(host, options.key, options.self);
+  if (!volumes_) volumes_ = std::make_shared<LocalVolumes>(host, options.key, options.self);
   member::Member::Events events;
-  events.map_changed = [this](const std::vector<map::Change>&) { map_changed(); };
+  events.map_changed = [this](const std::vector<map::Change>& changes) {
+    volumes_->map_changed(*member_, changes);
+    look_at_all();
+  };
   events.make_report = [this] { return report(); };
   member_ = member::Member::start(host, std::move(options), std::move(events));
   retry_.arm(retry_interval, [this] { look_again(); });
@@ -92,9 +55,7 @@ Follower::Follower(io::Host& host, member::Options options, Presenter& presenter
 
 Follower::~Follower() { *alive_ = false; }
 
-void Follower::describe(meter::Snapshot& snapshot) const {
-  servers_->meters().describe(member_->map(), snapshot);
-}
+void Follower::describe(meter::Snapshot& snapshot) const { volumes_->describe(*member_, snapshot); }
 
 size_t Follower::presented() const {
   size_t count = 0;
@@ -111,13 +72,6 @@ std::optional<size_t> Follower::missing() const {
     count += at == entries_.end() || !at->second->told;
   }
   return count;
-}
-
-void Follower::map_changed() {
-  for (const auto& [id, entry] : entries_) {
-    if (entry->volume != nullptr) entry->volume->map_changed();
-  }
-  look_at_all();
 }
 
 void Follower::look_again() {
@@ -221,27 +175,31 @@ void Follower::open(const map::Attachment& row, const map::Volume& volume) {
                 .generation = row.generation,
                 .sector_bytes = sector_bytes_of(member_->map(), volume)};
   if (entry.item.name.empty()) entry.item.name = entry.item.id_text;
+  entry.item.guest = guest_view(entry.item.id_text, volume.tags, row.generation);
+  entry.item.guest.name = entry.item.name;
   entry.generation = row.generation;
   entry.size_bytes = volume.size_bytes;
   entry.busy = true;
   entries_[volume.id] = made;
-  auto opened = client::Volume::open(host_, *member_, servers_,
-                                     {.volume = volume.id,
+  const client::VolumeOptions options{.volume = volume.id,
                                       .generation = row.generation,
                                       .read_only = entry.item.read_only,
-                                      .room_wait = room_wait_});
-  opened->on_fenced([this, alive = alive_, id = volume.id] {
-    if (!*alive) return;
-    const auto at = entries_.find(id);
-    if (at == entries_.end()) return;
-    at->second->fenced = true;
-    // In a turn of its own: withdrawing destroys the volume that is calling.
-    host_.reactor.post([this, alive, id] {
-      if (*alive) look(id);
-    });
-  });
+                                      .room_wait = room_wait_};
+  auto opened = volumes_->open(*member_, options,
+                               [this, alive = alive_, id = volume.id, generation = row.generation] {
+                                 if (!*alive) return;
+                                 const auto at = entries_.find(id);
+                                 if (at == entries_.end() || at->second->generation != generation)
+                                   return;
+                                 at->second->fenced = true;
+                                 // In a turn of its own: withdrawing destroys the volume that is
+                                 // calling.
+                                 host_.reactor.post([this, alive, id] {
+                                   if (*alive) look(id);
+                                 });
+                               });
   presenter_.present(
-      entry.item, std::make_unique<Guard>(std::move(opened), made),
+      entry.item, std::move(opened),
       [this, alive = alive_, id = volume.id](Result<std::string> path) {
         if (!*alive) return;
         Entry& presented = *entries_.at(id);
@@ -330,15 +288,8 @@ void Follower::tell_ready(const std::shared_ptr<Entry>& entry) {
 }
 
 member::Report Follower::report() const {
-  member::Report report;
+  member::Report report = volumes_->report();
   report.fenced_index = member_->map().index;
-  report.unreachable = servers_->unreachable();
-  report.news.requests = servers_->meters().requests();
-  for (const auto& [id, entry] : entries_) {
-    if (entry->volume == nullptr) continue;
-    if (const uint64_t age_ms = entry->volume->counters().oldest_request_ms; age_ms > 0)
-      report.requests_waiting.emplace_back(id, age_ms);
-  }
   return report;
 }
 

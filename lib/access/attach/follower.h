@@ -20,7 +20,8 @@
 #include <set>
 #include <string>
 
-#include "access/client/volume.h"
+#include "access/attach/guest_view.h"
+#include "access/attach/volumes.h"
 #include "cluster/member/member.h"
 #include "cluster/meter/snapshot.h"
 
@@ -37,6 +38,7 @@ class Presenter {
     bool read_only = false;
     uint32_t generation = 0;    // of the attachment
     uint32_t sector_bytes = 0;  // as its tag says (attach/sectors.h); else 0
+    GuestView guest;
   };
   virtual ~Presenter() = default;
   // Completions run in later turns. The device is destroyed when it is withdrawn, or when
@@ -59,9 +61,11 @@ class Follower {
   // `member_options.self.service` is the client; `id_text` writes a volume's global id. The
   // presenter outlives the Follower.
   // `room_wait`: how long writes wait for room on full disks, see client::VolumeOptions.
+  // Without `volumes`, the volumes run on this reactor.
   using IdText = std::string (*)(ClusterId cluster, VolumeId volume);
   Follower(io::Host& host, member::Options member_options, Presenter& presenter, IdText id_text,
-           io::Duration room_wait = io::Duration::max());
+           io::Duration room_wait = io::Duration::max(),
+           std::shared_ptr<Volumes> volumes = nullptr);
   ~Follower();
   const member::Member& member() const { return *member_; }
   size_t presented() const;  // volumes that are ready
@@ -71,8 +75,6 @@ class Follower {
 
  private:
   struct Entry;
-  class Guard;
-  void map_changed();
   void look_again();
   void look_at_all();
   void look(VolumeId id);
@@ -95,7 +97,7 @@ class Follower {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::map<VolumeId, std::shared_ptr<Entry>> entries_;
   std::set<VolumeId> leaving_;  // the cluster is being told that they are gone from here
-  std::shared_ptr<client::Servers> servers_;
+  std::shared_ptr<Volumes> volumes_;
   io::Timer retry_;
   std::unique_ptr<member::Member> member_;
 };

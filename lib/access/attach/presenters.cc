@@ -25,7 +25,8 @@ void DevicePresenter::present(const Item& item, std::unique_ptr<client::BlockDev
                    .id_text = item.id_text,
                    .read_only = item.read_only,
                    .generation = item.generation,
-                   .sector_bytes = item.sector_bytes},
+                   .sector_bytes = item.sector_bytes,
+                   .guest = item.guest},
                   std::move(device), std::move(done));
 }
 

@@ -1,5 +1,6 @@
 #include "access/attach/ways_linux.h"
 
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -44,6 +45,8 @@ std::optional<Way> way_of(const std::string& path) {
   if (target.starts_with("/dev/ublkb")) return Way::ublk;
   if (target.starts_with("/dev/nbd")) return Way::nbd;
   if (target.starts_with("/dev/loop")) return Way::fuse;
+  if (struct stat file{}; ::stat(path.c_str(), &file) == 0 && S_ISSOCK(file.st_mode))
+    return Way::vhost;
   return std::nullopt;
 }
 
@@ -59,11 +62,18 @@ std::string weakness_of(Way way) {
          "them): 'modprobe nbd', then restart sp-block before devices are in use";
 }
 
+std::shared_ptr<FdStore> make_store(const DriverOptions& options) {
+  if (!options.notify_socket.empty())
+    return make_service_manager_store(options.notify_socket, options.passed_names);
+  return make_holder_store(options.run_folder + "/holder.socket", options.holder_command);
+}
+
 Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,
                                                           const DriverOptions& options,
                                                           std::optional<Way> preferred) {
   const auto reports = probe_ways();
-  SP_TRY(const Way first, choose_way(reports, preferred));
+  SP_TRY(const Way first, preferred == Way::vhost ? Way::vhost : choose_way(reports, preferred));
+  const auto store = options.store ? options.store : make_store(options);
   const DeviceKeys keys{static_cast<uint16_t>(crc64(as_bytes(options.run_folder)))};
   std::vector<std::unique_ptr<Driver>> drivers;
   for (const WayReport& report : reports) {
@@ -73,23 +83,21 @@ Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,
       case Way::nbd: {
         NbdKernelOptions nbd;
         nbd.socket = options.run_folder + "/nbd.socket";
+        if (options.lane > 0) nbd.socket += "." + std::to_string(options.lane);
         SP_TRY(auto driver, NbdKernel::create(host, keys, std::move(nbd)));
         drivers.push_back(std::move(driver));
         break;
       }
       case Way::fuse: {
-        std::shared_ptr<FdStore> store;
-        if (!options.notify_socket.empty())
-          store = make_service_manager_store(options.notify_socket, options.passed_names);
-        else
-          store = make_holder_store(options.run_folder + "/holder.socket", options.holder_command);
         FuseLoopOptions fuse;
         fuse.folder = options.run_folder + "/fuse";
-        drivers.push_back(std::make_unique<FuseLoop>(host, std::move(store), std::move(fuse)));
+        drivers.push_back(std::make_unique<FuseLoop>(host, store, std::move(fuse)));
         break;
       }
+      case Way::vhost: SP_UNREACHABLE();
     }
   }
+  if (options.sockets) drivers = add_sockets(host, std::move(drivers), store, *options.sockets);
   std::stable_partition(drivers.begin(), drivers.end(),
                         [&](const auto& driver) { return driver->way() == first; });
   return drivers;

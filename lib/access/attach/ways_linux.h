@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "access/attach/driver.h"
+#include "access/attach/sockets_linux.h"
 
 namespace sp::io {
 class RealHost;
@@ -40,7 +41,13 @@ struct DriverOptions {
   std::string notify_socket;  // $NOTIFY_SOCKET, to keep descriptors in systemd instead of a holder;
                               // empty: a holder
   std::string passed_names;   // $LISTEN_FDNAMES
+  std::optional<SocketOptions> sockets;  // none: volumes get no vhost-user sockets
+  // If several threads have drivers, each has a lane of its own, and all share one store.
+  uint8_t lane = 0;
+  std::shared_ptr<FdStore> store;
 };
+
+std::shared_ptr<FdStore> make_store(const DriverOptions& options);  // once in a process
 
 // Drivers for all ways that work, the preferred first. Code::refused when none does.
 Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,

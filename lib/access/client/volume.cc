@@ -43,7 +43,7 @@ size_t leading_run(Bytes from, bool& zeros) {
 
 }  // namespace
 
-std::unique_ptr<Volume> Volume::open(io::Host& host, member::Member& member,
+std::unique_ptr<Volume> Volume::open(io::Host& host, const member::View& member,
                                      std::shared_ptr<Servers> servers,
                                      const VolumeOptions& options) {
   const ServiceId self = servers->self().service;
@@ -52,7 +52,7 @@ std::unique_ptr<Volume> Volume::open(io::Host& host, member::Member& member,
       host, std::make_shared<VolumeImpl>(host, member, std::move(servers), options, client));
 }
 
-VolumeImpl::VolumeImpl(io::Host& host, member::Member& member, std::shared_ptr<Servers> servers,
+VolumeImpl::VolumeImpl(io::Host& host, const member::View& member, std::shared_ptr<Servers> servers,
                        const VolumeOptions& options, ClientId client)
     : host_(host),
       member_(member),

@@ -61,7 +61,7 @@ class Volume : public BlockDevice, public Inventory {
  public:
   using Done = BlockDevice::Done;
   // `member` outlives the Volume; call map_changed() on each of its changes.
-  static std::unique_ptr<Volume> open(io::Host& host, member::Member& member,
+  static std::unique_ptr<Volume> open(io::Host& host, const member::View& member,
                                       std::shared_ptr<Servers> servers,
                                       const VolumeOptions& options);
   Inventory* inventory() final { return this; }

@@ -24,7 +24,7 @@ namespace sp::client {
 
 class VolumeImpl final : public Volume, public std::enable_shared_from_this<VolumeImpl> {
  public:
-  VolumeImpl(io::Host& host, member::Member& member, std::shared_ptr<Servers> servers,
+  VolumeImpl(io::Host& host, const member::View& member, std::shared_ptr<Servers> servers,
              const VolumeOptions& options, ClientId client);
 
   uint64_t size_bytes() const override;
@@ -155,7 +155,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   static std::string state_text(const Piece& piece);
 
   io::Host& host_;
-  member::Member& member_;
+  const member::View& member_;
   std::shared_ptr<Servers> servers_;
   VolumeOptions options_;
   ClientId client_;

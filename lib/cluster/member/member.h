@@ -44,7 +44,16 @@ struct Options {
   bool with_buckets = false;         // mgmt only
 };
 
-class Member {
+// The part of a Member that only reads.
+class View {
+ public:
+  virtual ~View() = default;
+  virtual const map::Map& map() const = 0;  // index 0: none yet
+  // What time it is for the whole cluster, as wire::ClusterTime says.
+  virtual wire::ClusterTime time() const { return {}; }
+};
+
+class Member : public View {
  public:
   struct Events {
     Callback<void(const std::vector<map::Change>&)>
@@ -53,15 +62,11 @@ class Member {
                       // itself
     Callback<Report()> make_report;  // asked before each lease request
   };
-  virtual ~Member() = default;
 
   static std::unique_ptr<Member> start(io::Host& host, Options options, Events events);
 
-  virtual const map::Map& map() const = 0;  // index 0: none yet
   virtual bool connected() const = 0;
   virtual io::Instant lease_until() const = 0;  // in the past when there is none
-  // What time it is for the whole cluster, as wire::ClusterTime says.
-  virtual wire::ClusterTime time() const { return {}; }
   // Agreed, applied, and this Member's map has reached it when ok (the value is its index).
   // Refusals carry the Code that map/command.h names; Code::unreachable: no leader;
   // Code::timed_out: outcome unknown, ask the map.

@@ -67,10 +67,12 @@ struct ServiceFigures {
   uint64_t bytes_read = 0, bytes_written = 0;
   Latencies read_latencies, write_latencies;
   uint64_t messages_garbled = 0;  // server and client
+  uint64_t threads = 0;           // of sp-block, beside its main thread
+  std::array<uint64_t, 16> thread_cpu_ns{};
 };
 
 static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
-              sizeof(ServiceFigures) == 384);
+              sizeof(ServiceFigures) == 520);
 
 struct Snapshot {
   struct Volume {

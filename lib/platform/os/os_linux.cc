@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "platform/io/linux/real_host.h"
+#include "platform/io/pinning.h"
 
 #ifndef PR_SET_IO_FLUSHER
 #define PR_SET_IO_FLUSHER 57
@@ -158,6 +159,7 @@ void BlockingJobs::run(std::function<Status()> work, Callback<void(Status)> done
 }
 
 void BlockingJobs::start(const std::shared_ptr<Shared>& shared) {
+  io::unpin();
   while (true) {
     std::unique_ptr<Job> job;
     {

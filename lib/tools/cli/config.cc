@@ -101,6 +101,13 @@ std::string show_config(const Config& config) {
       out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
     out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
                        node.mgmt, toml_string(node.state_dir), toml_string(node.block_dir));
+    out += fmt::format("block_devices = {}\nblock_poll = \"{}us\"\nvhost_dir = {}\n",
+                       node.block_devices, node.block_poll.count(), toml_string(node.vhost_dir));
+    if (!node.vhost_group.empty())
+      out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
+    if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
+    if (!node.block_cpus.empty())
+      out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
     out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
     for (const auto& [instance, server] : node.servers) {
       out += fmt::format(

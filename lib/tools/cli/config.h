@@ -41,6 +41,12 @@ struct NodeConfig {
   bool mgmt = false;
   std::string state_dir = "/var/lib/sp";
   std::string block_dir = "/dev/storpool";
+  bool block_devices = true;                // false: volumes get only vhost-user sockets
+  uint32_t block_threads = 0;               // 0: sp-block chooses
+  std::vector<uint32_t> block_cpus;         // one for each thread; empty: not pinned
+  std::chrono::microseconds block_poll{0};  // default 50 us with `block_cpus`
+  std::string vhost_group;                  // empty: no vhost-user sockets
+  std::string vhost_dir = "/run/storpool/vhost";
   io::Duration wait_for_room = io::Duration::max();  // of writes, when disks are full
   std::map<uint8_t, ServerConfig> servers;
 };

@@ -241,8 +241,20 @@ bool section_number(Faults& faults, const toml::node& node, const std::string& p
   return false;
 }
 
+constexpr int64_t cpu_max = 8191;  // the most that Linux is built for
+
+void read_poll_time(Section& section, const toml::table& table, const char* key,
+                    std::chrono::microseconds& into) {
+  if (std::string text; section.text(key, text) && !text.empty()) {
+    const auto parsed = parse_duration(text);
+    if (parsed.ok() && *parsed <= std::chrono::milliseconds(10))
+      into = *parsed;
+    else
+      section.wrong(*table.get(key), key, "a duration of at most \"10ms\", as \"200us\", or \"0\"");
+  }
+}
+
 void read_cpu_and_spin(Section& section, const toml::table& table, ServerConfig& server) {
-  constexpr int64_t cpu_max = 8191;  // the most that Linux is built for
   if (const toml::node* cpu = section.find("cpu")) {
     const auto value = cpu->value_exact<int64_t>();
     if (value && *value >= 0 && *value <= cpu_max)
@@ -251,14 +263,7 @@ void read_cpu_and_spin(Section& section, const toml::table& table, ServerConfig&
       section.wrong(*cpu, "cpu", fmt::format("the number of a CPU, 0 to {}", cpu_max));
   }
   if (server.cpu) server.spin = std::chrono::microseconds(200);
-  if (std::string spin; section.text("spin", spin) && !spin.empty()) {
-    const auto parsed = parse_duration(spin);
-    if (parsed.ok() && *parsed <= std::chrono::milliseconds(10))
-      server.spin = *parsed;
-    else
-      section.wrong(*table.get("spin"), "spin",
-                    "a duration of at most \"10ms\", as \"200us\", or \"0\"");
-  }
+  read_poll_time(section, table, "spin", server.spin);
 }
 
 // A pinned server does not yield while it polls, so it would keep the other one from its work.
@@ -335,6 +340,76 @@ void read_servers(Faults& faults, const toml::table& table, const std::string& n
   check_shared_cpus(faults, table, name, node);
 }
 
+// "2-5,8". Empty: it is no such list, or has more CPUs than sp-block has threads.
+std::vector<uint32_t> parse_cpu_list(std::string_view text) {
+  const auto cpu_of = [](std::string_view word) {
+    while (word.starts_with(' ')) word.remove_prefix(1);
+    while (word.ends_with(' ')) word.remove_suffix(1);
+    return parse_number(word, cpu_max);
+  };
+  std::vector<uint32_t> cpus;
+  for (size_t begin = 0; begin <= text.size();) {
+    const std::string_view range = text.substr(begin, text.find(',', begin) - begin);
+    begin += range.size() + 1;
+    const size_t dash = range.find('-');
+    const auto first = cpu_of(range.substr(0, dash));
+    const auto last = cpu_of(dash == std::string_view::npos ? range : range.substr(dash + 1));
+    if (!first.ok() || !last.ok() || *first > *last) return {};
+    for (auto cpu = static_cast<uint32_t>(*first); cpu <= *last; ++cpu) {
+      if (cpus.size() == limits::lanes_max || std::count(cpus.begin(), cpus.end(), cpu) > 0)
+        return {};
+      cpus.push_back(cpu);
+    }
+  }
+  return cpus;
+}
+
+void read_block_threads(Section& section, const toml::table& table, NodeConfig& node) {
+  if (std::string cpus; section.text("block_cpus", cpus) && !cpus.empty()) {
+    node.block_cpus = parse_cpu_list(cpus);
+    node.block_poll = std::chrono::microseconds(50);
+    if (node.block_cpus.empty())
+      section.wrong(
+          *table.get("block_cpus"), "block_cpus",
+          fmt::format("a list of at most {} different CPUs, as \"2-5,8\"", limits::lanes_max));
+  }
+  read_poll_time(section, table, "block_poll", node.block_poll);
+  if (const toml::node* threads = section.find("block_threads")) {
+    const bool pinned = !node.block_cpus.empty();
+    const int64_t most = pinned ? std::ssize(node.block_cpus) : limits::lanes_max;
+    const auto value = threads->value_exact<int64_t>();
+    if (value && *value >= 1 && *value <= most)
+      node.block_threads = static_cast<uint32_t>(*value);
+    else
+      section.wrong(
+          *threads, "block_threads",
+          fmt::format("a number, 1 to {}{}", most, pinned ? " (the CPUs in block_cpus)" : ""));
+  }
+  for (const auto& [instance, server] : node.servers) {
+    const bool polls = server.spin.count() > 0 || node.block_poll.count() > 0;
+    if (polls && std::count(node.block_cpus.begin(), node.block_cpus.end(), server.cpu) > 0)
+      section.wrong(
+          *table.get("block_cpus"), "block_cpus",
+          fmt::format("without CPU {} of server {}, unless neither polls", *server.cpu, instance));
+  }
+}
+
+void read_vhost(Section& section, const toml::table& table, NodeConfig& node) {
+  constexpr size_t folder_bytes_max = 75;  // the path of a socket has at most 107
+  section.text("vhost_group", node.vhost_group);
+  if (section.text("vhost_dir", node.vhost_dir)) {
+    while (node.vhost_dir.ends_with('/')) node.vhost_dir.pop_back();
+    if (!node.vhost_dir.starts_with('/') || node.vhost_dir.size() > folder_bytes_max ||
+        node.vhost_dir == node.block_dir)
+      section.wrong(*table.get("vhost_dir"), "vhost_dir",
+                    fmt::format("an absolute path of at most {} bytes, other than block_dir",
+                                folder_bytes_max));
+  }
+  section.boolean("block_devices", node.block_devices);
+  if (!node.block_devices && node.vhost_group.empty())
+    section.wrong(*table.get("block_devices"), "block_devices", "true, unless vhost_group is set");
+}
+
 void read_node(Faults& faults, const toml::table& table, const std::string& name,
                NodeConfig& node) {
   Section section(faults, table, name);
@@ -364,6 +439,8 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
   }
   if (const toml::table* servers = section.table("server", false))
     read_servers(faults, *servers, name + ".server", node);
+  read_block_threads(section, table, node);
+  read_vhost(section, table, node);
   section.finish();
 }
 

@@ -147,6 +147,34 @@ TEST_CASE("what a disk's table may take in memory is a size, and not next to not
     CHECK(contains(faults_of(with(wrong)), "table_memory must be a"));
 }
 
+TEST_CASE("the threads and sockets of sp-block are read, shown and checked") {
+  const auto with = [](const std::string& keys) {
+    std::string text = three_nodes;
+    const std::string section = "[node.1]\n";
+    return text.insert(text.find(section) + section.size(), keys + "\n");
+  };
+  const auto node = [&with](const std::string& keys) {
+    const auto config = parse_config(with(keys), "sp.toml");
+    REQUIRE(config.ok());
+    return parse_config(show_config(*config), "sp.toml")->nodes.at(1);
+  };
+  CHECK(node("block_threads = 16").block_threads == 16);
+  CHECK(node("block_threads = 2").block_poll.count() == 0);
+  CHECK(node("block_cpus = '2-4, 8'").block_cpus == std::vector<uint32_t>{2, 3, 4, 8});
+  CHECK(node("block_cpus = '0'").block_poll.count() == 50);
+  CHECK(node("block_cpus = '0'\nblock_poll = '0'").block_poll.count() == 0);
+  CHECK(node("vhost_dir = '/run/v/'").vhost_dir == "/run/v");
+  CHECK_FALSE(node("vhost_group = 'kvm'\nblock_devices = false").block_devices);
+  for (const std::string wrong : {"5-2", "1,1", "0-16", "1,", "a", "-1", "8192"})
+    CHECK(contains(faults_of(with("block_cpus = '" + wrong + "'")), "block_cpus must be a list"));
+  CHECK(contains(faults_of(with("block_threads = 17")), "1 to 16"));
+  CHECK(contains(faults_of(with("block_threads = 3\nblock_cpus = '1-2'")), "1 to 2"));
+  CHECK(contains(faults_of(with("block_devices = false")), "unless vhost_group"));
+  CHECK(contains(faults_of(with("vhost_dir = '/dev/storpool'")), "other than block_dir"));
+  const std::string server = "\n[node.1.server.9]\ndisks = ['/x']\ncpu = 4";
+  CHECK(contains(faults_of(with("block_cpus = '3-5'") + server), "CPU 4 of server 9"));
+}
+
 TEST_CASE("a server with a cpu spins unless it is told not to, and has that cpu alone") {
   const auto with = [](const std::string& keys) {
     return std::string(three_nodes) + "\n[node.1.server.9]\ndisks = [\"/x\"]\n" + keys;

@@ -1,0 +1,57 @@
+// Threads: spreads the volumes of sp-block over Workers. The main thread keeps the Member, the
+// Follower and the names of devices.
+//
+// A volume belongs to one Worker, with its device and its socket, for as long as it is attached. So
+// the numbers of its operations, its open writes and its limits have one owner. Older servers
+// accept only one connection from a client, so below feature level 9 all volumes go to the first
+// Worker. Thread rule: the main reactor. It outlives its drivers.
+#pragma once
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "access/attach/worker_linux.h"
+#include "platform/base/lifetime.h"
+
+namespace sp::attach {
+
+class Threads final : public Volumes {
+ public:
+  // Thread i runs on cpus[i], if `cpus` is not empty.
+  static Result<std::unique_ptr<Threads>> start(io::RealHost& main, WorkerOptions options,
+                                                uint32_t count, const std::vector<uint32_t>& cpus);
+  ~Threads() override;
+
+  // They pass each call on to the Worker of its volume, and take only devices from open().
+  Drivers drivers();
+
+  // The device only stands for the volume. The Worker opens the volume when a driver gets the
+  // device.
+  std::unique_ptr<client::BlockDevice> open(const member::View& view,
+                                            const client::VolumeOptions& options,
+                                            Callback<void()> fenced) override;
+  void map_changed(const member::View& view, const std::vector<map::Change>& changes) override;
+  member::Report report() override;
+  void describe(const member::View& view, meter::Snapshot& snapshot) override;
+
+ private:
+  class Forwarder;
+  struct Lane;
+
+  Threads(io::RealHost& main, ClientId client);
+  Lane& lane_of(VolumeId volume);
+  void send_map(Lane& lane, const std::vector<map::Change>* changes);
+  void measure_load();
+  void collect(bool with_snapshot);
+
+  io::RealHost& main_;
+  const ClientId client_;
+  const member::View* view_ = nullptr;
+  std::set<VolumeId> served_;  // by a driver
+  io::Timer load_timer_;
+  Lifetime lifetime_;
+  std::vector<std::unique_ptr<Lane>> lanes_;  // last: the Workers use the others
+};
+
+}  // namespace sp::attach
