@@ -1,12 +1,14 @@
 // sp-attach: attaches volumes to clients and detaches them, or serves them itself.
 //   sp-attach NAME... [--client N] [--read-only | --shared] [--force]
-//             [--socket PATH | --nvmf ADDRESS | --iscsi ADDRESS | --detach]
+//             [--socket PATH | --vhost PATH | --nvmf ADDRESS | --iscsi ADDRESS | --detach]
+//   sp-attach NAME --libvirt TARGET [--device] [--read-only]
 // Exit code 6: the client is not there with its device in --timeout (the request stays in force).
 #include "platform/base/client_id.h"
 #include "platform/base/limits.h"
 #include "tools/cli/attachments.h"
 #include "tools/exports/attach_serving.h"
 #include "tools/exports/attachment_list.h"
+#include "tools/exports/libvirt_disk.h"
 
 using namespace sp;
 
@@ -17,6 +19,7 @@ struct Values {
   std::optional<uint64_t> client;
   bool here = false, read_only = false, shared = false, detach = false, list = false;
   cli::Serving serving;
+  cli::LibvirtDisk libvirt;
 };
 
 Status check(const Values& v) {
@@ -25,22 +28,27 @@ Status check(const Values& v) {
   if (!v.list && v.asked.names.empty()) fault = "name a volume, or give --list";
   if (v.list && (v.detach || !v.asked.names.empty() || serves)) fault = "--list goes alone";
   if (v.client && (v.here || serves))
-    fault = "--client excludes --here, --socket, --nvmf and --iscsi";
+    fault = "--client excludes --here, --socket, --vhost, --nvmf and --iscsi";
   if (v.client.value_or(0) > limits::nodes_max && !v.detach)
     fault =
         "--client: above 63 are processes that attach for themselves: they can be detached only";
   if (v.detach && (v.read_only || serves))
-    fault = "--detach excludes --read-only, --socket, --nvmf and --iscsi";
+    fault = "--detach excludes --read-only, --socket, --vhost, --nvmf and --iscsi";
   if (v.shared && (v.read_only || v.detach || v.asked.force))
     fault = "--shared excludes --read-only, --detach and --force";
   // Each would put together parts of blocks, and keep reservations, without the other.
-  if (v.shared && serves && v.serving.socket.empty())
+  if (v.shared && v.serving.uses_network())
     fault = "--shared excludes --nvmf and --iscsi: for several hosts see sp-target(8)";
+  if (!v.serving.vhost.empty() && v.asked.names.size() > 1) fault = "--vhost serves one volume";
+  if (!v.libvirt.target.empty() &&
+      (v.asked.names.size() != 1 || v.client || v.shared || v.detach || v.asked.force || serves))
+    fault = "--libvirt takes one volume, and only --device and --read-only go with it";
   return fault == nullptr ? Status() : Error(Code::invalid, fault);
 }
 
 int run(cli::Remote& remote, Values& v) {
   if (v.list) return cli::list_attachments(remote);
+  if (!v.libvirt.target.empty()) return v.libvirt.print(remote, v.asked.names.front(), v.read_only);
   const Status known = v.asked.look_up(remote, v.read_only || v.detach, v.shared);
   if (!known.ok()) return remote.failed(known.error());
   const char* const what = v.detach ? "detach" : v.read_only ? "ro" : "rw";
@@ -70,6 +78,7 @@ int main(int argc, char** argv) {
   options.flag("--detach", v.detach, "Detach the volumes from the client.")
       .flag("--list", v.list, "List all attachments.");
   v.serving.add(options);
+  v.libvirt.add(options);
   options.check([&] { return check(v); }).run([&] { return run(remote, v); });
   return options.execute(argc, argv);
 }

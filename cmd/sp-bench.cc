@@ -1,8 +1,10 @@
 // sp-bench: load on a volume through the client library, without a block device in between, and
 // what it costs every process that takes part.
 //   sp-bench VOLUME [--pattern random|sequential] [--block SIZE] [--depth N] [--jobs N] [--reads N]
+//   sp-bench --vhost PATH ...
 // Exit codes: 1 when an operation failed; others: sp(7).
 #include "tools/bench/bench_run.h"
+#include "tools/bench/bench_vhost.h"
 #include "tools/cli/exit_code.h"
 
 using namespace sp;
@@ -11,13 +13,17 @@ namespace {
 
 struct Values {
   bench::RunOptions run;
-  std::string pattern = "random";
+  std::string pattern = "random", vhost;
   std::optional<uint64_t> block, depth, jobs, reads, from, range, operations;
   std::chrono::milliseconds time{10000}, ramp{1000};
   bool no_verify = false, yes = false;
 };
 
 Status check(Values& v) {
+  if (v.run.volume.empty() && v.vhost.empty())
+    return Error(Code::invalid, "VOLUME is required, unless you give --vhost");
+  if (!v.vhost.empty() && (!v.run.volume.empty() || v.run.force))
+    return Error(Code::invalid, "--vhost excludes VOLUME and --force");
   bench::LoadOptions& load = v.run.load;
   load.sequential = v.pattern == "sequential";
   load.block_bytes = v.block.value_or(4096);
@@ -48,7 +54,8 @@ int main(int argc, char** argv) {
   cluster.add(options);
   output.add(options);
   service.add(options);
-  options.argument("VOLUME", v.run.volume, "Name or ~ID of the volume.");
+  options.optional_argument("VOLUME", v.run.volume, "Name or ~ID of the volume.");
+  options.text("--vhost", "PATH", v.vhost, "Benchmark this vhost-user-blk socket, not a volume.");
   options.choice("--pattern", {"random", "sequential"}, v.pattern,
                  "Access pattern: random (default) or sequential.");
   options.size("--block", v.block, "Size of each operation, a multiple of 4K (default 4K).");
@@ -73,6 +80,11 @@ int main(int argc, char** argv) {
   options.check([&] { return check(v); });
   options.run([&] {
     service.once = true;
+    if (!v.vhost.empty()) {
+      return cli::run_daemon("sp-bench", service, [&](cli::Daemon& daemon) {
+        return bench::start_vhost_run(daemon, v.vhost, v.run, output);
+      });
+    }
     const auto config = cluster.load();
     const auto node = config.ok() ? cluster.own(*config) : Result<cli::NodeConfig>(config.error());
     if (!node.ok()) return cli::fail("sp-bench", node.error());

@@ -1,6 +1,6 @@
 // sp-top: the busiest volumes, disks, servers or nodes, live from sp-stat on all nodes.
-//   sp-top [volumes|disks|servers|nodes] [--sort iops|bytes|latency] [-n N] [--interval DURATION]
-//          [--batch] [--count N]
+//   sp-top [volumes|disks|servers|nodes|threads] [--sort iops|bytes|latency] [-n N]
+//          [--interval DURATION] [--batch] [--count N]
 // Exit codes: 7 no node answers; others: sp(7).
 #include "tools/cli/exit_code.h"
 #include "tools/stats/verbs.h"
@@ -40,6 +40,8 @@ int main(int argc, char** argv) {
   options.verb("servers", "Show the client requests of each server, and the I/O on its disks.")
       .run(show);
   options.verb("nodes", "Show the total I/O of the open volumes of each node, and its CPU use.")
+      .run(show);
+  options.verb("threads", "Show the CPU use of each thread of sp-block that serves volumes.")
       .run(show);
   options.verb_optional().run(show);
   return options.execute(argc, argv);

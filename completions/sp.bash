@@ -2,14 +2,14 @@
 
 _sp_options() { # command, verb: its options, one a line
   case "$1 $2" in
-    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--wait-for-room=DURATION' ;;
+    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --device --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json '--libvirt=TARGET' --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' '--wait-for-room=DURATION' ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help --wait ;;
     "sp-balance cancel") printf '%s\n' --help ;;
     "sp-balance status") printf '%s\n' --help ;;
     "sp-beacon ") printf '%s\n' --bootstrap '--config=PATH' --help '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
-    "sp-bench ") printf '%s\n' '--block=SIZE' '--config=PATH' '--depth=N' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version --yes ;;
+    "sp-bench ") printf '%s\n' '--block=SIZE' '--config=PATH' '--depth=N' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' --yes ;;
     "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-check ") printf '%s\n' '--attempts=N' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--mail=ADDRESS' --no-header '--node=N' --quiet '--sendmail=PATH' --show-config '--state=PATH' '--timeout=DURATION' --version ;;
     "sp-check cluster") printf '%s\n' --help ;;
@@ -158,6 +158,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-top disks") printf '%s\n' --help ;;
     "sp-top servers") printf '%s\n' --help ;;
     "sp-top nodes") printf '%s\n' --help ;;
+    "sp-top threads") printf '%s\n' --help ;;
     "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-usage volumes") printf '%s\n' --help ;;
     "sp-usage tag") printf '%s\n' --help ;;
@@ -214,7 +215,7 @@ _sp_verbs() { # command: its verbs
     sp-state) echo save show diff rebuild apply ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
     sp-template) echo list status show create update delete ;;
-    sp-top) echo volumes disks servers nodes ;;
+    sp-top) echo volumes disks servers nodes threads ;;
     sp-usage) echo volumes tag templates ;;
     sp-vcctl) echo config status plan run take hold release revert clone forget ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;

@@ -63,7 +63,7 @@ cli::Table process_table(const Measured& m) {
     servers.sleeps += used.sleeps;
     servers.memory_bytes += used.memory_bytes;
   }
-  add("all servers", servers);
+  if (!m.is_over_socket) add("all servers", servers);
   return table;
 }
 
@@ -111,6 +111,8 @@ void print(const Measured& measured, const cli::OutputOptions& output) {
   if (output.format == cli::Format::json)
     fmt::print("{{\"seconds\":{:.3f},\"errors\":{},\"load\":{},\"processes\":{},\"disks\":{}}}\n",
                measured.load.seconds, measured.load.errors, load, processes, disks);
+  else if (measured.is_over_socket)
+    fmt::print("{}\n{}", load, processes);
   else
     fmt::print("{}\n{}\n{}", load, processes, disks);
   std::fflush(stdout);

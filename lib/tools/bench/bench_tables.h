@@ -12,6 +12,7 @@ namespace sp::bench {
 struct Measured : SessionResult {
   std::vector<Process> processes;
   std::vector<Usage> usage_before, usage_after;  // of each of them
+  bool is_over_socket = false;                   // servers and disks are not known
 };
 
 std::string server_name(ServiceId id);

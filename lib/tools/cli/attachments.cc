@@ -36,14 +36,21 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
     // One that has gone, or is about to, would be given the volume anew.
     const std::string client = row["client"].text_or_empty();
     const std::string state = row["state"].text_or_empty();
-    const bool stays = (state == "ready" || state == "requested") &&
-                       services["clients"][client]["status"].text_or_empty() == "running";
+    const bool stays = state == "ready" || state == "requested";
+    const bool runs = services["clients"][client]["status"].text_or_empty() == "running";
     if (!stays || row["rights"].text_or_empty() != "rw") continue;
     const std::string volume = row["volume"].text_or_empty();
     const std::string id = "~" + row["globalId"].text_or_empty();
-    for (const auto& name : names)
-      if (volume == name || id == name)
+    for (const auto& name : names) {
+      if (volume != name && id != name) continue;
+      if (runs)
         writers[name].push_back(static_cast<ClientId>(row["client"].integer_or_zero()));
+      else
+        fmt::print(stderr,
+                   "warning: client {} has '{}' and is down: start it before you migrate a virtual "
+                   "machine\n",
+                   client, name);
+    }
   }
   return {};
 }

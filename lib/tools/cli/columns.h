@@ -79,6 +79,6 @@ inline constexpr char losses[] =
     "volume VOLUME, offset OFFSET number, length LENGTH size, snapshot SNAPSHOT boolean";
 inline constexpr char attachments[] =
     "volume VOLUME, client CLIENT number, rights RIGHTS, state STATE, device DEVICE, "
-    "generation GENERATION number, way WAY";
+    "generation GENERATION number, way WAY, socket SOCKET";
 
 }  // namespace sp::cli::columns

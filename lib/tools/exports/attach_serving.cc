@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "access/attach/presenters.h"
+#include "access/attach/vhost_service_linux.h"
 #include "access/iscsi/server.h"
 #include "access/nvmf/server.h"
 #include "access/target/lone.h"
@@ -30,19 +31,23 @@ Result<io::Address> address_of(const Serving& serving) {
 }
 
 Status check(const Serving& serving) {
-  if (!serving.socket.empty() + !serving.nvmf.empty() + !serving.iscsi.empty() > 1)
-    return Error(Code::invalid, "give one of --socket, --nvmf and --iscsi");
+  if (!serving.socket.empty() + !serving.vhost.empty() + !serving.nvmf.empty() +
+          !serving.iscsi.empty() >
+      1)
+    return Error(Code::invalid, "give one of --socket, --vhost, --nvmf and --iscsi");
   if (!serving.socket.empty() && !serving.socket.starts_with('/'))
     return Error(Code::invalid, "--socket: give an absolute path");
+  if (!serving.vhost.empty() && !serving.vhost.starts_with('/'))
+    return Error(Code::invalid, "--vhost: give an absolute path");
   if (!serving.wait_for_room.empty() && !serving.is_asked_for())
     return Error(Code::invalid,
-                 "--wait-for-room goes with --socket, --nvmf or --iscsi; for "
+                 "--wait-for-room goes with --socket, --vhost, --nvmf or --iscsi; for "
                  "devices see sp.toml(5)");
-  if (serving.is_asked_for() && serving.socket.empty()) SP_CHECK(address_of(serving));
+  if (serving.uses_network()) SP_CHECK(address_of(serving));
   return {};
 }
 
-// `options` has what all three protocols need.
+// `options` has what all protocols need.
 Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
                                     target::Lone::Options options, const std::string& names) {
   const wire::Identity self = options.member.self;
@@ -52,6 +57,14 @@ Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
                                      options.id_text, options.ended, options.room_wait));
     daemon.show(self.cluster, self.service, service->follower.get());
     daemon.ready(names + " on " + serving.socket);
+    return std::shared_ptr<void>(std::move(service));
+  }
+  if (!serving.vhost.empty()) {
+    SP_TRY(auto service,
+           attach::VhostService::start(daemon.real(), std::move(options.member), serving.vhost,
+                                       options.id_text, options.ended, options.room_wait));
+    daemon.show(self.cluster, self.service, service.get());
+    daemon.ready(names + " on " + serving.vhost);
     return std::shared_ptr<void>(std::move(service));
   }
   options.protocol = serving.nvmf.empty() ? map::Protocol::iscsi : map::Protocol::nvmf;
@@ -77,14 +90,18 @@ void Serving::add(cli::Options& options) {
   options.text("--socket", "PATH", socket,
                "Serve the volumes over NBD on this Unix socket until the command is stopped.");
   options.text(
+      "--vhost", "PATH", vhost,
+      "Serve one volume over vhost-user on this Unix socket until the command is stopped.");
+  options.text(
       "--nvmf", "ADDRESS", nvmf,
       "Serve the volumes over NVMe/TCP at IP[:PORT], without authentication (default port 4420).");
   options.text(
       "--iscsi", "ADDRESS", iscsi,
       "Serve the volumes over iSCSI at IP[:PORT], without authentication (default port 3260).");
-  options.text("--wait-for-room", "DURATION", wait_for_room,
-               "Time that writes wait when disks are full, or 'forever'. Needs --socket, --nvmf or "
-               "--iscsi (default: wait_for_room in sp.toml).");
+  options.text(
+      "--wait-for-room", "DURATION", wait_for_room,
+      "Time that writes wait when disks are full, or 'forever'. Needs --socket, --vhost, --nvmf or "
+      "--iscsi (default: wait_for_room in sp.toml).");
   daemon.add(options);
   options.check([this] { return check(*this); });
 }

@@ -49,6 +49,10 @@ void add_client(Samples& out, const Labels& labels, ClusterId cluster,
     oldest_ms = std::max(oldest_ms, volume.figures.oldest_ms);
   }
   out.add(Metric::client_volumes, labels, open);
+  for (size_t i = 0; i < std::min<size_t>(figures.threads, figures.thread_cpu_ns.size()); ++i) {
+    out.add(Metric::client_thread_cpu_seconds, labels.with("thread", std::to_string(i)),
+            of_ns(figures.thread_cpu_ns[i]));
+  }
   out.add(Metric::client_read_bytes, labels, figures.bytes_read);
   out.add(Metric::client_write_bytes, labels, figures.bytes_written);
   out.add(Metric::client_latency_seconds, labels.with("op", "read"), figures.read_latencies);

@@ -127,9 +127,29 @@ double rank_of(const Busy& row, const std::string& sort) {
 
 uint64_t whole(double value) { return static_cast<uint64_t>(std::llround(std::max(value, 0.0))); }
 
+cli::Table thread_table(const std::vector<Interval>& nodes, size_t rows_max) {
+  const TopView view{
+      "threads", "thread", {}, {{"sp_client_thread_cpu_seconds_total", &Busy::cpu_s}}};
+  const auto number = [](const std::string& text) {
+    return whole(std::strtod(text.c_str(), nullptr));
+  };
+  std::multimap<double, std::vector<cli::Cell>, std::greater<>> ranked;
+  for (const Interval& node : nodes) {
+    for (const auto& [thread, row] : rows_of(node, view)) {
+      const uint64_t id = number(node.after.front().label("node"));
+      ranked.insert({row.cpu_s, {number(thread), id, whole(row.cpu_s * 100)}});
+    }
+  }
+  cli::Table table({{"thread", "THREAD"}, {"node", "NODE"}, {"cpuPercent", "CPU_%"}});
+  for (auto& [rank, cells] : ranked)
+    if (table.rows() < rows_max) table.add(std::move(cells));
+  return table;
+}
+
 }  // namespace
 
 cli::Table top_table(const std::vector<Interval>& nodes, const TopChoice& choice) {
+  if (choice.view == "threads") return thread_table(nodes, choice.rows_max);
   const TopView& view = view_named(choice.view);
   const bool has_names = !view.column.key.empty();
   const bool has_cpu = view.feeds.back().into == &Busy::cpu_s;

@@ -17,7 +17,7 @@ struct Interval {  // of one node
 };
 
 struct TopChoice {
-  std::string view = "volumes";  // or disks, servers, nodes
+  std::string view = "volumes";  // or disks, servers, nodes, threads
   std::string sort = "iops";     // or bytes, latency
   size_t rows_max = 20;
 };
