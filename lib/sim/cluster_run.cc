@@ -86,6 +86,8 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.work.may_be_refused = setup.disk_slots != 0;
   setup.room_wait = milliseconds(knobs[Knob::room_wait_ms]);
   setup.volume_bytes = uint64_t{knobs.number(Knob::volume_mib)} << 20;
+  // A ring does not tell a full disk or a lost block from other errors.
+  setup.rings = knobs[Knob::rings] != 0 && setup.disk_slots == 0 && knobs[Knob::beyond] == 0;
   setup.work.depth = knobs.number(Knob::depth);
   setup.work.blocks = knobs.number(Knob::blocks);
   setup.work.stride = knobs.number(Knob::stride);

@@ -32,6 +32,7 @@ Cluster::Cluster(uint64_t seed, ClusterSetup given)
 Cluster::~Cluster() {
   for (auto& process : clients) {
     process.work.reset();
+    process.rings.reset();
     process.attempt.reset();
     process.attached.reset();
   }
@@ -354,7 +355,12 @@ std::unique_ptr<Work> Cluster::make_work(ClientProcess& process, uint32_t genera
     }
     work.volume = process.volume;
     work.session = process.session;
-    return std::make_unique<Workload>(host, device, history, last_stamp, work);
+    if (setup.rings && !process.guest) {
+      const vhost::GuestShape shape{work.depth, work.length_max * limits::block_bytes};
+      process.rings = std::make_unique<RingPath>(host, device, process.fenced, shape);
+    }
+    return std::make_unique<Workload>(host, process.rings ? process.rings->device() : device,
+                                      history, last_stamp, work);
   }
   LoadOptions options;
   options.blocks = {process.volume, process.session, setup.loads_in_history ? &history : nullptr};
@@ -382,6 +388,7 @@ void Cluster::end_client(ClientProcess& process, Death death) {
   if (process.work) process.completed_before += process.work->completed();
   process.host->kill(death);
   process.work.reset();
+  process.rings.reset();
   process.attempt.reset();
   process.attached.reset();
   process.retry = false;

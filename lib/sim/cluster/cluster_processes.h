@@ -10,6 +10,7 @@
 #include "consensus/beacon/beacon.h"
 #include "platform/io/sim/world.h"
 #include "sim/cluster/direct_node.h"
+#include "sim/workload/ring_path.h"
 #include "sim/workload/work.h"
 #include "storage/server/server.h"
 
@@ -58,6 +59,7 @@ struct ClusterProcesses {
     uint64_t completed_before = 0;
     std::unique_ptr<client::Standalone::Attempt> attempt;
     std::unique_ptr<client::Standalone> attached;
+    std::unique_ptr<RingPath> rings;
     std::unique_ptr<Work> work;
   };
   // Further processes, which somebody else keeps. They share the fate of their nodes.
