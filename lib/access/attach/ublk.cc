@@ -183,11 +183,11 @@ struct Ublk::Volume {
   uint32_t number = 0;
   bool ready = false;
   std::unique_ptr<UblkQueue> queue;
-  std::unique_ptr<client::BlockDevice> device;  // while its sectors are looked for
+  std::unique_ptr<client::BlockDevice> device;  // until the queue has it
 };
 
+// A job can keep this beyond the end of the driver, so the device is not here.
 struct Ublk::Setup {
-  std::unique_ptr<client::BlockDevice> device;
   std::optional<uint32_t> number;  // once it is known: 0 is a device like others, perhaps another's
   uint64_t size_bytes = 0;
   Created created;
@@ -205,8 +205,7 @@ void Ublk::create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice> d
   const auto setup = std::make_shared<Setup>();
   setup->created = std::move(created);
   find_sector_bytes(*volume->device, spec.sector_bytes, [this, spec, setup](uint32_t found) {
-    setup->device = std::move(volumes_.at(spec.id)->device);
-    setup->size_bytes = setup->device->size_bytes();
+    setup->size_bytes = volumes_.at(spec.id)->device->size_bytes();
     make(spec, found, setup);
   });
 }
@@ -227,7 +226,7 @@ void Ublk::make(const DeviceSpec& spec, uint32_t sector_bytes,
         volumes_.at(id)->number = number;
         const uint64_t size = setup->size_bytes;
         serve_and(
-            id, std::move(setup->device),
+            id, std::move(volumes_.at(id)->device),
             [number, size]() -> Status {
               SP_CHECK(control(ublk::start_device, number, nullptr, 0,
                                static_cast<uint64_t>(::getpid()), "start the ublk device"));
@@ -244,7 +243,7 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
   volumes_[spec.id] = std::make_unique<Volume>();
   const auto setup = std::make_shared<Setup>();
   setup->size_bytes = device->size_bytes();
-  setup->device = std::move(device);
+  volumes_.at(spec.id)->device = std::move(device);
   setup->created = std::move(created);
   jobs_.run(
       [setup, key = keys_.of(spec.id)]() -> Status {
@@ -257,7 +256,7 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
           const uint32_t number = *setup->number;
           volumes_.at(id)->number = number;
           return serve_and(
-              id, std::move(setup->device),
+              id, std::move(volumes_.at(id)->device),
               [number, size = setup->size_bytes]() -> Status {
                 SP_CHECK(control(ublk::end_recovery, number, nullptr, 0,
                                  static_cast<uint64_t>(::getpid()), "go on with the ublk device"));
@@ -273,8 +272,9 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
             "device cannot be taken over and is made anew; what had it open gets errors",
             {{"volume", id}, {"why", status.error().message()}});
         const auto make_anew = [this, spec, setup](const Status&) {
+          auto kept = std::move(volumes_.at(spec.id)->device);
           volumes_.erase(spec.id);
-          create(spec, std::move(setup->device), std::move(setup->created));
+          create(spec, std::move(kept), std::move(setup->created));
         };
         if (!setup->number) return make_anew(status);  // there is nothing to take down
         take_down(id, *setup->number, true, make_anew);
