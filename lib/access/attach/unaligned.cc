@@ -216,6 +216,7 @@ void Unaligned::finish(Operation* operation) {
   } else {
     remove(active_, operation);
     if (operation->partial) --partial_count_;
+    if (!waiting_.empty()) start_waiting(*operation);
   }
   operation->from_buffer = {};
   Done done = std::move(operation->done);
@@ -224,18 +225,18 @@ void Unaligned::finish(Operation* operation) {
     spare_.emplace_back(operation);
   else
     delete operation;
-  if (!waiting_.empty()) start_waiting();
   done.call_once(std::move(status));  // last: the owner may destroy the adapter in it
 }
 
-void Unaligned::start_waiting() {
+// Only those that waited for `ended` are compared with all others: a guest can have many open.
+void Unaligned::start_waiting(const Operation& ended) {
   std::vector<Operation*> ready;
   for (size_t i = 0; i < waiting_.size();) {
     Operation* candidate = waiting_[i];
     const auto blocks = [&](const Operation* other) { return conflicts(*candidate, *other); };
     const auto here = waiting_.begin() + static_cast<std::ptrdiff_t>(i);
-    if (std::any_of(active_.begin(), active_.end(), blocks) ||
-        std::any_of(waiting_.begin(), here, blocks)) {
+    if (!blocks(&ended) || std::any_of(std::reverse_iterator(here), waiting_.rend(), blocks) ||
+        std::any_of(active_.begin(), active_.end(), blocks)) {
       ++i;
       continue;
     }

@@ -60,7 +60,7 @@ class Unaligned {
   void change_edge(Operation* operation, uint64_t block_offset, const Buffer& buffer);
   void part_done(Operation* operation, Status status);
   void finish(Operation* operation);
-  void start_waiting();
+  void start_waiting(const Operation& ended);
 
   client::BlockDevice& device_;
   std::vector<Operation*> reads_;    // under way
