@@ -9,8 +9,6 @@ namespace sp::cli {
 
 namespace {
 
-constexpr size_t socket_path_bytes_max = 107;
-
 std::string xml_text(std::string_view text) {
   std::string escaped;
   for (const char c : text) {
@@ -67,10 +65,8 @@ Result<std::string> disk_xml(Remote& remote, const LibvirtDisk& disk, const std:
   const api::Value& row = found->elements().empty() ? *found : found->elements().front();
   const std::string id = row["globalId"].text_or_empty();
 
-  const std::string& folder = disk.device ? node.block_dir : node.vhost_dir;
-  std::string path = folder + "/" + name;
-  if (name.starts_with('~') || (!disk.device && path.size() > socket_path_bytes_max))
-    path = folder + "-byid/" + id;
+  // A name can pass to another volume while the guest runs, and a migration would then open that.
+  const std::string path = (disk.device ? node.block_dir : node.vhost_dir) + "-byid/" + id;
   if (!disk.device) return socket_xml(path, disk.target);
   std::map<std::string, std::string> tags;
   for (const auto& [key, value] : row["tags"].members()) tags[key] = value.text_or_empty();
