@@ -58,8 +58,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.folders = {.name_folder = node.block_dir,
                      .id_folder = node.block_dir + "-byid",
                      .generation_folder = driver_options.run_folder + "/generation"};
-  SP_TRY(running->sockets_lock, options.use_sockets(node.vhost_dir, node.vhost_group));
+  SP_TRY(running->sockets_lock,
+         options.use_sockets(daemon.host().log, node.vhost_dir, node.vhost_group));
   if (release) {
+    if (driver_options.sockets) driver_options.sockets->has_successor = false;
     SP_TRY(auto drivers, attach::make_drivers(daemon.real(), driver_options, options.way));
     running->released =
         std::make_unique<attach::AttachManager>(daemon.host(), std::move(drivers), options.folders);

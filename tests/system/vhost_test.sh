@@ -40,7 +40,7 @@ done
 sp-attach a b >/dev/null
 
 # The XML, the list and the permissions.
-exits 0 "path='$dir/v1/a'" sp-attach a --libvirt vda
+exits 0 "path='$dir/v1-byid/${ids[a]}'" sp-attach a --libvirt vda
 exits 0 "path='$dir/v1-byid/${ids[a]}'" sp-attach "~${ids[a]}" --libvirt vda
 exits 0 "<serial>${ids[a]}</serial>" sp-attach a --libvirt vdb --device
 exits 2 "such as vda" sp-attach a --libvirt "vda'/>"
@@ -58,6 +58,7 @@ exits 1 "no load has written" sp-bench --vhost "$dir/v1/a" --from 15M --range 4k
 boot a "$dir/v1/a" && first=$guest
 boot b "$dir/v1/b" && second=$guest
 exits 5 "is a virtual machine using it" sp-bench --vhost "$dir/v1/a"
+mkdir "$dir/v1/.a.new" # the link of this volume cannot be renewed
 for how in kill stop kill; do
   restart $how 1
   wait_for '[ "$(writes a)" -gt 100 ] && [ "$(writes b)" -gt 100 ]'
@@ -76,7 +77,7 @@ halt "$first"
 sp-volume resize b 32M >/dev/null
 wait_for 'works "$dir/v1/b" --from 16M 2>/dev/null'
 
-# A guest whose volume is taken by force gets errors, also if its sp-block is down at that time.
+# A guest whose volume is taken by force gets errors, also if its sp-block is down at that time. A restart keeps the fence.
 is_fenced() { # node, count
   wait_for "[ \"\$(logged $1 'has lost its attachment')\" -eq $2 ]"
   kill "$guest"
@@ -86,7 +87,9 @@ is_fenced() { # node, count
 }
 boot b "$dir/v1/b"
 sp-attach b --client 2 --force >/dev/null
-is_fenced 1 1
+wait_for '[ ! -L "$dir/v1/b" ]'
+restart kill 1
+is_fenced 1 2
 [ ! -L "$dir/dev-node2/b" ] || fail "node 2 has created a block device"
 boot b "$dir/v2/b"
 cluster kill 2 --only block >/dev/null
@@ -100,8 +103,7 @@ sp-attach b@one --read-only >/dev/null
 exits 5 "reading only" works "$dir/v1/b@one"
 exits 0 read sp-bench --vhost "$dir/v1/b@one" --ramp 0s --operations 200
 sp-attach b@one b renamed --detach >/dev/null
-left=$(find "$dir"/v[12]* "$dir"/cluster/state[12]/block/vhost ! -type d ! -name lock)
-[ -z "$left" ] || fail "a detach has left $left"
+wait_for '[ -z "$(find "$dir"/v[12]* "$dir"/cluster/state[12]/block/vhost ! -type d ! -name lock)" ]'
 
 # sp-attach serves one volume by itself, and does not replace a file.
 echo precious >"$dir/own"

@@ -49,11 +49,15 @@ bool others_are_ending() {
 
 }  // namespace
 
-Result<os::Fd> BlockServiceOptions::use_sockets(const std::string& folder,
+Result<os::Fd> BlockServiceOptions::use_sockets(Log& log, const std::string& folder,
                                                 const std::string& group) {
   SocketOptions sockets{folder + "-sockets", drivers.run_folder + "/vhost"};
   if (!group.empty()) {
-    SP_TRY(sockets.group, group_number(group));
+    // Without this service, all devices of the host would hang.
+    if (const auto number = group_number(group); number.ok())
+      sockets.group = *number;
+    else
+      log.error("only root can connect to the sockets", {{"why", number.error().message()}});
   } else if (os::list_folder(sockets.list_folder).empty()) {
     return os::Fd();
   }

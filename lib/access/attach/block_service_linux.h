@@ -30,7 +30,7 @@ struct BlockServiceOptions {
   // Gives volumes vhost-user sockets, with links in `folder`, if `group` is not empty. Sockets that
   // a predecessor left are served even without a group. Returns the lock of the folder, if it is
   // used.
-  Result<os::Fd> use_sockets(const std::string& folder, const std::string& group);
+  Result<os::Fd> use_sockets(Log& log, const std::string& folder, const std::string& group);
 };
 
 class BlockService {

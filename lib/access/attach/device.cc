@@ -151,7 +151,7 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
         [refusal = std::move(refusal)] { refusal->attached.call_once(std::move(refusal->error)); });
     return;
   }
-  left_behind_.erase(request.id);
+  const bool has_socket = left_behind_.erase(request.id) > 0 && !options_.socket_folder.empty();
   const DeviceSpec spec{request.id, request.read_only || device->read_only(), request.sector_bytes,
                         std::make_shared<GuestView>(request.guest)};
   AttachedDevice& entry = devices_[request.name];
@@ -165,8 +165,11 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
     std::string name;
     Attached attached;
   };
-  auto created = [this, pending = std::make_unique<Pending>(
-                            Pending{request.name, std::move(attached)})](Result<std::string> node) {
+  auto created = [this, has_socket, id = request.id,
+                  pending = std::make_unique<Pending>(Pending{request.name, std::move(attached)})](
+                     Result<std::string> node) {
+    // A virtual machine may still wait at the socket.
+    if (!node.ok() && has_socket) left_behind_.try_emplace(id, Way::vhost);
     made(pending->name, std::move(node), std::move(pending->attached));
   };
   if (anew)
@@ -196,7 +199,6 @@ void AttachManager::made(const std::string& name, Result<std::string> node, Atta
   }
   // Without its names it is of no use to anybody.
   device.state = AttachedDevice::State::detaching;
-  unlink(device);
   struct Pending {
     std::string name;
     Attached attached;
@@ -206,6 +208,15 @@ void AttachManager::made(const std::string& name, Result<std::string> node, Atta
       std::make_unique<Pending>(Pending{name, std::move(attached), std::move(path).error()});
   driver(device.way)
       ->destroy(device.id, false, [this, pending = std::move(pending)](const Status& destroyed) {
+        AttachedDevice& unnamed = devices_.at(pending->name);
+        if (!destroyed.ok() && destroyed.error().code() == Code::refused) {
+          // It was taken over together with its users, and has the links of the predecessor.
+          host_.log.error("the links of a volume in use are not renewed",
+                          {{"name", unnamed.name}, {"why", pending->error.message()}});
+          unnamed.state = AttachedDevice::State::attached;
+          return pending->attached.call_once(unnamed.path);
+        }
+        unlink(unnamed);
         if (!destroyed.ok())
           host_.log.error("device left",
                           {{"name", pending->name}, {"why", destroyed.error().message()}});

@@ -19,6 +19,7 @@ namespace {
 
 constexpr auto socket_retry_pause = std::chrono::seconds(1);
 constexpr auto reconnect_grace = std::chrono::seconds(5);
+constexpr char fenced_prefix[] = "vhost-fenced-";
 
 // The blocking work on the files and the park of one socket.
 struct SocketFiles {
@@ -78,8 +79,16 @@ class Sockets {
       : host_(host),
         store_(std::move(store)),
         options_(std::move(options)),
-        fenced_(host.host().reactor),
-        jobs_(host) {}
+        fenced_(host, fenced_holder()),
+        jobs_(host) {
+    for (const std::string& name : os::list_folder(options_.list_folder)) {
+      if (!options_.is_first_thread || !name.starts_with(fenced_prefix)) continue;
+      if (auto handle = store_->fetch(name); handle.ok() && options_.has_successor)
+        fenced_.take_over(name, std::move(handle).value());
+      else
+        drop_fenced(name);
+    }
+  }
 
   // The socket uses the returned device for as long as that lives.
   std::unique_ptr<client::BlockDevice> share(const DeviceSpec& spec,
@@ -178,6 +187,23 @@ class Sockets {
     return std::make_shared<SocketFiles>(SocketFiles{store_, options_, std::to_string(id)});
   }
 
+  // These calls block for a moment. They are rare, and a delay would leave a connection unparked.
+  vhost::FencedSessions::Holder fenced_holder() {
+    if (!options_.has_successor) return {};
+    const auto hold = [this](const os::Fd& handle) -> Result<std::string> {
+      std::string name = fenced_prefix + std::to_string(host_.host().random.number());
+      SP_CHECK(os::write_small_file(options_.list_folder + "/" + name, ""));
+      SP_CHECK(store_->hold(name, handle));
+      return name;
+    };
+    return {hold, [this](const std::string& name) { drop_fenced(name); }};
+  }
+
+  // After an error the name stays in the list, and the next start tries again.
+  void drop_fenced(const std::string& name) {
+    if (store_->drop(name).ok()) (void)remove_link(options_.list_folder, name);
+  }
+
   void serve(Socket& socket, SocketFiles& files) {
     if (files.connection_lost) socket.reconnects_until = host_.host().clock.now() + reconnect_grace;
     socket.port = std::make_unique<vhost::Port>(host_, socket.options, std::move(files.saved),
@@ -250,8 +276,12 @@ class DevicesAndSockets final : public Driver {
   }
   void take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice> device,
                  Created created) override {
-    devices_->take_over(spec, sockets_->share(spec, std::move(device)),
-                        then_open(spec.id, std::move(created)));
+    // The socket is first: its guest is waiting, and the kernel can take long over a device.
+    waiting_[spec.id] = {spec, sockets_->share(spec, std::move(device)), std::move(created)};
+    sockets_->open(spec.id, [this, id = spec.id](const auto&) {
+      Waiting next = std::move(waiting_.extract(id).mapped());
+      devices_->take_over(next.spec, std::move(next.device), std::move(next.created));
+    });
   }
   void destroy(uint64_t id, bool force, Done done) override {
     if (Status blocked = sockets_->block(id, force); !blocked.ok())
@@ -269,7 +299,13 @@ class DevicesAndSockets final : public Driver {
   }
 
  private:
-  // The device may be mounted, so it stays even if the socket fails.
+  struct Waiting {
+    DeviceSpec spec;
+    std::unique_ptr<client::BlockDevice> device;
+    Created created;
+  };
+
+  // The device stays even if the socket fails.
   Created then_open(uint64_t id, Created created) {
     const auto kept = std::make_shared<Created>(std::move(created));
     return [this, id, kept](Result<std::string> node) {
@@ -280,6 +316,7 @@ class DevicesAndSockets final : public Driver {
 
   std::shared_ptr<Sockets> sockets_;
   std::unique_ptr<Driver> devices_;
+  std::map<uint64_t, Waiting> waiting_;  // for their sockets
 };
 
 }  // namespace

@@ -18,6 +18,8 @@ struct SocketOptions {
   std::string folder;             // of the sockets, each named by its volume's number
   std::string list_folder;        // has an empty file for each socket, for a successor
   std::optional<uint32_t> group;  // whose members may connect, beside the owner of this process
+  bool is_first_thread = true;    // that one takes over the fenced connections of a predecessor
+  bool has_successor = true;      // false: fenced connections end with this process
 };
 
 // Code::not_found says what to do.

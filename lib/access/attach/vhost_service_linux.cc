@@ -12,10 +12,7 @@
 namespace sp::attach {
 
 VhostService::VhostService(io::RealHost& host, std::string path, os::Fd listener)
-    : host_(host),
-      path_(std::move(path)),
-      listener_(std::move(listener)),
-      fenced_(host.host().reactor) {}
+    : host_(host), path_(std::move(path)), listener_(std::move(listener)), fenced_(host) {}
 
 VhostService::~VhostService() { ::unlink(path_.c_str()); }
 

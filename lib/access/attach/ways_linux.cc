@@ -97,7 +97,10 @@ Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,
       case Way::vhost: SP_UNREACHABLE();
     }
   }
-  if (options.sockets) drivers = add_sockets(host, std::move(drivers), store, *options.sockets);
+  if (std::optional<SocketOptions> sockets = options.sockets) {
+    sockets->is_first_thread = options.lane == 0;
+    drivers = add_sockets(host, std::move(drivers), store, *sockets);
+  }
   std::stable_partition(drivers.begin(), drivers.end(),
                         [&](const auto& driver) { return driver->way() == first; });
   return drivers;

@@ -5,19 +5,8 @@
 namespace sp::vhost {
 
 namespace {
-constexpr size_t fenced_sessions_max = 1024;
 constexpr auto accept_pause = std::chrono::milliseconds(20);
 }  // namespace
-
-void FencedSessions::add(std::unique_ptr<Session> session) {
-  if (session->has_ended() || sessions_.size() >= fenced_sessions_max) return;
-  const auto sweep = [this] {
-    std::erase_if(sessions_, [](const auto& each) { return each->has_ended(); });
-  };
-  // It is not saved. After a restart the front end reconnects, and its marks fence it again.
-  session->set_events({[](const Setup*) {}, [this, sweep] { sweep_.arm({}, sweep); }});
-  sessions_.push_back(std::move(session));
-}
 
 Port::Port(io::RealHost& host, SessionOptions options, Parcel saved, std::optional<Park> park,
            FencedSessions& fenced)
@@ -97,8 +86,8 @@ void Port::save(const Setup* setup) {
 // A Session that has ended or is fenced makes way for the next one.
 void Port::settle() {
   if (!session_ || !(session_->has_ended() || session_->is_fenced())) return;
+  save(nullptr);  // first: a successor must not find the connection in two parks
   fenced_.add(std::move(session_));
-  save(nullptr);
 }
 
 void Port::resized() {

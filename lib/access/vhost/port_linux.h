@@ -8,21 +8,11 @@
 #include <optional>
 #include <vector>
 
+#include "access/vhost/fenced_sessions_linux.h"
 #include "access/vhost/park_linux.h"
 #include "access/vhost/session_linux.h"
 
 namespace sp::vhost {
-
-// Keeps fenced Sessions until their front ends disconnect, also after their Ports are gone.
-class FencedSessions {
- public:
-  explicit FencedSessions(io::Reactor& reactor) : sweep_(reactor) {}
-  void add(std::unique_ptr<Session> session);
-
- private:
-  std::vector<std::unique_ptr<Session>> sessions_;
-  io::Timer sweep_;
-};
 
 class Port {
  public:

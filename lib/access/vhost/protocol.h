@@ -72,6 +72,7 @@ struct RingAddresses {  // in the front end's own address space
 };
 static_assert(sizeof(RingAddresses) == 40);
 constexpr uint64_t event_queue_mask = 0xff;  // in the body of set_ring_kick and set_ring_call
+constexpr uint64_t event_has_no_file = 0x100;
 
 struct FileRange {
   uint64_t size = 0, offset = 0;

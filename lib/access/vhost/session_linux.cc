@@ -57,6 +57,11 @@ Status Session::resume() {
   return run_queues();
 }
 
+void Session::set_events(Events events) {
+  events_ = std::move(events);
+  if (torn_.bytes.empty()) events_.save(&setup_);
+}
+
 void Session::watch_connection() {
   check_.cancel();
   watch_ = host_.watcher().watch_readable(setup_.connection.number(), [this] {
@@ -66,7 +71,8 @@ void Session::watch_connection() {
 }
 
 Status Session::receive() {
-  // Never look beyond the message: its files would be mixed with those of the next one.
+  // If this message has no files, a peek returns those of a later one. So only the content of a
+  // message says whether it has files.
   std::vector<std::byte> whole = torn_.bytes;
   Parcel unread;
   size_t wanted = 0;
@@ -79,7 +85,7 @@ Status Session::receive() {
     whole.insert(whole.end(), unread.bytes.begin(), unread.bytes.end());
   }
   SP_TRY(wanted, message_bytes(whole));
-  if (unread.files.empty()) unread.files = std::move(torn_.files);
+  if (!torn_.files.empty()) unread.files = std::move(torn_.files);
   if (whole.size() < wanted) {
     // QEMU sends each message in one piece. Other front ends reconnect if we end before the rest.
     events_.save(nullptr);
@@ -167,6 +173,7 @@ void Session::fence() {
                            {{"volume", options_.name}});
   options_.disk.device = nullptr;
   options_.disk.token.reset();
+  setup_.values.tenure = {};
   drop_disk();
   watch_connection();
   if (const Status status = run_queues(); !status.ok()) return end(status.error());
@@ -174,7 +181,8 @@ void Session::fence() {
 }
 
 void Session::resized() {
-  if (!is_fenced() && options_.disk.device->size_bytes() != setup_.values.size_bytes) tell_size();
+  if (is_fenced() || !is_started()) return;  // each start tells the size
+  if (options_.disk.device->size_bytes() != setup_.values.size_bytes) tell_size();
 }
 
 void Session::tell_size() {

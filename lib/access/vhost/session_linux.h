@@ -37,7 +37,7 @@ class Session final : private io::Poller {
   Session(io::RealHost& host, SessionOptions options, Setup setup, Events events);
   ~Session() = default;
 
-  void set_events(Events events) { events_ = std::move(events); }
+  void set_events(Events events);  // and saves
   void resized();
   void fence();
   void check_connection();  // ends the Session if the front end is gone

@@ -240,7 +240,7 @@ Status Session::set_ring_event(Message& message) {
   SP_TRY(Setup::Queue* const ring, queue(index));
   const bool is_kick = message.header.type == Control::set_ring_kick;
   os::Fd event;
-  if (is_kick || !message.files.empty()) {
+  if (is_kick || (told & event_has_no_file) == 0) {
     SP_TRY(event, message.take_file());
     if (::fcntl(event.number(), F_SETFL, O_NONBLOCK) != 0)
       return os::system_error("prepare an eventfd", errno);

@@ -49,7 +49,7 @@ struct Service {
   std::string path =
       std::filesystem::temp_directory_path() / ("sp-vhost-" + std::to_string(::getpid()));
   client::MemoryDevice device{host->host(), device_bytes};
-  FencedSessions fenced{host->host().reactor};
+  FencedSessions fenced{*host};
   os::Fd held;
   std::optional<Port> port;
 };
