@@ -1,4 +1,4 @@
-# peer_table.awk: the turns of ours and one peer on one medium, as a table in Markdown. peers.sh runs it with `medium` and `peer` set.
+# peer_table.awk: the turns of ours and one peer on one medium, as a table in Markdown. peers.sh runs it with `medium`, `peer` and `vhost` set.
 #
 # A line is one turn. Its fields, between bars:
 #   1 to 4     the load: name, percent of reads, depth, block in bytes
@@ -9,7 +9,12 @@
 
 BEGIN {
   # The ratios that the project wants to reach.
-  if (peer == "Vitastor") {
+  if (peer == "Vitastor" && vhost) {
+    goal["4 KiB write, depth 1", "median"] = 0.75
+    goal["4 KiB write, depth 1", "p99"] = 1.0
+    goal["4 KiB write, depth 32", "rate"] = 2.0
+    goal["4 KiB read, depth 32", "rate"] = 2.0
+  } else if (peer == "Vitastor") {
     goal["4 KiB write, depth 1", "median"] = 0.9
     goal["4 KiB write, depth 1", "p99"] = 1.2
     goal["4 KiB read, depth 1", "median"] = 1.0
@@ -72,7 +77,7 @@ function ratios(load, figure,    ratio, round, one, low, high, wanted, verdict) 
   verdict = "-"
   if ((load, figure) in goal) {
     wanted = goal[load, figure]
-    verdict = sprintf("%.1f, %s", wanted, (figure == "rate" ? ratio >= wanted : ratio <= wanted) ? "reached" : "missed")
+    verdict = sprintf("%.2f, %s", wanted, (figure == "rate" ? ratio >= wanted : ratio <= wanted) ? "reached" : "missed")
   }
   return sprintf("%.2f | %.2f to %.2f | %s", ratio, low, high, verdict)
 }

@@ -10,6 +10,7 @@
 #
 # MEDIA="/dev/shm /var/tmp": a folder for each medium. PEER_DIR stands for the first one, DISK_DIR or TMPDIR for the second.
 # SECONDS_EACH=2: of each turn. REPEATS=3. SIZE_MIB=1024: of the image. One peer on two media takes about 5 minutes.
+# VHOST=1: our load goes through a vhost-user socket, whose server counts as a service. This has a section and goals of its own.
 # BUILD=build: where our programs are. SKIP_OURS=1: the peers alone. KEEP=1: the section replaces the one in RESULTS.md.
 # shellcheck disable=SC2034,SC2154 # what peer_systems.sh uses and sets
 set -euo pipefail
@@ -30,6 +31,11 @@ loads=( # name, percent of reads, depth, block in bytes
 )
 # shellcheck disable=SC1091
 . "$root/tests/bench/peer_systems.sh"
+our_target=(bench)
+if [ -n "${VHOST:-}" ]; then
+  heading+=", through vhost-user"
+  traits[ours]+=" --vhost"
+fi
 
 refuse() { echo "peers.sh: $*" >&2; exit 2; }
 for setting in "SECONDS_EACH=$seconds" "REPEATS=$repeats" "SIZE_MIB=$size"; do
@@ -64,6 +70,9 @@ stop_peer() {
 leave_medium() {
   stop_peer
   [ -n "$disks" ] || return 0
+  if [ -n "${VHOST:-}" ] && [ "${#our_daemons[@]}" -gt 0 ]; then
+    { kill "${our_daemons[0]}" && wait "${our_daemons[0]}"; } 2>/dev/null || true
+  fi
   [ ! -e "$disks/cluster" ] || cluster down >/dev/null 2>&1 || true
   rm -rf "$disks"
   our_daemons=() disks=''
@@ -111,7 +120,7 @@ counters() { echo "$(processes_us "${our_daemons[@]}") $(processes_us "${daemons
 # They take percent of reads, depth and block. They print: operations with those of the ramp, operations a second, median and 99 % in us (0: not known),
 # CPU us of the client for each operation.
 by_sp_bench() {
-  sp-bench bench --yes --format=tsv --ramp "${ramp_ms}ms" --time "${seconds}s" --reads "$1" --depth "$2" --block "$3" \
+  sp-bench "${our_target[@]}" --yes --format=tsv --ramp "${ramp_ms}ms" --time "${seconds}s" --reads "$1" --depth "$2" --block "$3" \
     --pattern "$([ "$3" -eq 4096 ] && echo random || echo sequential)" 2>>"$work/log" |
     awk -F'\t' -v ms=$((1000 * seconds + ramp_ms)) '
       $1 == "read" || $1 == "write" { rate += $3; if ($2 > 0) { median = $6; tail = $7 } }
@@ -140,14 +149,20 @@ by_qemu() { # has no percentiles, and does a fixed number of operations
 }
 
 # --- the run ----------------------------------------------------------------------------------------
-fill_ours() { quietly sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
+fill_ours() { quietly sp-bench "${our_target[@]}" --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
 start_ours() {
   cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" >>"$work/log"
   export SP_CONFIG=$disks/cluster/sp.toml
   quietly sp-volume create bench --size "${size}M" --template demo
+  if [ -n "${VHOST:-}" ]; then
+    our_target=(--vhost "$disks/vhost")
+    setsid sp-attach bench "${our_target[@]}" >>"$work/log" 2>&1 </dev/null &
+    our_daemons=($!)
+    await test -S "$disks/vhost"
+  fi
   # With the filling that follows, each place of the disks has been written.
   fill_ours $((size * 3 / 2))
-  mapfile -t our_daemons < <(cat "$disks"/cluster/run/*.pid)
+  mapfile -t -O "${#our_daemons[@]}" our_daemons < <(cat "$disks"/cluster/run/*.pid)
 }
 
 # Prints a line for each turn, as peer_table.awk reads it.
@@ -190,7 +205,7 @@ measure_on() { # folder
     take_turns "$peer" >"$work/turns"
     stop_peer
     echo "| ${title[$peer]} $(version_of "$peer") | ${traits[$peer]} |" >"$work/traits-$peer"
-    awk -F'|' -v medium="files on $kind" -v peer="${title[$peer]}" -f "$root/tests/bench/peer_table.awk" "$work/turns" >>"$work/tables"
+    awk -F'|' -v vhost="${VHOST:-}" -v medium="files on $kind" -v peer="${title[$peer]}" -f "$root/tests/bench/peer_table.awk" "$work/turns" >>"$work/tables"
   done
   leave_medium
 }

@@ -222,6 +222,9 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Ways to attach" "\`attach_bench.sh\`: fio on the device or socket, \`sp-bench\` for the client library."
   SECONDS_EACH=$seconds "$root/tests/bench/attach_bench.sh"
+  echo
+  section "Sockets for virtual machines" "\`vhost_bench.sh\`: \`sp-bench\` is the guest, so no figure has the cost of a guest's exits."
+  "$root/tests/bench/vhost_bench.sh"
 fi
 
 # Only a run that has come to its end changes the page.
