@@ -41,7 +41,13 @@ Session::Session(io::RealHost& host, SessionOptions options, Setup setup, Events
 }
 
 Status Session::resume() {
-  SP_TRY(exchange_, io::UringExchange::create());
+  if (!setup_.receipts.file) {
+    setup_.receipts.range = {sizeof(Receipts), 0};
+    SP_TRY(setup_.receipts.file, create_memory_file("sp-vhost-receipts", sizeof(Receipts)));
+  }
+  SP_CHECK(map(setup_.receipts));
+  receipts_ = reinterpret_cast<Receipts*>(setup_.receipts.mapping->bytes().data());
+  SP_CHECK(receipts_->settle(setup_.connection));
   for (Setup::Region& region : setup_.regions) SP_CHECK(map(region.memory));
   if (setup_.marks.file) SP_CHECK(map(setup_.marks));
   if (setup_.log.file) SP_CHECK(map(setup_.log));
@@ -90,7 +96,7 @@ Status Session::receive() {
     // QEMU sends each message in one piece. Other front ends reconnect if we end before the rest.
     events_.save(nullptr);
     torn_ = {std::move(whole), std::move(unread.files)};
-    return exchange_->consume_and_send(setup_.connection.number(), unread.bytes.size(), nullptr);
+    return receipts_->reply_and_consume(setup_.connection, unread.bytes.size(), nullptr);
   }
 
   Message message{load<ControlHeader>(whole), Bytes(whole).subspan(sizeof(ControlHeader)),
@@ -113,9 +119,8 @@ Status Session::receive() {
 }
 
 Status Session::reply(const Message& message, size_t unread_bytes) {
-  const int socket = setup_.connection.number();
   if (!message.reply && (message.header.flags & ControlHeader::needs_reply) == 0)
-    return exchange_->consume_and_send(socket, unread_bytes, nullptr);
+    return receipts_->reply_and_consume(setup_.connection, unread_bytes, nullptr);
   const uint64_t success = 0;
   const Bytes body = message.reply ? message.reply->view() : struct_bytes(success);
   const ControlHeader header{message.header.type, ControlHeader::version | ControlHeader::is_reply,
@@ -124,7 +129,7 @@ Status Session::reply(const Message& message, size_t unread_bytes) {
   out.raw(struct_bytes(header)).raw(body);
   const int file = message.reply_file.number();
   const Envelope envelope(out.view(), std::span(&file, message.reply_file ? 1 : 0));
-  return exchange_->consume_and_send(socket, unread_bytes, &envelope.header());
+  return receipts_->reply_and_consume(setup_.connection, unread_bytes, &envelope.header());
 }
 
 // The message stays in the socket, so a watch would fire all the time.

@@ -2,7 +2,7 @@
 //
 // The connection must outlive this process. QEMU does not migrate the marks, so a guest that
 // migrates without a back end loses its disk. Therefore a control message is only peeked at. It is
-// applied, and the Setup is saved. Then one system call consumes the message and sends the reply. A
+// applied, and the Setup is saved. Only then is it answered and consumed (receipts_linux.h). A
 // successor may apply the same message again, which every message allows.
 //
 // A fenced Session fails all requests, and stays connected so that the guest sees the errors.
@@ -14,9 +14,9 @@
 #include <string>
 
 #include "access/vhost/disk.h"
+#include "access/vhost/receipts_linux.h"
 #include "access/vhost/setup_linux.h"
 #include "platform/io/linux/fd_watch.h"
-#include "platform/io/linux/uring_exchange.h"
 #include "platform/io/poller.h"
 
 namespace sp::vhost {
@@ -109,8 +109,8 @@ class Session final : private io::Poller {
   Events events_;
   GuestMemory memory_;
   Setup setup_;
-  Parcel torn_;  // the start of a message that arrives in pieces
-  std::unique_ptr<io::UringExchange> exchange_;
+  Parcel torn_;                   // the start of a message that arrives in pieces
+  Receipts* receipts_ = nullptr;  // in setup_
   std::unique_ptr<Disk> disk_;
   std::unique_ptr<io::FdWatch> watch_;
   std::map<uint32_t, std::unique_ptr<io::FdWatch>> kicks_;

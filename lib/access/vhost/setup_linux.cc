@@ -12,7 +12,7 @@ struct SavedShared {
 };
 struct SavedHead {
   Setup::Values values;
-  SavedShared marks, log;
+  SavedShared marks, log, receipts;
   uint32_t connection = no_file, back_channel = no_file;
   uint32_t region_count = 0, queue_count = 0;  // these follow, in this order
 };
@@ -26,7 +26,7 @@ struct SavedQueue {
   uint16_t base = 0, is_enabled = 0;
   uint32_t kick = no_file, call = no_file;
 };
-static_assert(sizeof(SavedHead) == 104 && sizeof(SavedRegion) == 48 && sizeof(SavedQueue) == 48);
+static_assert(sizeof(SavedHead) == 128 && sizeof(SavedRegion) == 48 && sizeof(SavedQueue) == 48);
 
 }  // namespace
 
@@ -37,9 +37,9 @@ void Setup::encode(Writer& out, std::vector<int>& files) const {
     return static_cast<uint32_t>(files.size() - 1);
   };
   const auto shared = [&](const Shared& one) { return SavedShared{one.range, file(one.file)}; };
-  out.raw(struct_bytes(SavedHead{values, shared(marks), shared(log), file(connection),
-                                 file(back_channel), static_cast<uint32_t>(regions.size()),
-                                 static_cast<uint32_t>(queues.size())}));
+  out.raw(struct_bytes(SavedHead{
+      values, shared(marks), shared(log), shared(receipts), file(connection), file(back_channel),
+      static_cast<uint32_t>(regions.size()), static_cast<uint32_t>(queues.size())}));
   for (const Region& region : regions) {
     out.raw(struct_bytes(SavedRegion{region.guest_address, region.user_address, region.is_removed,
                                      shared(region.memory)}));
@@ -63,8 +63,8 @@ std::optional<Setup> Setup::decode(Parcel& parcel) {
     return index < parcel.files.size() ? std::move(parcel.files[index]) : os::Fd();
   };
   const auto shared = [&](const SavedShared& one) { return Shared{one.range, file(one.file)}; };
-  Setup setup{head.values, file(head.connection), file(head.back_channel), shared(head.marks),
-              shared(head.log)};
+  Setup setup{head.values,        file(head.connection), file(head.back_channel),
+              shared(head.marks), shared(head.log),      shared(head.receipts)};
   for (uint32_t i = 0; i < head.region_count; ++i, rest = rest.subspan(sizeof(SavedRegion))) {
     const auto region = load<SavedRegion>(rest);
     setup.regions.push_back(

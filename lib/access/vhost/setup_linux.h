@@ -41,7 +41,7 @@ struct Setup {
 
   Values values;
   os::Fd connection, back_channel;
-  Shared marks, log;
+  Shared marks, log, receipts;
   std::vector<Region> regions;  // the newest first
   std::map<uint32_t, Queue> queues;
 
