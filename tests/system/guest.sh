@@ -18,6 +18,7 @@ ninja -C "$build" --quiet attach_tool
 cp "$build/tests/system/attach_tool" "$share/"
 sed '1a export TOOL=/share/attach_tool' "$here/guest_attach.sh" >"$share/script.sh"
 SHARE=$share MODULES="ublk_drv nbd loop" TIME_LIMIT=${TIME_LIMIT:-600} "$runner" "$share/script.sh"
+BUILD=$build "$here/guest_threads.sh"
 BUILD=$build "$here/guest_direct.sh"
 BUILD=$build "$here/guest_iscsi.sh"
 BUILD=$build "$here/guest_share.sh"
