@@ -93,6 +93,15 @@ order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) 
   assert_output --partial 'ProtectHome=no'
 }
 
+@test "a server under its unit takes disks whose names are no paths" {
+  make_config
+  printf '[node.1.server.1]\ndisks = ["nvme:NOBODY", "memory:/nobody-has-this/disk", "/tmp/nobody-has-this/disk"]\n' >>"$BATS_TEST_TMPDIR/sp.toml"
+  sed -i 's#^key_file = .*#key_file = "/nobody-has-this/key"#' "$BATS_TEST_TMPDIR/sp.toml"
+  INVOCATION_ID=test run timeout 20 sp-serve
+  assert_output --partial 'PrivateTmp=no'
+  assert_output --partial /nobody-has-this/key
+}
+
 @test "a second installation over the first changes nothing" {
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/first"
   DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # guest_boot.sh: the product as a service of a booted Debian 12 with its own kernel and systemd, in an emulated machine: a volume in /etc/fstab, one mounted by
 # hand, a restart of sp-block, a reboot and a power-off, all under a load (guest_stages.sh, which runs in there). Prints a table of times; needs root.
+# One of the two disks is an NVMe drive behind an IOMMU, which the unit of sp-drive takes. A load on a vhost-user socket runs during the restart.
 #   INSTALLED=FOLDER   what `make install DESTDIR=FOLDER` put there, instead of this tree's
 #   GUEST_CACHE=FOLDER where the installed Debian is kept, 300 MB; it may be deleted (else BUILD/guest)
 #   WAY=fuse           without the kernel's NBD driver
@@ -95,7 +96,7 @@ make_disk() {
   local root=$work/root unit
   cp -al "$cache/root" "$root"
   cp -a --remove-destination "$installed/." "$root/"
-  rm -f "$root"/usr/sbin/sp-{sim,bench} "$root/etc/machine-id" "$root/etc/hostname" "$root/etc/fstab"
+  rm -f "$root"/usr/sbin/sp-sim "$root/etc/machine-id" "$root/etc/hostname" "$root/etc/fstab"
   rm -rf "$root"/usr/share/doc/sp
   install -D "$here/guest_stages.sh" "$root/usr/local/sbin/guest_stages"
   cat >"$root/etc/systemd/system/guest-stages.service" <<'END'
@@ -114,6 +115,7 @@ END
   echo guest >"$root/etc/hostname"
   printf '%032x\n' 1 >"$root/etc/machine-id"
   mkdir -p "$root/var/log/journal"
+  truncate -s 500M "$work/drive"
   truncate -s 1500M "$work/disk"
   mke2fs -q -t ext4 -O ^has_journal -d "$root" "$work/disk"
   rm -rf "$root"
@@ -122,8 +124,10 @@ END
 # Runs the machine until it is off, and says what it said, each line with the second.
 boot() {
   local begin=$SECONDS
+  : >"$work/console"
   timeout "$limit" qemu-system-x86_64 -accel tcg,thread=multi -machine q35 -cpu max,la57=off -m 1024 -smp 2 -nodefaults -nographic -serial stdio -no-reboot \
-    -kernel "$cache/vmlinuz" -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check systemd.show_status=no random.trust_cpu=on modprobe.blacklist=kvm,kvm_amd,kvm_intel" \
+    -kernel "$cache/vmlinuz" -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 intel_iommu=on iommu=pt no_timer_check systemd.show_status=no random.trust_cpu=on modprobe.blacklist=kvm,kvm_amd,kvm_intel" \
+    -device intel-iommu,intremap=on,caching-mode=on -drive "file=$work/drive,if=none,id=direct,format=raw,cache=unsafe" -device nvme,serial=DIRECT,drive=direct \
     -drive "file=$work/disk,if=virtio,format=raw,cache=unsafe" -device virtio-rng-pci </dev/null >"$work/console" 2>&1 &
   machine=$!
   tail -f -n +1 --pid="$machine" "$work/console" | sed -u 's,\r,,' | while IFS= read -r line; do echo "$((SECONDS - begin)) $line"; done >"$work/console.$1" || true

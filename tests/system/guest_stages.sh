@@ -48,6 +48,9 @@ compare() { # folder, when
   say "$all files in $1 are whole $2"
 }
 
+logged() { journalctl -b -u "$1" -o cat --no-pager | grep -c "$2" >/dev/null; } # unit, text
+is_direct() { until_true 100 "the direct driver" logged sp-serve@1 "driven directly"; }
+
 set_up() {
   mkdir -p /etc/sp /srv/disks /srv/state /srv/web1 /srv/byhand
   (umask 077 && head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \n' >/etc/sp/key && echo token-of-the-guest >/etc/sp/token)
@@ -63,10 +66,14 @@ name = "guest"
 address = "127.0.0.1"
 mgmt = true
 state_dir = "/srv/state"
+vhost_group = "disk"
+block_threads = 2
 [node.1.server.1]
-disks = ["/srv/disks/7"]
+disks = ["/srv/disks/7", "nvme:DIRECT"]
 END
   sp-disk-init --id 7 --size 500M --sparse /srv/disks/7 >/dev/null || wrong "no disk"
+  until_true 100 "the NVMe drive" test -b /dev/nvme0n1
+  sp-disk-init --id 8 nvme:DIRECT >/dev/null || wrong "no direct disk"
   # The first start of the first beacon makes the cluster.
   sp-beacon --bootstrap >"$state/bootstrap" 2>&1 &
   until_true 300 "a new cluster" grep -q ready "$state/bootstrap"
@@ -76,8 +83,9 @@ END
   systemctl enable -q sp-beacon sp-serve@1 sp-mgmt sp-block
   systemctl start sp-beacon sp-serve@1 sp-mgmt sp-block || wrong "services do not start"
   say "services have started"
-  until_true 300 "the disk" sh -c "sp-disk list --format=tsv --no-header --timeout 5s | cut -f 3 | grep -qx -- -1"
-  sp-placement add all 7 || wrong "no placement group"
+  until_true 300 "the disks" sh -c "sp-disk list --format=tsv --no-header --timeout 5s | cut -f 3 | grep -cx -- -1 | grep -qx 2"
+  is_direct
+  sp-placement add all 7 8 || wrong "no placement group"
   sp-template create one --place-all all --copies 1 || wrong "no template"
   for name in web1 byhand; do
     sp-volume create "$name" --size 128M --template one --timeout 300s || wrong "no volume $name"
@@ -92,12 +100,18 @@ END
 }
 
 restart() { # the service, under its users
-  local before begin
+  local before begin guest
+  { sp-volume create machine --size 4M --template one --timeout 300s && sp-attach machine --timeout 300s; } || wrong "no volume for a socket"
+  sp-bench --vhost /run/storpool/vhost/machine --yes --reads 50 --depth 1 --ramp 0s --time 1h --timeout 300s >/dev/null &
+  guest=$!
+  until_true 100 "a connection to the socket" logged sp-block "virtual machine connected"
+  systemctl restart sp-drive || wrong "sp-drive does not start again"
   begin=$(now)
   systemctl restart sp-block || wrong "sp-block does not start again"
   before=$(lines web1)
   until_true 200 "writes after a restart of sp-block" grows web1 $((before + 2))
   say "TIME restart of sp-block under a load, until files were written again|$(($(now) - begin))"
+  { kill "$guest" && wait "$guest"; } || wrong "the load on the socket has failed"
   compare /srv/web1 "after a restart of sp-block"
 }
 
@@ -113,6 +127,7 @@ after_a_boot() {
   for unit in srv-web1.mount sp-block.service sp-serve@1.service; do
     say "TIME end of boot $((stage - 1)): $unit stopped in|$(stopped "$unit")"
   done
+  is_direct
   mount /dev/storpool/byhand /srv/byhand || wrong "the volume cannot be mounted again"
   for folder in /srv/web1 /srv/byhand; do compare "$folder" "after boot $stage"; done
 }

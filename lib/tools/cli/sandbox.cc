@@ -12,6 +12,7 @@ namespace {
 
 // The setting that lets a service at the path; empty when nothing of a unit is in the way.
 std::string remedy(const std::string& path) {
+  if (!path.starts_with('/')) return "";  // such as nvme:SERIAL, which is no file
   // A folder that is still to be made counts by what it is made in.
   std::string there = path;
   while (there.size() > 1 && ::access(there.c_str(), F_OK) != 0)
