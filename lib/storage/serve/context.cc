@@ -43,6 +43,10 @@ bool Context::holds(DiskId id) const {
          (ours->second->uuid == row->second.uuid || SP_PLANTED_BUG(serve_believes_disk_by_id));
 }
 
+bool Context::serves(DiskId id) const {
+  return now() < member.lease_until() && holds(id) && !disks.at(id)->store->failure();
+}
+
 Place Context::place(DiskId id) {
   Place place;
   place.disk = id;

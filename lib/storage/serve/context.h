@@ -123,7 +123,9 @@ struct Context {
   // The cluster knows this very process, and that it holds the disk, by id and uuid: only then was
   // every epoch in the map made for us and not for a predecessor, or for another disk with the id.
   bool holds(DiskId id) const;
-  bool serves(DiskId id) const { return now() < member.lease_until() && holds(id); }
+  // It holds the disk under a lease, and the store works. A failed store ignores decisions, so no
+  // answer may come from its index, not even until the next tick gives the disk up.
+  bool serves(DiskId id) const;
   // Where the disk that the map means is. One of ours that only carries its id is not it.
   Place place(DiskId id);
   void ask_space(DiskId id);

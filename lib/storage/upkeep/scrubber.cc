@@ -76,7 +76,7 @@ bool Scrubber::by_hand() const {
 
 void Scrubber::tick() {
   look_at_changed();
-  if (reading_ || rest_.armed() || !context_.serves(disk_.id) || disk_.store->failure()) return;
+  if (reading_ || rest_.armed() || !context_.serves(disk_.id)) return;
   const auto found = context_.map().disk_care.find(disk_.id);
   const map::DiskCare* const care =
       found == context_.map().disk_care.end() ? nullptr : &found->second;
