@@ -41,6 +41,9 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
   }
 
   void write() {
+    // After an unplug, this handle stays dead even if the drive returns. With a failed store, the
+    // next test opens the device again.
+    if (failed == read) disk->store->fail(Error(Code::io, why));
     if (failed > forgiven) return end(Error(Code::io, "most of it cannot be read: " + why));
     if (slow > forgiven)
       return end(Error(Code::io, "many reads take longer than " +

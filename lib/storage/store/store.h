@@ -143,6 +143,8 @@ class Store {
   virtual Space space() const = 0;  // at no cost; stats() looks at every set
   virtual Stats stats() const = 0;
   virtual std::optional<Error> failure() const = 0;
+  // For a failure of device() that the caller has found. Open calls end inside this one.
+  virtual void fail(Error error) = 0;
   // Lives as long as the store: for what lies beside the store's regions (disk/state_copy.h).
   virtual io::Disk& device() = 0;
 };

@@ -77,6 +77,18 @@ TEST_CASE("a dead disk with nothing to do is noticed") {
   CHECK(rig.control.map().disks.at(disk).failure.find("fails reads") != std::string::npos);
 }
 
+TEST_CASE("an idle disk whose handle is dead is opened again before it returns") {
+  Rig rig(hasty());
+  rig.world.run_for(seconds(3));
+  auto& process = rig.servers[2];
+  const DiskId disk = process.disks[0];
+  rig.world.disks().fail_next(process.paths[0], io::SimDisks::Kind::read, 1'000'000);
+  REQUIRE(rig.world.run_until([&] { return trial(rig, disk) == map::Trial::out; }, seconds(30)));
+  REQUIRE(rig.world.run_until([&] { return process.server->disks().empty(); }, seconds(30)));
+  rig.world.disks().fail_next(process.paths[0], io::SimDisks::Kind::read, 0);
+  REQUIRE(rig.world.run_until([&] { return is_back(rig, disk); }, seconds(60)));
+}
+
 TEST_CASE("a disk that a set needs to take writes stays in use, however slow") {
   Rig rig(hasty());
   REQUIRE(rig.write(1, 11).ok());
