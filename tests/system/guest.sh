@@ -9,6 +9,7 @@
 #                   Words behind SCRIPT are options of QEMU for a q35 machine; $APPEND is added to the kernel's command line, and $MEM is its memory in MiB.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
+"$here/guest_kvm.sh" # QEMU and libvirt, with and without GUEST
 [ -n "${GUEST:-}" ] || exec "$here/guest_boot.sh"
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 runner=$GUEST
