@@ -122,7 +122,8 @@ class StoreImpl final : public Store {
   bool waits_for_removal(const Operation&operation) const, begin_removal(Operation&operation);
   void take_removal(uint32_t pages_limit, bool says_again);
   void apply_removal(const Operation& operation);
-  void decided(SetId set), fail(Error error);
+  void decided(SetId set);
+  void fail(Error error) override;
 
   // reads
   void take_owner(ReadCall* call, uint32_t index, const Descriptor& owner);
