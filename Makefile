@@ -26,7 +26,7 @@ help:
 	@echo "make profile    instructions per operation by layer, under callgrind (TOP=20: and functions)"
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
 	@echo "make soak       SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
-	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs (GUEST=RUNNER: kernel drivers in another one)"
+	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs; migrations under libvirt (GUEST=RUNNER: kernel drivers in another one)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
 	@echo "make cross-arm64  compile the programs and the tests for arm64 (EMULATE=1: and run some unit tests in an emulator)"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
