@@ -18,12 +18,12 @@ profile() { # read|write, depth, block, operations
   awk -v operations="$4" '
     /^ *[0-9,]+ / {
       count = $1; gsub(",", "", count)
-      name = $0; sub(/^ *[0-9,]+ +[^ ]*:/, "", name)
+      name = $0; sub(/^ *[0-9,]+ +[^:]*:/, "", name)
       layer = "other"
-      if (match(name, /sp::(client|wire|serve|store|disk|member|map|beacon|raft|state|bench|sim|io)::/)) layer = substr(name, RSTART + 4, RLENGTH - 6)
+      if (match(name, /sp::(client|wire|serve|server|upkeep|meter|store|disk|member|map|beacon|raft|state|bench|sim|io)::/)) layer = substr(name, RSTART + 4, RLENGTH - 6)
       else if (name ~ /mem(move|cpy|set|cmp)/) layer = "memory copies"
       else if (name ~ /malloc|free|operator new|operator delete|_int_/) layer = "allocation"
-      else if (name ~ /crc64/) layer = "checksum"
+      else if (name ~ /crc64|libisal/) layer = "checksum"
       else if (name ~ /sp::/) layer = "base"
       if (name ~ /PROGRAM TOTALS/) next
       sum[layer] += count; total += count
@@ -31,8 +31,8 @@ profile() { # read|write, depth, block, operations
     END { for (layer in sum) if (sum[layer] / operations >= 1) printf "%12.0f  %s\n", sum[layer] / operations, layer; printf "%12.0f  all\n", total / operations }' \
     "$work/table" | sort -rn
   if [ -n "${TOP:-}" ]; then
-    awk -v operations="$4" '/^ *[0-9,]+ / && !/PROGRAM TOTALS/ { count = $1; gsub(",", "", count); $1 = ""; printf "%12.0f %s\n", count / operations, substr($0, 1, 150) }' \
-      "$work/table" | head -"$TOP"
+    awk -v operations="$4" '/^ *[0-9,]+ / && !/PROGRAM TOTALS/ { count = $1; gsub(",", "", count); sub(/^[^:]*:/, " "); printf "%12.0f %s\n", count / operations, substr($0, 1, 150) }' \
+      "$work/table" | sed -n "1,${TOP}p"
   fi
 }
 
