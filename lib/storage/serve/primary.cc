@@ -35,6 +35,9 @@ bool Primary::may_decide() const {
 }
 
 bool Primary::leads() const {
+  // A failed store ignores decisions, so its index may lack what the other copies show. The server
+  // stops this primary only with its next tick.
+  if (disk_.store->failure() && !SP_PLANTED_BUG(serve_leads_with_failed_store)) return false;
   if (SP_PLANTED_BUG(serve_reads_after_promise)) return context_.serves(disk_.id);
   if (SP_PLANTED_BUG(serve_ignores_lease))
     return !superseded_ && replica_.epoch() == epoch() && context_.holds(disk_.id);

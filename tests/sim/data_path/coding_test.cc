@@ -228,6 +228,17 @@ TEST_CASE("coding: a primary lists nothing without its lease, nor by an older ro
   CHECK_FALSE(lists(rig, 1, 1, rig.band().revision));
 }
 
+TEST_CASE("coding: a primary whose store has just failed lists nothing") {
+  CodingRig rig;
+  rig.fill();
+  rig.code();
+  REQUIRE(lists(rig, 1, 1, rig.band().revision));
+  rig.world.disks().fail_next(rig.server(1).paths[0], io::SimDisks::Kind::write);
+  rig.store_of(1).checkpoint([](const Status&) {});  // the primary would notice its own write
+  rig.until([&] { return rig.store_of(1).failure().has_value(); });
+  CHECK_FALSE(lists(rig, 1, 1, rig.band().revision));
+}
+
 TEST_CASE("coding: a column is replaced between its put and the seals") {
   CodingRig rig;
   rig.fill();
