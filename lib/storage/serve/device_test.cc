@@ -1,5 +1,6 @@
 #include "storage/serve/device_test.h"
 
+#include "platform/base/planted.h"
 #include "platform/base/units.h"
 
 namespace sp::serve {
@@ -41,7 +42,7 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
   }
 
   void write() {
-    if (failed > forgiven) return end(Error(Code::io, "most of it cannot be read: " + why));
+    if (failed > forgiven) return end_unreadable();
     if (slow > forgiven)
       return end(Error(Code::io, "many reads take longer than " +
                                      format_duration(std::chrono::ceil<std::chrono::milliseconds>(
@@ -55,6 +56,16 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
         return self->end(Error(Code::io, "a write took longer than any may"));
       self->end({});
     });
+  }
+
+  // The handle of a drive that was unplugged stays dead when the drive returns. Only a failed store
+  // is opened again, and an idle store notices nothing until it has to write.
+  void end_unreadable() {
+    const auto report = [self = shared_from_this()](const Status&) {
+      self->end(Error(Code::io, "most of it cannot be read: " + self->why));
+    };
+    if (SP_PLANTED_BUG(serve_tests_through_dead_handle)) return report({});
+    disk->store->checkpoint(report);
   }
 
   void end(Status status) { done.call_once(std::move(status)); }

@@ -77,6 +77,23 @@ TEST_CASE("a dead disk with nothing to do is noticed") {
   CHECK(rig.control.map().disks.at(disk).failure.find("fails reads") != std::string::npos);
 }
 
+TEST_CASE("an idle disk that is unplugged and plugged in again is opened again and comes back") {
+  Rig rig(hasty());
+  REQUIRE(rig.write(1, 11).ok());
+  rig.world.run_for(seconds(3));  // its copy of the state is written
+  const DiskId disk = rig.servers[2].disks[0];
+  const std::string& path = rig.servers[2].paths[0];
+  io::SimDisks& media = rig.world.disks();
+  std::vector<std::byte> content(media.size_bytes(path));
+  media.peek(path, 0, content);
+  media.remove(path);
+  REQUIRE(media.add(path, content.size()).ok());
+  media.poke(path, 0, content);
+  REQUIRE(rig.world.run_until([&] { return trial(rig, disk) == map::Trial::out; }, seconds(30)));
+  REQUIRE(rig.world.run_until([&] { return is_back(rig, disk) && rig.settled(); }, seconds(30)));
+  rig.same_copies();
+}
+
 TEST_CASE("a disk that a set needs to take writes stays in use, however slow") {
   Rig rig(hasty());
   REQUIRE(rig.write(1, 11).ok());
