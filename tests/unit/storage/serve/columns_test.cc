@@ -78,6 +78,15 @@ TEST_CASE("columns: a drop counts once it is begun, and leaves nothing that keep
   CHECK(rig.is_whole(coded));
 }
 
+TEST_CASE("columns: a drop counts while the device has not written it yet") {
+  ColumnRig rig(2);
+  const Coded coded = rig.seal(3, {4, 2});
+  test::FakeMedium& medium = rig.media[rig.band().columns[2] - 1];
+  medium.stop_at = medium.operations;
+  rig.context.columns->drop(rig.seat(2), coded.stripe, [](const Status&) {});
+  CHECK(fetched(rig, rig.what(coded, 2, false)) == ColumnStatus::absent);
+}
+
 TEST_CASE("columns: those of an earlier scheme go before one of the next is opened") {
   ColumnRig rig(2);
   const Coded coded = rig.code(3, {4, 2});
