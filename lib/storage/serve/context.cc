@@ -44,7 +44,8 @@ bool Context::holds(DiskId id) const {
 }
 
 bool Context::serves(DiskId id) const {
-  return now() < member.lease_until() && holds(id) && !disks.at(id)->store->failure();
+  return now() < member.lease_until() && holds(id) &&
+         (!disks.at(id)->store->failure() || SP_PLANTED_BUG(serve_leads_with_failed_store));
 }
 
 Place Context::place(DiskId id) {

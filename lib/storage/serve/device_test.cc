@@ -1,5 +1,6 @@
 #include "storage/serve/device_test.h"
 
+#include "platform/base/planted.h"
 #include "platform/base/units.h"
 
 namespace sp::serve {
@@ -43,7 +44,8 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
   void write() {
     // After an unplug, this handle stays dead even if the drive returns. With a failed store, the
     // next test opens the device again.
-    if (failed == read) disk->store->fail(Error(Code::io, why));
+    if (failed == read && !SP_PLANTED_BUG(serve_tests_through_dead_handle))
+      disk->store->fail(Error(Code::io, why));
     if (failed > forgiven) return end(Error(Code::io, "most of it cannot be read: " + why));
     if (slow > forgiven)
       return end(Error(Code::io, "many reads take longer than " +
