@@ -142,14 +142,15 @@ class Sockets {
   // A connection that a predecessor has left is fenced.
   void remove(uint64_t id, Driver::Done done) {
     const auto files = files_of(id);
+    const auto kept = std::make_shared<Driver::Done>(std::move(done));
     jobs_.run([files] { return files->remove(); },
-              [this, files, done = std::make_unique<Driver::Done>(std::move(done))](Status status) {
+              [this, files, kept](Status status) {
                 if (files->park) {
                   vhost::Port left(host_, {.name = files->number}, std::move(files->saved),
                                    std::move(files->park), fenced_);
                   left.close();
                 }
-                done->call_once(std::move(status));
+                kept->call_once(std::move(status));
               });
   }
 

@@ -149,7 +149,7 @@ TEST_CASE("what a disk's table may take in memory is a size, and not next to not
 
 TEST_CASE("the threads and sockets of sp-block are read, shown and checked") {
   const auto with = [](const std::string& keys) {
-    std::string text = three_nodes;
+    std::string text(three_nodes);
     const std::string section = "[node.1]\n";
     return text.insert(text.find(section) + section.size(), keys + "\n");
   };
