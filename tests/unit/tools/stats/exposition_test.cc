@@ -39,6 +39,7 @@ api::Value json_of(std::string_view text) {
 
 LocalServices node_of_all_kinds() {
   meter::Snapshot client, server;
+  client.service.threads = 2;
   client.volumes = {{{.volume = 33, .is_open = 1}, "web"}, {{.volume = 34}, ""}};
   server.disks = {{.disk = 101}};
   return {{{ServiceKind::beacon, 1, 1}, {false, meter::Snapshot{.service = {.has_quorum = 1}}}},
