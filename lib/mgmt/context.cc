@@ -47,7 +47,11 @@ bool Core::in_place() const {
 
 int64_t Context::time_ms() const {
   const int64_t now_ms = core_->member.time().now_ms;
-  return now_ms > 0 ? now_ms : core_->host.clock.wall_ms();
+  if (now_ms > 0) return now_ms;
+  // A new leader does not know the time yet, and the clock of this host may be far behind.
+  const auto& agreed = core_->member.map().clocks;
+  return std::max(core_->host.clock.wall_ms(),
+                  agreed.empty() ? 0 : agreed.begin()->second.known_ms);
 }
 
 Result<const map::Volume*> Context::volume(std::string_view name) {

@@ -22,7 +22,7 @@ void fields(V& v, R& row) {
   v("known_ms", row.known_ms);
 }
 
-// By the leading beacon, now and then while anything in the map has a date.
+// By the leading beacon, every ten minutes.
 struct NoteTime {
   int64_t now_ms = 0;
 };

@@ -82,7 +82,9 @@ bool ClusterClock::may_begin(const map::Map& map, int64_t now_ms) {
   const bool is_known = known != map.clocks.end();
   const int64_t since_ms = is_known ? now_ms - known->second.known_ms : 0;
   behind_ = since_ms < -to_ms(leap_min);
-  return !has_dates(map) || (is_known && !behind_ && since_ms <= to_ms(away_max));
+  // Also when nothing has a date yet: a date that is made now would be over once they are set.
+  if (behind_) return false;
+  return !has_dates(map) || (is_known && since_ms <= to_ms(away_max));
 }
 
 void ClusterClock::follow(const map::Map& map, int64_t difference_ms, io::Instant now) {
@@ -136,12 +138,6 @@ io::Duration ClusterClock::waits(io::Instant now) const {
 
 std::optional<int64_t> ClusterClock::to_note(const map::Map& map, io::Instant now) {
   if (map.cluster.feature_level < map::level_of_clock || leaped_ || !difference_) return {};
-  // Looking at all of them costs time.
-  if (now - counted_ >= io::Duration(1s) + std::chrono::microseconds(10 * map.lineages.size())) {
-    counted_ = now;
-    has_dates_ = has_dates(map);
-  }
-  if (!has_dates_) return {};
   const int64_t now_ms = ms_of(now) + difference_->due_ms;
   const auto known = map.clocks.find(map::Clock().id);
   const bool is_known =

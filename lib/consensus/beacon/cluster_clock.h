@@ -33,7 +33,7 @@ class ClusterClock {
   wire::ClusterTime time(io::Instant now) const;
   int64_t ahead_ms(NodeId node) const;        // 0: not known
   io::Duration waits(io::Instant now) const;  // until things go by their dates again
-  // The time to agree on, when that is worth a command: now and then, while anything has a date.
+  // The time to agree on, every ten minutes.
   std::optional<int64_t> to_note(const map::Map& map, io::Instant now);
 
  private:
@@ -59,8 +59,7 @@ class ClusterClock {
   std::optional<Base> base_;    // what was right, and is for as long as nobody sets the clocks
   std::optional<Base> leaped_;  // where most of them are since, which is not believed yet
   bool behind_ = false;         // they show less than the last time that was agreed on
-  io::Instant noted_{INT64_MIN / 2}, counted_{INT64_MIN / 2};
-  bool has_dates_ = false;
+  io::Instant noted_{INT64_MIN / 2};
 };
 
 }  // namespace sp::beacon

@@ -39,6 +39,17 @@ TEST_CASE("a snapshot goes by the time of the cluster, not by the clock of the s
   CHECK(bench.member.named("week") == 0);
 }
 
+TEST_CASE("until a new leader tells the time, a date is not made before the last agreed time") {
+  Bench bench;
+  const int64_t now_ms = bench.host.host().clock.wall_ms();
+  bench.host.set_wall_offset_ms(-30 * 86'400'000ll);
+  bench.member.cluster_time = wire::ClusterTime{0, 0};
+  bench.member.row.clocks[1] = {1, now_ms};
+  bench.data("POST", "VolumeSnapshot/beta", R"({"name":"day","deleteAfter":86400})");
+  const VolumeId id = bench.member.named("day");
+  CHECK(bench.member.row.lineages.at(id).delete_at_s == (now_ms + 999) / 1000 + 86400);
+}
+
 TEST_CASE("no snapshot gets a time to live while nobody knows what time it is") {
   Bench bench;
   bench.member.cluster_time = wire::ClusterTime{0, -1};

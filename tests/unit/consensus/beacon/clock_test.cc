@@ -131,7 +131,19 @@ TEST_CASE("after a start of all nodes the time goes on from what was agreed last
   }
 }
 
-TEST_CASE("the time is agreed on now and then, and only while something has a date") {
+TEST_CASE("clocks that are behind after a start of all nodes do not give the first date") {
+  Clocks c(3);
+  c.pass(100ms);
+  c.clock = {};
+  c.ahead_ms = {{1, -365 * day_ms}, {2, -365 * day_ms}, {3, -365 * day_ms}};
+  c.pass(100ms);
+  CHECK_EQ(c.clock.time(c.now).now_ms, -1);
+  c.ahead_ms = {};
+  c.pass(4s);
+  CHECK_EQ(c.clock.time(c.now).now_ms, c.true_ms());
+}
+
+TEST_CASE("the time is agreed on every ten minutes") {
   Clocks c(3);
   int noted = 0;
   const auto pass_hour = [&] {
@@ -144,9 +156,6 @@ TEST_CASE("the time is agreed on now and then, and only while something has a da
                    : 0;
     }
   };
-  pass_hour();
-  CHECK_EQ(noted, 0);
-  c.add_date();
   pass_hour();
   CHECK_EQ(noted, 6);
 }
