@@ -42,7 +42,7 @@ struct ObjectId {
 class Version {
  public:
   static constexpr uint64_t sequence_max = (uint64_t{1} << 40) - 1;
-  static constexpr uint32_t epoch_max = (1u << 24) - 1;
+  static constexpr uint32_t epoch_max = 0xffefff;  // the rest is for base/early_version.h
 
   constexpr Version() = default;
   constexpr Version(uint32_t epoch, uint64_t sequence)

@@ -67,6 +67,10 @@ constexpr uint32_t requests_in_service_first = 24, requests_in_service_max = 128
 constexpr uint32_t client_in_service_min = 2;  // of each, however many they are
 constexpr uint32_t set_operations_max = 4096;  // operations that one copy tells a new primary of
 constexpr uint32_t set_undecided_max = 1024;  // undecided records of one set; beyond it writes wait
+// What one copy tells a new primary of: those records, the ends of grants, and early content.
+constexpr uint32_t set_records_max = 8192;
+constexpr uint32_t set_grants_max = 256;   // volumes that write to one set directly
+constexpr uint32_t direct_blocks_max = 8;  // of a direct write
 // Recovery has 8 MiB on its way to others at most: answers to them wait behind it.
 constexpr uint32_t recovery_objects_in_flight = 2;  // per recovering disk set
 constexpr uint32_t recovery_blocks_max = 128;       // of one message

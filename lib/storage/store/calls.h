@@ -24,6 +24,7 @@ struct Operation {
   };
   Kind kind = Kind::prepare;
   WriteRecord record;
+  Version early;  // not zero: a prepare whose content is here under this version
   std::vector<uint64_t> crcs;
   std::vector<uint32_t> slots;
   Buffer data;

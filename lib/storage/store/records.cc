@@ -11,7 +11,8 @@ constexpr uint32_t blocks = limits::blocks_per_object;
 bool write_valid(const Record& record, const Bounds& bounds) {
   if (record.body.size() < sizeof(WriteBody)) return false;
   const auto body = record.head<WriteBody>();
-  if (body.block_count == 0 || uint32_t{body.first_block} + body.block_count > blocks) return false;
+  if (body.block_count == 0 && write_record_of(record).ended_grant() == 0) return false;
+  if (uint32_t{body.first_block} + body.block_count > blocks) return false;
   if (body.write_kind == static_cast<uint16_t>(WriteKind::discard))
     return record.body.size() == sizeof(WriteBody);
   if (body.write_kind != static_cast<uint16_t>(WriteKind::data) ||

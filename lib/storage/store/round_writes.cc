@@ -21,7 +21,7 @@ bool StoreImpl::plan_cap() {
   if (!has_caps(superblock_) || upkeep_waits || queue_.size() > capped_calls_max) return false;
   size_t blocks = 0;
   for (const Operation* const operation : queue_) {
-    if (operation->kind != Operation::Kind::prepare) return false;
+    if (operation->kind != Operation::Kind::prepare || !operation->early.is_zero()) return false;
     blocks += operation->crcs.size();
   }
   return blocks <= capped_blocks_max && !is_seal_due() &&

@@ -220,23 +220,39 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
 
 // A primary's own record, of holes or a note, keeps what follows it from uncovering old content. A
 // later primary decides whatever any copy holds: so nothing passes such a record that was refused.
+// Early content counts as newer than all ordered writes, so nothing passes its order either.
 StoreImpl::Taken StoreImpl::take_prepare(Operation& operation, uint32_t pages_limit) {
   const WriteRecord& record = operation.record;
+  if (is_early(record.version)) return take_write(operation, pages_limit);
   SetState* const set = state_.find_set(record.set);
   if (set != nullptr && set->refused > set->decided && record.version > set->refused &&
       !SP_PLANTED_BUG(store_passes_refused_record)) {
     operation.outcome = Error(Code::no_space, "there was no room for an earlier write");
     return Taken::yes;
   }
-  const Taken taken = take_write(operation, pages_limit);
+  const bool is_order = !operation.early.is_zero();
+  const Taken taken =
+      is_order ? take_order(operation, pages_limit) : take_write(operation, pages_limit);
   if (set == nullptr || taken == Taken::wait) return taken;
   if (operation.outcome.ok()) {
     if (record.version == set->refused) set->refused = {};
-  } else if (record.operation.client == servers_client &&
-             operation.outcome.error().code() == Code::no_space) {
-    set->refused = record.version;
+    return taken;
   }
+  const bool must_not_be_passed =
+      is_order ? !SP_PLANTED_BUG(order_passes_missing_content)
+               : operation.outcome.error().code() == Code::no_space &&
+                     (record.operation.client == servers_client || set->has_early());
+  if (must_not_be_passed) set->refused = record.version;
   return taken;
+}
+
+const Operation* StoreImpl::taken_write(SetId set, Version version) const {
+  for (const Operation* const taken : round_operations_) {
+    if (taken->record.version == version && taken->kind == Operation::Kind::prepare &&
+        taken->effective && taken->record.set == set)
+      return taken;
+  }
+  return nullptr;
 }
 
 StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limit) {
@@ -255,7 +271,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
   if (state_.is_known(record, object)) {
     // Nothing to store, but a retry of the client must still find its operation.
     const SetState* set = state_.find_set(record.set);
-    if (record.operation.client == 0 ||
+    if (record.operation.client == 0 || is_early(record.version) ||
         (set != nullptr && set->operations.find(record.version) != nullptr))
       return Taken::yes;
     const SetVersionBody head{0, record.set.packed(), 1};
@@ -269,12 +285,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
   // Sent again behind itself: two records of one version must not stand in the log, which may lose
   // the first of them alone.
   Version& newest = round_newest_[record.set];
-  const auto taken = [&](const Operation* other) {
-    return other->kind == Operation::Kind::prepare && other->effective &&
-           other->record.set == record.set && other->record.version == record.version;
-  };
-  if (record.version <= newest &&
-      std::any_of(round_operations_.begin(), round_operations_.end(), taken))
+  if (record.version <= newest && taken_write(record.set, record.version) != nullptr)
     return Taken::yes;
   for (size_t i = 0; object != nullptr && object->changed >= record.version && i < blocks; i++) {
     if (State::stored_version(state_, object, record.first_block + static_cast<uint32_t>(i)) <

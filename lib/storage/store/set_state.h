@@ -67,6 +67,8 @@ struct SetState {
   std::map<ObjectId, Object*> objects;
   std::set<ObjectId> tombstones;  // its objects that have some
   uint64_t tombstone_bytes = 0;   // that they take in the log
+
+  bool has_early() const { return !undecided.empty() && is_early(undecided.back().record.version); }
 };
 
 struct Commit {

@@ -80,6 +80,12 @@ void SlotTable::claim(uint32_t slot, const Descriptor& owner) {
   if (entry.lost()) lost_.emplace(slot, entry);
 }
 
+void SlotTable::set_version(uint32_t slot, Version version) {
+  Descriptor* const entry = pages_.find(slot);
+  SP_ASSERT(entry != nullptr && owned(slot) && entry->uncommitted());
+  entry->version = version.packed();
+}
+
 void SlotTable::commit(uint32_t slot, uint64_t lsn) {
   Descriptor* const entry = pages_.find(slot);
   SP_ASSERT(entry != nullptr && owned(slot) && entry->uncommitted());

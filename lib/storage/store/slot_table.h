@@ -92,6 +92,7 @@ class SlotTable {
 
   // ownership
   void claim(uint32_t slot, const Descriptor& owner);  // free -> uncommitted
+  void set_version(uint32_t slot, Version version);    // of one that is uncommitted
   void commit(uint32_t slot, uint64_t lsn);  // uncommitted -> committed, page dirty since lsn
   void clear(uint32_t slot,
              uint64_t lsn);  // -> nobody's; page dirty since lsn if the entry was committed

@@ -176,12 +176,13 @@ size_t State::operations_kept() const {
 }
 
 void State::add_operation(SetId id, const OperationId& operation, Version version, uint64_t lsn) {
-  if (operation.client == 0) return;
+  if (operation.client == 0 || is_early(version)) return;
   set(id).operations.add(operation, version, lsn, operations_kept());
 }
 
 void State::add_write(const WriteRecord& record, std::span<const uint32_t> slots, uint64_t lsn) {
   SetState& state = set(record.set);
+  if (state.has_early() && !is_early(record.version)) replace_early(state, record, slots, lsn);
   auto place = state.undecided.end();
   while (place != state.undecided.begin() && std::prev(place)->record.version >= record.version)
     --place;
@@ -301,6 +302,7 @@ void State::drop_said_again(const std::function<bool(const WriteRecord&)>& gone)
 
 void State::make_visible(Undecided& write) {
   const WriteRecord& record = write.record;
+  if (record.ended_grant() != 0) return free_undecided(write, write.lsn);
   if (write.overtaken) {
     SP_PROBE(store_overtaken_write_said_again);
     say_again_.push_back({record, SlotList(write.slots.view()), write.lsn});

@@ -84,6 +84,11 @@ Status State::replay_write(const Record& record, uint64_t lsn) {
       overtake(write.set, write.object, write.first_block, write.block_count, write.version);
       return {};
     }
+    if (is_order(write, slots)) {
+      SP_PROBE(store_order_replayed);
+      add_write(write, slots, lsn);
+      return {};
+    }
     // Said again, but known as decided already: its slots are its own.
     if (!slots.empty() && table_.owned(slots[0]) &&
         table_.descriptor(slots[0]).version == write.version.packed() &&

@@ -8,6 +8,9 @@
 //  - Prepares are acknowledged in the order given. One that is not newer than what a block has is
 //    acknowledged and dropped (retries and recovery may overlap). While one of a primary's own has
 //    found no room, later ones of its set and epoch find none.
+//  - A write with an early version (base/early_version.h) is *early content*. It stays undecided
+//    until `order` gives it a version, a prepare of the same operation replaces it, or the end of
+//    its grant drops it. While a set has early content, no ordered write passes one that failed.
 //  - A read sees decided data only, verifies CRC-64, version and identity of every block, and never
 //    returns anything unverified.
 //  - After a crash: every acknowledged prepare, set record and discard is there, nothing else is
@@ -56,6 +59,12 @@ class Store {
   // recovering) takes what it is given while there is any block: who orders has asked `space`.
   virtual void prepare(const WriteRecord& record, std::span<const uint64_t> crcs, Buffer data,
                        size_t data_offset, Done durable) = 0;
+  // The same as a prepare of `version`, with the early content that is here. It needs no free
+  // space. Code::not_found: there is no such content. Later writes of the set then fail with
+  // Code::no_space until `version` is prepared.
+  virtual void order(SetId set, Version early, Version version, Done durable) = 0;
+  // Whether log and queue can take more early content, and leave enough for ordered writes.
+  virtual bool takes_early(SetId set) const = 0;
   // Makes prepared writes of `set` up to this version visible. At once in memory; durable later.
   virtual void decide(SetId set, Version up_to) = 0;
   virtual Version decided_to(SetId set) const = 0;  // the newest one, or zero

@@ -96,6 +96,7 @@ Operation* StoreImpl::new_operation(Operation::Kind kind, Done done) {
   Operation* operation = operations_free_.back();
   operations_free_.pop_back();
   operation->kind = kind;
+  operation->early = {};
   operation->done = std::move(done);
   return operation;
 }
@@ -124,7 +125,7 @@ Status StoreImpl::check_write(const WriteRecord& record, std::span<const uint64_
   const uint32_t count_max = is_data ? limits::io_blocks_max : limits::blocks_per_object;
   if (record.version.is_zero() || record.object.volume == 0)
     return Error(Code::invalid, "a write without version or volume");
-  if (record.block_count == 0 || record.block_count > count_max ||
+  if ((record.block_count == 0 && record.ended_grant() == 0) || record.block_count > count_max ||
       uint32_t{record.first_block} + record.block_count > limits::blocks_per_object)
     return Error(Code::invalid, "a write beyond its object, or of too many blocks");
   if (!is_data && record.kind != WriteKind::discard)

@@ -27,6 +27,8 @@ class StoreImpl final : public Store {
 
   void prepare(const WriteRecord& record, std::span<const uint64_t> crcs, Buffer data,
                size_t data_offset, Done durable) override;
+  void order(SetId set, Version early, Version version, Done durable) override;
+  bool takes_early(SetId set) const override;
   void decide(SetId set, Version up_to) override;
   Version decided_to(SetId set) const override;
   std::vector<WriteRecord> undecided(SetId set) const override;
@@ -105,6 +107,8 @@ class StoreImpl final : public Store {
   Taken take(Operation& operation, uint32_t pages_limit);
   Taken take_prepare(Operation& operation, uint32_t pages_limit);
   Taken take_write(Operation& operation, uint32_t pages_limit);
+  Taken take_order(Operation& operation, uint32_t pages_limit);    // early_content.cc
+  const Operation* taken_write(SetId set, Version version) const;  // of this round, or null
   Taken take_recover(Operation& operation, uint32_t pages_limit);
   Taken take_repair(Operation& operation, uint32_t pages_limit);
   Taken get_slots(size_t count, std::vector<uint32_t>& slots, Status& outcome);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "platform/base/early_version.h"
 #include "platform/base/ids.h"
 #include "platform/base/limits.h"
 
@@ -32,6 +33,13 @@ struct WriteRecord {
   uint16_t first_block = 0;  // within the object
   uint16_t block_count = 0;  // 1..limits::io_blocks_max; a discard up to limits::blocks_per_object
   OperationId operation;
+
+  // The end of a grant is a discard of no blocks. The number of its operation is the early version
+  // of the grant. 0: this is another record.
+  GrantNumber ended_grant() const {
+    const Version grant = Version::from_packed(operation.number);
+    return kind == WriteKind::discard && block_count == 0 && is_early(grant) ? grant_of(grant) : 0;
+  }
 };
 
 // What a disk knows of a set of which it is a member. Written as a whole by `put_set`.
