@@ -41,7 +41,7 @@ Copies copies_of(const Disks& disks, SetId set) {
   for (const BareDisk& disk : disks.disks) {
     const auto record = disk.store ? disk.store->set_record(set) : std::nullopt;
     if (!record) continue;
-    candidates.push_back({&disk, *record, false, disk.store->decided_to(set)});
+    candidates.push_back({&disk, *record, false, disk.ordered_to.at(set)});
     if (!record->recovering) epoch = std::max(epoch, record->epoch);
   }
   const map::DiskSet* row = nullptr;

@@ -124,7 +124,7 @@ struct Opening : std::enable_shared_from_this<Opening> {
                          BareDisk& disk = self->found->disks[self->at++];
                          if (store.ok()) {
                            disk.store = std::move(store).value();
-                           show_all(*disk.store);
+                           show_all(disk);
                          } else {
                            disk.problem = store.error().message();
                          }
@@ -132,9 +132,17 @@ struct Opening : std::enable_shared_from_this<Opening> {
                        });
   }
 
-  static void show_all(store::Store& store) {
+  // Early content is shown last, as a new primary would order it.
+  static void show_all(BareDisk& disk) {
+    store::Store& store = *disk.store;
     for (const store::SetRecord& set : store.sets()) {
       const auto open = store.undecided(set.set);
+      Version& ordered_to = disk.ordered_to[set.set];
+      ordered_to = store.decided_to(set.set);
+      for (const store::WriteRecord& write : open) {
+        if (!is_early(write.version) || SP_PLANTED_BUG(rescue_ranks_by_early_content))
+          ordered_to = write.version;
+      }
       if (!open.empty() && !SP_PLANTED_BUG(bare_misses_undecided))
         store.decide(set.set, open.back().version);
     }

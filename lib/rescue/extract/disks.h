@@ -22,6 +22,7 @@ struct BareDisk {
   int64_t written_ms = 0;  // when that was written
   std::unique_ptr<store::Store> store;  // null: not to be read; `problem` says why
   std::string problem;
+  std::map<SetId, Version> ordered_to;  // the newest write of each set, apart from early content
 };
 
 struct Disks {

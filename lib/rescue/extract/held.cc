@@ -11,6 +11,9 @@ namespace sp::bare {
 
 namespace {
 
+// One disk may have the order of a direct write, and another one only its early content.
+bool may_be_same(Version a, Version b) { return a == b || is_early(a) || is_early(b); }
+
 // One block: from the disk that counts, else in the same version from another.
 struct OneBlock : std::enable_shared_from_this<OneBlock> {
   const Copies& copies;
@@ -46,7 +49,8 @@ struct OneBlock : std::enable_shared_from_this<OneBlock> {
     copies.others[next++]->store->read(
         object, block, 1, into,
         [self = shared_from_this()](const Result<std::vector<store::BlockRead>>& read) {
-          const bool same = read.ok() && read->front().version == self->wanted->version &&
+          const bool same = read.ok() &&
+                            may_be_same(read->front().version, self->wanted->version) &&
                             read->front().crc == self->wanted->crc;
           if (same || (read.ok() && SP_PLANTED_BUG(bare_takes_any_version)))
             return self->done.call_once(true);

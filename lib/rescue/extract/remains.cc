@@ -205,6 +205,7 @@ struct Search : std::enable_shared_from_this<Search> {
   void take_record(const store::Record& record) {
     if (record.kind == store::RecordKind::write) {
       const store::WriteRecord write = store::write_record_of(record);
+      if (is_early(write.version)) return;  // if it has got its order, it is in the log again
       const bool data = write.kind == store::WriteKind::data;
       for (uint16_t i = 0; i < write.block_count; ++i)
         add(write.object, write.set, static_cast<uint16_t>(write.first_block + i),

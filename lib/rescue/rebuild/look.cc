@@ -5,6 +5,7 @@
 #include "cluster/map/journal.h"
 #include "cluster/stripe/names.h"
 #include "consensus/beacon/state_files.h"
+#include "platform/base/planted.h"
 #include "rescue/rebuild/donors.h"
 #include "storage/disk/state_copy.h"
 #include "storage/disk/superblock.h"
@@ -19,7 +20,11 @@ constexpr uint64_t file_bytes_max = 2 * limits::map_bytes_max;
 
 Version newest_of(const store::Store& store, SetId set) {
   Version newest = store.decided_to(set);
-  for (const auto& write : store.undecided(set)) newest = std::max(newest, write.version);
+  // Early content says nothing of how far a copy has come.
+  for (const auto& write : store.undecided(set)) {
+    if (!is_early(write.version) || SP_PLANTED_BUG(rescue_ranks_by_early_content))
+      newest = std::max(newest, write.version);
+  }
   for (const auto& [operation, version] : store.operations(set)) newest = std::max(newest, version);
   return newest;
 }

@@ -36,6 +36,17 @@ TEST_CASE("a volume is read from either disk, with what was acknowledged and not
   CHECK(disks.read(of("nobody")).status->error().code() == Code::not_found);
 }
 
+TEST_CASE("early content is read as the newest, but does not make its disk the newest") {
+  TwoDisks disks;
+  disks.write(0, Version(1, 1), 1);
+  disks.a.write({web, 0}, 0, early_version(1, 1), 2);
+  disks.b.write({web, 0}, 0, Version(1, 2), 2);
+  disks.b.write({web, 0}, 0, Version(1, 3), 3);
+  disks.a.keep(disks.map);
+  CHECK(disks.read(of("web"), {"a"}).holds(0, 2));
+  CHECK(disks.read(of("web"), {"a", "b"}).holds(0, 3));
+}
+
 TEST_CASE("what was discarded above a snapshot does not come back") {
   TwoDisks disks;
   disks.write(0, Version(1, 1), 1, old_layer);
