@@ -4,6 +4,7 @@
 #include "cluster/wire/beacon_messages.h"
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/data_messages.h"
+#include "cluster/wire/direct_messages.h"
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/member_messages.h"

@@ -52,7 +52,11 @@
   X(Retrim) \
   X(RetrimReply) \
   X(AskUsage) \
-  X(UsageReply)
+  X(UsageReply) \
+  X(DirectWrite) \
+  X(DirectReply) \
+  X(OpenGrant) \
+  X(OrderList)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

@@ -2,6 +2,7 @@
 
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/codec.h"
+#include "cluster/wire/direct_messages.h"
 #include "cluster/wire/usage_messages.h"
 
 namespace sp::wire {
@@ -63,6 +64,21 @@ SP_BODY(WriteReply) {
   c(m.current), c.text(m.text, text_max);
 }
 
+SP_BODY(DirectWrite) { c(m.write), c(m.early), c(m.copy); }
+
+SP_BODY(DirectReply) { c(m.grant); }
+
+SP_BODY(OpenGrant) {
+  c(m.set), c(m.disk), c(m.epoch), c(m.grant), c(m.attachment), c(m.volume), c(m.layer), c(m.end);
+}
+
+SP_FIELDS(Order) { c(m.early), c(m.version); }
+
+SP_BODY(OrderList) {
+  c(m.set), c(m.disk), c(m.epoch), c(m.decided_to);
+  c.list(m.orders, orders_max);
+}
+
 SP_BODY(BeginEpoch) {
   c(m.set), c(m.disk), c(m.uuid), c(m.epoch), c(m.revision), c(m.recovering), c(m.create);
   c.since(9, m.lost_epoch), c.since(9, m.keep);
@@ -72,7 +88,7 @@ SP_FIELDS(KnownOperation) { c(m.attachment), c(m.operation), c(m.version); }
 
 SP_BODY(BeginEpochReply) {
   c(m.ok), c(m.known), c(m.lost), c(m.epoch), c(m.decided_to), c(m.complete_to);
-  c.list(m.undecided, limits::set_undecided_max);
+  c.list(m.undecided, limits::set_records_max);
   c.list(m.operations, limits::set_operations_max);
   c(m.blocks_free);
   c.text(m.text, text_max);

@@ -11,6 +11,7 @@
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/detour.h"
+#include "cluster/wire/direct_messages.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/stripe_messages.h"
 #include "cluster/wire/usage_messages.h"
@@ -117,6 +118,11 @@ inline void add_of_clients(std::vector<Sample>& to) {
       AskObjectsReply{DataStatus::damaged, 64, {1, 65}, 129, true, disk_set(), "why"});
   add(to, T::check_column, CheckColumn{{{1, 2}, 3}, 4, {5, 6}});
   add(to, T::check_column_reply, CheckColumnReply{true, {2, 3}, 4, 5, 6, "text"});
+  add(to, T::direct_write,
+      DirectWrite{
+          {{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, 10, 11, false, 12, {13}}, early_version(14, 15), 16});
+  add(to, T::direct_reply, DirectReply{3});
+  add(to, T::open_grant, OpenGrant{{1, 2}, 3, 4, 5, {6, 7}, 8, 9, 10});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
@@ -163,6 +169,8 @@ inline void add_of_stripes(std::vector<Sample>& to) {
   add(to, T::list_stripes_reply, ListStripesReply{true, {2, 3}, {listed}, {unit, unit}, "text"});
   add(to, T::ask_ages, AskAges{{SetId{1, 2}, SetId{3, 4}}});
   add(to, T::ages_reply, AgesReply{{Age{{1, 2}, Version(3, 4), 5}}});
+  add(to, T::order_list,
+      OrderList{{1, 2}, 3, 4, Version(5, 6), {Order{early_version(7, 8), Version(9, 10)}}});
 }
 
 inline void add_of_members(std::vector<Sample>& to) {
