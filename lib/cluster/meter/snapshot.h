@@ -69,10 +69,11 @@ struct ServiceFigures {
   uint64_t messages_garbled = 0;  // server and client
   uint64_t threads = 0;           // of sp-block, beside its main thread
   std::array<uint64_t, 16> thread_cpu_ns{};
+  uint64_t direct_writes = 0, direct_writes_forwarded = 0;  // server
 };
 
 static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
-              sizeof(ServiceFigures) == 520);
+              sizeof(ServiceFigures) == 536);
 
 struct Snapshot {
   struct Volume {

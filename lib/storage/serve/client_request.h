@@ -40,6 +40,9 @@ struct ClientRequest {
   VolumeId compared_with = 0;  // by them: a snapshot, or 0
   bool verified = false;       // content compared with its checksums
   bool is_promised = false;    // it waits under a guarantee (serve/guarantees.h)
+  bool wants_grant = false;    // see serve/grants.h
+  Version early;               // of a direct write
+  Version direct_before;       // of a read: the direct writes and ends up to here came before it
   wire::ReadRequest read;
   wire::WriteRequest write;
   Buffer data;

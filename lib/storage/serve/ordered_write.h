@@ -1,6 +1,7 @@
 // A write that a primary has ordered and not yet decided. Plain values.
 #pragma once
 #include "cluster/wire/copy_messages.h"
+#include "platform/base/early_version.h"
 #include "storage/serve/client_request.h"
 
 namespace sp::serve {
@@ -9,15 +10,24 @@ struct OrderedWrite {
   wire::Prepare prepare;
   Buffer data;
   bool loaded = false, loading = false;
-  bool upkeep = false;  // ordered by nobody's request; counted in Context::upkeep
-  uint32_t acked = 0;   // bit per copy
-  uint32_t failed = 0;  // those of them that could not show its content
-  uint32_t blocks = 0;  // that it takes on a disk
-  uint32_t counts = 0;  // bit per copy for which they count as under way (Space)
+  bool upkeep = false;     // ordered by nobody's request; counted in Context::upkeep
+  uint32_t acked = 0;      // bit per copy
+  uint32_t failed = 0;     // those of them that could not show its content
+  uint32_t blocks = 0;     // that it takes on a disk
+  uint32_t counts = 0;     // bit per copy for which they count as under way (Space)
+  Version early;           // of a direct write
+  uint32_t has_early = 0;  // bit per copy that should have its content, and needs only its order
   uint64_t link = 0, request = 0;
+  bool answers_direct = false;  // that request is answered when the primary's own disk has it
+  GrantNumber grant = 0;        // for the answer to that request
   io::Instant since;
   Ticket ticket;
-  void forget_client() { link = 0, ticket = {}; }
+  void forget_client() {
+    link = 0;
+    ticket = {};
+    answers_direct = false;
+    grant = 0;
+  }
 };
 
 }  // namespace sp::serve

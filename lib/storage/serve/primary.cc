@@ -46,6 +46,7 @@ void Primary::remove_copy(Copy& copy) {
     end_count(*write, copy.bit());
     write->acked &= ~copy.bit();
     write->failed &= ~copy.bit();
+    write->has_early &= ~copy.bit();
   }
   copies_.remove(copy);
 }
@@ -132,7 +133,13 @@ void Primary::retry_evict_self() {
   });
 }
 
+void Primary::layers_changed() {
+  end_outdated_grants();
+  retry_parked();
+}
+
 void Primary::attachments_changed() {
+  end_outdated_grants();
   fenced_records_ = !SP_PLANTED_BUG(serve_shows_fenced_writes) &&
                     std::any_of(undecided_.begin(), undecided_.end(), [&](const Write* write) {
                       const wire::CopyRecord& record = write->prepare.record;
@@ -142,6 +149,8 @@ void Primary::attachments_changed() {
                                                record.attachment);
                     });
   if (fenced_records_) SP_PROBE(serve_fence_with_writes_open);
+  // Until the end is decided, a copy may hold early content that we do not know.
+  if (is_ending_grant() && !SP_PLANTED_BUG(end_unfinished_forgotten)) fenced_records_ = true;
   // While the set may decide we know every write of this epoch and of earlier ones that will ever
   // be decided; later epochs begin under later maps.
   const bool knows_all = may_decide() || SP_PLANTED_BUG(serve_settles_fences_alone);
@@ -186,6 +195,7 @@ void Primary::tick() {
   if (phase_ == Phase::stopped) return;
   drive();
   if (phase_ == Phase::active || phase_ == Phase::equalizing) check_overdue();
+  if (!undecided_.empty()) advance();
   retry_evict_self();
   upkeep_->tick();
   layers_->tick();  // after those who have asked since the last tick have seen what failed
@@ -202,6 +212,9 @@ void Primary::pass_tombstones() {
       now >= tombstones_next_ || SP_BUGGIFY(serve_passes_tombstones_soon, context_.host);
   if (phase_ != Phase::active || !due) return;
   tombstones_next_ = now + context_.tuning.tombstone_interval;
+  end_grants([&](VolumeId, const Grant& grant) {
+    return now - grant.used >= context_.tuning.grant_idle_max;
+  });
   // As seldom: or each set would keep the records of its longest queue for ever.
   if (writes_.in_use() == 0) writes_ = {};
   const auto acts = [&](DiskId id) {
@@ -223,6 +236,7 @@ Operations Primary::stop() {
   if (phase_ == Phase::stopped) return {};
   phase_ = Phase::stopped;
   upkeep_->stop();
+  grants_.clear();
   if (!undecided_.empty()) SP_PROBE(serve_epoch_ends_with_writes_open);
   if (!parked_.empty()) SP_PROBE(serve_epoch_ends_with_requests_waiting);
   for (Write* write : undecided_) {

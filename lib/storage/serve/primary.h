@@ -14,6 +14,7 @@
 //  - Nothing is answered either once the copy on this very disk has promised a newer epoch to
 //  another primary. (A primary that does not stay a copy has no promise to give: the beacons
 //  activate its successor only when it has confirmed the map or its lease is over.)
+// serve/grants.h has the invariants of direct writes.
 // Every request given to admit() is answered once, in the end with stale_epoch, unless its link
 // closes. Thread rule: one reactor.
 #pragma once
@@ -27,6 +28,7 @@
 #include "storage/serve/context.h"
 #include "storage/serve/copy_list.h"
 #include "storage/serve/fences.h"
+#include "storage/serve/grants.h"
 #include "storage/serve/layers.h"
 #include "storage/serve/operations.h"
 #include "storage/serve/ordered_write.h"
@@ -45,7 +47,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void update_row(const map::DiskSet& row, uint32_t min_copies);  // same epoch
   void attachments_changed();  // fences: from the return on no write of an invalid attachment is
                                // taken or will be seen to appear
-  void layers_changed() { retry_parked(); }
+  void layers_changed();
   bool is_settled(VolumeId volume) const;  // no write of it is undecided here, newer ones are held
   bool is_empty(VolumeId merged) const;    // a ghost of map::merges_of, and it stays so
   void admit(ClientRequest request);
@@ -54,7 +56,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void link_closed(uint64_t link);
   void peer_ready(ServiceId server);
   void tick();
-  void tell_decided();  // copies, as far as no Prepare has
+  void tell_decided();  // tells the copies of decisions and orders, as far as no Prepare has
   Operations stop();    // the epoch is over; answers everybody
   // Its disk remembers no discards any more: copies that need those begin anew.
   void discards_forgotten() { upkeep_->discards_forgotten(); }
@@ -83,9 +85,11 @@ class Primary : public std::enable_shared_from_this<Primary> {
 
   // primary.cc
   bool may_decide() const;
-  // Undecided records of earlier epochs: they may have been decided and read then.
+  // Undecided writes of earlier epochs: they may have been answered and read then.
   bool inherits() const {
-    return !undecided_.empty() && undecided_.front()->prepare.record.version.epoch() < epoch();
+    if (undecided_.empty()) return false;
+    const Version oldest = undecided_.front()->prepare.record.version;
+    return oldest.epoch() != epoch() || oldest <= inherited_to_;
   }
   bool leads() const;
   // It knows all that was decided, and nobody else can decide anything.
@@ -131,12 +135,32 @@ class Primary : public std::enable_shared_from_this<Primary> {
                 const Result<wire::PrepareReply>& reply);
   bool is_everywhere(const Write& write, uint32_t needed) const;
   void advance();
+  void restart_passed_joiners();
   void answer(Write& write);
   Write* find_write(Version version);
   void tell_decided(Copy&);
   bool tell(const Copy& copy, Version tombstones_passed);
   void check_overdue();
   void pass_tombstones();
+  // primary_grants.cc
+  void admit_direct(ClientRequest request);
+  void end_grant_of_others(const ClientRequest& request);
+  void order_direct(const ClientRequest& request, Write& write);
+  bool may_grant(const VolumeFacts& volume);
+  void open_grant(const ClientRequest& request, Write& write);
+  void end_grant(VolumeId volume);
+  void end_grants(const std::function<bool(VolumeId, const Grant&)>& is_over);
+  void end_outdated_grants();
+  bool is_ending_grant() const { return ended_to_ > decided_to_; }
+  bool waits_for_direct(ClientRequest& request);
+  void reply_direct(const Write& write);
+  // primary_orders.cc
+  void tell_orders();
+  void send_orders(Copy& copy, const Place& place, std::vector<wire::Order> orders);
+  void orders_replied(size_t index, uint32_t round, std::pair<Version, Version> range,
+                      const Result<wire::PrepareReply>& reply);
+  void keep_inherited_only(std::map<Version, Write*>& records);
+  void order_inherited();
   // primary_notes.cc
   bool note_known(ObjectId object);
   Status note_without(ObjectId object, const BlockSet& blocks, std::optional<stripe::Note>& note);
@@ -158,6 +182,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   using Blocks = std::map<VolumeId, uint32_t>;
   bool add_alone(ObjectId object, Blocks& alone, uint32_t& looks);
   // primary_requests.cc
+  void serve(ClientRequest request);
   bool refuse_bad(ClientRequest& request);
   bool refuse_content(ClientRequest& request);
   void park(ClientRequest request);
@@ -190,6 +215,11 @@ class Primary : public std::enable_shared_from_this<Primary> {
   io::Instant activation_next_, evict_self_next_, tombstones_next_;
   bool evicting_self_ = false, evict_self_open_ = false, self_lost_ = false;
   Version tombstones_told_, decided_before_;  // the latter when they were looked at last
+  std::map<VolumeId, Grant> grants_;          // the open ones
+  GrantNumber grant_last_ = 0;                // no copy has an undecided record of a higher one
+  // The newest direct write, the newest one that was inherited, and the newest end of a grant.
+  Version direct_to_, inherited_to_, ended_to_;
+  uint32_t orders_untold_ = 0;  // at most so many wait for their list
   std::shared_ptr<Layers> layers_;
   std::unique_ptr<SetUpkeep> upkeep_;  // from start() on
 };

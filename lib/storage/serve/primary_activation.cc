@@ -151,6 +151,9 @@ void Primary::merge_records() {
   std::map<Version, Write*> records;
   for (Copy& copy : copies_) {
     for (const auto& record : copy.reply.undecided) {
+      const GrantNumber grant =
+          is_early(record.version) ? grant_of(record.version) : ended_grant(record);
+      grant_last_ = std::max(grant_last_, grant);
       if (record.version <= decided_to_) continue;
       const bool foreign = copy.disk != disk_.id && records.count(record.version) == 0;
       if (foreign && SP_PLANTED_BUG(serve_takes_own_records_only)) continue;
@@ -167,6 +170,7 @@ void Primary::merge_records() {
       write->acked |= copy.bit();
     }
   }
+  keep_inherited_only(records);
   for (const auto& [version, write] : records) undecided_.push_back(write);
   if (!undecided_.empty()) SP_PROBE(serve_primary_inherits_records);
   for (Copy& copy : copies_) {
@@ -181,7 +185,7 @@ void Primary::merge_records() {
   }
   for (const auto& [version, write] : records) {
     const auto& record = write->prepare.record;
-    if (!SP_PLANTED_BUG(serve_forgets_operations))
+    if (!is_early(version) && !SP_PLANTED_BUG(serve_forgets_operations))
       operations_.add(record.attachment, record.operation, version);
     trace(context_.host, "taken over undecided", record);
     for (const Copy& copy : copies_) {

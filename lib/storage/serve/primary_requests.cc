@@ -8,10 +8,17 @@ namespace sp::serve {
 using wire::DataStatus;
 
 void Primary::admit(ClientRequest request) {
+  if (!request.early.is_zero()) return admit_direct(std::move(request));
+  serve(std::move(request));
+}
+
+void Primary::serve(ClientRequest request) {
   if (phase_ == Phase::stopped)
     return reply(request, DataStatus::stale_epoch, "the set has moved to another epoch");
   if (refuse_bad(request)) return;
   if (phase_ != Phase::active || superseded_) return park(std::move(request));
+  if (!grants_.empty()) end_grant_of_others(request);
+  if (!request.is_write() && waits_for_direct(request)) return park(std::move(request));
   switch (request.kind) {
     case ClientRequest::Kind::read: return admit_read(std::move(request));
     case ClientRequest::Kind::write: return admit_write(std::move(request));
@@ -92,6 +99,7 @@ bool Primary::refuse_content(ClientRequest& request) {
 void Primary::park(ClientRequest request) {
   if (phase_ == Phase::stopped)
     return reply(request, DataStatus::stale_epoch, "the set has moved to another epoch");
+  tell_orders();  // it may wait for their decision
   if (SP_BUGGIFY(serve_lets_nobody_wait, context_.host))
     return reply(request, DataStatus::not_ready, waits_for());
   if (parked_.size() >= context_.tuning.waiting_max) {
@@ -150,6 +158,9 @@ void Primary::link_closed(uint64_t link) {
   for (Write* write : undecided_) {
     if (write->link == link) write->forget_client();
   }
+  end_grants([link](VolumeId, const Grant& grant) {
+    return grant.link == link && !SP_PLANTED_BUG(others_beside_grant);
+  });
 }
 
 void Primary::reply(const ClientRequest& request, DataStatus status, std::string text) {

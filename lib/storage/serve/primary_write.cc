@@ -28,10 +28,11 @@ void Primary::admit_write(ClientRequest request) {
     Write* const write = find_write(*version);
     SP_ASSERT(write != nullptr);
     SP_PROBE(serve_retry_of_undecided);
+    write->forget_client();
     write->link = request.link;
     write->request = request.request;
     write->ticket = std::move(request.ticket);
-    return;
+    return tell_orders();
   }
   if (w.discard && discards_nothing(w)) {
     // As of a read: whatever was looked at, nobody else can have ordered anything before now.
@@ -83,6 +84,10 @@ void Primary::admit_write(ClientRequest request) {
       return park(std::move(request));
     }
     if (room == Space::Answer::full) {
+      // The refusal is final, so no copy may still hold the write as early content.
+      if ((!request.early.is_zero() || is_ending_grant()) &&
+          !SP_PLANTED_BUG(direct_error_before_end))
+        return park(std::move(request));
       SP_PROBE(serve_write_refused_for_full_copy);
       return reply(request, wire::DataStatus::no_space,
                    "disk " + std::to_string(disk) +
@@ -117,7 +122,7 @@ bool Primary::discards_nothing(const wire::WriteRequest& w) {
   const VolumeFacts& volume = context_.volume(w.object.volume);
   const Stand& stand = volume.stand;
   const ObjectId top{stand.layer, w.object.index};
-  if (!may_decide() || inherits() || volume.is_switched) return false;
+  if (!may_decide() || inherits() || is_ending_grant() || volume.is_switched) return false;
   if (!SP_PLANTED_BUG(serve_skips_discards_behind_writes) &&
       (writes_open_to(top, w.first_block, w.block_count) || writes_open_to(holes_of(top), 0, 1)))
     return false;
@@ -184,12 +189,15 @@ void Primary::order(ClientRequest request, VolumeId layer) {
   write.request = request.request;
   write.ticket = std::move(request.ticket);
   operations_.add(w.attachment, w.operation, record.version);
+  if (request.wants_grant) open_grant(request, write);
+  if (!request.early.is_zero()) order_direct(request, write);
   send_ordered(write);
 }
 
 // The next in order, of no client yet and without content. It is an operation all the same, of a
 // client that does not exist: copies vouch for what they hold by operations.
 OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, uint16_t count) {
+  SP_ASSERT(undecided_.empty() || !is_early(undecided_.back()->prepare.record.version));
   Write& write = *writes_.take();
   wire::CopyRecord& record = write.prepare.record;
   write.prepare.epoch = epoch();
@@ -204,7 +212,8 @@ OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, 
   record.operation = record.version.packed();
   write.loaded = true;
   write.loading = false;
-  write.acked = write.failed = write.counts = 0;
+  write.acked = write.failed = write.counts = write.has_early = 0;
+  write.early = {};
   write.blocks = discard ? 0 : count;
   write.since = context_.now();
   write.forget_client();
@@ -213,12 +222,20 @@ OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, 
 }
 
 void Primary::send_ordered(Write& write) {
-  trace(context_.host, "ordered", write.prepare.record);
-  upkeep_->ordered(write.prepare.record);
+  const wire::CopyRecord& record = write.prepare.record;
+  const bool is_end = ended_grant(record) != 0;
+  trace(context_.host, is_end ? "grant ends" : "ordered", record);
+  if (!is_end) upkeep_->ordered(record);
+  // Nobody waits for the order of a direct write, so it travels with those of later ones.
+  const uint32_t told_later = write.has_early;
   for (Copy& copy : copies_) {
     begin_count(copy, write);
-    pump(copy);
+    if ((told_later & copy.bit()) == 0) pump(copy);
   }
+  if (told_later == 0) return;
+  context_.decisions.arm();
+  if (++orders_untold_ >= wire::orders_max || SP_BUGGIFY(serve_orders_told_at_once, context_.host))
+    tell_orders();
 }
 
 void Primary::send_upkeep(Write& write) {
@@ -250,7 +267,8 @@ void Primary::order_holes(ObjectId top, const store::BlockSet& uncovered, bool u
 void Primary::layer_decided(const Write& write) {
   const wire::CopyRecord& record = write.prepare.record;
   ObjectId object = record.object;
-  if (record.version.epoch() < epoch())
+  if (ended_grant(record) != 0) return;
+  if (record.version.epoch() < epoch() || record.version <= inherited_to_)
     return layers_
         ->forget_all();  // of an earlier primary: it may be of any layer, and without content here
   const stripe::Kind kind = stripe::kind_of(object);
@@ -298,14 +316,29 @@ void Primary::pump(Copy& copy) {
   auto next = std::upper_bound(
       undecided_.begin(), undecided_.end(), copy.sent_to,
       [](Version v, const Write* write) { return v < write->prepare.record.version; });
+  std::vector<wire::Order> orders;
+  const auto send_list = [&] {
+    if (!orders.empty()) send_orders(copy, place, std::exchange(orders, {}));
+  };
   for (; next != undecided_.end(); ++next) {
     Write& write = **next;
-    if ((write.acked & copy.bit()) == 0) {
-      if (!write.loaded && !load(write)) return;
+    if (SP_PLANTED_BUG(promotes_without_inherited) && is_early(write.prepare.record.version) &&
+        !copy.counted) {
+      write.acked |= copy.bit();
+      copy.acked_to = write.prepare.record.version;
+    }
+    const uint32_t needs = copy.bit() & ~write.acked;
+    if ((needs & write.has_early) != 0) {
+      orders.push_back({write.early, write.prepare.record.version});
+      if (orders.size() == wire::orders_max) send_list();
+    } else if (needs != 0) {
+      if (!SP_PLANTED_BUG(order_told_late)) send_list();
+      if (!write.loaded && !load(write)) break;
       send(copy, place, write);
     }
     copy.sent_to = write.prepare.record.version;
   }
+  send_list();
 }
 
 // Fetches the content of a record that this leadership has inherited, from any copy that holds it.
@@ -423,6 +456,7 @@ void Primary::prepared(size_t index, uint32_t round, Version version,
       write->acked |= copy.bit();
       end_count(*write, copy.bit());
       trace(context_.host, "durable on copy", write->prepare.record, copy.disk);
+      if (write->answers_direct && copy.disk == disk_.id) answer(*write);
     }
     if (SP_PLANTED_BUG(serve_reads_undecided) && copy.disk == disk_.id)
       replica_.note_decided(version);
@@ -455,15 +489,19 @@ void Primary::prepared(size_t index, uint32_t round, Version version,
 bool Primary::is_everywhere(const Write& write, uint32_t needed) const {
   if (SP_PLANTED_BUG(serve_decides_by_majority))
     return std::popcount(write.acked & needed) >= static_cast<int>(min_copies_);
+  if (SP_PLANTED_BUG(direct_decided_without_order)) needed &= ~write.has_early;
   return (write.acked & needed) == needed;
 }
 
 void Primary::advance() {
   if (phase_ != Phase::active) return;
+  if (!undecided_.empty() && is_early(undecided_.back()->prepare.record.version)) order_inherited();
   const Version before = decided_to_;
   const uint32_t needed = copies_.counted();
   std::vector<Write*> decided;
   while (may_decide() && !undecided_.empty() && is_everywhere(*undecided_.front(), needed)) {
+    // A record that was sent twice keeps our own store from showing it.
+    if (!replica_.can_show(undecided_.front()->prepare.record.version)) break;
     decided.push_back(undecided_.front());
     undecided_.pop_front();
     decided_to_ = decided.back()->prepare.record.version;
@@ -480,6 +518,7 @@ void Primary::advance() {
       if (!SP_PLANTED_BUG(serve_keeps_write_records)) writes_.release(write);
     }
     context_.decisions.arm();
+    restart_passed_joiners();
     if (fenced_records_)
       attachments_changed();
     else if (!parked_.empty())
@@ -488,16 +527,30 @@ void Primary::advance() {
   upkeep_->progress();
 }
 
+// Decisions do not wait for a joining copy. If one was not even sent a decided write, for example
+// because the content had to be fetched first, only a new recovery brings it that write.
+void Primary::restart_passed_joiners() {
+  if (row_.recovering.empty() || SP_PLANTED_BUG(joiner_misses_inherited)) return;
+  for (const Copy& copy : copies_) {
+    if (!copy.counted && copy.sent_to < decided_to_)
+      upkeep_->copy_failed(copy.disk, "a write was decided before it could be sent");
+  }
+}
+
 void Primary::answer(Write& write) {
   if (write.link == 0) return;
-  write.ticket = {};
-  const bool sure = leads();
-  reply_write(write.link, write.request, sure ? wire::DataStatus::ok : wire::DataStatus::not_ready,
-              sure ? "" : "no lease");
+  if (!leads())
+    reply_write(write.link, write.request, wire::DataStatus::not_ready, "no lease");
+  else if (write.answers_direct || write.grant != 0)
+    reply_direct(write);
+  else
+    reply_write(write.link, write.request, wire::DataStatus::ok, "");
+  write.forget_client();
 }
 
 void Primary::tell_decided() {
   if (phase_ != Phase::active) return;
+  tell_orders();
   for (Copy& copy : copies_) tell_decided(copy);
 }
 

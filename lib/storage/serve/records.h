@@ -19,6 +19,11 @@ wire::CopyRecord to_wire(const store::WriteRecord& record);
 void make_neutral(wire::CopyRecord& record);
 bool is_neutral(const wire::CopyRecord& record);
 
+// The grant that this record ends (serve/grants.h), or 0.
+inline GrantNumber ended_grant(const wire::CopyRecord& record) {
+  return record.block_count == 0 ? to_store(record).ended_grant() : 0;
+}
+
 // The newest write up to `decided_to` of which a copy knows by itself; zero when of none.
 Version newest_known(const wire::BeginEpochReply& reply, Version decided_to);
 // Whether a complete copy that has answered so holds this decided write.

@@ -67,6 +67,7 @@ void Replica::next_change() {
       reply.text = "disk " + std::to_string(disk_) + " has forgotten the end of its recovery";
     } else {
       promised_ = begin.request.epoch;
+      if (!SP_PLANTED_BUG(early_of_any_epoch)) grants_ = {};
       change_ = Change::begin;
       change_started_ = false;
       break;
@@ -170,7 +171,7 @@ void Replica::begin_answer(Status status) {
     for (const auto& [operation, version] : std::span(operations).last(count))
       reply.operations.push_back(
           {{operation.client, operation.generation}, operation.number, version});
-    if (reply.undecided.size() > limits::set_undecided_max) {
+    if (reply.undecided.size() > limits::set_records_max) {
       reply.ok = false;
       reply.undecided.clear();
       reply.operations.clear();
@@ -207,7 +208,9 @@ void Replica::prepare(const wire::Prepare& request, const Buffer& data, bool ver
     reply.text = refusal(request.epoch);
     return done(reply);
   }
-  if (!verified) {
+  if (const GrantNumber grant = ended_grant(request.record); grant != 0) {
+    grants_.end(grant);
+  } else if (!verified) {
     const wire::CopyRecord& r = request.record;
     reply.text = check_content(r.discard, r.first_block, r.block_count, request.crcs,
                                data ? data.bytes() : Bytes());
@@ -215,29 +218,38 @@ void Replica::prepare(const wire::Prepare& request, const Buffer& data, bool ver
     if (!reply.text.empty()) return done(reply);
   }
   note_decided(request.decided_to);
-  PrepareCall* call = calls_.take();
-  call->reply = reply;
-  call->done = std::move(done);
-  in_flight_.insert(std::upper_bound(in_flight_.begin(), in_flight_.end(), reply.version),
-                    reply.version);
-  ++working_;
+  PrepareCall* const call = begin_call(reply, reply.version, std::move(done));
   store_.prepare(to_store(request.record), request.crcs, data, 0, [this, call](Status status) {
-    const auto place = std::lower_bound(in_flight_.begin(), in_flight_.end(), call->reply.version);
-    SP_ASSERT(place != in_flight_.end() && *place == call->reply.version);
-    in_flight_.erase(place);
-    --working_;
-    apply_decided();
     call->reply.ok = status.ok();
     if (!status.ok()) {
       call->reply.text = status.error().message();
       call->reply.no_space = status.error().code() == Code::no_space;
     }
-    const auto answer = std::move(call->reply);
-    auto done = std::move(call->done);
-    calls_.release(call);
-    done(answer);
-    ended();
+    end_call(call, call->reply.version);
   });
+}
+
+Replica::PrepareCall* Replica::begin_call(const wire::PrepareReply& reply, Version version,
+                                          Callback<void(const wire::PrepareReply&)> done) {
+  PrepareCall* const call = calls_.take();
+  call->reply = reply;
+  call->done = std::move(done);
+  in_flight_.insert(std::upper_bound(in_flight_.begin(), in_flight_.end(), version), version);
+  ++working_;
+  return call;
+}
+
+void Replica::end_call(PrepareCall* call, Version version) {
+  const auto place = std::lower_bound(in_flight_.begin(), in_flight_.end(), version);
+  SP_ASSERT(place != in_flight_.end() && *place == version);
+  in_flight_.erase(place);
+  --working_;
+  apply_decided();
+  const auto answer = std::move(call->reply);
+  auto done = std::move(call->done);
+  calls_.release(call);
+  done(answer);
+  ended();
 }
 
 std::string Replica::open_work() const {
@@ -258,6 +270,7 @@ void Replica::decided(const wire::Decided& request) {
   // its longest queue for ever.
   if (!request.tombstones_passed.is_zero() && calls_.in_use() == 0) {
     calls_ = {};
+    if (early_calls_.in_use() == 0) early_calls_ = {};
     in_flight_.shrink_to_fit();
   }
   forget_discards_to(std::min(request.tombstones_passed, store_.decided_to(set_)), [] {});

@@ -16,6 +16,7 @@
 #include "platform/base/buffer.h"
 #include "platform/base/callback.h"
 #include "platform/base/planted.h"
+#include "storage/serve/grants.h"
 #include "storage/serve/pool.h"
 #include "storage/store/store.h"
 
@@ -30,6 +31,11 @@ class Replica {
   void prepare(const wire::Prepare& request, const Buffer& data, bool verified,
                Callback<void(const wire::PrepareReply&)> done);
   void decided(const wire::Decided& request);
+  // Direct writes (replica_direct.cc). The caller of take_early has verified the content.
+  void open_grant(const wire::OpenGrant& request);
+  void take_early(const wire::DirectWrite& request, const Buffer& data,
+                  Callback<void(wire::DataStatus)> done);
+  void order(const wire::OrderList& request, Callback<void(const wire::PrepareReply&)> done);
   void fetch_undecided(const wire::FetchUndecided& request,
                        Callback<void(wire::FetchUndecidedReply, Buffer)> done);
   void recover_object(const wire::RecoverObject& request, const Buffer& data,
@@ -55,11 +61,14 @@ class Replica {
   void forget_discards(Callback<void()> forgotten);
   // For the primary on this disk: decided up to here.
   void note_decided(Version up_to);
+  // Whether such a decision would take effect at once.
+  bool can_show(Version up_to) const { return in_flight_.empty() || in_flight_.front() > up_to; }
 
  private:
   struct PrepareCall {
     wire::PrepareReply reply;
     Callback<void(const wire::PrepareReply&)> done;
+    size_t orders_open = 0;
   };
   struct Begin {
     wire::BeginEpoch request;
@@ -72,6 +81,10 @@ class Replica {
   }
   std::string refusal(uint32_t epoch) const;
   void ended();
+  // Until the call ends, nothing from `version` on is decided in the store.
+  PrepareCall* begin_call(const wire::PrepareReply& reply, Version version,
+                          Callback<void(const wire::PrepareReply&)> done);
+  void end_call(PrepareCall* call, Version version);
   void next_change();
   void begin_now();
   void begin_put(Version complete_to);
@@ -96,6 +109,8 @@ class Replica {
   uint32_t working_ = 0;            // prepares and recoveries given to the store
   Version decided_wanted_;
   Pool<PrepareCall> calls_;
+  CopyGrants grants_;
+  Pool<Callback<void(wire::DataStatus)>> early_calls_;
 };
 
 }  // namespace sp::serve

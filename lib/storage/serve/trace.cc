@@ -1,10 +1,15 @@
 #include "storage/serve/trace.h"
 
+#include "platform/base/early_version.h"
+
 #include <string>
 
 namespace sp::serve {
 
 std::string version_text(Version version) {
+  if (is_early(version))
+    return "early:" + std::to_string(grant_of(version)) + ":" +
+           std::to_string(version.packed() & early_count_max);
   return std::to_string(version.epoch()) + ":" + std::to_string(version.sequence());
 }
 

@@ -18,6 +18,8 @@ struct Tuning {
   uint32_t layer_views_max = limits::layer_views_per_set_max;
   uint32_t holes_max = limits::holes_per_set_max;
   uint32_t in_service_first = limits::requests_in_service_first;  // of a disk, see Admission
+  uint32_t grants_max = limits::set_grants_max;
+  io::Duration grant_idle_max = std::chrono::minutes(1);
   io::Duration request_parked_max = limits::request_parked_max;
   io::Duration tombstone_interval = limits::tombstone_interval;
   io::Duration scrub_period = std::chrono::hours(14 * 24);  // of each disk; 0: when asked for only

@@ -114,6 +114,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   if (message.type == MessageType::digest) return answer_digest(from, message);
   if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);
+  if (message.type == MessageType::open_grant) return open_grant(from, message);
   ClientRequest request;
   request.link = from.link;
   request.request = message.request;
@@ -127,6 +128,15 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::WriteRequest>(message.body))
       request.write = std::move(*body), good = true;
+  } else if (message.type == MessageType::direct_write) {
+    request.kind = ClientRequest::Kind::write;
+    if (auto body = wire::decode<wire::DirectWrite>(message.body)) {
+      good = service_of_client(body->write.attachment.client) == from.identity.service;
+      if (good && body->copy != 0) return take_early(from.link, *body, message);
+      request.write = std::move(body->write);
+      request.early = body->early;
+      request.wants_grant = body->early.is_zero();
+    }
   } else if (message.type == MessageType::ask_blocks || message.type == MessageType::ask_objects) {
     request.kind = message.type == MessageType::ask_blocks ? ClientRequest::Kind::ask_blocks
                                                            : ClientRequest::Kind::ask_objects;
@@ -236,6 +246,15 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
   };
   switch (message.type) {
     case MessageType::prepare: return prepare(link, message);
+    case MessageType::order_list:
+      return with.operator()<wire::OrderList, wire::PrepareReply>(
+          MessageType::prepare_reply, [&](LocalDisk& disk, const wire::OrderList& body) {
+            disk.replica(host_, body.set)
+                .order(body, [this, &disk, link, request](wire::PrepareReply reply) {
+                  reply.blocks_free = context_.room_on(disk).for_each;
+                  answer(link, request, MessageType::prepare_reply, reply);
+                });
+          });
     case MessageType::begin_epoch:
       return with.operator()<wire::BeginEpoch, wire::BeginEpochReply>(
           MessageType::begin_epoch_reply, [&](LocalDisk& disk, const wire::BeginEpoch& body) {

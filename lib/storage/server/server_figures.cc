@@ -59,6 +59,8 @@ void ServerImpl::describe(meter::Snapshot& snapshot) {
   service.bytes_recovered = counters.bytes_recovered;
   service.blocks_repaired = counters.blocks_repaired;
   service.blocks_lost = counters.blocks_lost;
+  service.direct_writes = context_.counters.direct_writes;
+  service.direct_writes_forwarded = context_.counters.direct_writes_forwarded;
   service.messages_garbled = context_.links.garbled();
   for (const auto& [set, primary] : primaries_)
     service.requests_waiting += primary->requests_waiting();

@@ -96,6 +96,9 @@ class ServerImpl final : public Server {
   void refuse_other_disk(uint64_t link, uint64_t request, const LocalDisk& disk);
   void refuse(const ClientRequest& request);
   void prepare(uint64_t link, const wire::Message& message);
+  // server_direct.cc
+  void take_early(uint64_t link, const wire::DirectWrite& request, const wire::Message& message);
+  void open_grant(const Links::Peer& from, const wire::Message& message);
   void link_closed(uint64_t link, const Error& why);
   template <class T>
   void answer(uint64_t link, uint64_t request, wire::MessageType type, const T& body,

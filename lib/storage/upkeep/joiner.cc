@@ -459,6 +459,9 @@ void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObj
 // the end
 
 void Joiner::drain() {
+  // Clients write directly to the acting copies only, and this one must not miss a write any more.
+  primary_.end_grants(
+      [](VolumeId, const serve::Grant&) { return !SP_PLANTED_BUG(promotes_beside_grant); });
   Copy* const copy = primary_.copies_.find(disk_);
   if (copy == nullptr) return fail("the copy is gone");
   step_ = Step::draining;

@@ -88,6 +88,8 @@ void add_server(Samples& out, const Labels& labels, const meter::Snapshot& snaps
   const meter::ServiceFigures& figures = snapshot.service;
   out.add(Metric::server_read_ops, labels, figures.reads);
   out.add(Metric::server_write_ops, labels, figures.writes);
+  out.add(Metric::server_direct_writes, labels, figures.direct_writes);
+  out.add(Metric::server_direct_writes_forwarded, labels, figures.direct_writes_forwarded);
   out.add(Metric::server_requests_waiting, labels, figures.requests_waiting);
   out.add(Metric::server_recovered_bytes, labels, figures.bytes_recovered);
   out.add(Metric::server_blocks_repaired, labels, figures.blocks_repaired);

@@ -1,0 +1,39 @@
+// What a server checks of a direct write before one of its copies takes it (serve/grants.h).
+#include "storage/serve/records.h"
+#include "storage/server/server_impl.h"
+
+namespace sp::server {
+
+// Early content takes no turn in Admission: the client also needs the answer of the primary, where
+// the write waits for its turn. A refusal is no error. The primary then sends the content itself.
+void ServerImpl::take_early(uint64_t link, const wire::DirectWrite& request,
+                            const wire::Message& message) {
+  const auto reply = [this, link, number = message.request](wire::DataStatus status) {
+    context_.links.send(link, {.type = wire::MessageType::write_reply,
+                               .request = number,
+                               .body = encode(wire::WriteReply{status})});
+  };
+  const wire::WriteRequest& write = request.write;
+  LocalDisk* const disk = context_.disk(request.copy);
+  const serve::VolumeFacts& volume = context_.volume(write.object.volume);
+  if (disk == nullptr || !volume.exists || volume.striping.set_of(write.object.index) != write.set)
+    return reply(wire::DataStatus::not_ready);
+  if (context_.room_on(*disk).free < write.block_count) return reply(wire::DataStatus::no_space);
+  const Bytes data = message.data ? message.data.bytes() : Bytes();
+  if (!serve::check_content(false, write.first_block, write.block_count, write.crcs, data)
+           .empty()) {
+    context_.links.note_garbled(link);
+    return reply(wire::DataStatus::garbled);
+  }
+  disk->replica(host_, write.set).take_early(request, message.data, reply);
+}
+
+void ServerImpl::open_grant(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::OpenGrant>(message.body);
+  if (!body || from.identity.service.kind != ServiceKind::server)
+    return context_.links.close(from.link);
+  if (LocalDisk* const disk = context_.disk(body->disk))
+    disk->replica(host_, body->set).open_grant(*body);
+}
+
+}  // namespace sp::server
