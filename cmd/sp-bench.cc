@@ -17,6 +17,7 @@ struct Values {
   std::optional<uint64_t> block, depth, jobs, reads, from, range, operations;
   std::chrono::milliseconds time{10000}, ramp{1000};
   bool no_verify = false, yes = false;
+  std::string direct_writes;
 };
 
 Status check(Values& v) {
@@ -24,6 +25,9 @@ Status check(Values& v) {
     return Error(Code::invalid, "VOLUME is required, unless you give --vhost");
   if (!v.vhost.empty() && (!v.run.volume.empty() || v.run.force))
     return Error(Code::invalid, "--vhost excludes VOLUME and --force");
+  if (!v.vhost.empty() && !v.direct_writes.empty())
+    return Error(Code::invalid, "--vhost excludes --direct-writes: the socket's server decides");
+  if (!v.direct_writes.empty()) v.run.direct_writes = v.direct_writes == "on";
   bench::LoadOptions& load = v.run.load;
   load.sequential = v.pattern == "sequential";
   load.block_bytes = v.block.value_or(4096);
@@ -72,6 +76,8 @@ int main(int argc, char** argv) {
                  "Stop after this number of operations (default: no limit).");
   options.duration("--time", v.time, "How long to measure (default 10s).");
   options.duration("--ramp", v.ramp, "Warm-up time before the measurement starts (default 1s).");
+  options.choice("--direct-writes", {"on", "off"}, v.direct_writes,
+                 "Send small writes to all copies at once (default: as in sp.toml).");
   options.flag("--no-verify", v.no_verify, "Do not check the data that is read.");
   options.flag("--force", v.run.force,
                "Take the volume away from a client that has it attached for writing.");

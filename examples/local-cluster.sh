@@ -2,7 +2,7 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
-#                          [--memory] [--targets] [--shares] [--stat] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
@@ -13,6 +13,7 @@
 # --targets sp-nvmf and sp-iscsi run on the nodes with disks as well; they wait for portals: sp-targets(7). $SP_HOME_AFTER is their --home-after
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --stat   sp-stat runs on all nodes
+# --direct-writes  all nodes send small writes to all copies at once: sp.toml(5)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N, and has no block device service; the caller has made them, and is in one
 # watch    starts sp-stat, both series and the alarms, on loopback: sp-monitoring(7). Mail lands in D/mail/new, a file each
@@ -25,7 +26,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' only='' netns=''
+nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
 fail() { echo "local-cluster.sh: $1" >&2; exit 1; }
@@ -56,6 +57,7 @@ while [ $# -gt 0 ]; do
     --targets) with_targets=1 ;;
     --shares) with_shares=1 ;;
     --stat) with_stat=1 ;;
+    --direct-writes) direct_writes=1 ;;
     *) usage ;;
   esac
   shift
@@ -192,6 +194,7 @@ write_config() {
       mkdir -p "$dir/state$node"
       printf '\n[node.%d]\nname = "node%d"\naddress = "%s.%d"\n' "$node" "$node" "$([ -n "$netns" ] && echo 10.99.0 || echo 127.0.0)" "$node"
       printf 'beacon_port = %d\n' "$port_base"
+      [ -z "$direct_writes" ] || printf 'direct_writes = true\n'
       [ "$node" -le "$votes" ] || printf 'voting = false\n'
       printf 'state_dir = "%s/state%d"\n' "$dir" "$node"
       printf 'block_dir = "%s"\n' "$devices$([ "$node" -eq 1 ] || echo "-node$node")"

@@ -119,7 +119,7 @@ Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
       std::make_unique<DevicePresenter>(real.host(), std::move(drivers), options.folders);
   service->follower_ =
       std::make_unique<Follower>(real.host(), std::move(member), *service->presenter_,
-                                 options.id_text, options.room_wait, service->threads_);
+                                 options.id_text, options.writes, service->threads_);
   service->look();
   return service;
 }

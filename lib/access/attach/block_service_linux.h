@@ -21,7 +21,7 @@ struct BlockServiceOptions {
   std::optional<Way> way;
   AttachOptions folders;
   Follower::IdText id_text = nullptr;
-  io::Duration room_wait = io::Duration::max();  // see Follower
+  WriteOptions writes;
   // One thread that is not pinned and does not poll is the main thread itself.
   uint32_t threads = 0;  // 0: one for each of `cpus`, or else for each 16 CPUs of the host
   std::vector<uint32_t> cpus;

@@ -33,11 +33,11 @@ struct Follower::Entry {
 };
 
 Follower::Follower(io::Host& host, member::Options options, Presenter& presenter, IdText id_text,
-                   io::Duration room_wait, std::shared_ptr<Volumes> volumes)
+                   WriteOptions writes, std::shared_ptr<Volumes> volumes)
     : host_(host),
       presenter_(presenter),
       id_text_(id_text),
-      room_wait_(room_wait),
+      writes_(writes),
       client_(client_of(options.self.service.node, options.self.service.instance)),
       self_(options.self),
       volumes_(std::move(volumes)),
@@ -184,7 +184,8 @@ void Follower::open(const map::Attachment& row, const map::Volume& volume) {
   const client::VolumeOptions options{.volume = volume.id,
                                       .generation = row.generation,
                                       .read_only = entry.item.read_only,
-                                      .room_wait = room_wait_};
+                                      .room_wait = writes_.room_wait,
+                                      .direct_writes = writes_.direct_writes};
   auto opened = volumes_->open(*member_, options,
                                [this, alive = alive_, id = volume.id, generation = row.generation] {
                                  if (!*alive) return;

@@ -56,16 +56,20 @@ class Presenter {
   virtual void settled(const std::set<VolumeId>& /*attached*/) {}
 };
 
+// How the volumes of a service write. client::VolumeOptions explains the members.
+struct WriteOptions {
+  io::Duration room_wait = io::Duration::max();
+  bool direct_writes = false;
+};
+
 class Follower {
  public:
   // `member_options.self.service` is the client; `id_text` writes a volume's global id. The
   // presenter outlives the Follower.
-  // `room_wait`: how long writes wait for room on full disks, see client::VolumeOptions.
   // Without `volumes`, the volumes run on this reactor.
   using IdText = std::string (*)(ClusterId cluster, VolumeId volume);
   Follower(io::Host& host, member::Options member_options, Presenter& presenter, IdText id_text,
-           io::Duration room_wait = io::Duration::max(),
-           std::shared_ptr<Volumes> volumes = nullptr);
+           WriteOptions writes = {}, std::shared_ptr<Volumes> volumes = nullptr);
   ~Follower();
   const member::Member& member() const { return *member_; }
   size_t presented() const;  // volumes that are ready
@@ -90,7 +94,7 @@ class Follower {
   io::Host& host_;
   Presenter& presenter_;
   IdText id_text_;
-  io::Duration room_wait_;
+  WriteOptions writes_;
   NodeId client_ = 0;
   wire::Identity self_;
   bool map_is_current_ = false;

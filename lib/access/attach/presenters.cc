@@ -148,14 +148,14 @@ Result<std::shared_ptr<NbdService>> NbdService::start(io::Host& host, member::Op
                                                       const std::string& socket_path,
                                                       Follower::IdText id_text,
                                                       std::function<void(Error)> ended,
-                                                      io::Duration room_wait) {
+                                                      WriteOptions writes) {
   const ServiceId self = options.self.service;
   const ClientId client = client_of(self.node, self.instance);
   auto service = std::make_shared<NbdService>();
   service->presenter = std::make_unique<NbdPresenter>(host, socket_path);
   SP_CHECK(service->presenter->listen());
   service->follower =
-      std::make_unique<Follower>(host, std::move(options), *service->presenter, id_text, room_wait);
+      std::make_unique<Follower>(host, std::move(options), *service->presenter, id_text, writes);
   // Also one that only got another generation or other rights is withdrawn, and comes back.
   service->presenter->on_taken = [raw = service.get(), client, ended = std::move(ended)] {
     const auto& all = raw->follower->member().map().attachments;

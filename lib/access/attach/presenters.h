@@ -99,7 +99,7 @@ struct NbdService {
                                                    const std::string& socket_path,
                                                    Follower::IdText id_text,
                                                    std::function<void(Error)> ended,
-                                                   io::Duration room_wait = io::Duration::max());
+                                                   WriteOptions writes = {});
 };
 
 }  // namespace sp::attach

@@ -18,14 +18,14 @@ VhostService::~VhostService() { ::unlink(path_.c_str()); }
 
 Result<std::shared_ptr<VhostService>> VhostService::start(
     io::RealHost& host, member::Options options, const std::string& path, Follower::IdText id_text,
-    std::function<void(Error)> ended, io::Duration room_wait) {
+    std::function<void(Error)> ended, WriteOptions writes) {
   SP_TRY(os::Fd listener, vhost::listen_at(path));
   std::shared_ptr<VhostService> service(new VhostService(host, path, std::move(listener)));
   service->client_ = client_of(options.self.service.node, options.self.service.instance);
   service->ended_ = std::move(ended);
   Presenter& presenter = *service;
   service->follower_ =
-      std::make_unique<Follower>(host.host(), std::move(options), presenter, id_text, room_wait);
+      std::make_unique<Follower>(host.host(), std::move(options), presenter, id_text, writes);
   return service;
 }
 

@@ -18,7 +18,7 @@ class VhostService final : private Presenter {
                                                      const std::string& path,
                                                      Follower::IdText id_text,
                                                      std::function<void(Error)> ended,
-                                                     io::Duration room_wait);
+                                                     WriteOptions writes);
   ~VhostService() override;
   void describe(meter::Snapshot& snapshot) const { follower_->describe(snapshot); }
 

@@ -58,6 +58,22 @@ void Servers::request(const map::Service& server, VolumeId volume, wire::Message
   if (!link.connection && !link.attempt && !link.redial.armed()) dial(link);
 }
 
+bool Servers::takes_direct_write(const map::Service& server) {
+  // Beyond these, the servers work in batches anyway, and the host's network would carry each
+  // block three times for no gain.
+  constexpr size_t requests_max = 64;
+  constexpr size_t queued_bytes_max = 512u << 10;
+  Link& link = link_to(server);
+  if (!link.connection && !link.attempt && !link.redial.armed()) dial(link);
+  if (!has_room(link) || link.by || !link.waiting.empty() ||
+      link.connection->protocol() < wire::protocol_of(wire::MessageType::direct_write))
+    return false;
+  // A mix of direct and ordinary writes is slower than either kind alone, so this holds for a tick.
+  link.is_loaded |= link.slots.size() - link.free_slots.size() >= requests_max ||
+                    link.connection->queued_bytes() >= queued_bytes_max;
+  return !link.is_loaded;
+}
+
 void Servers::dial(Link& link) {
   if (host_.clock.now() < link.direct_next && go_round(link)) return;
   dial_directly(link, choose_other(link) != nullptr ? io::Duration(limits::detour_after)
@@ -203,6 +219,7 @@ void Servers::tick() {
       return slot.used && (now - slot.since >= limits::request_timeout ||
                            SP_BUGGIFY(client_gives_up_early, host_));
     });
+    link->is_loaded = false;
     const bool silent = is_silent(*link);
     if (overdue || silent) {
       const Error why(Code::timed_out, "the server does not answer");

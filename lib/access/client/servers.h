@@ -40,6 +40,9 @@ class Servers {
   Meters& meters() { return meters_; }
   // message.request is filled in here. `volume`: whose turn it takes, or 0.
   void request(const map::Service& server, VolumeId volume, wire::Message message, Reply reply);
+  // Whether a request would leave at once, without a detour, over a connection with little load.
+  // Starts to connect if there is no connection.
+  bool takes_direct_write(const map::Service& server);
   size_t open_requests() const;  // sent or waiting
   // Gives up connections to servers that the map knows to be down or started anew.
   void map_changed(const map::Map& map);
@@ -68,6 +71,7 @@ class Servers {
     std::unique_ptr<io::Net::Attempt> attempt;
     std::unique_ptr<wire::Connection> connection;
     bool ready = false;
+    bool is_loaded = false;     // too much for direct writes, at some time since the last tick
     io::Instant heard, pinged;  // it, last; the latter before the former: it owes no pong
     // Not directly before this, as that has failed; and how long that is each time.
     io::Instant direct_next{INT64_MIN / 2}, direct_since{INT64_MAX};

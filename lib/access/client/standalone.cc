@@ -158,7 +158,8 @@ class Session {
                            {.volume = volume_id_,
                             .generation = generation_,
                             .read_only = options_.rights == map::Rights::read_only,
-                            .room_wait = options_.room_wait});
+                            .room_wait = options_.room_wait,
+                            .direct_writes = options_.direct_writes});
     tell_ready();
   }
 

@@ -140,6 +140,7 @@ void VolumeImpl::close(const VolumeHandle& handle) {
   waiting_.clear();
   again_.clear();
   timer_.cancel();
+  direct_timer_.cancel();
 }
 
 std::optional<Error> VolumeImpl::refusal(Kind kind, uint64_t offset, uint64_t size) const {
@@ -289,6 +290,7 @@ bool VolumeImpl::route(const Piece& piece, Route& route) const {
       newer_rows_.erase(newer);
   }
   if (row == nullptr || row->acting.empty()) return false;
+  route.row = row;
   route.epoch = row->epoch;
   route.disk = row->acting.front();
   route.server = map.server_of(row->acting.front());
@@ -305,6 +307,7 @@ void VolumeImpl::send(Piece& piece) {
     trace(piece, piece.attempts == 0 ? "sent" : "sent again",
           "set " + std::to_string(to.set.index) + " epoch " + std::to_string(to.epoch) +
               " server " + std::to_string(to.server->id.node));
+  if (options_.direct_writes && send_direct(piece, to)) return;
   servers_->request(*to.server, options_.volume, make_request(piece, to),
                     [weak = weak_from_this(), id = piece.id](Result<wire::Message> message) {
                       const auto self = weak.lock();
@@ -329,6 +332,14 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
     message.body = encode(body);
     return message;
   }
+  message.type = wire::MessageType::write;
+  message.body = encode(make_write(piece, route));
+  message.data = piece.data;
+  return message;
+}
+
+wire::WriteRequest VolumeImpl::make_write(Piece& piece, const Route& route) {
+  const Operation& operation = *piece.operation;
   if (!piece.discards && !piece.data) {
     const size_t size = size_t{piece.block_count} * limits::block_bytes;
     piece.data = operation.from_buffer.size() == size
@@ -351,10 +362,7 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
   body.place = root_;
   body.discard = piece.discards;
   body.crcs = piece.crcs;
-  message.type = wire::MessageType::write;
-  message.body = encode(body);
-  message.data = piece.data;
-  return message;
+  return body;
 }
 
 void VolumeImpl::trace(const Piece& piece, std::string_view event, std::string_view text) {

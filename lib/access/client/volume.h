@@ -32,6 +32,8 @@ namespace sp::client {
 struct Tuning {
   uint32_t window = limits::client_window_per_server;                  // requests in flight
   uint32_t pieces_started_max = 4 * limits::client_window_per_server;  // of one volume
+  // Once the primary has answered a direct write, the other copies get at least so long.
+  io::Duration copy_patience = std::chrono::milliseconds(50);
 };
 
 class Servers;
@@ -43,11 +45,13 @@ struct VolumeOptions {
   uint32_t generation = 0;  // of the attachment
   bool read_only = false;
   // How long a write waits for room on full disks before it fails with Code::no_space.
-  io::Duration room_wait{};  // Duration::max(): for ever
+  io::Duration room_wait{};    // Duration::max(): for ever
+  bool direct_writes = false;  // small writes go to all copies at once (storage/serve/grants.h)
 };
 
 struct VolumeCounters {
   uint64_t reads = 0, writes = 0, retries = 0, checksum_mismatches = 0;
+  uint64_t direct_writes = 0;      // that were complete after one round trip
   uint64_t oldest_request_ms = 0;  // age of the oldest unanswered request, 0 when none
   // For how long it has been the oldest one: what was before it was answered then. Requests that
   // are slow, or wait for their turn, become the oldest one after the other.

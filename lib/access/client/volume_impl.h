@@ -13,12 +13,13 @@
 #include <memory>
 #include <vector>
 
+#include "access/client/held_grant.h"
 #include "access/client/open_writes.h"
 #include "access/client/room_queue.h"
 #include "access/client/servers.h"
 #include "access/client/volume.h"
 #include "cluster/map/striping.h"
-#include "cluster/wire/data_messages.h"
+#include "cluster/wire/direct_messages.h"
 
 namespace sp::client {
 
@@ -75,6 +76,16 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     uint64_t size = 0;
     io::Instant begun;
   };
+  struct DirectTry {  // the first try of a write, sent to all copies at once
+    SetId set;
+    uint32_t epoch = 0;
+    Version early;
+    uint8_t copies_open = 0;     // that have not confirmed it, without the primary
+    bool is_ordered = false;     // the primary has it
+    bool has_failed = false;     // a copy has refused it, or does not answer
+    bool was_overtaken = false;  // its order has reached a copy before its content
+    bool is_late = false;        // it was ordered when look_at_direct() ran last
+  };
   struct Piece {
     std::shared_ptr<Operation> operation;
     uint64_t id = 0;
@@ -94,6 +105,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     std::string refusal;      // why it rests: the last answer, or why there was none
     io::Instant due;          // while resting
     io::Instant since;
+    std::optional<DirectTry> direct;
     OpenWrites::Range range() const { return {object.index, first_block, block_count}; }
   };
   // What each request asks of the volume's row: the map finds that in a tree.
@@ -108,6 +120,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     uint32_t epoch = 0;
     const map::Service* server = nullptr;
     DiskId disk = 0;  // that leads the set
+    const map::DiskSet* row = nullptr;
   };
 
   const VolumeRow& volume() const;
@@ -125,10 +138,19 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   uint64_t oldest_open_of(const Piece& piece, SetId set) const;
   Piece* oldest_of(SetId set);
   wire::Message make_request(Piece& piece, const Route& route);
+  wire::WriteRequest make_write(Piece& piece, const Route& route);
   wire::Message make_question(const Piece& piece, const Route& route) const;
   void ask(uint32_t object, Operation question);
   void take_answer(Piece& piece, const wire::Message& message);
   void rest(Piece& piece, bool soon, std::string why);
+  // volume_direct.cc
+  bool send_direct(Piece& piece, const Route& to);  // false: it is an ordinary write
+  void ask_for_grant(Piece& piece, const Route& to);
+  void primary_replied(uint64_t id, Result<wire::Message> message);
+  void copy_replied(uint64_t id, const Result<wire::Message>& message);
+  void settle_direct(Piece& piece);
+  void look_at_direct();
+  HeldGrant* grant_at(SetId set, uint32_t epoch);  // null: that epoch is over
   // volume_room.cc
   void wait_for_room(Piece& piece, const std::string& why);
   void found_room(), try_roomless();
@@ -184,6 +206,8 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   mutable std::map<SetId, map::DiskSet>
       newer_rows_;  // learnt from refusals, until the map has them
   io::Timer timer_;
+  std::map<SetId, HeldGrant> grants_;
+  io::Timer direct_timer_{host_.reactor};
   bool detaching_ = false;
   VolumeCounters counters_;
   Meter* meter_ = nullptr;  // while it is open

@@ -54,9 +54,11 @@ void Node::clear_mounts(Status devices_cleared) {
       },
       [this](Status status) {
         if (status.ok() && options_.member)
-          service_ = std::make_unique<Service>(
-              real_.host(), *options_.member,
-              [this](const Ownership& ownership) { return make_steps(*machine_, ownership); });
+          service_ = std::make_unique<Service>(real_.host(), *options_.member,
+                                               [this](Ownership ownership) {
+                                                 ownership.direct_writes = options_.direct_writes;
+                                                 return make_steps(*machine_, ownership);
+                                               });
         ready_.call_once(std::move(status));
       });
 }

@@ -20,6 +20,7 @@ struct Ownership {
   VolumeId volume = 0;
   uint32_t generation = 0;
   uint64_t since = 0;  // index of the map
+  bool direct_writes = false;
 };
 using MakeSteps = std::function<std::unique_ptr<Steps>(const Ownership&)>;
 

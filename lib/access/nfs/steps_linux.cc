@@ -48,8 +48,9 @@ class LinuxSteps final : public Steps {
     close();
     share_id_ = option_of(share, map::share_option::id);
     // A write that fails for want of room would end the file system.
-    auto volume = client::Volume::open(host_, own_.member, own_.servers,
-                                       {own_.volume, own_.generation, false, io::Duration::max()});
+    auto volume = client::Volume::open(
+        host_, own_.member, own_.servers,
+        {own_.volume, own_.generation, false, io::Duration::max(), own_.direct_writes});
     volume->detaching();  // a move is nothing to warn of
     volume_ = volume.get();
     unattached_ = std::make_unique<HeldDevice>(host_, std::move(volume), [this, alive = alive_] {

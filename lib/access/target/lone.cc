@@ -38,7 +38,7 @@ Result<std::shared_ptr<Lone>> Lone::start(io::Host& host, Options options) {
       {{portal, lone->doors_.address(portal), 1, 1, false, self, self}}};
   lone->front_->view_changed();
   lone->follower_ =
-      std::make_unique<attach::Follower>(host, given.member, *lone, given.id_text, given.room_wait);
+      std::make_unique<attach::Follower>(host, given.member, *lone, given.id_text, given.writes);
   return lone;
 }
 

@@ -20,7 +20,7 @@ class Lone final : public attach::Presenter {
     io::Address address;
     std::string name;  // of the NVMe subsystem, behind the cluster's part
     attach::Follower::IdText id_text = nullptr;
-    io::Duration room_wait = io::Duration::max();
+    attach::WriteOptions writes;
     std::function<void(const std::string& name, const std::string& path)> shown;  // may be empty
     std::function<void(Error)> ended;  // Code::refused: others have taken its last volume by force
   };

@@ -123,9 +123,9 @@ void Service::confirm(uint64_t index) {
 
 void Service::open(VolumeId id, Owned& owned) {
   const map::Map& map = member_->map();
-  auto volume = client::Volume::open(
-      host_, *member_, servers_,
-      {id, owned.generation, map.exports.at(id).read_only, options_.room_wait});
+  auto volume = client::Volume::open(host_, *member_, servers_,
+                                     {id, owned.generation, map.exports.at(id).read_only,
+                                      options_.room_wait, options_.direct_writes});
   volume->detaching();  // a move is nothing to warn of
   owned.volume = volume.get();
   const auto row = map.reservations.find(id);

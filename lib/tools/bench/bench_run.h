@@ -13,6 +13,7 @@ struct RunOptions {
   std::string volume;
   LoadOptions load;
   bool force = false;
+  std::optional<bool> direct_writes;         // none: as the node's configuration says
   std::chrono::milliseconds timeout{30000};  // of attaching
 };
 

@@ -108,6 +108,7 @@ std::string show_config(const Config& config) {
     if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
     if (!node.block_cpus.empty())
       out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
+    out += fmt::format("direct_writes = {}\n", node.direct_writes);
     out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
     for (const auto& [instance, server] : node.servers) {
       out += fmt::format(

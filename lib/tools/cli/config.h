@@ -48,6 +48,7 @@ struct NodeConfig {
   std::string vhost_group;                  // empty: no vhost-user sockets
   std::string vhost_dir = "/run/storpool/vhost";
   io::Duration wait_for_room = io::Duration::max();  // of writes, when disks are full
+  bool direct_writes = false;                        // small writes go to all copies at once
   std::map<uint8_t, ServerConfig> servers;
 };
 

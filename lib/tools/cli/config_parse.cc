@@ -429,6 +429,7 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
     if (section.text(key, *path) && !path->starts_with('/'))
       section.wrong(*table.get(key), key, "an absolute path");
   }
+  section.boolean("direct_writes", node.direct_writes);
   if (std::string wait; section.text("wait_for_room", wait)) {
     const auto parsed = parse_room_wait(wait);
     if (parsed.ok())

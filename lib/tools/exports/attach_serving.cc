@@ -54,7 +54,7 @@ Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
   if (!serving.socket.empty()) {
     SP_TRY(auto service,
            attach::NbdService::start(daemon.host(), std::move(options.member), serving.socket,
-                                     options.id_text, options.ended, options.room_wait));
+                                     options.id_text, options.ended, options.writes));
     daemon.show(self.cluster, self.service, service->follower.get());
     daemon.ready(names + " on " + serving.socket);
     return std::shared_ptr<void>(std::move(service));
@@ -62,7 +62,7 @@ Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, const Serving& serving,
   if (!serving.vhost.empty()) {
     SP_TRY(auto service,
            attach::VhostService::start(daemon.real(), std::move(options.member), serving.vhost,
-                                       options.id_text, options.ended, options.room_wait));
+                                       options.id_text, options.ended, options.writes));
     daemon.show(self.cluster, self.service, service.get());
     daemon.ready(names + " on " + serving.vhost);
     return std::shared_ptr<void>(std::move(service));
@@ -117,7 +117,8 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
     target::Lone::Options options{.name = asked.names.front(), .id_text = api::global_id};
     SP_TRY(options.member,
            cli::member_options(running.host(), config, node, ServiceKind::client, *instance, {}));
-    SP_TRY(options.room_wait, cli::room_wait(node, wait_for_room));
+    SP_TRY(options.writes.room_wait, cli::room_wait(node, wait_for_room));
+    options.writes.direct_writes = node.direct_writes;
     options.shown = std::bind_front(tell, remote.output.format);
     options.ended = [&running](Error why) { running.finish(std::move(why)); };
     return serve(running, *this, std::move(options),
