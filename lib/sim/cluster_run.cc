@@ -84,6 +84,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   // What is beyond all promises ends with every block written anew.
   setup.disk_slots = is_beyond(knobs) ? 0 : knobs.number(Knob::slots);
   setup.work.may_be_refused = setup.disk_slots != 0;
+  setup.direct_writes = knobs[Knob::direct_writes] != 0;
   setup.room_wait = milliseconds(knobs[Knob::room_wait_ms]);
   setup.volume_bytes = uint64_t{knobs.number(Knob::volume_mib)} << 20;
   // A ring does not tell a full disk or a lost block from other errors.

@@ -41,6 +41,7 @@ struct ClusterSetup {
   bool database = false;            // of the beacons, for people: only written, so mostly left out
   WorkloadOptions work;
   bool rings = false;                         // a Workload uses its volume through a RingPath
+  bool direct_writes = false;                 // of clients and target services
   io::Duration room_wait{};                   // of writes that find disks full
   std::chrono::milliseconds keep_deleted{0};  // what is deleted can be had back for so long
   LoadChoice load = LoadChoice::stamps;

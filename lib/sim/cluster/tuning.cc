@@ -37,6 +37,8 @@ void draw_serve(const Draw& draw, serve::Tuning& serve) {
   draw.one_of("serve.recovery_blocks", serve.recovery_blocks, {1u, 3u, 16u});
   draw.one_of("serve.recovery_batch", serve.recovery_batch_objects, {1u, 2u, 5u});
   draw.one_of("serve.repair_attempts", serve.repair_attempts, {1u, 2u});
+  draw.one_of("serve.grants", serve.grants_max, {1u, 2u});
+  draw.one_of<io::Duration>("serve.grant_idle", serve.grant_idle_max, {milliseconds(200)});
   draw.one_of<io::Duration>("serve.parked", serve.request_parked_max,
                             {milliseconds(50), milliseconds(300)});
 }
@@ -78,6 +80,8 @@ Tuning small_tuning(uint64_t seed) {
   draw_agreement(draw, tuning);
   draw.one_of("client.window", tuning.client.window, {1u, 2u, 8u});
   draw.one_of("client.pieces", tuning.client.pieces_started_max, {1u, 3u, 20u});
+  draw.one_of<io::Duration>("client.copy_patience", tuning.client.copy_patience,
+                            {std::chrono::microseconds(50), std::chrono::milliseconds(2)});
   return tuning;
 }
 

@@ -194,6 +194,7 @@ void DataCluster::start_client(ClientProcess& process) {
   volume.generation = generation;
   volume.read_only = process.reader;
   volume.room_wait = options.room_wait;
+  volume.direct_writes = options.direct_writes;
   process.volume =
       client::Volume::open(process.host->host(), *process.member, process.servers, volume);
   WorkloadOptions work = options.work;

@@ -32,7 +32,8 @@ struct ClusterOptions {
   serve::Tuning serve;
   store::Options store;
   client::Tuning client;
-  io::Duration room_wait{};  // of all volumes, see client::VolumeOptions
+  io::Duration room_wait{};    // of all volumes, see client::VolumeOptions
+  bool direct_writes = false;  // likewise
   io::SimOptions world;
   FakeControlOptions control;
 };

@@ -33,9 +33,26 @@ void Faults::after(int64_t ms_max, std::function<void()> work, int64_t ms_min) {
 void Faults::schedule() {
   after(900, [this] {
     if (!running_) return;
-    one();
+    if (cluster_.options.direct_writes && below(2) == 0)
+      strand_direct_writes();
+    else
+      one();
     schedule();
   });
+}
+
+// Content and orders reach only some of the copies. Then writers or servers go.
+void Faults::strand_direct_writes() {
+  const auto delay_some = [this](const std::string& from, uint64_t one_in) {
+    for (const ServerProcess& to : cluster_.servers) {
+      if (from != to.ip && below(one_in) == 0)
+        cluster_.world.net().clog(from, to.ip, std::chrono::milliseconds(below(300)));
+    }
+  };
+  for (const ServerProcess& process : cluster_.servers) delay_some(process.ip, 2);
+  for (const ClientProcess& process : cluster_.clients) delay_some(process.host->ip(), 5);
+  if (below(3) == 0) after(60, [this] { steal_volume(); });
+  for (uint64_t deaths = below(3); deaths > 0; --deaths) after(100, [this] { end_one_server(); });
 }
 
 void Faults::end_one_server() {

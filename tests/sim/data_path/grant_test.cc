@@ -1,0 +1,153 @@
+// When grants end. Most tests leave content on the copies that the primary has never seen, and then
+// let a new primary look for it.
+#include "direct_rig.h"
+
+namespace sp::sim {
+namespace {
+
+TEST_CASE_FIXTURE(DirectRig, "grant: a fenced client's write does not appear under a new primary") {
+  SUBCASE("its content came before the fence") {}
+  SUBCASE("its content comes after the fence") { delay_client_to(second); }
+  strand_write(2);
+  REQUIRE_EQ(early_on(third), 1);
+  fence();
+  CHECK_EQ(*read(block, 1), old_stamp);
+  world.run_for(milliseconds(300));
+  kill({primary});
+  CHECK_EQ(*read(block, 1), old_stamp);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: an end that one copy has counts for the other") {
+  strand_write(2);
+  hide_orders_from({third});
+  fence();
+  const Request& request = begin_write(3, 1);
+  kill({primary});
+  finish(request);
+  CHECK_EQ(*read(block, 1), 3);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: the volume is not read while copies may lack the end") {
+  strand_write(2);
+  hide_orders_from({second, third});
+  fence();
+  const Request& request = begin_read(1);
+  CHECK_FALSE(request.outcome.has_value());
+  kill({second, third});
+  CHECK_EQ(*read(block, 2), 0);  // another volume
+  CHECK_FALSE(request.outcome.has_value());
+  heal();
+  finish(request);
+  CHECK_EQ(decode_stamp(request.data.bytes(), {source, block}), old_stamp);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: a snapshot has the complete writes, and never gets another") {
+  write_directly(2);
+  strand_write(3);
+  give(1, take(source, "then"));
+  CHECK_EQ(look(1, block).second, 2);
+  kill({primary});
+  CHECK_EQ(look(1, block).second, 2);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: after a snapshot, direct writes go into the new layer") {
+  give(1, take(source, "then"));
+  get_grant();
+  hide_orders_from({second, third});
+  write_directly(2);
+  kill({primary});
+  CHECK_EQ(content(block), 2);
+  CHECK_EQ(look(1, block).second, old_stamp);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: a volume that shrinks keeps no content beyond its end") {
+  cut_client_from(primary);
+  begin_write(2);
+  REQUIRE_EQ(early_on(second), 1);
+  resize(source, block);
+  world.run_for(milliseconds(30));
+  CHECK_EQ(early_on(second), 0);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: late content of a write that was sent again is refused") {
+  delay_client_to(second);
+  const Request* request = nullptr;
+  SUBCASE("the connection to the primary broke") {
+    cut_client_from(primary);
+    request = &begin_write(2);
+    world.net().reset_connections(client_ip(), servers[primary].ip);
+  }
+  SUBCASE("the primary got it garbled") {
+    world.net().set_garbling(client_ip(), servers[primary].ip, 1);
+    request = &begin_write(2);
+  }
+  world.net().heal();
+  finish(*request);
+  finish(begin_large_write(3));
+  world.run_for(milliseconds(300));
+  kill({primary});
+  CHECK_EQ(content(block), 3);
+}
+
+TEST_CASE("grant: a write fails for lack of space only when no copy holds it any more") {
+  ClusterOptions options = DirectRig::direct();
+  options.disk_bytes = options.volume_bytes = 128u << 20;
+  options.small_disk = 1;
+  options.small_disk_bytes = 40u << 20;
+  DirectRig rig(options);
+  for (uint64_t at = 0; rig.write(at, 1, 1).ok();) ++at;
+  rig.world.run_for(milliseconds(100));
+  rig.hide_orders_from({DirectRig::second, DirectRig::third});
+  const DirectRig::Request& request = rig.begin_write(2);
+  REQUIRE_EQ(rig.early_on(DirectRig::second), 1);
+  CHECK_FALSE(request.outcome.has_value());
+  rig.world.net().heal();
+  REQUIRE(rig.world.run_until([&] { return request.outcome.has_value(); }, seconds(10)));
+  CHECK(request.outcome->error().code() == Code::no_space);
+  CHECK_EQ(rig.early_on(DirectRig::second), 0);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: content of an earlier epoch is refused") {
+  delay_client_to(second);
+  strand_write(2);
+  kill({third});
+  CHECK_EQ(early_on(second), 0);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: no write passes a copy whose promotion is asked for") {
+  kill({third});
+  get_grant();
+  start_server(servers[third]);
+  const map::Map& map = servers[primary].member->map();
+  REQUIRE(world.run_until([&] { return !map.sets.at(set()).recovering.empty(); }, seconds(10)));
+  control.set_reachable(servers[primary].id, false);
+  world.run_for(milliseconds(200));
+  hide_orders_from({third});
+  const Request& request = begin_write(2);
+  CHECK_FALSE(request.outcome.has_value());
+  control.set_reachable(servers[primary].id, true);
+  world.net().heal();
+  finish(request);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: a second writer ends it, and there is no new one") {
+  clients[1].shares = true;
+  give(1, source);
+  REQUIRE(write(block, 2, 1).ok());
+  const uint64_t before = direct_writes();
+  for (uint64_t stamp = 3; stamp < 20; ++stamp) {
+    REQUIRE(write(block, stamp).ok());
+    world.run_for(milliseconds(100));
+  }
+  CHECK_EQ(direct_writes(), before);
+}
+
+TEST_CASE_FIXTURE(DirectRig,
+                  "grant: content that only the copies got goes when the grant is idle") {
+  strand_write(2);
+  REQUIRE_EQ(early_on(second), 1);
+  CHECK(world.run_until([&] { return early_on(second) + early_on(third) == 0; }, seconds(80)));
+}
+
+}  // namespace
+}  // namespace sp::sim
