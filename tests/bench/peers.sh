@@ -10,7 +10,7 @@
 #
 # MEDIA="/dev/shm /var/tmp": a folder for each medium. PEER_DIR stands for the first one, DISK_DIR or TMPDIR for the second.
 # SECONDS_EACH=2: of each turn. REPEATS=3. SIZE_MIB=1024: of the image. One peer on two media takes about 5 minutes.
-# VHOST=1: our load goes through a vhost-user socket, whose server counts as a service. This has a section and goals of its own.
+# VHOST=1: our load goes through a vhost-user socket, whose server counts as a service and uses direct writes. This has a section and goals of its own.
 # BUILD=build: where our programs are. SKIP_OURS=1: the peers alone. KEEP=1: the section replaces the one in RESULTS.md.
 # shellcheck disable=SC2034,SC2154 # what peer_systems.sh uses and sets
 set -euo pipefail
@@ -34,7 +34,7 @@ loads=( # name, percent of reads, depth, block in bytes
 our_target=(bench)
 if [ -n "${VHOST:-}" ]; then
   heading+=", through vhost-user"
-  traits[ours]+=" --vhost"
+  traits[ours]+=" --vhost, direct writes"
 fi
 
 refuse() { echo "peers.sh: $*" >&2; exit 2; }
@@ -151,7 +151,7 @@ by_qemu() { # has no percentiles, and does a fixed number of operations
 # --- the run ----------------------------------------------------------------------------------------
 fill_ours() { quietly sp-bench "${our_target[@]}" --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
 start_ours() {
-  cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" >>"$work/log"
+  cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" ${VHOST:+--direct-writes} >>"$work/log"
   export SP_CONFIG=$disks/cluster/sp.toml
   quietly sp-volume create bench --size "${size}M" --template demo
   if [ -n "${VHOST:-}" ]; then

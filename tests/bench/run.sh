@@ -225,6 +225,9 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Sockets for virtual machines" "\`vhost_bench.sh\`: \`sp-bench\` is the guest, so no figure has the cost of a guest's exits."
   "$root/tests/bench/vhost_bench.sh"
+  echo
+  section "Direct writes" "\`direct_write_bench.sh\`: three servers on loopback, with disks in memory."
+  "$root/tests/bench/direct_write_bench.sh"
 fi
 
 # Only a run that has come to its end changes the page.

@@ -22,6 +22,7 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 "$here/erasure_full.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
+DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
 [ "$(id -u)" -ne 0 ] || "$here/install_test.sh"
