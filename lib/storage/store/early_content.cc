@@ -56,17 +56,22 @@ StoreImpl::Taken StoreImpl::take_order(Operation& operation, uint32_t pages_limi
   if (version <= decided_to(set) || state_.find_undecided(set, version) != nullptr)
     return Taken::yes;
   Version& newest = round_newest_[set];
-  const Operation* arriving = nullptr;  // the content, if this round brings it
-  if (version <= newest) {
-    for (const Operation* const taken : round_operations_) {
-      if (taken->record.set != set || taken->kind != Operation::Kind::prepare || !taken->effective)
-        continue;
-      if (taken->record.version == version) return Taken::yes;
-      if (taken->record.ended_grant() != 0) return Taken::wait;  // it may free the slots
-      if (taken->record.version == operation.early) arriving = taken;
-    }
-  }
   const Undecided* const held = state_.find_undecided(set, operation.early);
+  const Operation* arriving = nullptr;  // the content, if this round brings it
+  const OperationId* id = held != nullptr ? &held->record.operation : nullptr;
+  for (size_t i = 0; !newest.is_zero() && i < round_operations_.size(); ++i) {
+    const Operation& taken = *round_operations_[i];
+    if (taken.record.set != set || taken.kind != Operation::Kind::prepare || !taken.effective)
+      continue;
+    if (taken.record.version == version) return Taken::yes;
+    // These free the slots, or take them, when the round is durable.
+    if (taken.record.ended_grant() == grant_of(operation.early) ||
+        (id != nullptr && taken.record.operation == *id))
+      return Taken::wait;
+    if (taken.record.version != operation.early) continue;
+    arriving = &taken;
+    id = &taken.record.operation;
+  }
   if (held == nullptr && arriving == nullptr) {
     operation.outcome = Error(Code::not_found, "the content of the write has not arrived");
     return Taken::yes;

@@ -225,7 +225,9 @@ StoreImpl::Taken StoreImpl::take_prepare(Operation& operation, uint32_t pages_li
   const WriteRecord& record = operation.record;
   if (is_early(record.version)) return take_write(operation, pages_limit);
   SetState* const set = state_.find_set(record.set);
-  if (set != nullptr && set->refused > set->decided && record.version > set->refused &&
+  if (set != nullptr)
+    set->refused.erase(set->refused.begin(), set->refused.upper_bound(set->decided));
+  if (set != nullptr && !set->refused.empty() && record.version > *set->refused.begin() &&
       !SP_PLANTED_BUG(store_passes_refused_record)) {
     operation.outcome = Error(Code::no_space, "there was no room for an earlier write");
     return Taken::yes;
@@ -235,14 +237,14 @@ StoreImpl::Taken StoreImpl::take_prepare(Operation& operation, uint32_t pages_li
       is_order ? take_order(operation, pages_limit) : take_write(operation, pages_limit);
   if (set == nullptr || taken == Taken::wait) return taken;
   if (operation.outcome.ok()) {
-    if (record.version == set->refused) set->refused = {};
+    set->refused.erase(record.version);
     return taken;
   }
   const bool must_not_be_passed =
       is_order ? !SP_PLANTED_BUG(order_passes_missing_content)
                : operation.outcome.error().code() == Code::no_space &&
                      (record.operation.client == servers_client || set->has_early());
-  if (must_not_be_passed) set->refused = record.version;
+  if (must_not_be_passed) set->refused.insert(record.version);
   return taken;
 }
 

@@ -55,7 +55,7 @@ struct SetState {
   uint64_t decided_lsn = 0;     // of the newest decide record; 0: none
   bool decide_pending = false;  // `decided` has to be logged
   bool decide_listed = false;   // and the store has noted so
-  Version refused;              // for want of room, see StoreImpl::take_prepare
+  std::set<Version> refused;    // nothing may pass them, see StoreImpl::take_prepare
   Version forget;
   bool forget_pending = false;
   KeepSums sums = KeepSums::no;

@@ -292,6 +292,7 @@ void State::overtake(SetId id, ObjectId object, uint32_t first, uint32_t count, 
   if (SP_PLANTED_BUG(store_replays_older_last)) return;
   for (auto write = state->undecided.rbegin(); write != state->undecided.rend(); ++write) {
     if (write->record.version <= than) break;
+    if (is_early(write->record.version)) continue;  // its order says it again in any case
     if (touches(write->record, object, first, count)) write->overtaken = true;
   }
 }

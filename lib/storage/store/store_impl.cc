@@ -181,6 +181,10 @@ void StoreImpl::drop_undecided(SetId set, Done done) {
     return refuse(std::move(done), Error(Code::refused, "the store is open for reading only"));
   Operation* operation = new_operation(Operation::Kind::drop, std::move(done));
   operation->set = set;
+  // An order would add its write with the slots that the drop frees. Replica waits for its orders.
+  SP_ASSERT(std::ranges::none_of(round_operations_, [set](const Operation* taken) {
+    return !taken->early.is_zero() && taken->record.set == set;
+  }));
   state_.begin_drop(set);
   enqueue(operation);
 }

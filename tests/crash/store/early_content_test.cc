@@ -196,6 +196,28 @@ TEST_CASE("nothing passes an order whose content is missing, until that content 
   CHECK(outcome(Kind::forward, 3) == Code::no_space);
   CHECK(outcome(Kind::forward, 1) == std::nullopt);
   CHECK(outcome(Kind::order, 2) == std::nullopt);
+
+  // An earlier order that fails, and is then decided, does not hide the later gap.
+  CHECK(outcome(Kind::order, 4) == Code::not_found);
+  CHECK(outcome(Kind::order, 3) == Code::not_found);
+  rig.store->decide(early_set, Version(1, 3));
+  CHECK(outcome(Kind::forward, 5) == Code::no_space);
+}
+
+TEST_CASE("an order does not get slots that its own round has given away") {
+  using Kind = EarlyCall::Kind;
+  const Version early = early_version(1, 1);
+  for (const Kind before : {Kind::end, Kind::forward, Kind::order}) {
+    FakeMedium medium = StoreRig::formatted(small_layout());
+    StoreRig rig(medium);
+    REQUIRE(rig.open().ok());
+    give_call(*rig.store, {Kind::content, early, {}}, [](const Status&) {});
+    rig.settle();
+    give_call(*rig.store, {before, early, Version(1, 1)}, [](const Status&) {});
+    const Status status = rig.blocking(
+        [&](auto done) { rig.store->order(early_set, early, Version(1, 2), std::move(done)); });
+    CHECK((!status.ok() && status.error().code() == Code::not_found));
+  }
 }
 
 }  // namespace
