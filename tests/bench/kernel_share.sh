@@ -101,7 +101,7 @@ medians() { # file
 
 tables() {
   echo "Commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown), $(nproc) cores ($(sed -n '/^model name/ { s/[^:]*: //p; q }' /proc/cpuinfo))," \
-    "Linux $(uname -r | cut -d- -f1), files on $(df --output=fstype "$medium" | tail -n 1), a volume of $size MiB."
+    "Linux $(uname -r | cut -d- -f1), files on $(df --output=fstype "$medium" | tail -n 1), a volume of $size MiB." | fold -s -w 100 | sed 's/ *$//'
   echo "Each figure is the median of $repeats turns of $seconds s. CPU times are in us per operation."
   echo
   echo "| load | disks | ops/s | median us | p99 us | servers: CPU | user | kernel | client: user | kernel | kernel's share, % | machine idle, % |"
