@@ -37,18 +37,19 @@ not_moving || fail "a cancelled move goes on"
 [ "$(field db templateName)" = demo ] || fail "a cancelled move has moved the volume"
 
 # Each number is written to a block of its own place, and is answered before the next one is sent.
-(for ((i = 2; i < 250; ++i)); do io "write -P $i $((i % 16 * 4096 + 65536))  4k" || exit; echo "$i" >"$dir/written"; done) &
+# The numbers are appended: a writer that is killed while it replaces a file leaves that file empty.
+(for ((i = 2; i < 250; ++i)); do io "write -P $i $((i % 16 * 4096 + 65536))  4k" || exit; echo "$i" >>"$dir/written"; done) &
 load=$!
 sp-volume move db --template flash --bandwidth 40M >/dev/null
-wait_for '[ -s "$dir/written" ] && [ "$(cat "$dir/written")" -gt 20 ]'
+wait_for '[ -s "$dir/written" ] && [ "$(tail -n 1 "$dir/written")" -gt 20 ]'
 cluster kill 1 --only mgmt >/dev/null
 cluster start 1 >/dev/null
 wait_for not_moving
 [ "$(field db templateName)" = flash ] || fail "the volume is not where it was to move"
-kill -0 "$load" 2>/dev/null || [ "$(cat "$dir/written")" -eq 249 ] || fail "a write failed during the move"
+kill -0 "$load" 2>/dev/null || [ "$(tail -n 1 "$dir/written")" -eq 249 ] || fail "a write failed during the move"
 kill "$load" 2>/dev/null || true
 wait "$load" 2>/dev/null || true
-last=$(cat "$dir/written")
+last=$(tail -n 1 "$dir/written")
 for ((i = last - 14; i <= last; ++i)); do
   io "read -P $i $((i % 16 * 4096 + 65536)) 4k" || fail "write $i of $last was answered, and is not there"
 done
