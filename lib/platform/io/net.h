@@ -25,6 +25,18 @@ struct Address {
   static Result<Address> parse(std::string_view text);
 };
 
+// Segments with data that one end has sent, and those that it had to send again. Both may wrap.
+struct SegmentCounts {
+  uint32_t sent = 0;
+  uint32_t resent = 0;
+};
+
+// The near end of a TCP connection.
+struct Origin {
+  std::string ip;              // empty, or not an address of this host: the host chooses
+  uint16_t segment_bytes = 0;  // the largest segment, in both directions; 0: as the route allows
+};
+
 class Socket {
  public:
   virtual ~Socket() = default;
@@ -36,6 +48,9 @@ class Socket {
   // completion.
   virtual void send(std::span<const Bytes> parts, Callback<void(Status)> done) = 0;
   virtual Address peer() const = 0;
+  virtual SegmentCounts segments() const { return {}; }
+  // Sends a lost segment again after a few milliseconds, if the kernel offers that.
+  virtual void resend_early() {}
 };
 
 class Listener {
@@ -59,6 +74,17 @@ class Net {
   [[nodiscard]] virtual std::unique_ptr<Attempt> connect(
       const Address& address, Duration timeout,
       Callback<void(Result<std::unique_ptr<Socket>>)> done) = 0;
+
+  // Like listen(), on an address that this host need not have yet.
+  virtual Result<std::unique_ptr<Listener>> listen_ahead(
+      const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) {
+    return listen(address, std::move(accepted));
+  }
+  [[nodiscard]] virtual std::unique_ptr<Attempt> connect_from(
+      const Origin& /*origin*/, const Address& address, Duration timeout,
+      Callback<void(Result<std::unique_ptr<Socket>>)> done) {
+    return connect(address, timeout, std::move(done));
+  }
 };
 
 }  // namespace sp::io

@@ -2,8 +2,8 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -71,8 +71,19 @@ Address from_system(const SocketAddress& address) {
   return {};
 }
 
-void set_option(int fd, int level, int name, int value) {
-  setsockopt(fd, level, name, &value, sizeof value);
+bool set_option(int fd, int level, int name, int value) {
+  return setsockopt(fd, level, name, &value, sizeof value) == 0;
+}
+
+void set_origin(int fd, sa_family_t family, const Origin& origin) {
+  if (origin.segment_bytes != 0) set_option(fd, IPPROTO_TCP, TCP_MAXSEG, origin.segment_bytes);
+  if (origin.ip.empty()) return;
+  const auto near = to_system({origin.ip, 0});
+  if (!near.ok() || near->any.sa_family != family) return;
+  // Otherwise each connection would take a port of its own from all other destinations.
+  set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+  // If the host does not have the address, connect(2) chooses one.
+  (void)bind(fd, &near->any, near->size);
 }
 
 Error stream_error(const Address& peer, int error_number) {
@@ -104,6 +115,8 @@ class UringSocket final : public Socket, public NearEnd {
   void receive(MutableBytes into, Callback<void(Result<size_t>)> done) override;
   void send(std::span<const Bytes> parts, Callback<void(Status)> done) override;
   Address peer() const override { return peer_; }
+  SegmentCounts segments() const override;
+  void resend_early() override;
   std::string near_ip() const override {
     SocketAddress near{};
     near.size = sizeof near.path;
@@ -137,6 +150,21 @@ class UringSocket final : public Socket, public NearEnd {
   msghdr message_{};
   Callback<void(Status)> send_done_;
 };
+
+SegmentCounts UringSocket::segments() const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (getsockopt(fd_.get(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return {};
+  // A segment that the peer has received twice was late, and not lost.
+  return {info.tcpi_data_segs_out, info.tcpi_total_retrans - info.tcpi_dsack_dups};
+}
+
+void UringSocket::resend_early() {
+  constexpr int rto_min_us = 45;  // TCP_RTO_MIN_US of Linux 6.15; older headers lack it
+  // The kernel refuses less than two of its ticks, which may be 10 ms each.
+  if (!set_option(fd_.get(), IPPROTO_TCP, rto_min_us, 5'000))
+    set_option(fd_.get(), IPPROTO_TCP, rto_min_us, 20'000);
+}
 
 void UringSocket::receive(MutableBytes into, Callback<void(Result<size_t>)> done) {
   SP_ASSERT_OP(into.size(), >, 0u);
@@ -304,13 +332,14 @@ class UringAttempt final : public Net::Attempt {
     reactor_.abandon(operations);
   }
 
-  void start(Duration timeout) {
+  void start(const Origin& origin, Duration timeout) {
     auto target = to_system(address_);
     if (!target.ok()) return fail_later(std::move(target).error());
     target_ = *target;
     fd_ = OwnedFd(socket(target_.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (fd_.get() < 0)
       return fail_later({Code::io, address_.text() + ": no socket: " + std::strerror(errno)});
+    if (target_.any.sa_family != AF_UNIX) set_origin(fd_.get(), target_.any.sa_family, origin);
     io_uring_sqe* sqe = reactor_.entry();
     io_uring_prep_connect(sqe, fd_.get(), &target_.any, target_.size);
     reactor_.started(sqe, connect_);
@@ -372,6 +401,16 @@ class UringAttempt final : public Net::Attempt {
 
 Result<std::unique_ptr<Listener>> UringNet::listen(
     const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) {
+  return open_listener(address, false, std::move(accepted));
+}
+
+Result<std::unique_ptr<Listener>> UringNet::listen_ahead(
+    const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) {
+  return open_listener(address, true, std::move(accepted));
+}
+
+Result<std::unique_ptr<Listener>> UringNet::open_listener(
+    const Address& address, bool is_ahead, Callback<void(std::unique_ptr<Socket>)> accepted) {
   SP_TRY(SocketAddress bound, to_system(address));
   const bool is_unix = bound.any.sa_family == AF_UNIX;
   OwnedFd fd(socket(bound.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -388,6 +427,7 @@ Result<std::unique_ptr<Listener>> UringNet::listen(
   };
   if (fd.get() < 0) return failed("socket");
   if (!is_unix) set_option(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
+  if (is_ahead) set_option(fd.get(), IPPROTO_IP, IP_FREEBIND, 1);  // also for IPv6
   int result = bind(fd.get(), &bound.any, bound.size);
   if (result != 0 && errno == EADDRINUSE && is_unix) {
     SP_CHECK(clear_socket_path(address.host));
@@ -408,8 +448,14 @@ Result<std::unique_ptr<Listener>> UringNet::listen(
 std::unique_ptr<Net::Attempt> UringNet::connect(
     const Address& address, Duration timeout,
     Callback<void(Result<std::unique_ptr<Socket>>)> done) {
+  return connect_from({}, address, timeout, std::move(done));
+}
+
+std::unique_ptr<Net::Attempt> UringNet::connect_from(
+    const Origin& origin, const Address& address, Duration timeout,
+    Callback<void(Result<std::unique_ptr<Socket>>)> done) {
   auto attempt = std::make_unique<UringAttempt>(reactor_, address, std::move(done));
-  attempt->start(timeout);
+  attempt->start(origin, timeout);
   return attempt;
 }
 

@@ -13,8 +13,16 @@ class UringNet final : public Net {
       const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) override;
   std::unique_ptr<Attempt> connect(const Address& address, Duration timeout,
                                    Callback<void(Result<std::unique_ptr<Socket>>)> done) override;
+  Result<std::unique_ptr<Listener>> listen_ahead(
+      const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) override;
+  std::unique_ptr<Attempt> connect_from(
+      const Origin& origin, const Address& address, Duration timeout,
+      Callback<void(Result<std::unique_ptr<Socket>>)> done) override;
 
  private:
+  Result<std::unique_ptr<Listener>> open_listener(const Address& address, bool is_ahead,
+                                                  Callback<void(std::unique_ptr<Socket>)> accepted);
+
   UringReactor& reactor_;
   Log& log_;
 };

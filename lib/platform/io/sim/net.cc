@@ -51,9 +51,17 @@ class SimHostNet final : public Net {
 
   Result<std::unique_ptr<Listener>> listen(
       const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) override {
+    return open_listener(address, false, std::move(accepted));
+  }
+  Result<std::unique_ptr<Listener>> listen_ahead(
+      const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) override {
+    return open_listener(address, true, std::move(accepted));
+  }
+  Result<std::unique_ptr<Listener>> open_listener(
+      const Address& address, bool is_ahead, Callback<void(std::unique_ptr<Socket>)> accepted) {
     const auto& host = state_.hosts.at(host_);
     if (!host.alive) return Error(Code::closed, "this host is not running");
-    SP_TRY(Address bound, state_.check_listen(host.node, address));
+    SP_TRY(Address bound, state_.check_listen(host.node, address, is_ahead));
     auto listening = std::make_shared<SimListening>();
     listening->host = host_;
     listening->address = bound;
@@ -66,8 +74,13 @@ class SimHostNet final : public Net {
 
   std::unique_ptr<Attempt> connect(const Address& address, Duration timeout,
                                    Callback<void(Result<std::unique_ptr<Socket>>)> done) override {
+    return connect_from({}, address, timeout, std::move(done));
+  }
+  std::unique_ptr<Attempt> connect_from(
+      const Origin& origin, const Address& address, Duration timeout,
+      Callback<void(Result<std::unique_ptr<Socket>>)> done) override {
     return std::make_unique<SimAttempt>(
-        state_, state_.start_connect(host_, address, timeout, std::move(done)));
+        state_, state_.start_connect(host_, origin, address, timeout, std::move(done)));
   }
 
  private:
@@ -83,7 +96,7 @@ uint32_t State::node_named(const std::string& ip) const {
   return found->second;
 }
 
-Result<Address> State::check_listen(uint32_t node, Address address) {
+Result<Address> State::check_listen(uint32_t node, Address address, bool is_ahead) {
   if (is_unix(address)) {
     if (listeners.contains({node, address.host, 0})) {
       return Error(Code::exists, fmt::format("{} is in use", address.text()));
@@ -93,7 +106,7 @@ Result<Address> State::check_listen(uint32_t node, Address address) {
   const auto owner = addresses.find(address.host);
   const bool ours = is_wildcard(address.host) || is_loopback(address.host) ||
                     (owner != addresses.end() && owner->second == node);
-  if (!ours)
+  if (!ours && !is_ahead)
     return Error(Code::invalid, fmt::format("{} is no address of this node", address.host));
   if (address.port == 0) {
     Node& record = nodes[node];
@@ -126,12 +139,14 @@ std::shared_ptr<SimListening> State::find_listener(uint32_t node, const Address&
   return nullptr;
 }
 
-uint64_t State::start_connect(uint32_t host, const Address& address, Duration timeout,
+uint64_t State::start_connect(uint32_t host, const Origin& origin, const Address& address,
+                              Duration timeout,
                               Callback<void(Result<std::unique_ptr<Socket>>)> done) {
   if (!hosts.at(host).alive) return 0;
   const uint64_t id = next_id++;
   ConnectAttempt& attempt = attempts[id];
   attempt.host = host;
+  attempt.origin = origin;
   attempt.address = address;
   attempt.done = std::move(done);
   const uint32_t node = hosts.at(host).node;
@@ -157,7 +172,10 @@ void State::try_connect(uint64_t id) {
   const auto target = addresses.find(address.host);
   const bool known = local || target != addresses.end();
   const uint32_t other = local || !known ? node : target->second;
-  const bool reachable = known && nodes[other].live_hosts > 0 && link_up(node, other) &&
+  const auto on = networks.find(address.host);
+  const uint8_t network = on == networks.end() ? 0 : on->second;
+  const bool reachable = known && carries(network, node, other) && carries(network, other, node) &&
+                         nodes[other].live_hosts > 0 && link_up(node, other) &&
                          link_up(other, node) &&
                          !closed_ports.contains({node, other, address.port});
   if (!reachable) {
@@ -179,6 +197,11 @@ void State::try_connect(uint64_t id) {
   SimConnection& made = *connection;
   made.id = next_id++;
   made.via = address.host;
+  made.network = network;
+  if (attempt.origin.segment_bytes != 0) made.packet_bytes = attempt.origin.segment_bytes;
+  if (const auto own = addresses.find(attempt.origin.ip);
+      own != addresses.end() && own->second == node)
+    made.origin = attempt.origin.ip;
   made.node[0] = node;
   made.node[1] = other;
   made.end[0].host = attempt.host;
@@ -186,7 +209,9 @@ void State::try_connect(uint64_t id) {
   made.end[1].host = listener->host;
   Node& from = nodes[node];
   from.next_port = from.next_port == UINT16_MAX ? 32768 : from.next_port + 1;
-  made.end[1].peer = is_unix(address) ? address : Address{from.ip, from.next_port};
+  made.end[1].peer = is_unix(address)
+                         ? address
+                         : Address{made.origin.empty() ? from.ip : made.origin, from.next_port};
   connections.emplace(made.id, std::move(connection));
   attempt.connection = &made;
   made.end[1].accept_event = schedule(listener->host, SimEvent::connect, core.now_ns(),
@@ -333,10 +358,22 @@ void SimNet::assign_address(const std::string& node_ip, const std::string& addre
 void SimNet::release_address(const std::string& address) {
   state_->addresses.erase(address);
   for (auto& [id, connection] : state_->connections) {
-    if (connection->via != address) continue;
+    if (connection->via != address && connection->origin != address) continue;
     state_->keep_arrived(*connection, 0);
     connection->astray = true;
   }
+}
+
+void SimNet::add_interface(const std::string& node_ip, uint8_t network,
+                           const std::string& address) {
+  state_->networks[address] = network;
+  assign_address(node_ip, address);
+}
+
+void SimNet::set_interface(const std::string& node_ip, uint8_t network,
+                           const SimInterfaceFault& fault) {
+  state_->nodes[state_->node_named(node_ip)].interfaces.at(network) = fault;
+  state_->retry_stuck();
 }
 
 void SimNet::close_by_reset(const std::string& node_ip) {

@@ -15,6 +15,16 @@
 
 namespace sp::io {
 
+// What is wrong with the interface of one node on one network.
+struct SimInterfaceFault {
+  bool is_mute = false;
+  bool is_deaf = false;
+  bool has_small_mtu = false;  // a stream hangs at its first packet of more than 1500 bytes
+  double loss = 0;             // of a packet: its stream waits for a retransmission
+  double garbling = 0;         // of a send
+  Duration delay{};
+};
+
 class SimNet {
  public:
   SimNet(SimCore& core, const SimNetOptions& options);
@@ -51,6 +61,11 @@ class SimNet {
   // Whatever processes of this node close is reset, as with SO_LINGER 0: what has not reached the
   // other node is dropped. What has stays there, also for a process that stands still.
   void close_by_reset(const std::string& node_ip);
+  // An address of a node on a network. All other addresses are on network 0.
+  void add_interface(const std::string& node_ip, uint8_t network, const std::string& address);
+  // It lasts until the next call; heal() does not end it. flows() and is_up() say nothing of it.
+  // The other faults between two nodes affect all networks.
+  void set_interface(const std::string& node_ip, uint8_t network, const SimInterfaceFault& fault);
   size_t connection_count() const;
   bool hampered() const;  // loses, resets or clogs more than the world's options say
   // No fault holds back what is sent from one node to the other.

@@ -130,6 +130,27 @@ void SimNet::State::send(SimConnection& connection, int side, std::span<const By
   open_window(connection, side);
 }
 
+// Returns by how much the segment is late.
+int64_t SimNet::State::suffer_interfaces(SimConnection& connection, int side,
+                                         const SimSegment& segment) {
+  Random& random = core.net_random;
+  SegmentCounts& counts = connection.flow[side].counts;
+  const auto packets = static_cast<uint32_t>(1 + segment.data.size() / connection.packet_bytes);
+  counts.sent += packets;
+  int64_t late_ns = 0;
+  for (const uint32_t node : connection.node) {
+    const SimInterfaceFault& fault = nodes[node].interfaces[connection.network];
+    late_ns += fault.delay.count();
+    if (fault.loss > 0 && sim_draw(random, std::min(1.0, fault.loss * packets))) {
+      ++counts.resent;
+      late_ns += options.retransmission.count();
+    }
+    if (fault.garbling > 0 && sim_draw(random, fault.garbling))
+      segment.data.data()[random.below(segment.data.size())] ^= std::byte{1};
+  }
+  return late_ns;
+}
+
 void SimNet::State::enqueue(SimConnection& connection, int side, SimSegment segment) {
   SimFlow& flow = connection.flow[side];
   Random& random = core.net_random;
@@ -142,7 +163,7 @@ void SimNet::State::enqueue(SimConnection& connection, int side, SimSegment segm
         static_cast<double>(segment.data.size()) * 1e9 / options.bytes_per_second;
     flow.transfer_free_ns =
         std::max(flow.transfer_free_ns, now) + static_cast<int64_t>(transfer_ns);
-    arrival += flow.transfer_free_ns - now;
+    arrival += flow.transfer_free_ns - now + suffer_interfaces(connection, side, segment);
     if (const double garbling = link(from, to).garbling;
         garbling > 0 && sim_draw(random, garbling)) {
       const uint64_t bit = random.below(segment.data.size() * 8);
@@ -184,8 +205,26 @@ void SimNet::State::schedule_delivery(SimConnection& connection, int side) {
                         [this, &connection, side] { deliver(connection, side); });
 }
 
+bool SimNet::State::carries(uint8_t network, uint32_t from, uint32_t to) const {
+  return from == to ||
+         (!nodes[from].interfaces[network].is_mute && !nodes[to].interfaces[network].is_deaf);
+}
+
+bool SimNet::State::fits(const SimConnection& connection, const SimSegment& segment) const {
+  constexpr size_t small_mtu_payload_bytes = 1460;
+  const auto& node = connection.node;
+  return node[0] == node[1] ||
+         std::min<size_t>(segment.data.size(), connection.packet_bytes) <=
+             small_mtu_payload_bytes ||
+         (!nodes[node[0]].interfaces[connection.network].has_small_mtu &&
+          !nodes[node[1]].interfaces[connection.network].has_small_mtu);
+}
+
 bool SimNet::State::passes(const SimConnection& connection, int side) {
   const auto& node = connection.node;
+  const auto& segments = connection.flow[side].segments;
+  if (!carries(connection.network, node[side], node[1 - side])) return false;
+  if (!segments.empty() && !fits(connection, segments.front())) return false;
   return link_up(node[side], node[1 - side]) && !connection.astray &&
          !closed_ports.contains({node[0], node[1], connection.end[0].peer.port});
 }
@@ -200,6 +239,7 @@ void SimNet::State::deliver(SimConnection& connection, int side) {
   const bool had_data = !flow.segments.empty();
   while (!flow.segments.empty() && flow.segments.front().arrival_ns <= now) {
     SimSegment& segment = flow.segments.front();
+    if (!fits(connection, segment)) break;
     flow.bytes -= segment.data.size();
     if (!to.gone && !to.broken) {
       to.inbox_bytes += segment.data.size();
@@ -225,6 +265,7 @@ void SimNet::State::deliver(SimConnection& connection, int side) {
 void SimNet::State::get_stuck(SimConnection& connection, int side) {
   SimFlow& flow = connection.flow[side];
   flow.stuck = true;
+  ++flow.counts.resent;
   const SimEndpoint& from = connection.end[side];
   if (from.gone || from.broken) return;
   flow.event = schedule(from.host, SimEvent::delivery, core.now_ns() + options.give_up.count(),

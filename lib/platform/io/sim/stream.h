@@ -1,5 +1,6 @@
 // The records behind SimNet: nodes, links, connections and their two flows. For sim_net*.cc only.
 #pragma once
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "platform/base/buffer.h"
+#include "platform/base/limits.h"
 #include "platform/io/sim/loan.h"
 #include "platform/io/sim/net.h"
 
@@ -56,12 +58,16 @@ struct SimFlow {
   int64_t held_until_ns = 0;
   uint64_t event = 0;  // the next delivery; while stuck, the moment of giving up
   bool stuck = false;
+  SegmentCounts counts;
 };
 
 struct SimConnection {
   uint64_t id = 0;
   std::string via;      // the address that was connected to
   bool astray = false;  // the node that accepted it does not have that address
+  std::string origin;   // the address that it was connected from, if one was chosen
+  uint8_t network = 0;
+  uint16_t packet_bytes = 8960;
   uint32_t node[2] = {};
   SimEndpoint end[2];
   SimFlow flow[2];
@@ -83,6 +89,7 @@ struct SimNet::State {
     uint32_t live_hosts = 0;
     uint16_t next_port = 32768;
     bool closes_by_reset = false;
+    std::array<SimInterfaceFault, limits::networks_max> interfaces;
   };
   struct HostRecord {
     uint32_t node = 0;
@@ -102,6 +109,7 @@ struct SimNet::State {
   };
   struct ConnectAttempt {
     uint32_t host = 0;
+    Origin origin;
     Address address;
     uint64_t timeout_event = 0;
     uint64_t event = 0;  // the next step
@@ -115,6 +123,7 @@ struct SimNet::State {
   std::vector<Node> nodes;
   std::map<uint32_t, HostRecord> hosts;
   std::map<std::string, uint32_t> addresses;
+  std::map<std::string, uint8_t> networks;                          // by address
   std::vector<Link> links;                                          // from * nodes + to
   std::set<std::tuple<uint32_t, uint32_t, uint16_t>> closed_ports;  // from, to
   std::map<ListenKey, std::shared_ptr<SimListening>> listeners;
@@ -125,6 +134,9 @@ struct SimNet::State {
   Link& link(uint32_t from, uint32_t to) { return links[from * nodes.size() + to]; }
   bool link_up(uint32_t from, uint32_t to) { return from == to || link(from, to).up; }
   bool passes(const SimConnection& connection, int side);
+  bool carries(uint8_t network, uint32_t from, uint32_t to) const;
+  bool fits(const SimConnection& connection, const SimSegment& segment) const;
+  int64_t suffer_interfaces(SimConnection& connection, int side, const SimSegment& segment);
   int64_t draw_delay(uint32_t from, uint32_t to);
   double draw_slowness();
   uint64_t schedule(uint32_t host, SimEvent kind, int64_t time_ns, Callback<void()> work) {
@@ -163,9 +175,9 @@ struct SimNet::State {
 
   // sim/net.cc: connecting and listening.
   std::shared_ptr<SimListening> find_listener(uint32_t node, const Address& address) const;
-  Result<Address> check_listen(uint32_t node, Address address);
-  uint64_t start_connect(uint32_t host, const Address& address, Duration timeout,
-                         Callback<void(Result<std::unique_ptr<Socket>>)> done);
+  Result<Address> check_listen(uint32_t node, Address address, bool is_ahead);
+  uint64_t start_connect(uint32_t host, const Origin& origin, const Address& address,
+                         Duration timeout, Callback<void(Result<std::unique_ptr<Socket>>)> done);
   void try_connect(uint64_t id);
   void finish_connect(uint64_t id, Result<std::unique_ptr<Socket>> result);
   void drop_attempt(uint64_t id);
@@ -189,6 +201,9 @@ class SimSocket final : public Socket {
     if (connection_ != nullptr) state_.send(*connection_, side_, parts, std::move(done));
   }
   Address peer() const override { return peer_; }
+  SegmentCounts segments() const override {
+    return connection_ == nullptr ? SegmentCounts() : connection_->flow[side_].counts;
+  }
   void detach() { connection_ = nullptr; }  // its host was killed
 
  private:
