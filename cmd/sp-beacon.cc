@@ -4,9 +4,11 @@
 // Exit codes: 0 ended by a signal; 5 --bootstrap where there is a cluster already; others: sp(7).
 #include <sys/stat.h>
 
+#include "cluster/map/node_addresses.h"
 #include "consensus/beacon/beacon.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/interfaces.h"
 #include "tools/cli/sandbox.h"
 
 using namespace sp;
@@ -20,13 +22,35 @@ map::Node row_of(const cli::NodeConfig& node) {
   row.fault_set = node.fault_set;
   row.voting = node.voting;
   row.address = io::Address{node.address, node.beacon_port}.text();
+  row.other_addresses = map::other_addresses_text(node.other_addresses);
   return row;
+}
+
+std::vector<map::Node> rows_of(const cli::Config& config) {
+  std::vector<map::Node> rows;
+  for (const auto& [id, node] : config.nodes) rows.push_back(row_of(node));
+  return rows;
+}
+
+// `present` is the configuration that the node runs with. It becomes the new one.
+Result<std::vector<map::Node>> read_again(const std::string& path, cli::NodeConfig& present) {
+  SP_TRY(const cli::Config config, cli::load_config(path));
+  SP_TRY(const cli::NodeConfig node, cli::own_node(config, present.id));
+  SP_TRY(const auto interfaces, cli::host_interfaces());
+  SP_CHECK(cli::check_address_change(present, node, interfaces));
+  if (!node.other_addresses.empty()) SP_CHECK(cli::check_subnets(node, interfaces));
+  present = node;
+  return rows_of(config);
 }
 
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
                                     bool bootstrap) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  if (!node.other_addresses.empty()) {
+    SP_TRY(const auto interfaces, cli::host_interfaces());
+    SP_CHECK(cli::check_subnets(node, interfaces));
+  }
   cli::name_hidden_paths(daemon.host().log, "sp-beacon", {node.state_dir});
   beacon::Options options;
   SP_TRY(options.key.bytes, cli::load_key(config));
@@ -34,7 +58,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.self.service = {ServiceKind::beacon, node.id, 1};
   options.self.start_id = daemon.host().random.number();
   options.cluster_name = config.cluster_name;
-  for (const auto& [id, other] : config.nodes) options.nodes.push_back(row_of(other));
+  options.nodes = rows_of(config);
+  options.reload = [path = config.path, present = node]() mutable {
+    return read_again(path, present);
+  };
   options.log_path = node.state_dir + "/beacon.log";
   options.snapshot_path = node.state_dir + "/beacon.snapshot";
   options.state_path = node.state_dir + "/state.db";

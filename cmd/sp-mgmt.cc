@@ -5,6 +5,7 @@
 #include <malloc.h>
 
 #include "mgmt/gate.h"
+#include "mgmt/http/other_addresses.h"
 #include "mgmt/http/server.h"
 #include "mgmt/jobs/mover.h"
 #include "mgmt/mgmt_service.h"
@@ -105,6 +106,7 @@ struct Running {
   std::unique_ptr<MemoryKeeper> memory;
   std::unique_ptr<api::HttpServer> http;  // destroyed first: it hands requests to the service
   std::unique_ptr<api::HttpServer> floating;
+  std::unique_ptr<api::OtherAddresses> others;
 };
 
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster) {
@@ -139,9 +141,15 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   api::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
                         .gate = running->keeper->gate()};
   if (config.web) http.page = api::installed_page();
+  http.floating = !node.other_addresses.empty();  // the first network may be down
   SP_TRY(running->http, api::HttpServer::start(address, post, handle, http));
+  http.floating = true;
+  running->others = std::make_unique<api::OtherAddresses>(
+      daemon.host(), running->service->member(), node.id, cli::addresses_of(node, node.api_port),
+      [post, handle, http](const io::Address& other) {
+        return api::HttpServer::start(other, post, handle, http);
+      });
   if (!config.floating_address.empty()) {
-    http.floating = true;
     SP_TRY(running->floating,
            api::HttpServer::start({config.floating_address, config.api_port}, post, handle, http));
   }

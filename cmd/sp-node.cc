@@ -1,11 +1,13 @@
 // sp-node: the nodes of the cluster, and the level of features that all of them support.
 //   sp-node list | add NODE NAME ADDRESS | remove NODE NODE | voting NODE yes|no | raise-level
 //   LEVEL | check-stop NODE | maintenance NODE --for TIME | maintenance NODE --end
+//   | networks [NODE] | drain-network NETWORK [--end] | reload
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
+#include "tools/admin/network_verbs.h"
 #include "tools/admin/planned_verbs.h"
 #include "tools/cli/remote.h"
 
@@ -58,6 +60,7 @@ int main(int argc, char** argv) {
   cli::Options options("sp-node", "List, add, remove and maintain the nodes of the cluster.");
   cli::Remote remote(options);
   cli::PlannedValues planned;
+  cli::NetworkValues networks;
   options.verb("list", "List all nodes, including removed nodes.").run([&] {
     return remote.list("SpNodesList", cli::columns::nodes);
   });
@@ -91,5 +94,6 @@ int main(int argc, char** argv) {
   raising.check([&] { return is_number("LEVEL", v.level, UINT32_MAX); });
   raising.run([&] { return raise_level(remote, v); });
   cli::add_planned_verbs(options, remote, planned);
+  cli::add_network_verbs(options, remote, networks);
   return options.execute(argc, argv);
 }

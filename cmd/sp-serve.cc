@@ -77,6 +77,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.self.service = {ServiceKind::server, node.id, static_cast<uint8_t>(instance)};
   options.self.start_id = daemon.host().random.number();
   options.listen = {node.address, found->second.port};
+  options.has_other_networks = !node.other_addresses.empty();
   options.disk_paths = found->second.disks;
   options.store.table_bytes_max = found->second.table_memory;
   options.store.sums_bytes_per_tib = found->second.sums_memory;
@@ -86,7 +87,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   membership.key = options.key;
   membership.self = options.self;
   membership.with_buckets = true;  // for the copies of the state on its disks
-  membership.beacons = {{node.address, node.beacon_port}};
+  membership.beacons = cli::addresses_of(node, node.beacon_port);
   membership.registration.id = options.self.service;
   membership.registration.address = options.listen.text();
   membership.registration.start_id = options.self.start_id;

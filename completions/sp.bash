@@ -69,6 +69,9 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node raise-level") printf '%s\n' --help ;;
     "sp-node check-stop") printf '%s\n' --help ;;
     "sp-node maintenance") printf '%s\n' '--description=TEXT' --end '--for=DURATION' --force --help ;;
+    "sp-node networks") printf '%s\n' --help ;;
+    "sp-node drain-network") printf '%s\n' --end --help ;;
+    "sp-node reload") printf '%s\n' --help ;;
     "sp-nvmf ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-placement ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-placement list") printf '%s\n' --help ;;
@@ -205,7 +208,7 @@ _sp_verbs() { # command: its verbs
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-kv) echo list get set unset create delete ;;
-    sp-node) echo list add remove voting raise-level check-stop maintenance ;;
+    sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload ;;
     sp-placement) echo list show add remove rename delete ;;
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys ;;
     sp-scrub) echo start pause continue status ;;

@@ -2,6 +2,7 @@
 #pragma once
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace sp::api {
 
@@ -22,6 +23,7 @@ struct Response {
   std::string body;      // JSON
   std::string active{};  // with `notActive`: where the active service listens
   bool careful = false;  // the request was taken by the careful rules
+  std::vector<std::string> active_elsewhere{};  // the same service on its other networks
 };
 
 inline constexpr std::string_view path_prefix = "/ctrl/1.0/";

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/gate.h"
 #include "mgmt/jobs/emptier.h"
@@ -31,6 +32,7 @@ CallRows location_calls();
 CallRows loss_calls();
 CallRows maintenance_calls();
 CallRows move_calls();
+CallRows network_calls();
 CallRows node_calls();
 CallRows otherwise_calls();
 CallRows page_calls();
@@ -58,16 +60,16 @@ CallRows volume_change_calls();
 namespace {
 
 constexpr CallRows (*call_files[])() = {
-    attachment_calls,    backup_calls,      balance_calls,       bucket_calls,
-    client_calls,        cluster_calls,     disk_calls,          drain_calls,
-    erasure_calls,       figure_calls,      iscsi_calls,         iscsi_change_calls,
-    location_calls,      loss_calls,        maintenance_calls,   move_calls,
-    node_calls,          otherwise_calls,   page_calls,          page_care_calls,
-    page_series_calls,   page_volume_calls, premise_calls,       remote_calls,
-    request_calls,       retrim_calls,      share_calls,         snapshot_calls,
-    space_calls,         status_calls,      target_export_calls, target_list_calls,
-    target_portal_calls, template_calls,    trash_calls,         trial_calls,
-    vag_calls,           volume_calls,      volume_change_calls,
+    attachment_calls,  backup_calls,        balance_calls,     bucket_calls,
+    client_calls,      cluster_calls,       disk_calls,        drain_calls,
+    erasure_calls,     figure_calls,        iscsi_calls,       iscsi_change_calls,
+    location_calls,    loss_calls,          maintenance_calls, move_calls,
+    network_calls,     node_calls,          otherwise_calls,   page_calls,
+    page_care_calls,   page_series_calls,   page_volume_calls, premise_calls,
+    remote_calls,      request_calls,       retrim_calls,      share_calls,
+    snapshot_calls,    space_calls,         status_calls,      target_export_calls,
+    target_list_calls, target_portal_calls, template_calls,    trash_calls,
+    trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -236,10 +238,10 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
     const map::Map& map = context->map();
     const auto& active = map.cluster.active_mgmt;
     if (active && *active != core->options.self) {
-      const auto service = map.services.find(*active);
+      const auto addresses = wire::addresses_of(map, *active);
       return context->fail(*error_kind(names::not_active),
                            fmt::format("management is active on node {}", active->node),
-                           service == map.services.end() ? "" : service->second.address);
+                           addresses.empty() ? "" : addresses.front().text());
     }
     return context->fail(
         names::no_quorum,

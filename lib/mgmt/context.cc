@@ -5,6 +5,7 @@
 #include "api/fields.h"
 #include "api/findings.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/calls.h"
 #include "mgmt/prefixes.h"
@@ -73,7 +74,12 @@ void Context::respond(int status, std::string body, std::string_view active) {
   if (core_->closed) return;
   SP_ASSERT(done_);
   end_turn();
-  done_.call_once(Response{status, std::move(body), std::string(active), careful()});
+  Response response{status, std::move(body), std::string(active), careful()};
+  if (!active.empty() && map().cluster.active_mgmt) {
+    for (const io::Address& address : wire::addresses_of(map(), *map().cluster.active_mgmt))
+      if (address.text() != active) response.active_elsewhere.push_back(address.text());
+  }
+  done_.call_once(std::move(response));
 }
 
 // A change that is in our map while that has us in place is in the map of whoever comes after us.

@@ -17,6 +17,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
+#include "sim/fault/network_faults.h"
 #include "sim/fault/rebirth.h"
 #include "sim/workload/read_back.h"
 #include "sim/workload/targets.h"
@@ -31,6 +32,7 @@ using std::chrono::seconds;
 constexpr auto look_interval = milliseconds(2);
 constexpr auto tend_interval = milliseconds(100);
 constexpr auto heal_limit = seconds(60);
+constexpr auto networks_alone_for = seconds(3);
 constexpr auto idle_limit = seconds(30);
 constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
 constexpr int64_t beyond_copies = 1, beyond_clocks = 2;  // the knob
@@ -85,6 +87,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.disk_slots = is_beyond(knobs) ? 0 : knobs.number(Knob::slots);
   setup.work.may_be_refused = setup.disk_slots != 0;
   setup.direct_writes = knobs[Knob::direct_writes] != 0;
+  setup.networks = knobs.number(Knob::node_networks);
   setup.room_wait = milliseconds(knobs[Knob::room_wait_ms]);
   setup.volume_bytes = uint64_t{knobs.number(Knob::volume_mib)} << 20;
   // A ring does not tell a full disk or a lost block from other errors.
@@ -206,6 +209,7 @@ class Run {
     cluster_.history.judge_reads(cluster_.setup.leases_hold);
     cluster_.management.set_patient(knobs_[Knob::patient] != 0);
     if (auto wrong = cluster_.start(); !wrong.empty()) return "liveness: start: " + wrong;
+    if (auto wrong = break_networks_alone(); !wrong.empty()) return wrong;
     if (auto wrong = targets_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     administrators_.start();
     photographer_.start();
@@ -216,12 +220,14 @@ class Run {
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
+    if (breaks_networks()) network_faults_.start(false);
     if (auto wrong = faults(); !wrong.empty()) return wrong;
     cluster_.note("the faults are over");
     cluster_.world.set_buggify(false);
     cluster_.management.set_lossy(false);
     targets_.heal();
     faults_.heal();
+    network_faults_.heal();
     administrators_.clear();
     photographer_.clear();
     relocator_.clear();
@@ -260,6 +266,25 @@ class Run {
       if (auto wrong = beyond(); !wrong.empty() || destroyed_) return wrong;
     }
     return at_rest();
+  }
+
+  bool breaks_networks() const {
+    return knobs_[Knob::network_faults] != 0 && network_faults_.is_possible();
+  }
+
+  std::string break_networks_alone() {
+    // Full disks and wrong clocks change epochs and leases by themselves.
+    if (!breaks_networks() || !works_beside(knobs_)) return "";
+    const io::Instant connected = cluster_.world.now() + milliseconds(300);
+    advance([&] { return cluster_.world.now() >= connected && cluster_.unsettled().empty(); },
+            heal_limit);
+    if (!wrong_.empty()) return wrong_;
+    const Steadiness steadiness(cluster_);
+    network_faults_.start(true);
+    const bool is_noticed =
+        advance([&] { return !steadiness.check().empty(); }, networks_alone_for);
+    network_faults_.heal();
+    return is_noticed ? "networks: although one network works, " + steadiness.check() : wrong_;
   }
 
   // Work goes on over the loss of all that the beacons keep.
@@ -589,6 +614,7 @@ class Run {
   Caretakers caretakers_;
   CodingAdmin coding_;
   Targets targets_;
+  NetworkFaults network_faults_{cluster_, options_.seed};
   StripeWatch stripe_watch_;
   Liveness liveness_{cluster_};
   bool is_beyond_now_ = false, went_beyond_ = false, destroyed_ = false;

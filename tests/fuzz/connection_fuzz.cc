@@ -12,6 +12,7 @@
 #include "cluster/wire/connection.h"
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/path_messages.h"
 #include "platform/io/sim/world.h"
 
 namespace {
@@ -39,6 +40,7 @@ Script frames(Bytes input, ServiceKind peer) {
     const auto number = [&](size_t at) { return std::to_integer<uint8_t>(input[at]); };
     Message message;
     message.type = static_cast<MessageType>(number(0));
+    if (is_of_path(message.type)) message.type = MessageType::ping;  // the owner never sees these
     message.request = sequence;
     message.body.assign(number(1), std::byte{3});
     if (number(2) != 0) message.data = Buffer::zeroed(number(2) * size_t{16});

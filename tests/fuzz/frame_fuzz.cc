@@ -8,6 +8,7 @@
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/member_messages.h"
+#include "cluster/wire/path_messages.h"
 #include "cluster/wire/usage_messages.h"
 #include "fuzz/message_lists.h"
 #include "fuzz/parsers.h"

@@ -56,7 +56,10 @@
   X(DirectWrite) \
   X(DirectReply) \
   X(OpenGrant) \
-  X(OrderList)
+  X(OrderList) \
+  X(PathJoin) \
+  X(PathMove) \
+  X(PathProgress)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

@@ -9,14 +9,16 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
   update.rows.index = map.index;
   update.rows.cluster = map.cluster;
   if (update.is_whole) {
+    update.rows.nodes = map.nodes;
     update.rows.services = map.services;
     update.rows.disks = map.disks;
     update.rows.groups = map.groups;
     update.rows.sets = map.sets;
   } else {
     for (const map::Change& change : *changes) {
-      if (change.table == map::Table::service || change.table == map::Table::disk ||
-          change.table == map::Table::group || change.table == map::Table::set)
+      if (change.table == map::Table::node || change.table == map::Table::service ||
+          change.table == map::Table::disk || change.table == map::Table::group ||
+          change.table == map::Table::set)
         update.changes.push_back(change);
     }
   }

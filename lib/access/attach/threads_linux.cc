@@ -287,6 +287,12 @@ void Threads::describe(const member::View& /*view*/, meter::Snapshot& snapshot) 
     const meter::ServiceFigures& part = lane->snapshot.service;
     sum.thread_cpu_ns[sum.threads++] = lane->worker->cpu_ns();
     sum.messages_garbled += part.messages_garbled;
+    for (size_t network = 0; network < limits::networks_max; ++network) {
+      sum.network_bytes_sent[network] += part.network_bytes_sent[network];
+      sum.network_bytes_received[network] += part.network_bytes_received[network];
+    }
+    sum.path_moves += part.path_moves;
+    sum.segments_resent += part.segments_resent;
     sum.bytes_read += part.bytes_read;
     sum.bytes_written += part.bytes_written;
     add_latencies(sum.read_latencies, part.read_latencies);

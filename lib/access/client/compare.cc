@@ -97,6 +97,7 @@ class Work final : public Comparing {
       wire::Message message;
       message.type = wire::MessageType::digest;
       message.body = wire::encode(digest);
+      servers_->follow_addresses(member_.map());
       servers_->request(*server, 0, std::move(message), reply);
     }
     if (asked->open == 0) answered(*asked);

@@ -71,6 +71,7 @@ class StripeWork final : public Comparing {
     message.type = wire::MessageType::check_column;
     message.body = wire::encode(wire::CheckColumn{task.column, disk, task.from});
     ++in_flight_;
+    servers_->follow_addresses(member_.map());
     servers_->request(*member_.map().server_of(disk), 0, std::move(message),
                       [anchor = anchor_, task, disk](const Result<wire::Message>& answer) {
                         std::optional<wire::CheckColumnReply> reply;

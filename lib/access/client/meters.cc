@@ -1,6 +1,7 @@
 #include "access/client/meters.h"
 
 #include "access/client/volume_handle.h"
+#include "cluster/wire/networks.h"
 
 namespace sp::client {
 
@@ -45,6 +46,13 @@ wire::RequestNews Meters::requests() const {
 
 void Meters::describe(const map::Map& map, meter::Snapshot& snapshot) const {
   snapshot.service.messages_garbled = garbled_;
+  if (networks_ != nullptr) {
+    const wire::NetworkTraffic& traffic = networks_->traffic();
+    snapshot.service.network_bytes_sent = traffic.bytes_sent;
+    snapshot.service.network_bytes_received = traffic.bytes_received;
+    snapshot.service.path_moves = traffic.moves;
+    snapshot.service.segments_resent = traffic.segments_resent;
+  }
   snapshot.service.bytes_read = bytes_read_;
   snapshot.service.bytes_written = bytes_written_;
   snapshot.service.read_latencies = reads_;

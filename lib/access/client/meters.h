@@ -11,6 +11,10 @@
 #include "cluster/wire/request_news.h"
 #include "platform/io/clock.h"
 
+namespace sp::wire {
+class Networks;
+}
+
 namespace sp::client {
 
 class VolumeHandle;
@@ -25,7 +29,8 @@ class Meters {
  public:
   static constexpr io::Duration kept = std::chrono::minutes(3);
 
-  explicit Meters(const io::Clock& clock) : clock_(clock) {}
+  explicit Meters(const io::Clock& clock, const wire::Networks* networks = nullptr)
+      : clock_(clock), networks_(networks) {}
   // It stays where it is until its handles are closed.
   Meter& open(VolumeId volume, const VolumeHandle& handle);
   void close(Meter& meter, const VolumeHandle& handle);
@@ -41,6 +46,7 @@ class Meters {
   }
 
   const io::Clock& clock_;
+  const wire::Networks* networks_;
   std::map<VolumeId, Meter> meters_;
   io::Instant sweep_next_{INT64_MIN};
   uint64_t bytes_read_ = 0, bytes_written_ = 0, garbled_ = 0;

@@ -5,6 +5,7 @@
 #include "access/client/volume.h"
 #include "cluster/wire/garbled.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/base/probe.h"
 
@@ -21,7 +22,12 @@ std::shared_ptr<Servers> make_servers(io::Host& host, const wire::ClusterKey& ke
 
 Servers::Servers(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self,
                  const Tuning& tuning)
-    : host_(host), key_(key), self_(self), tuning_(tuning), tick_timer_(host.reactor) {}
+    : host_(host),
+      key_(key),
+      self_(self),
+      tuning_(tuning),
+      networks_(std::make_unique<wire::Networks>(host, key, self)),
+      tick_timer_(host.reactor) {}
 // Connections that go through others end before those.
 Servers::~Servers() {
   for (auto& [id, link] : links_) {
@@ -88,13 +94,13 @@ void Servers::dial_directly(Link& link, io::Duration timeout) {
     });
     return;
   }
-  link.attempt = host_.net.connect(*address, timeout,
-                                   [this, &link](Result<std::unique_ptr<io::Socket>> socket) {
-                                     link.attempt.reset();
-                                     if (socket.ok()) return start(link, std::move(socket).value());
-                                     direct_failed(link, socket.error());
-                                     lost(link, socket.error());
-                                   });
+  link.attempt = networks_->dial(link.service, *address, timeout,
+                                 [this, &link](Result<std::unique_ptr<io::Socket>> socket) {
+                                   link.attempt.reset();
+                                   if (socket.ok()) return start(link, std::move(socket).value());
+                                   direct_failed(link, socket.error());
+                                   lost(link, socket.error());
+                                 });
 }
 
 void Servers::start(Link& link, std::unique_ptr<io::Socket> socket) {
@@ -113,8 +119,11 @@ void Servers::start(Link& link, std::unique_ptr<io::Socket> socket) {
     if (!link.by && why.code() == Code::timed_out) direct_failed(link, why);  // of the handshake
     lost(link, why);
   };
-  link.connection =
-      wire::Connection::start(host_, std::move(socket), key_, self_, false, std::move(events));
+  events.garbled = [this] { meters_.count_garbled(); };
+  // A detour gets no paths of its own: the connection that carries it has them.
+  link.connection = link.by ? wire::Connection::start(host_, std::move(socket), key_, self_, false,
+                                                      std::move(events))
+                            : networks_->start(std::move(socket), false, std::move(events));
 }
 
 bool Servers::has_room(const Link& link) const {
@@ -163,7 +172,13 @@ void Servers::received(Link& link, wire::Message message) {
   Reply reply = std::move(slot.reply);
   link.free_slots.push_back(index);
   pump(link);
+  replying_ = &link;
   reply.call_once(std::move(message));
+}
+
+void Servers::note_garbled_reply() {
+  meters_.count_garbled();
+  if (replying_ != nullptr && replying_->ready) replying_->connection->distrust();
 }
 
 void Servers::lost(Link& link, const Error& why) {
@@ -202,7 +217,10 @@ size_t Servers::open_requests() const {
   return open;
 }
 
+void Servers::follow_addresses(const map::Map& map) { networks_->follow(map); }
+
 void Servers::map_changed(const map::Map& map) {
+  follow_addresses(map);
   for (auto& [id, link] : links_) {
     if (!link->connection && !link->attempt) continue;
     const auto row = map.services.find(id);

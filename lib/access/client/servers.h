@@ -44,6 +44,10 @@ class Servers {
   // Starts to connect if there is no connection.
   bool takes_direct_write(const map::Service& server);
   size_t open_requests() const;  // sent or waiting
+  // Takes the addresses of the nodes from the map. map_changed does this too.
+  void follow_addresses(const map::Map& map);
+  // The reply that is being handled has block data that changed on its way.
+  void note_garbled_reply();
   // Gives up connections to servers that the map knows to be down or started anew.
   void map_changed(const map::Map& map);
   // Requests end without an answer: where a server has to be gone round and no other one is
@@ -111,7 +115,9 @@ class Servers {
   wire::ClusterKey key_;
   wire::Identity self_;
   Tuning tuning_;
-  Meters meters_{host_.clock};
+  std::unique_ptr<wire::Networks> networks_;
+  Meters meters_{host_.clock, networks_.get()};
+  Link* replying_ = nullptr;  // the link of the newest reply
   std::map<ServiceId, std::unique_ptr<Link>> links_;
   uint64_t detour_last_ = 0;  // number given to one
   io::Timer tick_timer_;

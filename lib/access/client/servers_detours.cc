@@ -3,6 +3,7 @@
 
 #include "access/client/servers.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/base/probe.h"
 
@@ -88,16 +89,17 @@ void Servers::leave_detour(Link& link) {
 void Servers::try_directly(Link& link) {
   const auto address = io::Address::parse(link.address);
   if (!address.ok()) return;
-  link.attempt = host_.net.connect(
-      *address, limits::connect_timeout, [this, &link](Result<std::unique_ptr<io::Socket>> socket) {
-        link.attempt.reset();
-        if (!socket.ok()) return direct_failed(link, socket.error());
-        // What is under way is asked again over the new connection.
-        SP_PROBE(client_goes_directly_again);
-        lost(link, Error(Code::closed, "the server can be reached directly again"));
-        link.redial.cancel();
-        start(link, std::move(socket).value());
-      });
+  link.attempt =
+      networks_->dial(link.service, *address, limits::connect_timeout,
+                      [this, &link](Result<std::unique_ptr<io::Socket>> socket) {
+                        link.attempt.reset();
+                        if (!socket.ok()) return direct_failed(link, socket.error());
+                        // What is under way is asked again over the new connection.
+                        SP_PROBE(client_goes_directly_again);
+                        lost(link, Error(Code::closed, "the server can be reached directly again"));
+                        link.redial.cancel();
+                        start(link, std::move(socket).value());
+                      });
 }
 
 void Servers::look_for_others(const map::Map& map) {

@@ -37,6 +37,7 @@ void ask_statistics(io::Host& host, member::Member& member, Servers& servers,
   for (const auto& [id, service] : member.map().services) {
     if (id.kind == ServiceKind::server && service.up) asking->rows.push_back({id, "", {}});
   }
+  servers.follow_addresses(member.map());
   asking->open = asking->rows.size() + 1;
   for (size_t i = 0; i < asking->rows.size(); ++i) {
     wire::Message message;

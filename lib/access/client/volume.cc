@@ -68,6 +68,7 @@ VolumeImpl::VolumeImpl(io::Host& host, const member::View& member, std::shared_p
   const int64_t now_ms = std::max(host_.clock.wall_ms(), member_.time().now_ms);
   next_number_ = (static_cast<uint64_t>(now_ms) << numbers_per_ms_bits) + 1;
   oldest_open_ = next_number_;
+  servers_->follow_addresses(member_.map());
   follow_moves();
 }
 

@@ -31,7 +31,7 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
       return outcome(piece, reply->status, reply->current, reply->text);
     if (take_read(piece, *reply, message->data)) return finish(piece, std::nullopt);
     ++counters_.checksum_mismatches;
-    servers_->meters().count_garbled();
+    servers_->note_garbled_reply();
     piece.checksum_failed = true;
     host_.log.warning("a read did not match its checksum", {{"volume", piece.object.volume},
                                                             {"object", piece.object.index},

@@ -44,6 +44,13 @@ struct SetNodeVoting {
   NodeId node = 0;
   bool voting = true;
 };  // refused for the last one that votes
+struct DrainNetwork {
+  uint32_t network = 1;  // counted from 1
+  bool drained = true;
+};  // refused if two nodes have no other network in common that is not drained
+struct ReloadAddresses {
+  uint32_t reloads = 0;  // the new value of Cluster::reloads; a lower one changes nothing
+};
 struct RaiseFeatureLevel {
   uint32_t level = 0;
 };  // exists when it is as high; never lowered: refused

@@ -57,6 +57,8 @@ void fields(V& v, R& row) {
   v("group_last", row.group_last);
   v("generation_last", row.generation_last);
   v("active_mgmt", row.active_mgmt);
+  v.since(9, "drained_networks", row.drained_networks);
+  v.since(9, "reloads", row.reloads);
 }
 
 template <class V, SameRow<Node> R>
@@ -67,6 +69,7 @@ void fields(V& v, R& row) {
   v("voting", row.voting);
   v("up", row.up);
   v("address", row.address);
+  v.since(9, "other_addresses", row.other_addresses);
 }
 
 template <class V, SameRow<Service> R>

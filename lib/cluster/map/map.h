@@ -43,6 +43,8 @@ struct Cluster {
   GroupId group_last = 0;
   uint32_t generation_last = 0;  // newest attachment generation given out
   std::optional<ServiceId> active_mgmt;
+  uint32_t drained_networks = 0;  // bit 0 is network 1
+  uint32_t reloads = 0;           // each beacon reads its addresses again when this changes
 };
 
 struct Node {
@@ -51,7 +53,8 @@ struct Node {
   std::string fault_set;  // empty: the node is its own fault set
   bool voting = true;
   bool up = false;
-  std::string address;  // of its beacon
+  std::string address;            // of its beacon
+  std::string other_addresses{};  // on networks 2 and higher: see map/node_addresses.h
 };
 
 struct Service {

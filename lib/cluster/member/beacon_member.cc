@@ -16,6 +16,8 @@ using wire::MessageType;
 constexpr auto tick_interval = limits::lease_length / 4;
 constexpr auto fencing_delay_first = std::chrono::milliseconds(1);
 constexpr auto fencing_delay_last = std::chrono::milliseconds(64);
+// An address that the host has lost must not cost the lease.
+constexpr auto own_address_timeout = 50ms;
 constexpr size_t lease_requests_kept = 64;
 // A peer that fails in the middle of a handshake may look like one that knows another key. Not
 // twice.
@@ -53,13 +55,34 @@ BeaconMember::~BeaconMember() { anchor_->alive = false; }
 
 void BeaconMember::connect_next() {
   const io::Address& address = options_.beacons[next_beacon_];
-  attempt_ = host_.net.connect(address, limits::connect_timeout,
-                               [this](Result<std::unique_ptr<io::Socket>> socket) {
-                                 if (socket.ok())
-                                   start_connection(std::move(socket).value());
-                                 else
-                                   connect_failed(socket.error());
-                               });
+  const bool has_choice = !own_ips_.empty() && options_.beacons.size() > 1;
+  attempt_ = host_.net.connect_from({address.host}, address,
+                                    has_choice ? own_address_timeout : limits::connect_timeout,
+                                    [this](Result<std::unique_ptr<io::Socket>> socket) {
+                                      if (socket.ok())
+                                        start_connection(std::move(socket).value());
+                                      else
+                                        connect_failed(socket.error());
+                                    });
+}
+
+// The node's addresses may change while this process runs. A lease shows that the process belongs
+// to this node, and does not run on a copy of it.
+void BeaconMember::learn_beacon_addresses() {
+  const auto own = networks_.book().nodes.find(options_.self.service.node);
+  if (own == networks_.book().nodes.end() || own->second == own_ips_) return;
+  const auto node = map_.nodes.find(own->first);
+  if (node == map_.nodes.end()) return;
+  own_ips_ = own->second;
+  const auto beacon = io::Address::parse(node->second.address);
+  if (!beacon.ok()) return;
+  options_.beacons.clear();
+  for (const std::string& ip : own_ips_) {
+    if (!ip.empty()) options_.beacons.push_back({ip, beacon->port});
+  }
+  for (const io::Address& address : configured_beacons_) {
+    if (std::ranges::count(options_.beacons, address) == 0) options_.beacons.push_back(address);
+  }
 }
 
 void BeaconMember::connect_failed(const Error& why) {
@@ -113,11 +136,10 @@ void BeaconMember::refused(const Error& why) {
 
 void BeaconMember::start_connection(std::unique_ptr<io::Socket> socket) {
   heard_ = host_.clock.now();
-  connection_ =
-      wire::Connection::start(quiet_host_, std::move(socket), options_.key, options_.self, false,
-                              {[this](const wire::Identity&) { on_ready(); },
-                               [this](Message message) { on_message(std::move(message)); },
-                               [this](const Error& why) { on_closed(why); }});
+  connection_ = networks_.start(std::move(socket), false,
+                                {[this](const wire::Identity&) { on_ready(); },
+                                 [this](Message message) { on_message(std::move(message)); },
+                                 [this](const Error& why) { on_closed(why); }});
 }
 
 void BeaconMember::on_ready() {
@@ -521,6 +543,8 @@ void BeaconMember::on_lease_grant(const Message& message) {
     const io::Instant from =
         SP_PLANTED_BUG(member_lease_from_grant) ? host_.clock.now() : io::Instant{sent};
     lease_until_ = std::max(lease_until_, from + io::Duration(length));
+    networks_.follow(map_);
+    learn_beacon_addresses();
   }
   confirmed(grant->confirmed_index);
 }

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "cluster/member/member.h"
+#include "cluster/wire/networks.h"
 
 namespace sp::member {
 
@@ -55,6 +56,7 @@ class BeaconMember final : public Member {
   };
 
   void connect_next();
+  void learn_beacon_addresses();
   void connect_failed(const Error& why);
   void try_next();
   void refused(const Error& why);
@@ -94,6 +96,9 @@ class BeaconMember final : public Member {
   map::Map map_;
   std::optional<Assembly> assembly_;
 
+  wire::Networks networks_{quiet_host_, options_.key, options_.self};
+  const std::vector<io::Address> configured_beacons_ = options_.beacons;
+  map::NodeIps own_ips_;  // that options_.beacons was made from
   std::unique_ptr<io::Net::Attempt> attempt_;
   std::unique_ptr<wire::Connection> connection_;
   size_t next_beacon_ = 0;

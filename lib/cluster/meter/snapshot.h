@@ -70,10 +70,13 @@ struct ServiceFigures {
   uint64_t threads = 0;           // of sp-block, beside its main thread
   std::array<uint64_t, 16> thread_cpu_ns{};
   uint64_t direct_writes = 0, direct_writes_forwarded = 0;  // server
+  // Server and client, to and from other nodes. The arrays are by network.
+  std::array<uint64_t, 4> network_bytes_sent{}, network_bytes_received{};
+  uint64_t path_moves = 0, segments_resent = 0;
 };
 
 static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
-              sizeof(ServiceFigures) == 536);
+              sizeof(ServiceFigures) == 616);
 
 struct Snapshot {
   struct Volume {

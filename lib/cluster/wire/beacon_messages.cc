@@ -32,7 +32,9 @@ SP_FIELDS(NodeService) {
   c.since(5, m.report.merged), c.since(9, m.report.news);
 }
 
-SP_FIELDS(NodeNews) { c(m.wall_ms), c.list(m.doubles, report_doubles_max); }
+SP_FIELDS(NodeNews) {
+  c(m.wall_ms), c.list(m.doubles, report_doubles_max), c.since(10, m.networks);
+}
 
 SP_BODY(NodeLeaseRequest) {
   c(m.sent_ns), c(m.start_id), c(m.applied_index), c.list(m.services, services_per_node_max);

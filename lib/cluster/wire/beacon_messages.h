@@ -55,6 +55,7 @@ struct NodeService {
 struct NodeNews {
   int64_t wall_ms = 0;  // its clock, since 1970; 0: it does not say
   std::vector<Double> doubles;
+  std::optional<NetworkNews> networks{};  // about once a second; from protocol version 10 on
 };
 struct NodeLeaseRequest {  // also the sign of life of a node
   uint64_t sent_ns = 0;    // the asking beacon's clock; echoed

@@ -14,11 +14,15 @@
 // queued within one turn go out together. Thread rule: one reactor. Callbacks never run inside a
 // call, except none. Destroying a Connection closes it; its callbacks do not run any more, also
 // when destroyed inside one of them.
+//
+// A connection that wire::Networks has started may use several sockets, its paths
+// (wire/connection_impl.h). Its owner still gets each message once and in order.
 #pragma once
 #include <array>
 #include <memory>
 
 #include "cluster/wire/message.h"
+#include "cluster/wire/network_news.h"
 #include "platform/base/buffer.h"
 #include "platform/base/callback.h"
 #include "platform/base/ids.h"
@@ -43,12 +47,15 @@ struct Identity {
   uint8_t lane = 0;       // tells the threads of a client apart
 };
 
+class Networks;
+
 class Connection {
  public:
   struct Events {
     Callback<void(const Identity& peer)> ready;  // handshake done
     Callback<void(Message)> message;
     Callback<void(const Error& why)> closed;  // once; the last event
+    Callback<void()> garbled{};  // a frame failed its checks, and the connection goes on
   };
   virtual ~Connection() = default;
 
@@ -63,6 +70,10 @@ class Connection {
   virtual const Identity& peer() const = 0;  // after ready
   virtual uint8_t protocol() const = 0;      // after ready: the version that both ends speak
   virtual size_t queued_bytes() const = 0;   // for backpressure
+  // Block data has arrived changed. The connection leaves its path, if it has a better one.
+  virtual void distrust() = 0;
+  // Of a connection between two beacons, at the end that has dialled. Otherwise empty.
+  virtual std::vector<WayNews> ways() const = 0;
 };
 
 }  // namespace sp::wire

@@ -17,7 +17,8 @@ Error bad(std::string what) { return {Code::invalid, "bad frame: " + std::move(w
 
 }  // namespace
 
-FrameHeader frame_header(const Message& message, uint64_t sequence, uint8_t protocol) {
+FrameHeader frame_header(const Message& message, uint64_t sequence, uint8_t protocol,
+                         Receipt receipt) {
   SP_ASSERT_OP(message.body.size(), <=, limits::message_body_bytes_max);
   SP_ASSERT_OP(message.data ? message.data.size() : 0, <=, limits::message_data_bytes_max);
   FrameHeader header;
@@ -27,6 +28,8 @@ FrameHeader frame_header(const Message& message, uint64_t sequence, uint8_t prot
   header.data_bytes = message.data ? static_cast<uint32_t>(message.data.size()) : 0;
   header.request = message.request;
   header.sequence = sequence;
+  header.taken = receipt.taken;
+  header.is_watched = receipt.is_watched;
   header.header_crc = crc32c(struct_bytes(header).first(header_crc_covers));
   header.crc = frame_crc(header, message.body);
   return header;
@@ -43,7 +46,9 @@ Result<FrameHeader> parse_header(Bytes bytes, uint64_t sequence, uint8_t protoco
   }
   if (header.header_crc != crc32c(bytes.first(header_crc_covers)))
     return bad("the header's checksum does not match");
-  if (header.reserved != 0 || header.reserved_too != 0) return bad("a reserved field is not zero");
+  if (protocol < protocol_of_paths ? header.is_watched != 0 || header.taken != 0
+                                   : header.is_watched > 1)
+    return bad("a reserved field is not zero");
   if (header.body_bytes > limits::message_body_bytes_max)
     return bad("body of " + std::to_string(header.body_bytes) + " bytes");
   if (header.data_bytes > limits::message_data_bytes_max)

@@ -20,18 +20,26 @@ namespace sp::wire {
 
 constexpr uint32_t frame_magic = 0x4d465053;  // "SPFM"
 
+constexpr uint8_t protocol_of_paths = protocol_of(MessageType::path_join);
+
+// What a frame says about delivery (wire/ledger.h). All zero before protocol_of_paths.
+struct Receipt {
+  uint32_t taken = 0;       // the low bits of the number of messages that the sender has received
+  bool is_watched = false;  // the sender waits for the confirmation of this message
+};
+
 struct FrameHeader {
   uint32_t magic = frame_magic;
   uint16_t version = 0;  // of the protocol, as the handshake has chosen it
   uint8_t type = 0;
-  uint8_t reserved = 0;
+  uint8_t is_watched = 0;  // see Receipt
   uint32_t body_bytes = 0;
   uint32_t data_bytes = 0;
   uint64_t request = 0;
   uint64_t sequence = 0;
   uint32_t header_crc = 0;  // crc32c of the 32 bytes before
-  uint32_t reserved_too = 0;
-  uint64_t crc = 0;  // crc64 of the 40 bytes before, then of the body
+  uint32_t taken = 0;       // see Receipt
+  uint64_t crc = 0;         // crc64 of the 40 bytes before, then of the body
 };
 static_assert(sizeof(FrameHeader) == 48);
 static_assert(offsetof(FrameHeader, type) == 6);
@@ -44,7 +52,8 @@ static_assert(offsetof(FrameHeader, crc) == 40);
 static_assert(std::is_trivially_copyable_v<FrameHeader> && alignof(FrameHeader) == 8);
 
 // The header of `message` as frame number `sequence`; asserts that the message keeps to the limits.
-FrameHeader frame_header(const Message& message, uint64_t sequence, uint8_t protocol);
+FrameHeader frame_header(const Message& message, uint64_t sequence, uint8_t protocol,
+                         Receipt receipt = {});
 
 // The first sizeof(FrameHeader) bytes of a frame. Code::invalid when they are not an acceptable
 // header or not frame number `sequence`.

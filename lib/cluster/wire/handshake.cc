@@ -76,12 +76,12 @@ std::string service_text(ServiceId id) {
 }
 
 Handshake::Handshake(const ClusterKey& key, const Identity& self, bool accepting,
-                     io::Random& random)
+                     io::Random& random, bool joining)
     : key_(key) {
   SP_ASSERT(sound_service(self.service));
   own_.protocol_newest = self.versions.protocol_newest;
   own_.protocol_least = self.versions.protocol_least;
-  own_.side = accepting ? accepted : connected;
+  own_.side = accepting ? accepted : joining ? joined : connected;
   own_.role = role_of(self.service.kind, self.lane);
   own_.cluster = self.cluster;
   own_.incarnation = self.incarnation;
@@ -102,7 +102,9 @@ Status Handshake::take_hello(Bytes bytes) {
                                     ", this service " + range_text(own_) +
                                     "; upgrade the older one");
   }
-  if (hello.side == own_.side || hello.side < connected || hello.side > accepted) {
+  const bool may_join = common >= protocol_of_paths;
+  const bool has_dialled = hello.side == connected || (hello.side == joined && may_join);
+  if (own_.side == accepted ? !has_dialled : hello.side != accepted) {
     return Error(Code::not_authorised, "handshake: the peer sends back what it was sent");
   }
   const ServiceId service = ServiceId::from_packed(hello.service);
@@ -144,9 +146,9 @@ Status Handshake::take_proof(Bytes bytes) const {
 Identity Handshake::peer() const { return identity_of(peer_); }
 
 Digest256 Handshake::proof_of(Side side) const {
-  const bool own_connected = own_.side == connected;
+  const bool own_connected = own_.side != accepted;
   Writer transcript;
-  transcript.text(proof_tags[side - 1]);
+  transcript.text(proof_tags[side == accepted ? 1 : 0]);
   transcript.raw(struct_bytes(own_connected ? own_ : peer_))
       .raw(struct_bytes(own_connected ? peer_ : own_));
   return hmac_sha256(key_.bytes, transcript.view());

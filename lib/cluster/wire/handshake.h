@@ -27,7 +27,7 @@ struct Hello {
   uint32_t magic = hello_magic;
   uint8_t protocol_newest = 0;
   uint8_t protocol_least = 0;  // 0: speaks the newest only
-  uint8_t side = 0;            // 1: connected, 2: accepted
+  uint8_t side = 0;            // 1: connected, 2: accepted, 3: connected, as a further path
   uint8_t role = 0;            // the lane is in the upper four bits
   uint64_t cluster = 0;
   uint32_t incarnation = 0;
@@ -49,7 +49,9 @@ std::string service_text(ServiceId id);  // "server 2 on node 3"
 
 class Handshake {
  public:
-  Handshake(const ClusterKey& key, const Identity& self, bool accepting, io::Random& random);
+  // `joining`: the socket is a further path of a connection. Older peers refuse that.
+  Handshake(const ClusterKey& key, const Identity& self, bool accepting, io::Random& random,
+            bool joining = false);
 
   Bytes hello() const { return struct_bytes(own_); }
   // Checks the peer's Hello; afterwards proof() is what to send.
@@ -58,11 +60,16 @@ class Handshake {
   // Code::not_authorised when the peer does not know the key.
   Status take_proof(Bytes bytes) const;
   Identity peer() const;
+  // Names the connection whose first path this is: the start of the connecting side's nonce.
+  uint64_t connection_number() const {
+    return load<uint64_t>((own_.side == accepted ? peer_ : own_).nonce);
+  }
+  bool peer_joins() const { return peer_.side == joined; }
   // After take_hello: the newest version that both speak.
   uint8_t protocol() const { return protocol_; }
 
  private:
-  enum Side : uint8_t { connected = 1, accepted = 2 };
+  enum Side : uint8_t { connected = 1, accepted = 2, joined = 3 };
   Digest256 proof_of(Side side) const;
 
   ClusterKey key_;

@@ -101,8 +101,20 @@ constexpr uint32_t address_max = 300;
 
 SP_FIELDS(Double) { c(m.service), c.text(m.taken, address_max), c.text(m.refused, address_max); }
 
+SP_FIELDS(WayNews) {
+  c(m.peer), c.ranged(m.network, 0, limits::networks_max - 1);
+  c.ranged(m.state, 0, static_cast<uint64_t>(WayState::twice));
+  c(m.for_ms), c(m.round_trip_us), c(m.resent);
+}
+
+SP_FIELDS(NetworkNews) {
+  c.text(m.address, address_max), c.text(m.other_addresses, address_max), c(m.reloads);
+  c.text(m.trouble, reply_text_max), c.list(m.ways, limits::nodes_max * limits::networks_max);
+}
+
 SP_FIELDS(NodeReport) {
   c(m.clock_ahead_ms), c(m.dates_wait_ms), c.list(m.doubles, report_doubles_max);
+  c.since(10, m.networks);
 }
 
 SP_FIELDS(ServiceReport) {

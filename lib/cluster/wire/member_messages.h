@@ -12,6 +12,7 @@
 #include "cluster/wire/coding_news.h"
 #include "cluster/wire/drive_news.h"
 #include "cluster/wire/message.h"
+#include "cluster/wire/network_news.h"
 #include "cluster/wire/request_news.h"
 #include "cluster/wire/target_news.h"
 #include "platform/base/result.h"
@@ -102,6 +103,7 @@ struct NodeReport {             // of a node as a whole, with the report of its 
   int64_t clock_ahead_ms = 0;   // of the cluster's time
   uint64_t dates_wait_ms = 0;   // so long nothing goes because its date is over: clocks have leapt
   std::vector<Double> doubles;  // that the node sees
+  NetworkNews networks{};       // from protocol version 10 on
 };
 struct ServiceReport {
   ServiceId service;

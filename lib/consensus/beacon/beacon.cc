@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "consensus/beacon/addresses.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
 #include "consensus/beacon/sessions.h"
@@ -16,31 +17,6 @@ using wire::MessageType;
 
 constexpr auto tick_interval = std::chrono::milliseconds(50);
 constexpr size_t queries_kept = 1024;
-
-struct Addresses {
-  std::map<NodeId, io::Address> all;
-};
-
-Result<Addresses> addresses_of(const Options& options) {
-  Addresses addresses;
-  for (const map::Node& node : options.nodes) {
-    if (node.id == 0 || node.id > limits::nodes_max)
-      return Error(Code::invalid, "node ids are 1 to " + std::to_string(limits::nodes_max));
-    auto address = io::Address::parse(node.address);
-    if (!address.ok())
-      return std::move(address).error().with("address of the beacon of node " +
-                                             std::to_string(node.id));
-    if (!addresses.all.emplace(node.id, std::move(address).value()).second) {
-      return Error(Code::invalid, "node " + std::to_string(node.id) + " is there twice");
-    }
-  }
-  const auto& self = options.self.service;
-  if (self.kind != ServiceKind::beacon || addresses.all.count(self.node) == 0) {
-    return Error(Code::invalid,
-                 "node " + std::to_string(self.node) + " is not among the nodes of sp.toml");
-  }
-  return addresses;
-}
 
 Status check_sizes(const Options& options) {
   const auto pages = [](uint64_t bytes) { return bytes != 0 && bytes % raft_page_bytes == 0; };
@@ -61,12 +37,10 @@ Status check_sizes(const Options& options) {
 
 class BeaconImpl final : public Beacon {
  public:
-  BeaconImpl(io::Host& host, Options options, Addresses addresses,
-             Callback<void(const Error&)> failed)
+  BeaconImpl(io::Host& host, Options options, Callback<void(const Error&)> failed)
       : host_(host),
         options_(std::move(options)),
         node_(options_.self.service.node),
-        addresses_(std::move(addresses)),
         failed_(std::move(failed)),
         timer_(host.reactor),
         links_(host, options_.key, options_.self,
@@ -152,11 +126,11 @@ class BeaconImpl final : public Beacon {
   io::Host& host_;
   Options options_;
   NodeId node_;
-  Addresses addresses_;
   Callback<void(const Error&)> failed_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   io::Timer timer_;
   Links links_;
+  Addresses addresses_{host_, links_, options_};
   Sessions sessions_;
   Proposals proposals_;
   std::unique_ptr<Consensus> consensus_;
@@ -178,7 +152,7 @@ void BeaconImpl::started() {
   Peers::Options peers{node_,
                        consensus_->log_id(),
                        [this] { return consensus_->raft().config(); },
-                       addresses_.all,
+                       addresses_.first(),
                        [this](NodeId from, uint64_t index) { told_of_removal(from, index); },
                        [this] { return incarnation(); },
                        [this](NodeId from, uint32_t later) { told_of_later_life(from, later); },
@@ -186,7 +160,8 @@ void BeaconImpl::started() {
                          const auto& nodes = consensus_->state().map().nodes;
                          const auto row = nodes.find(node);
                          return leader_ != 0 && row != nodes.end() && row->second.up;
-                       }};
+                       },
+                       addresses_.others()};
   peers_ = std::make_unique<Peers>(host_, links_, std::move(peers));
   Leader::Options leader{node_,
                          options_.self.cluster,
@@ -209,7 +184,7 @@ void BeaconImpl::started() {
                      }});
   distributed_ = consensus_->state().map().index;
   sessions_.replaced(consensus_->state().map());
-  if (Status listening = links_.listen(addresses_.all.at(node_)); !listening.ok()) {
+  if (Status listening = addresses_.listen(consensus_->state().map()); !listening.ok()) {
     return fail(std::move(listening).error().with("listening for beacons and services"));
   }
   peers_->tick();
@@ -372,6 +347,10 @@ void BeaconImpl::follow_group() {
   const map::Map& map = consensus_->state().map();
   if (std::exchange(followed_, std::pair(map.index, group)) == std::pair(map.index, group)) return;
   const auto& config = consensus_->raft().config();
+  if (addresses_.follow(map)) {
+    peers_->configure(addresses_.first(), addresses_.others());
+    leader_part_->configure(addresses_.nodes());
+  }
   peers_->follow(map, [&](NodeId node) { return config.find(node) != nullptr; });
 }
 
@@ -418,7 +397,8 @@ void BeaconImpl::ask_leases(wire::NodeLeaseRequest request) {
   request.start_id = options_.self.start_id;
   request.applied_index = consensus_->processed();
   request.feature_level = sessions_.feature_level(options_.self.versions.feature_level_newest);
-  request.news = {host_.clock.wall_ms(), sessions_.doubles()};
+  request.news = {host_.clock.wall_ms(), sessions_.doubles(),
+                  addresses_.news(*peers_, consensus_->raft().term())};
   const auto nodes = peers_->doubles();
   request.news.doubles.insert(request.news.doubles.end(), nodes.begin(), nodes.end());
   send(leader_, {MessageType::node_lease_request, 0, encode(request, protocol(leader_)), {}});
@@ -474,10 +454,9 @@ View BeaconImpl::view() const {
 
 Result<std::unique_ptr<Beacon>> Beacon::start(io::Host& host, Options options,
                                               Callback<void(const Error&)> failed) {
-  SP_TRY(auto addresses, addresses_of(options));
+  SP_CHECK(Addresses::check(options.nodes, options.self.service));
   SP_CHECK(check_sizes(options));
-  auto beacon = std::make_unique<BeaconImpl>(host, std::move(options), std::move(addresses),
-                                             std::move(failed));
+  auto beacon = std::make_unique<BeaconImpl>(host, std::move(options), std::move(failed));
   beacon->begin();
   return std::unique_ptr<Beacon>(std::move(beacon));
 }

@@ -10,6 +10,7 @@
 // cluster has a newer feature level than it knows, is among the reasons. Thread rule: one reactor;
 // may be destroyed at any time but inside `failed`.
 #pragma once
+#include <functional>
 #include <memory>
 
 #include "cluster/map/map.h"
@@ -37,6 +38,8 @@ struct Options {
   uint32_t log_entries_kept = limits::beacon_log_entries_kept;
   raft::Bounds raft;
   uint32_t commands_max = limits::beacon_commands_max;  // of its services, under way
+  // Reads the nodes of sp.toml again, for `sp-node reload`. The port of this beacon stays.
+  std::function<Result<std::vector<map::Node>>()> reload;
 };
 
 struct View {

@@ -47,6 +47,8 @@ class Leader {
   void lease_request(NodeId from, wire::NodeLeaseRequest request);
   void reports_query(NodeId from, uint64_t request);
   void time_told(const wire::ClusterTime& time);  // by another one that leads
+  // sp.toml was read again. Only the addresses of nodes change.
+  void configure(std::vector<map::Node> nodes) { options_.nodes = std::move(nodes); }
   // What Consensus says.
   void answered(const raft::Answer& answer);
   void applied(const raft::LogEntry& entry, const Envelope* envelope,
@@ -70,6 +72,7 @@ class Leader {
     io::Instant proposed{INT64_MIN / 2};  // NodeUp or NodeDown, last
     uint32_t feature_level = 0;           // that it says it supports, 0: has not said
     std::vector<wire::Double> doubles;    // that it sees
+    wire::NetworkNews networks;
   };
   struct LeaseAsk {
     NodeId node = 0;
@@ -143,6 +146,7 @@ class Leader {
   // leader_members.cc
   void watch_nodes();
   void keep_nodes();
+  std::vector<map::Node> wanted_nodes() const;
   void keep_members();
   std::optional<raft::MemberChange> wanted_change() const;
   bool hand_over();

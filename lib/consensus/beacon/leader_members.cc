@@ -11,7 +11,8 @@ constexpr auto propose_again_after = std::chrono::milliseconds(500);
 constexpr auto change_members_every = std::chrono::milliseconds(100);
 
 bool same_configuration(const map::Node& a, const map::Node& b) {
-  return a.name == b.name && a.fault_set == b.fault_set && a.address == b.address;
+  return a.name == b.name && a.fault_set == b.fault_set && a.address == b.address &&
+         a.other_addresses == b.other_addresses;
 }
 
 }  // namespace
@@ -56,7 +57,7 @@ void Leader::keep_nodes() {
     return;
   }
   const bool voting_agreed = map.cluster.feature_level >= 2;
-  for (const map::Node& node : options_.nodes) {
+  for (const map::Node& node : wanted_nodes()) {
     const auto known = map.nodes.find(node.id);
     if (known != map.nodes.end() && same_configuration(known->second, node) &&
         (voting_agreed || known->second.voting == node.voting))
@@ -66,6 +67,28 @@ void Leader::keep_nodes() {
     put_nodes_at_ = now;
     events_.propose(map::PutNode{node});
   }
+}
+
+// The leader's sp.toml introduces nodes. But servers are dialled at the addresses of their node, so
+// an outdated file must not change these: only a node's own file does.
+std::vector<map::Node> Leader::wanted_nodes() const {
+  const map::Map& map = consensus_.state().map();
+  std::vector<map::Node> nodes = options_.nodes;
+  if (map.cluster.feature_level < map::level_of_networks) {
+    for (map::Node& node : nodes) node.other_addresses.clear();
+    return nodes;
+  }
+  for (const auto& [id, known] : map.nodes) {
+    auto node = std::ranges::find(nodes, id, &map::Node::id);
+    if (node == nodes.end()) node = nodes.insert(node, known);
+    node->other_addresses = known.other_addresses;
+    node->address = known.address;
+    const auto watch = nodes_.find(id);
+    if (watch == nodes_.end() || watch->second.networks.address.empty()) continue;
+    node->address = watch->second.networks.address;
+    node->other_addresses = watch->second.networks.other_addresses;
+  }
+  return nodes;
 }
 
 // One change at a time; Raft refuses what cannot be, and the next look tries again.

@@ -10,6 +10,7 @@ uint8_t Leader::protocol(NodeId node) const {
 void Leader::take_news(NodeId from, wire::NodeNews news) {
   clock_.heard(from, news.wall_ms, host_.clock.now());
   nodes_[from].doubles = std::move(news.doubles);
+  if (news.networks) nodes_[from].networks = std::move(*news.networks);
 }
 
 void Leader::time_told(const wire::ClusterTime& time) {
@@ -45,6 +46,7 @@ wire::ServiceReport Leader::report_of_node(NodeId node, const NodeWatch& watch) 
       std::chrono::duration_cast<std::chrono::milliseconds>(now - watch.heard).count());
   report.node.clock_ahead_ms = clock_.ahead_ms(node);
   report.node.doubles = watch.doubles;
+  report.node.networks = watch.networks;
   if (node == options_.self)
     report.node.dates_wait_ms = static_cast<uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());

@@ -1,12 +1,14 @@
 #include "consensus/beacon/links.h"
 
+#include <algorithm>
+
 namespace sp::beacon {
 
 Links::Links(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self, Events events)
-    : host_(host), key_(key), self_(self), events_(std::move(events)) {}
+    : host_(host), networks_(host, key, self), events_(std::move(events)) {}
 
-Status Links::listen(const io::Address& address) {
-  auto listener = host_.net.listen(address, [this](std::unique_ptr<io::Socket> socket) {
+Status Links::listen(const io::Address& address, bool has_other_networks) {
+  return networks_.listen(address, has_other_networks, [this](std::unique_ptr<io::Socket> socket) {
     if (links_.size() >= limits::connections_per_service_max) {
       host_.log.warning("connection refused",
                         {{"peer", socket->peer().text()}, {"why", "this beacon has too many"}});
@@ -16,28 +18,29 @@ Status Links::listen(const io::Address& address) {
     links_[id] = {};
     start(id, std::move(socket), true);
   });
-  if (!listener.ok()) return std::move(listener).error();
-  listener_ = std::move(listener).value();
-  own_ = address;
-  return {};
 }
 
-LinkId Links::dial(const io::Address& address) {
+LinkId Links::dial(NodeId node, const io::Address& address, const std::string& other_addresses) {
+  wire::AddressBook book = networks_.book();
+  book.drained_networks = 0;  // the first network says which process is the node
+  book.nodes[node] = map::ips_of(address.host, other_addresses);
+  wire::Route route = book.route(networks_.self(), {ServiceKind::beacon, node, 1}, address);
   const LinkId id = ++last_;
-  links_[id].attempt = host_.net.connect(address, limits::connect_timeout,
-                                         [this, id](Result<std::unique_ptr<io::Socket>> socket) {
-                                           if (socket.ok())
-                                             start(id, std::move(socket).value(), false);
-                                           else
-                                             closed(id, socket.error());
-                                         });
+  links_[id].attempt = networks_.dial(std::move(route), limits::connect_timeout,
+                                      [this, id](Result<std::unique_ptr<io::Socket>> socket) {
+                                        if (socket.ok())
+                                          start(id, std::move(socket).value(), false);
+                                        else
+                                          closed(id, socket.error());
+                                      });
   return id;
 }
 
 void Links::start(LinkId id, std::unique_ptr<io::Socket> socket, bool accepting) {
   links_.at(id).peer = socket->peer();
-  links_.at(id).connection = wire::Connection::start(
-      host_, std::move(socket), key_, self_, accepting,
+  links_.at(id).is_from_elsewhere = !is_own(socket->peer().host);
+  links_.at(id).connection = networks_.start(
+      std::move(socket), accepting,
       {[this, id](const wire::Identity& peer) { events_.ready(id, peer); },
        [this, id](wire::Message message) { events_.message(id, std::move(message)); },
        [this, id](const Error& why) { closed(id, why); }});
@@ -62,10 +65,16 @@ io::Address Links::peer(LinkId id) const {
 
 bool Links::is_from_elsewhere(LinkId id) const {
   const auto it = links_.find(id);
-  if (it == links_.end()) return false;
-  const std::string& host = it->second.peer.host;
-  return host != own_.host && !host.starts_with("127.") && host != "::1";
+  return it != links_.end() && it->second.is_from_elsewhere;
 }
+
+bool Links::is_own(const std::string& ip) const {
+  if (ip == networks_.address().host || ip.starts_with("127.") || ip == "::1") return true;
+  const auto own = networks_.book().nodes.find(networks_.self().service.node);
+  return own != networks_.book().nodes.end() && std::ranges::count(own->second, ip) != 0;
+}
+
+std::vector<wire::WayNews> Links::ways(LinkId id) const { return links_.at(id).connection->ways(); }
 
 uint8_t Links::protocol(LinkId id) const { return links_.at(id).connection->protocol(); }
 

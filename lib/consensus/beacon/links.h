@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 
-#include "cluster/wire/connection.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/io/host.h"
 
@@ -23,12 +23,15 @@ class Links {
   };
   Links(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self, Events events);
 
-  Status listen(const io::Address& address);
-  LinkId dial(const io::Address& address);
-  void send(LinkId id, wire::Message message);  // dropped when the link is gone
-  void close(LinkId id);                        // without an event
-  uint8_t protocol(LinkId id) const;            // of one that is ready
-  io::Address peer(LinkId id) const;            // where the other end is; of one that is connected
+  wire::Networks& networks() { return networks_; }
+  Status listen(const io::Address& address, bool has_other_networks = false);
+  // The addresses are as in map::Node.
+  LinkId dial(NodeId node, const io::Address& address, const std::string& other_addresses);
+  std::vector<wire::WayNews> ways(LinkId id) const;  // of one that is ready
+  void send(LinkId id, wire::Message message);       // dropped when the link is gone
+  void close(LinkId id);                             // without an event
+  uint8_t protocol(LinkId id) const;                 // of one that is ready
+  io::Address peer(LinkId id) const;  // where the other end is; of one that is connected
   // The other end is on another host than this beacon, by its address.
   bool is_from_elsewhere(LinkId id) const;
   size_t count() const { return links_.size(); }
@@ -38,18 +41,17 @@ class Links {
     std::unique_ptr<io::Net::Attempt> attempt;
     std::unique_ptr<wire::Connection> connection;
     io::Address peer;
+    bool is_from_elsewhere = false;
   };
   void start(LinkId id, std::unique_ptr<io::Socket> socket, bool accepting);
   void closed(LinkId id, const Error& why);
+  bool is_own(const std::string& ip) const;
 
   io::Host& host_;
-  wire::ClusterKey key_;
-  wire::Identity self_;
+  wire::Networks networks_;
   Events events_;
   LinkId last_ = 0;
   std::map<LinkId, Link> links_;
-  std::unique_ptr<io::Listener> listener_;
-  io::Address own_;
 };
 
 }  // namespace sp::beacon

@@ -1,5 +1,8 @@
 #include "consensus/beacon/peers.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "cluster/wire/beacon_messages.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -10,6 +13,7 @@ using wire::MessageType;
 
 namespace {
 constexpr auto dial_back_after = std::chrono::seconds(1);
+constexpr auto all_ways_down_after = std::chrono::seconds(3);  // longer than dialling again takes
 constexpr auto removed_backoff_max = std::chrono::seconds(10);
 }  // namespace
 
@@ -22,18 +26,29 @@ Peers::Peers(io::Host& host, Links& links, Options options)
   }
 }
 
+void Peers::configure(std::map<NodeId, io::Address> addresses,
+                      std::map<NodeId, std::string> other_addresses) {
+  options_.addresses = std::move(addresses);
+  options_.other_addresses = std::move(other_addresses);
+  for (auto& [node, peer] : peers_) {
+    if (const auto given = options_.addresses.find(node); given != options_.addresses.end())
+      peer.address = given->second;
+  }
+}
+
 void Peers::follow(const map::Map& map, const std::function<bool(NodeId)>& is_member) {
-  const auto know = [this](NodeId node, const std::string& text) {
+  const auto know = [this](NodeId node, const std::string& text, const std::string& others) {
     const auto address = io::Address::parse(text);
     if (node == options_.self || !address.ok()) return;
     const auto [at, added] = peers_.try_emplace(node);
-    if (options_.addresses.count(node) == 0) at->second.address = *address;
+    if (options_.addresses.count(node) == 0 || !at->second.address) at->second.address = *address;
     at->second.agreed = *address;
+    at->second.agreed_others = others;
     if (added) at->second.away_since = host_.clock.now();
     if (added) SP_PROBE(beacon_peer_known_from_map);
   };
-  for (const auto& [id, node] : map.nodes) know(id, node.address);
-  for (const auto& [id, node] : map.removed_nodes) know(id, node.address);
+  for (const auto& [id, node] : map.nodes) know(id, node.address, node.other_addresses);
+  for (const auto& [id, node] : map.removed_nodes) know(id, node.address, "");
   const raft::Config group = options_.group();
   const uint32_t incarnation = options_.incarnation();
   const bool changed = group != std::exchange(told_, group) ||
@@ -207,6 +222,10 @@ void Peers::tick() {
       peer.pinged = now;
       links_.send(peer.link, {MessageType::ping, 0, {}, {}});
     }
+    if (peer.ready || !options_.is_heard(node) || !options_.is_heard(options_.self))
+      peer.missed_since.reset();
+    else if (!peer.missed_since)
+      peer.missed_since = now;
     const bool ours = node > options_.self || now - peer.away_since > dial_back_after;
     if (peer.link == 0 && peer.address && ours && now >= peer.dial_at) peer.link = dial(node, peer);
   }
@@ -216,9 +235,28 @@ void Peers::tick() {
 LinkId Peers::dial(NodeId node, Peer& peer) {
   // The agreed address is the same for all beacons, whatever their sp.toml says.
   const bool other = peer.agreed && !(peer.unanswered && peer.dialled++ % 2 == 1);
-  const LinkId id = links_.dial(other ? *peer.agreed : *peer.address);
+  const auto given = options_.other_addresses.find(node);
+  const std::string& others =
+      other || given == options_.other_addresses.end() ? peer.agreed_others : given->second;
+  const LinkId id = links_.dial(node, other ? *peer.agreed : *peer.address, others);
   by_link_[id] = node;
   return id;
+}
+
+std::vector<wire::WayNews> Peers::ways() const {
+  std::vector<wire::WayNews> ways;
+  const io::Instant now = host_.clock.now();
+  for (const auto& [node, peer] : peers_) {
+    if (peer.ready) {
+      std::ranges::copy(links_.ways(peer.link), std::back_inserter(ways));
+    } else if (peer.missed_since && now - *peer.missed_since >= all_ways_down_after) {
+      const auto for_ms =
+          static_cast<uint64_t>((now - *peer.missed_since) / std::chrono::milliseconds(1));
+      for (uint8_t network = 0; network < limits::networks_max; ++network)
+        ways.push_back({node, network, wire::WayState::down, for_ms});
+    }
+  }
+  return ways;
 }
 
 }  // namespace sp::beacon

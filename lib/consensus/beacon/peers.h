@@ -38,10 +38,15 @@ class Peers {
     Callback<void(NodeId, uint32_t incarnation)> outlived = [](NodeId, uint32_t) {};
     // The leader hears this node, so it is there, whatever we reach.
     std::function<bool(NodeId)> is_heard = [](NodeId) { return false; };
+    std::map<NodeId, std::string> other_addresses{};  // as in map::Node
   };
   Peers(io::Host& host, Links& links, Options options);
   // The agreed map, when it has changed, and who is still a member of the agreement group.
   void follow(const map::Map& map, const std::function<bool(NodeId)>& is_member);
+
+  // sp.toml was read again.
+  void configure(std::map<NodeId, io::Address> addresses,
+                 std::map<NodeId, std::string> other_addresses);
 
   // From Links. ready: false when this peer is not ours to talk to (the caller closes the link):
   // calls itself by our number.
@@ -67,12 +72,16 @@ class Peers {
   Error why_nobody_leads() const;
   // Nodes that are a process at their address, and another one elsewhere, which is refused.
   std::vector<wire::Double> doubles() const;
+  // To the nodes that this one has dialled, and to nodes that are up and cannot be reached.
+  std::vector<wire::WayNews> ways() const;
 
  private:
   struct Peer {
-    std::optional<io::Address> address;  // of sp.toml, or else of the agreed map
-    std::optional<io::Address> agreed;   // of the map, where sp.toml has another one
-    LinkId link = 0;                     // connecting or connected
+    std::optional<io::Address> address;       // of sp.toml, or else of the agreed map
+    std::optional<io::Address> agreed;        // of the map, where sp.toml has another one
+    std::string agreed_others;                // map::Node::other_addresses
+    std::optional<io::Instant> missed_since;  // it is up, and not connected
+    LinkId link = 0;                          // connecting or connected
     bool ready = false;
     bool greeted = false;  // its hello came on this connection
     uint64_t log_id = 0;

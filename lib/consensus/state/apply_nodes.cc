@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/node_addresses.h"
 #include "consensus/state/apply.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -39,6 +40,9 @@ Status check_node(const Draft& draft, const Node& given) {
   SP_CHECK(check_name("node", given.name, NameStyle::dotted));
   if (!given.fault_set.empty())
     SP_CHECK(check_name("fault set", given.fault_set, NameStyle::plain));
+  if (!are_other_addresses(given.other_addresses))
+    return Error(Code::invalid,
+                 node_text(given.id) + ": other_addresses are up to three IP addresses");
   for (const auto& [id, node] : draft.map().nodes)
     if (id != given.id && node.name == given.name)
       return Error(Code::exists, "node name '" + given.name + "' is that of " + node_text(id) +

@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "cluster/map/network.h"
+#include "cluster/map/node_addresses.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/targets.h"
@@ -65,10 +66,12 @@ Status check_secrets(const TargetHost& host, const HostSecret& secrets) {
 
 bool is_of_a_node(const Draft& draft, const std::string& ip, NodeId& node) {
   for (const auto& [id, row] : draft.map().nodes) {
-    const auto own = Network::parse(ip_of(row.address));
-    if (!own || own->ip() != ip) continue;
-    node = id;
-    return true;
+    for (const std::string& text : ips_of(row)) {
+      const auto own = Network::parse(text);
+      if (!own || own->ip() != ip) continue;
+      node = id;
+      return true;
+    }
   }
   return false;
 }

@@ -11,7 +11,14 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 2;
+constexpr int schema_version = 3;
+constexpr char from_schema_2[] =
+    "BEGIN;"
+    "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
+    "ALTER TABLE cluster ADD COLUMN reloads INTEGER DEFAULT 0;"
+    "ALTER TABLE nodes ADD COLUMN other_addresses TEXT DEFAULT '';"
+    "UPDATE meta SET value = '3' WHERE name = 'schema_version';"
+    "COMMIT";
 
 template <class F>
 void for_each_table(F&& f) {
@@ -207,10 +214,11 @@ Status Database::check() {
     return Error(Code::damaged,
                  where + "its pages are damaged; it is rebuilt from the Raft snapshot and log");
   SP_CHECK(prepare("SELECT value FROM meta WHERE name = 'schema_version'", statement));
-  const bool right =
-      sqlite3_step(statement) == SQLITE_ROW && sqlite3_column_int(statement, 0) == schema_version;
+  const int version = sqlite3_step(statement) == SQLITE_ROW ? sqlite3_column_int(statement, 0) : 0;
   sqlite3_finalize(statement);
-  if (!right)
+  // A beacon that has lost its log asks the database of the earlier release whether it voted alone.
+  if (version == 2 && execute(from_schema_2).ok()) return {};
+  if (version != schema_version)
     return Error(Code::damaged, where +
                                     "it is of another version or not a state database; it is "
                                     "rebuilt from the Raft snapshot and log");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "cluster/wire/route.h"
 #include "mgmt/disk_state.h"
 #include "mgmt/status/parts.h"
 
@@ -59,8 +60,12 @@ void reply_layout(Context& context, const Reports& reports) {
     json.put_boolean("up", node.up).put_boolean("voting", node.voting);
     if (const auto work = map.maintenance.find(id); work != map.maintenance.end())
       json.put("maintenance", work->second.description);
-    if (const auto mgmt = map.services.find({ServiceKind::mgmt, id, 1}); mgmt != map.services.end())
-      json.put("mgmt", mgmt->second.address).put_boolean("mgmtUp", mgmt->second.up);
+    if (const auto mgmt = map.services.find({ServiceKind::mgmt, id, 1});
+        mgmt != map.services.end()) {
+      const auto addresses = wire::addresses_of(map, mgmt->first);
+      json.put("mgmt", addresses.empty() ? "" : addresses.front().text())
+          .put_boolean("mgmtUp", mgmt->second.up);
+    }
     json.key("disks").begin_array();
     for (const auto& [number, disk] : map.disks)
       if (disk.server.node == id) put_layout_disk(json, disk, states, filled[number]);

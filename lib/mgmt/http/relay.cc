@@ -20,6 +20,7 @@ using namespace std::chrono_literals;
 constexpr auto successor_within = 10s;
 constexpr auto relay_tick = 100ms;
 constexpr auto connected_within = 2s;
+constexpr auto network_found_within = 500ms;
 // A host that stands still takes connections and never answers: so it is asked whether it is there.
 constexpr auto presence_interval = 3s, present_within = 5s;
 // The active service gives up before that.
@@ -36,6 +37,23 @@ bool says_not_active(const httplib::Response& answer) {
   return body.ok() && (*body)["error"]["name"].text_or_empty() == names::not_active;
 }
 
+// The address of the active service on a network that works.
+std::string reachable_address(const Response& refusal, const std::string& token) {
+  if (refusal.active_elsewhere.empty()) return refusal.active;
+  std::vector<std::string> texts{refusal.active};
+  texts.insert(texts.end(), refusal.active_elsewhere.begin(), refusal.active_elsewhere.end());
+  std::vector<io::Address> addresses;
+  std::vector<size_t> order;
+  for (const std::string& text : texts) {
+    const auto address = io::Address::parse(text);
+    if (!address.ok()) continue;
+    order.push_back(addresses.size());
+    addresses.push_back(*address);
+  }
+  const auto found = Lookout(addresses, token, network_found_within).find(order);
+  return found ? addresses[*found].text() : refusal.active;
+}
+
 }  // namespace
 
 Response Relay::pass_on(const Request& request, const std::string& target, Response refusal,
@@ -48,7 +66,7 @@ Response Relay::pass_on(const Request& request, const std::string& target, Respo
   const auto until = std::chrono::steady_clock::now() + successor_within;
   Response answer = std::move(refusal);
   while (!answer.active.empty() && !stopping_) {
-    if (auto theirs = send(request, target, answer.active)) {
+    if (auto theirs = send(request, target, reachable_address(answer, request.token))) {
       answer = std::move(*theirs);
       break;
     }

@@ -13,6 +13,7 @@
 #include "mgmt/settings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
+#include "mgmt/status/network_matrix.h"
 #include "mgmt/status/node_warnings.h"
 #include "mgmt/status/parts.h"
 #include "mgmt/status/planned_warnings.h"
@@ -199,7 +200,10 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
   put_volumes(json, map);
   put_tasks(json, map, known);
   put_waiting(json, map, known, full, findings);
+  const NetworkMatrix networks(map, known);
+  networks.put_summary(json);
   if (quorum) {
+    networks.find(findings);
     planned_warnings(map, known, now_ms, findings);
     node_warnings(map, known, context->member().time(), findings);
     state_warnings(map, known, findings);
@@ -215,7 +219,10 @@ void report_status(const ContextPtr& context, const Result<Reports>& reports, bo
       with_acknowledged(put_parts(json.begin_object(), context, reports),
                         pairs_of(context->map(), acknowledged_bucket), context->time_ms());
   put_findings(json, findings);
-  if (figures) put_figures(json, *context, known_reports(reports), findings);
+  if (figures) {
+    put_figures(json, *context, known_reports(reports), findings);
+    NetworkMatrix(context->map(), known_reports(reports)).put_figures(json);
+  }
   json.end_object();
   context->reply(json.take());
 }

@@ -22,6 +22,7 @@ constexpr size_t buffers_kept_per_size = 64;  // free memory kept for reuse, per
 // Cluster.
 constexpr uint32_t nodes_max = 63;    // node ids 1..63
 constexpr uint32_t disks_max = 4096;  // disk ids 0..4095 (0 is not used)
+constexpr uint32_t networks_max = 4;  // of one node
 constexpr uint32_t servers_per_node_max = 12;
 constexpr uint32_t services_max = 4096;
 constexpr uint32_t copies_max = 3;

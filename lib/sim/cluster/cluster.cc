@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/map/node_addresses.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "sim/workload/database_load.h"
@@ -61,6 +62,10 @@ void Cluster::add_nodes() {
     node.voting = i < voters || i >= first_spare;
     node.belongs = i < first_spare;
     node.beacon.host = &world.add_host("beacon." + std::to_string(node.id), node.ip);
+    for (uint8_t network = 1; network < setup.networks; ++network) {
+      node.other_ips.push_back("10.10" + std::to_string(network) + ".0." + std::to_string(node.id));
+      world.net().add_interface(node.ip, network, node.other_ips.back());
+    }
     if ((setup.older >> i & 1) != 0) {
       node.beacon.versions = older_version;
       // Their disks are raised with the feature level; the others stay as they are.
@@ -151,6 +156,12 @@ beacon::Options Cluster::beacon_options(const Node& node) const {
   const bool listed = std::any_of(rows_.begin(), rows_.end(),
                                   [&](const map::Node& row) { return row.id == node.id; });
   if (!listed) options.nodes.push_back(row_of(node));
+  options.reload = [this, rows = options.nodes]() mutable {
+    for (map::Node& row : rows)
+      row.other_addresses = map::other_addresses_text(nodes[row.id - 1].other_ips);
+    return Result(rows);
+  };
+  options.nodes = *options.reload();
   options.log_path = "/log" + number;
   options.snapshot_path = "/snapshot" + number;
   if (setup.database) options.state_path = ":memory:";

@@ -39,8 +39,9 @@ struct ClusterProcesses {
   struct Node {
     NodeId id = 0;
     std::string ip;
-    bool voting = false;  // at first
-    bool belongs = true;  // its processes are to run
+    std::vector<std::string> other_ips;  // as its sp.toml has them now
+    bool voting = false;                 // at first
+    bool belongs = true;                 // its processes are to run
     BeaconProcess beacon;
     std::optional<ServerProcess> server;
     std::vector<uint32_t> clients;  // positions in `clients`

@@ -40,7 +40,8 @@ struct ClusterSetup {
   uint32_t log_entries_kept = 200;  // of the beacons: few, so that snapshots are needed
   bool database = false;            // of the beacons, for people: only written, so mostly left out
   WorkloadOptions work;
-  bool rings = false;                         // a Workload uses its volume through a RingPath
+  bool rings = false;  // a Workload uses its volume through a RingPath
+  uint32_t networks = 1;
   bool direct_writes = false;                 // of clients and target services
   io::Duration room_wait{};                   // of writes that find disks full
   std::chrono::milliseconds keep_deleted{0};  // what is deleted can be had back for so long

@@ -87,8 +87,12 @@ void Copies::copy_beacon(NodeId id, io::Duration life) {
   copy->node = id;
   copy->end = cluster_.world.now() + life;
   beacon::Options options = cluster_.beacon_options(node);
-  for (map::Node& row : options.nodes)
-    if (row.id == id) row.address = ip + row.address.substr(row.address.rfind(':'));
+  for (map::Node& row : options.nodes) {
+    if (row.id != id) continue;
+    row.address = ip + row.address.substr(row.address.rfind(':'));
+    row.other_addresses.clear();
+  }
+  options.reload = nullptr;
   auto& disks = cluster_.world.disks();
   for (std::string* const path : {&options.log_path, &options.snapshot_path}) {
     const uint64_t size = disks.size_bytes(*path);

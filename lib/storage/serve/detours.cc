@@ -1,6 +1,7 @@
 #include "storage/serve/detours.h"
 
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 
 namespace sp::serve {
@@ -45,10 +46,11 @@ void Detours::open(const Key& key, const map::Map& map, ServiceId to) {
       host_, key.second, *address,
       [this, link = key.first](wire::Message message) { links_.send(link, std::move(message)); });
   passage->near = passage->near_end->socket();
-  passage->attempt = host_.net.connect(*address, limits::connect_timeout,
-                                       [this, key](Result<std::unique_ptr<io::Socket>> socket) {
-                                         connected(key, std::move(socket));
-                                       });
+  passage->attempt =
+      links_.networks().dial(to, *address, limits::connect_timeout,
+                             [this, key](Result<std::unique_ptr<io::Socket>> socket) {
+                               connected(key, std::move(socket));
+                             });
   detours_.emplace(key, std::move(passage));
 }
 

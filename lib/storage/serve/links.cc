@@ -4,6 +4,7 @@
 
 #include "cluster/wire/garbled.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -21,20 +22,20 @@ size_t held_size(const wire::Message& message) {
 }  // namespace
 
 Links::Links(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self)
-    : host_(host), key_(key), self_(self) {}
+    : host_(host), networks_(std::make_unique<wire::Networks>(host, key, self)) {}
 
 Links::~Links() = default;
 
-Status Links::listen(const io::Address& address) {
-  auto listener = host_.net.listen(address, [this](std::unique_ptr<io::Socket> socket) {
-    if (links_.size() < limits::connections_per_service_max) start(std::move(socket), true);
-  });
-  if (!listener.ok()) return std::move(listener).error().with("cannot listen on " + address.text());
-  listener_ = std::move(listener).value();
+Status Links::listen(const io::Address& address, bool has_other_networks) {
+  Status listens =
+      networks_->listen(address, has_other_networks, [this](std::unique_ptr<io::Socket> socket) {
+        if (links_.size() < limits::connections_per_service_max) start(std::move(socket), true);
+      });
+  if (!listens.ok()) return std::move(listens).error().with("cannot listen on " + address.text());
   return {};
 }
 
-io::Address Links::address() const { return listener_ ? listener_->address() : io::Address{}; }
+io::Address Links::address() const { return networks_->address(); }
 
 uint64_t Links::start(std::unique_ptr<io::Socket> socket, bool accepted) {
   auto link = std::make_unique<Link>();
@@ -46,11 +47,11 @@ uint64_t Links::start(std::unique_ptr<io::Socket> socket, bool accepted) {
   events.ready = [this, id](const wire::Identity& identity) { became_ready(id, identity); };
   events.message = [this, raw](wire::Message message) { received(*raw, std::move(message)); };
   events.closed = [this, id](const Error& why) {
-    if (wire::is_bad_frame(why)) note_garbled(id);
+    if (wire::is_bad_frame(why)) count_garbled(id);
     drop(id, why);
   };
-  link->connection =
-      wire::Connection::start(host_, std::move(socket), key_, self_, accepted, std::move(events));
+  events.garbled = [this, id] { count_garbled(id); };
+  link->connection = networks_->start(std::move(socket), accepted, std::move(events));
   links_.emplace(id, std::move(link));
   return id;
 }
@@ -119,6 +120,12 @@ void Links::take_again(Link& link, wire::Message message) {
 }
 
 void Links::note_garbled(uint64_t link) {
+  if (const auto found = links_.find(link); found != links_.end())
+    found->second->connection->distrust();
+  count_garbled(link);
+}
+
+void Links::count_garbled(uint64_t link) {
   ++garbled_;
   const auto found = links_.find(link);
   if (found == links_.end() || host_.clock.now() < garbled_said_next_) return;

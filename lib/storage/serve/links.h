@@ -42,7 +42,8 @@ class Links {
   // The last event of a link, also of one that was never ready, or was closed from here.
   std::function<void(uint64_t link, const Error& why)> on_closed;
 
-  Status listen(const io::Address& address);
+  wire::Networks& networks() const { return *networks_; }
+  Status listen(const io::Address& address, bool has_other_networks = false);
   io::Address address() const;
   // A connection that was dialled from here. Returns its link.
   uint64_t add(std::unique_ptr<io::Socket> socket) { return start(std::move(socket), false); }
@@ -74,6 +75,7 @@ class Links {
     uint64_t start_id = 0, count = 0, link = 0;
   };
   uint64_t start(std::unique_ptr<io::Socket> socket, bool accepted);
+  void count_garbled(uint64_t link);
   void received(Link& link, wire::Message message);
   void take_request(Link& link, wire::Message message);
   void hold(Link& link, wire::Message message);
@@ -86,9 +88,7 @@ class Links {
   void drop(uint64_t id, const Error& why);
 
   io::Host& host_;
-  wire::ClusterKey key_;
-  wire::Identity self_;
-  std::unique_ptr<io::Listener> listener_;
+  std::unique_ptr<wire::Networks> networks_;
   uint64_t last_id_ = 0;
   std::unordered_map<uint64_t, std::unique_ptr<Link>> links_;     // never iterated
   std::map<std::pair<ServiceId, uint8_t>, uint64_t> by_service_;  // that it opened, by lane

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/wire/garbled.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -79,8 +80,8 @@ void Peers::approach(Peer& p) {
                  [this, &p] { lost(p, Error(Code::unreachable, "no address is known")); });
     return;
   }
-  p.attempt = host_.net.connect(
-      *address, limits::connect_timeout,
+  p.attempt = links_.networks().dial(
+      p.service, *address, limits::connect_timeout,
       [this, &p](Result<std::unique_ptr<io::Socket>> socket) { connected(p, std::move(socket)); });
 }
 

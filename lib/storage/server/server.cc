@@ -1,5 +1,6 @@
 #include "storage/server/server.h"
 
+#include "cluster/wire/networks.h"
 #include "platform/base/probe.h"
 #include "storage/serve/column_reader.h"
 #include "storage/serve/columns.h"
@@ -54,7 +55,8 @@ Result<std::unique_ptr<Server>> Server::start(io::Host& host, ServerOptions opti
 
 Status ServerImpl::listen() {
   tick_timer_.arm(limits::server_tick, [this] { tick(); });
-  return context_.links.listen(options_.listen);
+  context_.links.networks().follow(context_.map());
+  return context_.links.listen(options_.listen, options_.has_other_networks);
 }
 
 void ServerImpl::tick() {

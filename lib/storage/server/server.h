@@ -49,6 +49,7 @@ struct ServerOptions {
   wire::ClusterKey key;
   wire::Identity self;
   io::Address listen;
+  bool has_other_networks = false;  // then the host need not have `listen` at the start
   std::vector<std::string> disk_paths;
   // What the device at a path says of itself: model, serial, solid_state; none: nothing is known.
   std::function<void(const std::string& path, map::Disk& row)> describe_disk;

@@ -1,4 +1,5 @@
 // What a server tells sp-stat.
+#include "cluster/wire/networks.h"
 #include "storage/serve/primary.h"
 #include "storage/server/server_impl.h"
 
@@ -62,6 +63,11 @@ void ServerImpl::describe(meter::Snapshot& snapshot) {
   service.direct_writes = context_.counters.direct_writes;
   service.direct_writes_forwarded = context_.counters.direct_writes_forwarded;
   service.messages_garbled = context_.links.garbled();
+  const wire::NetworkTraffic& traffic = context_.links.networks().traffic();
+  service.network_bytes_sent = traffic.bytes_sent;
+  service.network_bytes_received = traffic.bytes_received;
+  service.path_moves = traffic.moves;
+  service.segments_resent = traffic.segments_resent;
   for (const auto& [set, primary] : primaries_)
     service.requests_waiting += primary->requests_waiting();
   for (const auto& [id, disk] : context_.disks)

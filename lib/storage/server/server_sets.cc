@@ -3,6 +3,7 @@
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
+#include "cluster/wire/networks.h"
 #include "platform/base/probe.h"
 #include "storage/server/server_impl.h"
 #include "storage/upkeep/set_work.h"
@@ -11,7 +12,7 @@ namespace sp::server {
 
 void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   bool peers = changes.empty(), all_sets = changes.empty(), fences = changes.empty();
-  bool layers = changes.empty(), groups = changes.empty();
+  bool layers = changes.empty(), groups = changes.empty(), addresses = changes.empty();
   std::vector<SetId> sets;
   for (const map::Change& change : changes) {
     if (!change.row && (change.table == map::Table::volume || change.table == map::Table::layer))
@@ -25,7 +26,8 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
         [[fallthrough]];
       case map::Table::disk: peers = all_sets = true; break;
       case map::Table::group: groups = all_sets = true; break;
-      case map::Table::cluster:
+      case map::Table::node: addresses = true; break;
+      case map::Table::cluster: addresses = fences = true; break;
       case map::Table::volume:
       case map::Table::attachment: fences = true; break;
       case map::Table::set:
@@ -44,6 +46,7 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   keeper_.map_changed(changes);
   if (groups)
     for (auto& [set, known] : fences_) known->lost_track();
+  if (addresses) context_.links.networks().follow(context_.map());
   if (peers) update_peers();
   if (all_sets) {
     std::vector<SetId> gone;

@@ -10,7 +10,7 @@ Status check_active_mgmt(const ClusterOptions& cluster) {
   SP_TRY(const Config config, cluster.load());
   SP_TRY(const NodeConfig node, cluster.own(config));
   SP_TRY(std::string token, load_token(config));
-  api::Client own({{{node.address, node.api_port}}, std::move(token), std::chrono::seconds(1)});
+  api::Client own({addresses_of(node, node.api_port), std::move(token), std::chrono::seconds(1)});
   SP_TRY(const api::Value services, own.get("ServersListBlocked"));
   if (services["clusterStatus"].text_or_empty() == "down")
     return Error(Code::unreachable, fmt::format("node {} sees no quorum", node.id));

@@ -97,6 +97,8 @@ std::string show_config(const Config& config) {
                        id, toml_string(node.name), toml_string(node.address), node.beacon_port,
                        node.api_port);
     out += fmt::format("stat_port = {}\n", node.stat_port);
+    if (!node.other_addresses.empty())
+      out += fmt::format("other_addresses = [\"{}\"]\n", fmt::join(node.other_addresses, "\", \""));
     if (!node.fault_set.empty())
       out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
     out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
@@ -219,10 +221,18 @@ Result<std::string> load_second_token(const Config& config) {
   return token;
 }
 
+std::vector<io::Address> addresses_of(const NodeConfig& node, uint16_t port) {
+  std::vector<io::Address> addresses{{node.address, port}};
+  for (const std::string& ip : node.other_addresses) {
+    if (!ip.empty()) addresses.push_back({ip, port});
+  }
+  return addresses;
+}
+
 std::vector<io::Address> beacon_addresses(const Config& config, NodeId first) {
   std::vector<io::Address> addresses;
   if (const auto own = config.nodes.find(first); own != config.nodes.end())
-    addresses.push_back({own->second.address, own->second.beacon_port});
+    addresses = addresses_of(own->second, own->second.beacon_port);
   for (const auto& [id, node] : config.nodes) {
     if (id != first) addresses.push_back({node.address, node.beacon_port});
   }
@@ -232,7 +242,9 @@ std::vector<io::Address> beacon_addresses(const Config& config, NodeId first) {
 std::vector<io::Address> mgmt_addresses(const Config& config) {
   std::vector<io::Address> addresses;
   for (const auto& [id, node] : config.nodes) {
-    if (node.mgmt) addresses.push_back({node.address, node.api_port});
+    if (!node.mgmt) continue;
+    for (io::Address& address : addresses_of(node, node.api_port))
+      addresses.push_back(std::move(address));
   }
   return addresses;
 }

@@ -50,6 +50,7 @@ struct NodeConfig {
   io::Duration wait_for_room = io::Duration::max();  // of writes, when disks are full
   bool direct_writes = false;                        // small writes go to all copies at once
   std::map<uint8_t, ServerConfig> servers;
+  std::vector<std::string> other_addresses;  // on networks 2 to 4; empty where it has none
 };
 
 struct Config {
@@ -103,7 +104,9 @@ Result<std::string> load_token(const Config& config);
 // The token that is valid beside it: that of the file TOKEN_FILE.second. Empty: there is no file.
 Result<std::string> load_second_token(const Config& config);
 
-// All beacons, that of `first` in front; all management services in order of node.
+// The addresses that the node has, in the order of the networks.
+std::vector<io::Address> addresses_of(const NodeConfig& node, uint16_t port);
+// All beacons, that of `first` in front; all management services in order of node, and of network.
 std::vector<io::Address> beacon_addresses(const Config& config, NodeId first);
 std::vector<io::Address> mgmt_addresses(const Config& config);
 

@@ -410,6 +410,24 @@ void read_vhost(Section& section, const toml::table& table, NodeConfig& node) {
     section.wrong(*table.get("block_devices"), "block_devices", "true, unless vhost_group is set");
 }
 
+void read_other_addresses(Section& section, NodeConfig& node) {
+  const toml::node* const given = section.find("other_addresses");
+  if (given == nullptr) return;
+  const toml::array* const list = given->as_array();
+  bool is_valid = list != nullptr && list->size() < limits::networks_max;
+  for (size_t i = 0; is_valid && i < list->size(); ++i) {
+    const auto ip = (*list)[i].value_exact<std::string>();
+    is_valid = ip && ip->find('\0') == std::string::npos && (ip->empty() || is_ip_address(*ip));
+    if (is_valid) node.other_addresses.push_back(*ip);
+  }
+  if (!is_valid)
+    section.wrong(*given, "other_addresses",
+                  "a list of up to three IP addresses without prefix or port, as [\"10.0.2.1\"], "
+                  "with \"\" for a network that the node lacks");
+  while (!node.other_addresses.empty() && node.other_addresses.back().empty())
+    node.other_addresses.pop_back();
+}
+
 void read_node(Faults& faults, const toml::table& table, const std::string& name,
                NodeConfig& node) {
   Section section(faults, table, name);
@@ -417,6 +435,7 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
     section.wrong(*table.get("name"), "name", "of letters, digits, '_', '-' and '.'");
   if (section.text("address", node.address, true) && !is_ip_address(node.address))
     section.wrong(*table.get("address"), "address", "an IPv4 or IPv6 address, not a host name");
+  read_other_addresses(section, node);
   section.port("beacon_port", node.beacon_port);
   section.port("api_port", node.api_port);
   section.port("stat_port", node.stat_port);
@@ -496,13 +515,46 @@ void check_addresses(Faults& faults, const Config& config) {
   }
 }
 
+// Why other nodes cannot use this entry of other_addresses, or nullptr. `first` is the address of
+// the first node on the same network.
+const char* why_unusable(const Config& config, const NodeConfig& node, const std::string& ip,
+                         const std::string& first) {
+  const auto parsed = map::Network::parse(ip);
+  if (!parsed || !parsed->can_be_a_host()) return "that is not the address of one host";
+  if (map::Network::parse("fe80::/10")->contains(*parsed))
+    return "a link-local address does not name its interface";
+  if (is_loopback(ip) && !is_loopback(node.address))
+    return "other nodes cannot reach a loopback address";
+  if (parsed->ip() == one_spelling(config.floating_address)) return "that is api.floating_address";
+  const auto other = map::Network::parse(first);
+  if (other && other->v6 != parsed->v6)
+    return "another node has the other IP version at the same place of its list; one network has "
+           "one version";
+  return nullptr;
+}
+
+void check_other_addresses(Faults& faults, const Config& config) {
+  std::array<std::string, limits::networks_max> first;
+  for (const auto& [id, node] : config.nodes) {
+    for (size_t place = 0; place < node.other_addresses.size(); ++place) {
+      const std::string& ip = node.other_addresses[place];
+      if (ip.empty()) continue;
+      if (first[place].empty()) first[place] = ip;
+      if (const char* const why = why_unusable(config, node, ip, first[place]))
+        faults.add(fmt::format("node.{}.other_addresses has {}: {}", id, ip, why));
+    }
+  }
+}
+
 // What no section can see alone: names, ports and disks given twice, nobody voting.
 void check_whole(Faults& faults, const Config& config) {
   std::set<std::string> names, places, disks;
   const auto claim = [&](const NodeConfig& node, uint16_t port, const std::string& who) {
-    if (!places.insert(io::Address{one_spelling(node.address), port}.text()).second)
-      faults.add(
-          fmt::format("{} listens on {} port {}, which is given twice", who, node.address, port));
+    for (const io::Address& address : addresses_of(node, port)) {
+      if (!places.insert(io::Address{one_spelling(address.host), port}.text()).second)
+        faults.add(
+            fmt::format("{} listens on {} port {}, which is given twice", who, address.host, port));
+    }
   };
   bool voters = false;
   for (const auto& [id, node] : config.nodes) {
@@ -521,6 +573,7 @@ void check_whole(Faults& faults, const Config& config) {
     }
   }
   check_addresses(faults, config);
+  check_other_addresses(faults, config);
   if (config.nodes.empty())
     faults.add("there is no [node.N]: name at least one node");
   else if (!voters)

@@ -164,6 +164,12 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
   std::string text;
   for (const auto& [name, value] : lines) {
     text += fmt::format("{:<12}{}\n", name, value);
+    if (name == std::string_view("nodes") && status["networks"]["all"].integer_or_zero() > 1 &&
+        then.empty())
+      text += fmt::format("{:<12}{}; {} of {} ways are bad\n", "networks",
+                          status["networks"]["all"].integer_or_zero(),
+                          status["networks"]["badWays"].integer_or_zero(),
+                          status["networks"]["ways"].integer_or_zero());
     if (name == std::string_view("clients") && status["targets"]["all"].integer_or_zero() > 0)
       text += fmt::format("{:<12}{} up{}\n", "targets", counts(status["targets"]), then);
     if (name == std::string_view("disks") && !drives.empty())

@@ -1,6 +1,7 @@
 #include "tools/cli/lost_config.h"
 
 #include "cluster/map/map.h"
+#include "cluster/map/node_addresses.h"
 #include "tools/cli/config.h"
 
 namespace sp::cli {
@@ -26,6 +27,8 @@ NodeConfig node_of(const map::Node& row) {
     node.address = address->host;
     node.beacon_port = address->port;
   }
+  const map::NodeIps ips = map::ips_of(row);
+  node.other_addresses.assign(ips.begin() + 1, ips.end());
   return node;
 }
 

@@ -183,7 +183,9 @@ Result<api::Client*> Remote::client() {
     SP_TRY(std::string token, load_token(config));
     api::ClientOptions options{mgmt_addresses(config), std::move(token), timeout};
     for (const auto& [id, node] : config.nodes) {
-      if (node.mgmt) options.names.push_back(fmt::format("node {}", id));
+      if (node.mgmt)
+        options.names.insert(options.names.end(), addresses_of(node, node.api_port).size(),
+                             fmt::format("node {}", id));
     }
     options.token_file = config.token_file;
     options.notice = [program = options_.program()](const std::string& text) {

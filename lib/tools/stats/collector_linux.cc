@@ -147,8 +147,7 @@ class NodeCollector final : public Collector {
       SP_TRY(const check::CareFacts facts, check::look_at_care(remote_));
       return care_samples(labels_, facts);
     }
-    api::Client own({{{node_.address, node_.api_port}},
-                     token_,
+    api::Client own({cli::addresses_of(node_, node_.api_port), token_,
                      part == Part::cluster ? cluster_age_max / 2 : slow_call_patience});
     if (part == Part::space) {
       SP_TRY(const api::Value space, own.get("SpSpaceFigures"));

@@ -3,7 +3,9 @@
 #include <httplib.h>
 
 #include <future>
+#include <numeric>
 
+#include "api/client_lookout.h"
 #include "api/http_front.h"
 
 namespace sp::stats {
@@ -25,9 +27,11 @@ class LibraryEndpoint final : public Endpoint {
 
   ~LibraryEndpoint() override { server_.close(); }
 
-  Status listen(const io::Address& address, std::function<void(Error)> ended) {
-    const auto bound = server_.open(
-        address, {.threads = http_threads, .keeps_alive = false, .ended = std::move(ended)});
+  Status listen(const io::Address& address, std::function<void(Error)> ended, bool is_ahead) {
+    const auto bound = server_.open(address, {.threads = http_threads,
+                                              .keeps_alive = false,
+                                              .floating = is_ahead,
+                                              .ended = std::move(ended)});
     if (bound.ok()) return {};
     return Error(bound.error().code(),
                  bound.error().message() + "; see stat_port in sp.toml(5), and --listen");
@@ -77,12 +81,32 @@ Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::
   return Error(Code::unreachable, "what answers at " + address.text() + " is no sp-stat");
 }
 
+io::Address answering_address(const std::vector<io::Address>& addresses) {
+  if (addresses.size() == 1) return addresses.front();
+  std::vector<size_t> order(addresses.size());
+  std::iota(order.begin(), order.end(), 0);
+  return addresses
+      [api::Lookout(addresses, "", std::chrono::milliseconds(500)).find(order).value_or(0)];
+}
+
 }  // namespace
 
+std::vector<io::Address> stat_addresses(const cli::Config& config) {
+  std::vector<std::future<io::Address>> asked;
+  asked.reserve(config.nodes.size());
+  for (const auto& [id, node] : config.nodes)
+    asked.push_back(
+        std::async(std::launch::async, answering_address, cli::addresses_of(node, node.stat_port)));
+  std::vector<io::Address> addresses;
+  addresses.reserve(asked.size());
+  for (auto& one : asked) addresses.push_back(one.get());
+  return addresses;
+}
+
 Result<std::unique_ptr<Endpoint>> Endpoint::start(const io::Address& address, Scrape scrape,
-                                                  std::function<void(Error)> ended) {
+                                                  std::function<void(Error)> ended, bool is_ahead) {
   auto endpoint = std::make_unique<LibraryEndpoint>(std::move(scrape));
-  SP_CHECK(endpoint->listen(address, std::move(ended)));
+  SP_CHECK(endpoint->listen(address, std::move(ended), is_ahead));
   return std::unique_ptr<Endpoint>(std::move(endpoint));
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "platform/io/net.h"
+#include "tools/cli/config.h"
 #include "tools/stats/exposition.h"
 
 namespace sp::stats {
@@ -17,9 +18,14 @@ class Endpoint {
   using Scrape = std::function<std::string(Parts, Dialect)>;
   virtual ~Endpoint() = default;
   // `ended`: on another thread, when nobody can connect any more.
+  // `is_ahead`: the host need not have the address yet.
   static Result<std::unique_ptr<Endpoint>> start(const io::Address& address, Scrape scrape,
-                                                 std::function<void(Error)> ended);
+                                                 std::function<void(Error)> ended,
+                                                 bool is_ahead = false);
 };
+
+// The address of each node's sp-stat. Of several, one that answers now, or else the first.
+std::vector<io::Address> stat_addresses(const cli::Config& config);
 
 // The part local of each, asked at once.
 std::vector<Result<std::vector<Sample>>> scrape_all(const std::vector<io::Address>& addresses,

@@ -50,6 +50,19 @@ void add_members(Samples& out, const Labels& labels, const api::Value& figures) 
   }
 }
 
+void add_networks(Samples& out, const Labels& labels, const api::Value& status) {
+  const auto labels_of = [&labels](const api::Value& row, const char* first, const char* second) {
+    return labels.with(first, row[first].text_or_empty())
+        .with(second, row[second].text_or_empty())
+        .with("state", row["state"].text_or_empty());
+  };
+  for (const api::Value& row : status["networkPeers"].elements())
+    out.add(Metric::cluster_network_peers, labels_of(row, "node", "network"),
+            row["count"].integer_or_zero());
+  for (const api::Value& row : status["networks"]["faults"].elements())
+    out.add(Metric::cluster_network_fault, labels_of(row, "network", "place"), 1);
+}
+
 void add_tasks(Samples& out, const Labels& labels, const api::Value& tasks) {
   std::map<std::string, uint64_t> counts{{"columns", 0}, {"move", 0}, {"recovery", 0}};
   int64_t left = 0, moved = 0;
@@ -114,6 +127,7 @@ Samples cluster_samples(const Labels& labels, const api::Value& status) {
                 .with("severity", finding["severity"].text_or_empty()),
             finding["count"].integer_or_zero());
   add_members(out, labels, figures);
+  add_networks(out, labels, status);
   add_tasks(out, labels, status["tasks"]);
   add_bands(out, labels, status["bands"]);
   for (const auto& [state, count] : status["sets"].members())

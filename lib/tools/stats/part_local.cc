@@ -97,6 +97,18 @@ void add_server(Samples& out, const Labels& labels, const meter::Snapshot& snaps
   for (const meter::DiskFigures& disk : snapshot.disks) add_disk(out, labels, disk);
 }
 
+void add_network_traffic(Samples& out, const Labels& labels, const meter::ServiceFigures& figures) {
+  out.add(Metric::service_garbled_messages, labels, figures.messages_garbled);
+  out.add(Metric::network_moves, labels, figures.path_moves);
+  out.add(Metric::network_resent_segments, labels, figures.segments_resent);
+  for (size_t network = 0; network < figures.network_bytes_sent.size(); ++network) {
+    if (network != 0 && figures.network_bytes_sent[network] == 0) continue;
+    const Labels own = labels.with("network", network + 1);
+    out.add(Metric::network_sent_bytes, own, figures.network_bytes_sent[network]);
+    out.add(Metric::network_received_bytes, own, figures.network_bytes_received[network]);
+  }
+}
+
 void add_process(Samples& out, const Labels& labels, const meter::ServiceFigures& figures) {
   out.add(Metric::service_start_time_seconds, labels, of_ms(figures.started_ms));
   out.add(Metric::service_cpu_seconds, labels, of_ns(figures.cpu_ns));
@@ -121,7 +133,7 @@ Samples local_samples(const Labels& labels, ClusterId cluster, const LocalServic
     if (!service.snapshot) continue;
     add_process(out, own, figures);
     if (id.kind == ServiceKind::server || id.kind == ServiceKind::client)
-      out.add(Metric::service_garbled_messages, own, figures.messages_garbled);
+      add_network_traffic(out, own, figures);
     if (id.kind == ServiceKind::server) add_server(out, own, *service.snapshot);
     if (id.kind == ServiceKind::client) add_client(out, own, cluster, *service.snapshot);
     if (id.kind == ServiceKind::mgmt) {

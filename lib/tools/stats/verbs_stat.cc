@@ -11,7 +11,7 @@ namespace {
 
 struct StatService {
   std::unique_ptr<Collector> collector;
-  std::unique_ptr<Endpoint> endpoint;  // destroyed first
+  std::vector<std::unique_ptr<Endpoint>> endpoints;  // destroyed first
 };
 
 }  // namespace
@@ -21,7 +21,8 @@ Result<std::shared_ptr<void>> start_service(cli::Daemon& daemon, cli::Remote& re
                                             std::chrono::milliseconds refresh) {
   SP_TRY(const cli::Config config, remote.config());
   SP_TRY(const cli::NodeConfig node, remote.own(config));
-  const io::Address address = std::move(listen).value_or(io::Address{node.address, node.stat_port});
+  const auto addresses =
+      listen ? std::vector{*std::move(listen)} : cli::addresses_of(node, node.stat_port);
   auto service = std::make_shared<StatService>();
   SP_TRY(service->collector, Collector::make(remote));
   service->collector->keep_reading(refresh);
@@ -29,10 +30,13 @@ Result<std::shared_ptr<void>> start_service(cli::Daemon& daemon, cli::Remote& re
     daemon.real().post_from_other_thread(
         [&daemon, why = std::make_shared<Error>(std::move(why))] { daemon.finish(*why); });
   };
-  SP_TRY(service->endpoint,
-         Endpoint::start(address, std::bind_front(&Collector::scrape, service->collector.get()),
-                         ended));
-  daemon.ready("answers on " + address.text());
+  for (const io::Address& address : addresses) {
+    SP_TRY(auto endpoint,
+           Endpoint::start(address, std::bind_front(&Collector::scrape, service->collector.get()),
+                           ended, addresses.size() > 1));
+    service->endpoints.push_back(std::move(endpoint));
+  }
+  daemon.ready("answers on " + addresses.front().text());
   return std::shared_ptr<void>(std::move(service));
 }
 
@@ -52,10 +56,12 @@ Status print(cli::Remote& remote, Parts parts) {
 
 Status print_targets(const cli::Config& config) {
   const char* before = "[";
+  const std::vector<io::Address> addresses = stat_addresses(config);
+  auto address = addresses.begin();
   for (const auto& [id, node] : config.nodes) {
     api::Json json;
     json.begin_object().key("targets").begin_array();
-    json.text(io::Address{node.address, node.stat_port}.text()).end_array();
+    json.text(address++->text()).end_array();
     json.key("labels").begin_object().put("cluster", config.cluster_name);
     json.put("node", std::to_string(id)).end_object().end_object();
     fmt::print("{}\n{}", std::exchange(before, ","), json.take());

@@ -19,11 +19,9 @@ struct Round {
 };
 
 Round ask_nodes(const cli::Config& config) {
-  std::vector<io::Address> addresses;
-  addresses.reserve(config.nodes.size());
-  for (const auto& [id, node] : config.nodes) addresses.push_back({node.address, node.stat_port});
   // A node that hangs up does not end the command; the end of a pipe does.
   const auto before = std::signal(SIGPIPE, SIG_IGN);
+  const std::vector<io::Address> addresses = stat_addresses(config);
   Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience)};
   std::signal(SIGPIPE, before);
   auto answer = round.nodes.begin();

@@ -94,6 +94,8 @@ constexpr PinnedCommand pinned_commands[] = {
     {"ColumnFilled", 111, 8, 17, 0x22e76ff26f8919ea},
     {"PurgeVolumes", 72, 8, 96, 0x07d80b9c3c765b26},
     {"RedateSnapshot", 73, 8, 42, 0xf5d323bdee265975},
+    {"DrainNetwork", 120, 9, 7, 0xcabe6ee40e5a5697},
+    {"ReloadAddresses", 121, 9, 6, 0x7d02efc0b94ba24d},
 };
 
 struct PinnedMap {
@@ -151,6 +153,23 @@ TEST_CASE("a value in a command asks for the level that it came with") {
   CHECK_EQ(feature_level_of(UpdateSnapshot{1, with_last_child}), 6);
   CHECK_EQ(feature_level_of(OpenCut{{{1, "s", {}, with_last_child}}, 5}), 6);
   CHECK_EQ(feature_level_of(RaiseFeatureLevel{9}), 9);
+}
+
+TEST_CASE("the fields of networks keep their bytes") {
+  Map map = full_map();
+  map.cluster.feature_level = 9;
+  map.cluster.drained_networks = 2;
+  map.cluster.reloads = 3;
+  Node& node = map.nodes.begin()->second;
+  node.other_addresses = ",fd00::1";
+  CHECK_EQ(feature_level_of(PutNode{node}), 9);
+  const auto bytes = encode(map, true);
+  CHECK_EQ(crc64(bytes), 0x73aae9aaf8f80eb3);
+  const auto decoded = decode_map(bytes);
+  REQUIRE(decoded);
+  CHECK_EQ(decoded->cluster.drained_networks, 2);
+  CHECK_EQ(decoded->cluster.reloads, 3);
+  CHECK_EQ(decoded->nodes.at(node.id).other_addresses, ",fd00::1");
 }
 
 TEST_CASE("a map keeps its bytes and its content hash at each feature level") {

@@ -130,7 +130,9 @@ inline std::vector<Command> samples() {
           SetCoding{1, 4, 5, 6},
           ColumnFilled{{1, 2}, 3, 4, 5},
           PurgeVolumes{{{{1, 2, true, 3, 4, true, false}, {5}}, {{"b", 6}}}, false, 7, 8},
-          RedateSnapshot{{1, 2, true, 3, 5, false, true}, 4}};
+          RedateSnapshot{{1, 2, true, 3, 5, false, true}, 4},
+          DrainNetwork{2, true},
+          ReloadAddresses{3}};
 }
 
 }  // namespace sp::map

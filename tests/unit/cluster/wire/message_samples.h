@@ -13,6 +13,7 @@
 #include "cluster/wire/detour.h"
 #include "cluster/wire/direct_messages.h"
 #include "cluster/wire/member_messages.h"
+#include "cluster/wire/path_messages.h"
 #include "cluster/wire/stripe_messages.h"
 #include "cluster/wire/usage_messages.h"
 
@@ -93,8 +94,12 @@ inline Report report() {
 
 inline std::vector<Double> doubles() { return {Double{client, "10.0.0.1:5000", "10.0.0.2:5000"}}; }
 
+inline NetworkNews network_news() {
+  return {"10.0.0.1:4700", ",fd00::1", 2, "why", {{3, 2, WayState::mtu, 4, 5, 6}}};
+}
+
 inline std::vector<ServiceReport> service_reports() {
-  return {ServiceReport{client, report(), 40, {-5, 6, doubles()}}};
+  return {ServiceReport{client, report(), 40, {-5, 6, doubles(), network_news()}}};
 }
 
 inline void add_of_clients(std::vector<Sample>& to) {
@@ -102,6 +107,10 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::detour_open, DetourOpen{server});
   add(to, T::detour_taken, DetourTaken{131072});
   add(to, T::detour_closed, DetourClosed{"why"});
+  add(to, T::path_join, PathJoin{1, 2, 3, {4, 5}});
+  add(to, T::path_move, PathMove{1, 2});
+  add(to, T::path_ask, PathProgress{1, 2, 3, 4, 5, 6, 7, 8, 9, opaque()});
+  add(to, T::path_answer, PathProgress{9, 8, 7, 6, 5, 4, 3, 2, 1, {}});
   add(to, T::read, ReadRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, true});
   add(to, T::read_reply, ReadReply{DataStatus::stale_epoch, {2, 3}, disk_set(), "why"});
   add(to, T::write, WriteRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, 10, 11, true, 12, {13, 14}});
@@ -195,7 +204,8 @@ inline void add_of_beacons(std::vector<Sample>& to) {
   const NodeService service{server, 5, true, report()};
   add(to, T::forward_command, ForwardCommand{3, 4, 5, 6, true, opaque()});
   add(to, T::forward_reply, ForwardReply{5, 6, Code::transient, "later"});
-  add(to, T::node_lease_request, NodeLeaseRequest{1, 2, 3, {service}, 4, {6, doubles()}});
+  add(to, T::node_lease_request,
+      NodeLeaseRequest{1, 2, 3, {service}, 4, {6, doubles(), network_news()}});
   add(to, T::node_lease_grant, NodeLeaseGrant{1, 2, 3, {server, client}, {4, 5}});
   add(to, T::beacon_hello, BeaconHello{77, 78, {{79, 80}}, 2});
   add(to, T::node_confirmed, NodeConfirmed{8});

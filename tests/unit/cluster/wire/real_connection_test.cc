@@ -66,7 +66,8 @@ std::vector<std::byte> all_frames() {
   const auto append = [&out](Bytes bytes) { out.insert(out.end(), bytes.begin(), bytes.end()); };
   for (uint64_t number = 0; number < message_count; ++number) {
     const Message message = numbered(number);
-    const FrameHeader header = frame_header(message, number, protocol_newest);
+    const FrameHeader header =
+        frame_header(message, number, protocol_newest, {.is_watched = number + 1 == message_count});
     append(struct_bytes(header));
     append(message.body);
     append(message.data.bytes());

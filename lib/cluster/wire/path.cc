@@ -1,0 +1,276 @@
+#include "cluster/wire/path.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "cluster/wire/ledger.h"
+#include "cluster/wire/path_messages.h"
+
+namespace sp::wire {
+
+namespace {
+
+// Bodies up to this size are sent from one piece of memory, together with their headers.
+constexpr size_t body_inline_bytes_max = 4096;
+constexpr size_t batch_frames_max = 256;
+constexpr size_t batch_bytes_max = size_t{16} << 20;
+// If this much block data is missing, it is received straight into its Buffer.
+constexpr size_t direct_receive_bytes = size_t{16} << 10;
+constexpr size_t spare_receive_bytes = 4096;
+
+}  // namespace
+
+// All that the kernel may read or write. Completions hold it, also after the path is destroyed.
+struct Path::Memory {
+  struct Attached {
+    size_t after = 0;  // so many bytes of the arena
+    Buffer bytes;
+  };
+  Path* path = nullptr;          // nullptr: destroyed
+  std::vector<std::byte> arena;  // headers and small bodies of the batch
+  std::vector<Attached> attached;
+  Buffer in = Buffer::allocate(spare_receive_bytes);
+  std::optional<Message> partial;  // its block data is not complete yet
+};
+
+Path::Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
+           const Handshake& handshake, ServiceKind self)
+    : host_(host),
+      owner_(&owner),
+      memory_(std::make_shared<Memory>()),
+      socket_(std::move(socket)),
+      handshake_(handshake),
+      self_(self),
+      timer_(host.reactor),
+      handshake_out_(handshake.hello().begin(), handshake.hello().end()) {
+  memory_->path = this;
+  timer_.arm(limits::connect_timeout, [this] {
+    owner_->path_ended(*this,
+                       Error(Code::timed_out, "handshake: the peer did not finish it in time"));
+  });
+  flush();
+  receive();
+}
+
+Path::~Path() { memory_->path = nullptr; }
+
+void Path::say(MessageType type, std::vector<std::byte> body) {
+  unsaid_.push_back({type, 0, std::move(body), {}});
+  want_flush();
+}
+
+void Path::want_flush() {
+  if (is_flush_wanted_ || is_sending_) return;
+  is_flush_wanted_ = true;
+  auto work = [memory = memory_] {
+    if (memory->path == nullptr) return;
+    memory->path->is_flush_wanted_ = false;
+    memory->path->flush();
+  };
+  if (const uint32_t draw = SP_BUGGIFY(wire_sends_late, host_))
+    return host_.reactor.later(std::chrono::milliseconds(1 + draw % (draw % 16 == 0 ? 300 : 30)),
+                               std::move(work));
+  host_.reactor.post_last(std::move(work));
+}
+
+void Path::append(Bytes bytes) {
+  if (bytes.empty()) return;
+  std::vector<std::byte>& arena = memory_->arena;
+  if (arena.size() < arena_used_ + bytes.size()) arena.resize(arena_used_ + bytes.size());
+  std::memcpy(arena.data() + arena_used_, bytes.data(), bytes.size());
+  arena_used_ += bytes.size();
+}
+
+void Path::add(const Message& message, Receipt receipt) {
+  const FrameHeader header = frame_header(message, sequence_out_++, handshake_.protocol(), receipt);
+  append(struct_bytes(header));
+  if (message.body.size() <= body_inline_bytes_max)
+    append(message.body);
+  else
+    memory_->attached.push_back({arena_used_, Buffer::copy_of(message.body)});
+  if (header.data_bytes != 0) memory_->attached.push_back({arena_used_, message.data});
+  ++batch_frames_;
+  batch_bytes_ += frame_bytes(message);
+}
+
+bool Path::is_last_frame() const {
+  return batch_frames_ + 1 >= batch_frames_max || batch_bytes_ >= batch_bytes_max ||
+         SP_BUGGIFY(wire_frames_one_at_a_time, host_) != 0;
+}
+
+void Path::flush() {
+  if (is_sending_) return;
+  if (!handshake_out_.empty()) {
+    append(std::exchange(handshake_out_, {}));
+  } else if (state_ >= State::ready) {
+    for (const Message& message : unsaid_) add(message, {});
+    unsaid_.clear();
+    owner_->path_wants_frames(*this);
+  }
+  if (arena_used_ == 0) return;
+
+  const Bytes arena = memory_->arena;
+  size_t at = 0;
+  parts_.clear();
+  for (const Memory::Attached& attached : memory_->attached) {
+    if (attached.after > at) parts_.push_back(arena.subspan(at, attached.after - at));
+    parts_.push_back(attached.bytes.bytes());
+    at = attached.after;
+  }
+  if (arena_used_ > at) parts_.push_back(arena.subspan(at, arena_used_ - at));
+  is_sending_ = true;
+  socket_->send(parts_, [this, memory = memory_](const Status& status) { sent(status); });
+}
+
+void Path::sent(const Status& status) {
+  if (!status.ok()) return owner_->path_ended(*this, Error(status.error()).with("sending"));
+  is_sending_ = false;
+  memory_->attached.clear();
+  arena_used_ = batch_frames_ = batch_bytes_ = 0;
+  flush();
+}
+
+void Path::receive() {
+  const std::optional<Message>& partial = memory_->partial;
+  receives_directly_ = partial && partial->data.size() - partial_bytes_ >= direct_receive_bytes;
+  if (receives_directly_) SP_ASSERT_OP(begin_, ==, end_);
+  MutableBytes into = receives_directly_ ? partial->data.mutable_bytes().subspan(partial_bytes_)
+                                         : memory_->in.mutable_bytes().subspan(end_);
+  SP_ASSERT(!into.empty());
+  if (const uint32_t draw = SP_BUGGIFY(wire_receives_little, host_))
+    into = into.first(std::min<size_t>(into.size(), 1 + draw % 500));
+  socket_->receive(into, [this, memory = memory_](const Result<size_t>& size) { received(size); });
+}
+
+void Path::received(const Result<size_t>& size) {
+  if (!size.ok()) return owner_->path_ended(*this, Error(size.error()).with("receiving"));
+  if (*size == 0)
+    return owner_->path_ended(
+        *this, Error(Code::closed, state_ >= State::ready
+                                       ? "the peer ended the connection"
+                                       : "handshake: the peer refused and ended the connection"));
+  if (state_ == State::spoiled) return receive();  // only to notice the end
+  bytes_in_ += *size;
+  (receives_directly_ ? partial_bytes_ : end_) += *size;
+  const std::shared_ptr<Memory> memory = memory_;  // events may destroy this
+  for (bool more = true; more && memory->path != nullptr;) {
+    if (state_ == State::ready)
+      more = memory->partial ? take_data() : take_header();
+    else
+      more = state_ == State::hello ? take_hello() : take_proof();
+  }
+  if (memory->path != nullptr) receive();
+}
+
+bool Path::refuse(const Error& why) {
+  if (state_ == State::ready)
+    host_.log.warning("connection ended", {{"peer", service_text(peer_)}, {"why", why.message()}});
+  else
+    host_.log.warning("connection refused",
+                      {{"peer", socket_->peer().text()}, {"why", why.message()}});
+  owner_->path_ended(*this, why);
+  return false;
+}
+
+bool Path::spoil(const Error& why) {
+  state_ = State::spoiled;
+  begin_ = end_ = 0;
+  owner_->path_spoiled(*this, why);
+  return false;
+}
+
+bool Path::take_hello() {
+  if (end_ - begin_ < sizeof(Hello)) return false;
+  const Status taken = handshake_.take_hello(memory_->in.bytes().subspan(begin_, sizeof(Hello)));
+  if (!taken.ok()) return refuse(taken.error());
+  begin_ += sizeof(Hello);
+  handshake_out_.assign(handshake_.proof().begin(), handshake_.proof().end());
+  state_ = State::proof;
+  flush();
+  return true;
+}
+
+bool Path::take_proof() {
+  if (end_ - begin_ < sizeof(Digest256)) return false;
+  const Status taken =
+      handshake_.take_proof(memory_->in.bytes().subspan(begin_, sizeof(Digest256)));
+  if (!taken.ok()) return refuse(taken.error());
+  begin_ += sizeof(Digest256);
+  peer_ = handshake_.peer().service;
+  state_ = State::ready;
+  if (!handshake_.peer_joins()) timer_.cancel();  // else the time also covers its path_join
+  want_flush();
+  owner_->path_ready(*this);
+  return true;
+}
+
+bool Path::take_header() {
+  const Bytes bytes = memory_->in.bytes().subspan(begin_, end_ - begin_);
+  if (bytes.size() < sizeof(FrameHeader)) {
+    make_space(sizeof(FrameHeader));
+    return false;
+  }
+  const auto header = parse_header(bytes, sequence_in_, handshake_.protocol());
+  if (!header.ok()) return spoil(header.error());
+  if (!may_say(peer_.kind, self_, header->type))
+    return refuse(Error(Code::not_authorised, "a " + std::string(role_name(peer_.kind)) +
+                                                  " may not send messages of type " +
+                                                  std::to_string(header->type) + " here"));
+  const size_t size = sizeof(FrameHeader) + header->body_bytes;
+  if (bytes.size() < size) {
+    make_space(size);
+    return false;
+  }
+  const Bytes body = bytes.subspan(sizeof(FrameHeader), header->body_bytes);
+  if (!body_matches(*header, body))
+    return spoil(Error(Code::invalid, "bad frame: the checksum does not match"));
+  if (sequence_in_++ == 0 && header->data_bytes == 0) timer_.cancel();
+  begin_ += size;
+
+  Message message{
+      static_cast<MessageType>(header->type), header->request, {body.begin(), body.end()}, {}};
+  const Receipt receipt{header->taken, header->is_watched != 0};
+  carries_messages_ = carries_messages_ || !is_of_path(message.type);
+  if (header->data_bytes == 0) {
+    owner_->path_received(*this, std::move(message), receipt);
+    return true;
+  }
+  message.data = Buffer::allocate(header->data_bytes);
+  memory_->partial = std::move(message);
+  partial_receipt_ = receipt;
+  partial_bytes_ = 0;
+  return true;
+}
+
+bool Path::take_data() {
+  std::optional<Message>& partial = memory_->partial;
+  const size_t size = std::min(partial->data.size() - partial_bytes_, end_ - begin_);
+  std::memcpy(partial->data.data() + partial_bytes_, memory_->in.data() + begin_, size);
+  partial_bytes_ += size;
+  begin_ += size;
+  if (partial_bytes_ < partial->data.size()) {
+    make_space(1);
+    return false;
+  }
+  Message message = std::move(*partial);
+  partial.reset();
+  owner_->path_received(*this, std::move(message), partial_receipt_);
+  return true;
+}
+
+// Afterwards `wanted` bytes fit from begin_ on, and at least one more byte can be received.
+void Path::make_space(size_t wanted) {
+  Buffer& in = memory_->in;
+  if (begin_ == end_) begin_ = end_ = 0;
+  const size_t size =
+      std::max<size_t>(wanted, carries_messages_ ? limits::connection_receive_bytes : 0);
+  if (size <= in.size() && begin_ + wanted <= in.size() && end_ < in.size()) return;
+  Buffer larger;
+  if (size > in.size()) larger = Buffer::allocate(size);
+  std::memmove((larger ? larger : in).data(), in.data() + begin_, end_ - begin_);
+  if (larger) in = std::move(larger);
+  end_ -= begin_;
+  begin_ = 0;
+}
+
+}  // namespace sp::wire

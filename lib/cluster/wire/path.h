@@ -1,0 +1,109 @@
+// Path: frames over one socket, after a handshake of its own. It knows nothing about other paths.
+//
+// A path sends one batch of frames at a time: its own messages (say), then what its owner adds. The
+// batch holds its block data, so the owner may release a message while the socket still sends it.
+// Thread rule: one reactor. Events never run inside a call. The owner may destroy the path inside
+// any event except path_wants_frames.
+#pragma once
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cluster/wire/frame.h"
+#include "cluster/wire/handshake.h"
+
+namespace sp::wire {
+
+class Path {
+ public:
+  class Owner {
+   public:
+    virtual void path_ready(Path& path) = 0;
+    virtual void path_wants_frames(Path& path) = 0;  // the owner may call add()
+    virtual void path_received(Path& path, Message&& message, Receipt receipt) = 0;
+    // A frame has failed its checks. From now on the path drops what it receives.
+    virtual void path_spoiled(Path& path, const Error& why) = 0;
+    virtual void path_ended(Path& path, const Error& why) = 0;  // the owner must destroy the path
+
+   protected:
+    ~Owner() = default;
+  };
+
+  // What the owner notes about the path.
+  struct Place {
+    uint32_t number = 1;  // PathJoin::path
+    uint8_t network = 0;
+    std::optional<uint64_t> next_message;  // the number of the next one that arrives here
+  };
+
+  Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket, const Handshake& handshake,
+       ServiceKind self);
+  ~Path();
+  Path(const Path&) = delete;
+  Path& operator=(const Path&) = delete;
+
+  void set_owner(Owner& owner) { owner_ = &owner; }
+  Place& place() { return place_; }
+  io::Socket& socket() const { return *socket_; }
+  const Handshake& handshake() const { return handshake_; }
+  bool is_ready() const { return state_ == State::ready; }
+  uint64_t bytes_in() const { return bytes_in_; }
+  size_t bytes_under_way() const { return batch_bytes_; }  // that the socket has not taken yet
+
+  void say(MessageType type, std::vector<std::byte> body);
+  size_t unsaid() const { return unsaid_.size(); }
+  // Asks the owner for frames at the end of this turn, or when the socket is free again.
+  void want_flush();
+  void add(const Message& message, Receipt receipt);
+  bool is_last_frame() const;  // the batch is full after the next add()
+
+ private:
+  enum class State : uint8_t { hello, proof, ready, spoiled };
+  struct Memory;
+
+  void flush();
+  void append(Bytes bytes);
+  void sent(const Status& status);
+  void receive();
+  void received(const Result<size_t>& size);
+  // These return whether there may be more to take. An event is always their last step.
+  bool take_hello();
+  bool take_proof();
+  bool take_header();
+  bool take_data();
+  bool refuse(const Error& why);
+  bool spoil(const Error& why);
+  void make_space(size_t wanted);
+
+  io::Host& host_;
+  Owner* owner_;
+  Place place_;
+  const std::shared_ptr<Memory> memory_;
+  std::unique_ptr<io::Socket> socket_;
+  Handshake handshake_;
+  ServiceKind self_;
+  ServiceId peer_;
+  io::Timer timer_;
+  State state_ = State::hello;
+
+  std::vector<std::byte> handshake_out_;
+  std::vector<Message> unsaid_;
+  std::vector<Bytes> parts_;
+  size_t arena_used_ = 0;
+  size_t batch_frames_ = 0;
+  size_t batch_bytes_ = 0;
+  uint64_t sequence_out_ = 0;
+  bool is_sending_ = false;
+  bool is_flush_wanted_ = false;
+
+  size_t begin_ = 0;  // from here to end_, Memory::in has bytes that are not parsed yet
+  size_t end_ = 0;
+  uint64_t sequence_in_ = 0;
+  uint64_t bytes_in_ = 0;
+  size_t partial_bytes_ = 0;
+  Receipt partial_receipt_;
+  bool receives_directly_ = false;  // into the data of Memory::partial
+  bool carries_messages_ = false;   // a spare path does with a small buffer
+};
+
+}  // namespace sp::wire

@@ -1,0 +1,118 @@
+#include "consensus/beacon/addresses.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+namespace sp::beacon {
+
+namespace {
+
+constexpr auto network_news_interval = std::chrono::seconds(1);
+
+io::Address address_of(const map::Node& checked) { return *io::Address::parse(checked.address); }
+
+}  // namespace
+
+Status Addresses::check(const std::vector<map::Node>& nodes, ServiceId self) {
+  std::set<NodeId> ids;
+  for (const map::Node& node : nodes) {
+    if (node.id == 0 || node.id > limits::nodes_max)
+      return Error(Code::invalid, fmt::format("node ids are 1 to {}", limits::nodes_max));
+    if (auto address = io::Address::parse(node.address); !address.ok())
+      return std::move(address).error().with(
+          fmt::format("address of the beacon of node {}", node.id));
+    if (!ids.insert(node.id).second)
+      return Error(Code::invalid, fmt::format("node {} is there twice", node.id));
+  }
+  if (self.kind != ServiceKind::beacon || !ids.contains(self.node))
+    return Error(Code::invalid,
+                 fmt::format("node {} is not among the nodes of sp.toml", self.node));
+  return {};
+}
+
+Addresses::Addresses(io::Host& host, Links& links, const Options& options)
+    : host_(host),
+      links_(links),
+      self_(options.self.service.node),
+      read_nodes_(options.reload),
+      nodes_(options.nodes) {}
+
+const map::Node& Addresses::own() const {
+  return *std::ranges::find(nodes_, self_, &map::Node::id);
+}
+
+std::map<NodeId, io::Address> Addresses::first() const {
+  std::map<NodeId, io::Address> addresses;
+  for (const map::Node& node : nodes_) addresses[node.id] = address_of(node);
+  return addresses;
+}
+
+std::map<NodeId, std::string> Addresses::others() const {
+  std::map<NodeId, std::string> addresses;
+  for (const map::Node& node : nodes_) addresses[node.id] = node.other_addresses;
+  return addresses;
+}
+
+Status Addresses::listen(const map::Map& map) {
+  reloads_ = map.cluster.reloads;
+  follow(map);
+  return links_.listen(address_of(own()), !own().other_addresses.empty());
+}
+
+bool Addresses::follow(const map::Map& map) {
+  const bool reads = std::exchange(reloads_, map.cluster.reloads) != map.cluster.reloads;
+  if (reads) {
+    const Status read = reload();
+    trouble_ = read.ok() ? "" : read.error().message();
+    if (!read.ok()) host_.log.warning("the addresses stay as they were", {{"why", trouble_}});
+    tell_at_ = host_.clock.now();
+  }
+  wire::AddressBook book = wire::AddressBook::of(map);
+  book.nodes[self_] = map::ips_of(own());
+  links_.networks().follow(std::move(book));
+  return reads;
+}
+
+Status Addresses::reload() {
+  if (!read_nodes_) return {};
+  SP_TRY(const std::vector<map::Node> read, read_nodes_());
+  SP_CHECK(check(read, {ServiceKind::beacon, self_, 1}));
+  for (map::Node& node : nodes_) {
+    const auto now = std::ranges::find(read, node.id, &map::Node::id);
+    if (now == read.end()) continue;
+    node.address = now->address;
+    node.other_addresses = now->other_addresses;
+  }
+  return {};
+}
+
+std::optional<wire::NetworkNews> Addresses::news(const Peers& peers, uint64_t term) {
+  const io::Instant now = host_.clock.now();
+  if (std::exchange(told_term_, term) == term && now < tell_at_) return std::nullopt;
+  tell_at_ = now + network_news_interval;
+  wire::NetworkNews news{own().address, own().other_addresses, reloads_, trouble_, peers.ways()};
+  const size_t networks = map::ips_of(own()).size();
+  std::erase_if(news.ways,
+                [networks](const wire::WayNews& way) { return way.network >= networks; });
+  log_changes(news.ways);
+  return news;
+}
+
+void Addresses::log_changes(const std::vector<wire::WayNews>& ways) {
+  for (const wire::WayNews& way : ways) {
+    auto& logged = logged_.try_emplace({way.peer, way.network}, wire::WayState::good).first->second;
+    if (way.state == wire::WayState::unknown || std::exchange(logged, way.state) == way.state)
+      continue;
+    if (way.state == wire::WayState::good)
+      host_.log.info("a network is good again",
+                     {{"network", way.network + 1}, {"to_node", way.peer}});
+    else
+      host_.log.warning(
+          "a network has a fault",
+          {{"network", way.network + 1}, {"to_node", way.peer}, {"state", name_of(way.state)}});
+  }
+}
+
+}  // namespace sp::beacon
