@@ -8,7 +8,7 @@ unset SP_CONFIG SP_NODE
 usage() {
   cat <<'END'
 Create a cluster from freshly installed servers. Run this command as root on one of them.
-Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[,DISK...]...
+Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[+ADDRESS...][,DISK...]...
 
 Options:
   -h,--help                   Print this help and exit.
@@ -43,11 +43,12 @@ plain='^[A-Za-z0-9][A-Za-z0-9_.-]*$'
 # The disks of node N are N01 to N99, and the last id is 4095.
 [ "$nodes" -le 40 ] || fail 2 "at most 40 servers: add the others to sp.toml(5) afterwards"
 
-address=() notes=() drives=() disks=() name=() ids=() holders=0 own=''
+address=() other_addresses=() notes=() drives=() disks=() name=() ids=() holders=0 own=''
 for ((node = 1; node <= nodes; node++)); do
-  [[ ${words[node]} =~ ^[0-9A-Fa-f:][0-9A-Fa-f:.]*(,/[A-Za-z0-9_./:@+=#-]+){0,99}$ && ${words[node]%%,*} == *[.:]* ]] ||
-    fail 2 "'${words[node]}' is no server: write its IP address and the paths of up to 99 disks, with commas between"
+  [[ ${words[node]} =~ ^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}$ && ${words[node]%%[+,]*} == *[.:]* ]] ||
+    fail 2 "'${words[node]}' is no server: write its IP address and the paths of up to 99 disks, with commas between. Join the addresses of up to four networks with '+'"
   IFS=, read -r "address[node]" list <<<"${words[node]}"
+  IFS=+ read -r "address[node]" "other_addresses[node]" <<<"${address[node]}"
   drives[node]=${list//,/ }
   [ -z "$list" ] || holders=$((holders + 1))
   [ -z "$(ip -o addr show to "${address[node]}" 2>/dev/null)" ] || own=$node
@@ -77,6 +78,7 @@ write_config() {
   printf '[cluster]\nname = "%s"\nid = "%s"\nkey_file = "/etc/sp/key"\n\n[api]\ntoken_file = "/etc/sp/token"\n' "$cluster" "$id"
   for ((node = 1; node <= nodes; node++)); do
     printf '\n[node.%d]\nname = "%s"\naddress = "%s"\n' "$node" "${name[node]}" "${address[node]}"
+    [ -z "${other_addresses[node]}" ] || printf 'other_addresses = ["%s"]\n' "${other_addresses[node]//+/\", \"}"
     [ "$node" -le "$voters" ] || echo 'voting = false'
     [ "$node" -gt 3 ] || echo 'mgmt = true'
     [ -z "${disks[node]}" ] || printf '[node.%d.server.1]\ndisks = ["%s"]\n' "$node" "${disks[node]// /\", \"}"
@@ -132,6 +134,23 @@ refuse_twins() { # node
     real=$(on "$1" realpath -m "$path" </dev/null) || fail 7 "${address[$1]} does not answer"
     [ -z "${first[$real]:-}" ] || fail 2 "${name[$1]}: ${first[$real]} and $path are the same drive: name it once"
     first[$real]=$path
+  done
+}
+# The beacon would refuse these only after the disks are formatted.
+check_networks() { # node
+  local ip other interface subnet all=("${address[$1]}")
+  [ -n "${other_addresses[$1]}" ] || return 0
+  for ip in ${other_addresses[$1]//+/ }; do all+=("$ip"); done
+  for ip in "${all[@]}"; do
+    read -r _ interface _ subnet _ < <(on "$1" ip -o addr show to "$ip" </dev/null) ||
+      fail 3 "${name[$1]} does not have the address $ip, and nothing was changed. Add the address to an interface first"
+    [ "$interface" != lo ] || continue
+    for other in "${all[@]}"; do
+      [ "$other" != "$ip" ] || continue
+      ! grep -qFx "$(on "$1" ip -o addr show to "$other" </dev/null | awk '{ print $4 }')" \
+        <<<"$(on "$1" ip -o addr show to "$subnet" </dev/null | awk '{ print $4 }')" ||
+        fail 2 "${name[$1]} has $subnet and $other in one subnet, and nothing was changed. Give each network its own subnet"
+    done
   done
 }
 # Makes drives[node] a list of "PATH,PARTS", and disks[node] the paths for sp.toml. A path that sp.toml has already stays as it is.
@@ -195,6 +214,7 @@ for ((node = 1; node <= nodes; node++)); do
     [ "${name[other]}" != "${name[node]}" ] ||
       fail 2 "${address[other]} and ${address[node]} are both called ${name[node]}: name a server once, and give each a host name of its own"
   done
+  check_networks "$node"
   refuse_twins "$node"
   plan_disks "$node"
 done

@@ -2,7 +2,7 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
-#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--networks N] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
@@ -14,8 +14,9 @@
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --stat   sp-stat runs on all nodes
 # --direct-writes  all nodes send small writes to all copies at once: sp.toml(5)
+# --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
-# --netns  node N runs in the network namespace P + N, at 10.99.0.N, and has no block device service; the caller has made them, and is in one
+# --netns  node N runs in the network namespace P + N, at 10.99.0.N (10.99.1.N...), and has no block device service; the caller has made them, and is in one
 # watch    starts sp-stat, both series and the alarms, on loopback: sp-monitoring(7). Mail lands in D/mail/new, a file each
 # stop     ends the processes of a node in order, with SIGTERM
 # kill     ends all processes of a node with SIGKILL (or those of one SERVICE: beacon, serve, mgmt, block, nvmf, iscsi, nfs, stat); start brings them back
@@ -26,7 +27,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-nodes=3 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
+nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
 fail() { echo "local-cluster.sh: $1" >&2; exit 1; }
@@ -44,6 +45,7 @@ esac
 while [ $# -gt 0 ]; do
   case $1 in
     --nodes) nodes=${2:?}; shift ;;
+    --networks) networks=${2:?}; shift ;;
     --disks) disks=${2:?}; shift ;;
     --size) size=${2:?}; shift ;;
     --dir) dir=${2:?}; shift ;;
@@ -63,6 +65,7 @@ while [ $# -gt 0 ]; do
   shift
 done
 number --nodes "$nodes" 1 50
+number --networks "$networks" 1 4
 number --disks "$disks" 1 50
 number --others "$others" 0 50
 number --port-base "$port_base" 1024 65000
@@ -183,7 +186,8 @@ start() {
 }
 
 write_config() {
-  local node disk votes=$((nodes + ${witness:-0}))
+  local node disk votes=$((nodes + ${witness:-0})) prefix=127.0
+  [ -z "$netns" ] || prefix=10.99
   mkdir -p "$dir/disks" "$run" "$log"
   (umask 077 && od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >"$dir/key" && od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >"$dir/token")
   {
@@ -192,7 +196,8 @@ write_config() {
     printf '\n[monitoring]\nstat_port = %d\nsecond_series = "127.0.0.1:%d"\nminute_series = "127.0.0.1:%d"\n' $((port_base + 21)) $((port_base + 22)) $((port_base + 23))
     for node in $(seq $((votes + others))); do
       mkdir -p "$dir/state$node"
-      printf '\n[node.%d]\nname = "node%d"\naddress = "%s.%d"\n' "$node" "$node" "$([ -n "$netns" ] && echo 10.99.0 || echo 127.0.0)" "$node"
+      printf '\n[node.%d]\nname = "node%d"\naddress = "%s.%d"\n' "$node" "$node" "$prefix.0" "$node"
+      [ "$networks" -eq 1 ] || printf 'other_addresses = [%s]\n' "$(seq -s ', ' -f "\"$prefix.%g.$node\"" $((networks - 1)))"
       printf 'beacon_port = %d\n' "$port_base"
       [ -z "$direct_writes" ] || printf 'direct_writes = true\n'
       [ "$node" -le "$votes" ] || printf 'voting = false\n'

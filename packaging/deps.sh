@@ -29,7 +29,7 @@ test=(
   bats bats-assert bats-support bats-file shellcheck systemd
   faketime strace
   openssh-client openssh-server
-  fio qemu-utils libnbd-bin zstd sqlite3 fdisk procps psmisc iproute2
+  fio qemu-utils libnbd-bin zstd sqlite3 fdisk procps psmisc iproute2 nftables
   confget keepalived
   libiscsi-bin libmonitoring-plugin-perl
   bird2 qemu-block-extra

@@ -56,6 +56,8 @@ set_tests_properties(system_alarms PROPERTIES SKIP_RETURN_CODE 77)
 sp_system(web web_test)
 set_tests_properties(system_web PROPERTIES TIMEOUT 900)
 sp_system(terminal terminal_test)
+sp_system(networks networks_test)
+set_tests_properties(system_networks PROPERTIES SKIP_RETURN_CODE 77)
 
 # Each NAME_test.sh is a test above, or one of the long ones that soak.sh runs.
 file(GLOB_RECURSE unused RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *_test.sh)

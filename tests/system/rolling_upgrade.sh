@@ -5,6 +5,7 @@
 #
 # The old programs make a cluster of four nodes, with copies and stripes. One node after the other gets the new programs, then the old ones again, then the
 # new ones. Until then the client is an old one, and the disks keep their format. At last the feature level is raised, and the servers raise their disks.
+# Then the nodes get a second network, which takes over from the first one.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 old_programs=$(realpath -m "${OLD:?name the folder of the programs of an earlier release: OLD=FOLDER}")
@@ -72,6 +73,19 @@ start_load
 wait_for 'sp-node raise-level "$newest_level" >"$dir/raise.log" 2>&1'
 looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
 load_goes_on
+
+sed -i -E 's/^address = "127\.0\.0\.([0-9]+)"$/&\nother_addresses = ["127.0.1.\1"]/' "$SP_CONFIG"
+sp-node reload >/dev/null
+wait_for 'sp-node drain-network 1 >"$dir/drain.log" 2>&1'
+load_goes_on
+# In bytes, at the servers.
+received_on() { ss -Htin state established src "$1" sport = $((port + 11)) | grep -oE 'bytes_received:[0-9]+' | awk -F: '{ sum += $2 } END { printf "%.0f", sum }'; }
+first=$(received_on 127.0.0.0/24) second=$(received_on 127.0.1.0/24)
+load_goes_on
+first=$(($(received_on 127.0.0.0/24) - first)) second=$(($(received_on 127.0.1.0/24) - second))
+[ "$second" -gt $((places * 4096)) ] || fail "the second network has carried only $second bytes"
+[ "$second" -gt $((10 * first)) ] || fail "the drained network has carried $first bytes, and the other one $second"
+echo "with a second network, and the first one drained: $second bytes against $first"
 stop_load
 check_load
 is_whole "at level $newest_level"

@@ -282,6 +282,76 @@ groups:
           when: 'A service on a node that is not in maintenance cannot reach another service.'
           fix: 'sp-status'
           see: 'NETWORK'
+      - alert: NetworkDown
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state=~"down|twice"}[30s])) > 0
+        for: 30s
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} is down {{ $labels.place }}'
+          when: 'A network carries nothing between some nodes that are up.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-DOWN'
+      - alert: NetworkMtu
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state="mtu"}[30s])) > 0
+        for: 30s
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} drops large packets {{ $labels.place }}'
+          when: 'A network passes small packets and drops large ones.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-MTU'
+      - alert: NetworkLoss
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state="loss"}[30s])) > 0
+        for: 30s
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} loses packets {{ $labels.place }}'
+          when: 'A network loses more than about 0.3 % of the packets.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-LOSS'
+      - alert: NetworkSlow
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state="slow"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} is slow {{ $labels.place }}'
+          when: 'A network has a much longer round trip than another network between the same nodes.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-SLOW'
+      - alert: NetworkFlaps
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state="flaps"}[30s])) > 0
+        for: 30s
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} fails and returns repeatedly {{ $labels.place }}'
+          when: 'A network has failed three times within a minute.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-FLAPS'
+      - alert: NetworkDamage
+        expr: |
+          max by (cluster, network, place) (last_over_time(sp_cluster_network_fault{state="damage"}[30s])) > 0
+        for: 30s
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'network {{ $labels.network }} changes bytes {{ $labels.place }}'
+          when: 'A network delivers packets whose bytes have changed.'
+          fix: 'sp-node networks'
+          see: 'NETWORK-DAMAGE'
+      - alert: NetworkSetup
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="NETWORK-SETUP", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a node does not use the addresses of its sp.toml'
+          when: 'A node has refused its new addresses, or the feature level is too low for several networks.'
+          fix: 'sp-status'
+          see: 'NETWORK-SETUP'
       - alert: QuorumThin
         expr: |
           (
