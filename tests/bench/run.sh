@@ -228,6 +228,10 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Direct writes" "\`direct_write_bench.sh\`: three servers on loopback, with disks in memory."
   "$root/tests/bench/direct_write_bench.sh"
+  echo
+  section "Networks" "\`networks_bench.sh\`: nodes in network namespaces, with disks in memory."
+  printf '| case | result |\n|---|---|\n'
+  for part in switch faults single spread calm; do "$root/tests/bench/networks_bench.sh" $part; done
 fi
 
 # Only a run that has come to its end changes the page.
