@@ -156,6 +156,27 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_output --partial "are the same drive"
 }
 
+@test "sp-setup writes several networks, and refuses a missing address and two in one subnet" {
+  [ ! -e /etc/sp/sp.toml ] || skip "this host is a node"
+  unshare --net true || skip "needs root"
+  make_file 100M
+  plan() {
+    run unshare --net bash -ec "ip link add one type veth peer name two
+      ip addr add 10.0.1.1/24 dev one; ip addr add 10.0.1.2/24 dev two; ip addr add fd00::1/64 dev two
+      bash '$SP_SOURCE/cmd/sp-setup.sh' --dry-run test '$1,$file'"
+  }
+  plan 10.0.1.1++fd00::1
+  assert_success
+  assert_line 'address = "10.0.1.1"'
+  assert_line 'other_addresses = ["", "fd00::1"]'
+  plan 10.0.1.1+10.0.2.1
+  assert_failure 3
+  assert_output --partial "does not have the address 10.0.2.1"
+  plan 10.0.1.1+10.0.1.2
+  assert_failure 2
+  assert_output --partial "in one subnet"
+}
+
 @test "a link and its disk are one disk" {
   make_file 100M
   init --id 7 "$file"

@@ -113,7 +113,7 @@ TEST_CASE("a network is drained only if each two nodes have another good one") {
   bench.member.row.nodes = survey.map.nodes;
   bench.member.report_list = survey.set(1, 2, 3, WayState::loss).reports;
   bench.member.other_rules = [](const map::Command&) { return Status(); };
-  CHECK_EQ(bench.error("POST", "SpNetworkDrain", R"({"network":2})"), "refused");
+  CHECK_EQ(bench.error("POST", "SpNetworkDrain", R"({"network":2})"), "operationRefused");
   CHECK(bench.member.commands.empty());
   bench.data("POST", "SpNetworkDrain", R"({"network":1})");
   CHECK_EQ(bench.member.commands.back().get<map::DrainNetwork>().network, 1);

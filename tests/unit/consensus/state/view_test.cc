@@ -219,6 +219,26 @@ TEST_CASE(
   CHECK_EQ((*shown)->content_hash(), without->content_hash());
 }
 
+TEST_CASE("the database of version 0.1.0 opens with all its rows") {
+  Folder folder;
+  auto state = std::move(State::open(folder.file)).value();
+  fill(*state, 3);
+  const uint64_t hash = state->content_hash();
+  state.reset();
+  sqlite3* older = nullptr;
+  REQUIRE(sqlite3_open(folder.file.c_str(), &older) == SQLITE_OK);
+  REQUIRE(sqlite3_exec(older,
+                       "ALTER TABLE cluster DROP COLUMN drained_networks;"
+                       "ALTER TABLE cluster DROP COLUMN reloads;"
+                       "ALTER TABLE nodes DROP COLUMN other_addresses;"
+                       "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
+                       nullptr, nullptr, nullptr) == SQLITE_OK);
+  sqlite3_close(older);
+  const auto opened = State::open(folder.file);
+  REQUIRE(opened.ok());
+  CHECK_EQ((*opened)->content_hash(), hash);
+}
+
 TEST_CASE("who locks the database does not hold the state up") {
   Folder folder;
   auto state = std::move(State::open(folder.file)).value();

@@ -73,6 +73,8 @@ Samples local_with_drives(int64_t now_ms) {
 
 constexpr char some_figures[] = R"({"severity":"warning","sets":{"all":8,"readOnly":2},
   "tasks":[{"kind":"recovery","objectsAll":9,"objectsCompleted":4,"bytesMoved":7}],
+  "networks":{"faults":[{"network":2,"place":"at node 3","state":"down"}]},
+  "networkPeers":[{"node":3,"network":2,"state":"down","count":2}],
   "figures":{"findings":[{"code":"DISK-DOWN","severity":"warning","count":2}],
    "nodes":[{"id":1,"name":"a","faultSet":"rack","up":true,"clockAheadMs":-1500},{"id":2,"name":"b"}],
    "services":[{"node":2,"name":"server-1","kind":"server"}],
