@@ -132,11 +132,12 @@ std::string Cluster::leaks() {
   const size_t beacons = nodes.size(), servers = nodes.size();
   const size_t members =
       servers + clients.size() + management.processes().size() + guests_of_others;
-  const size_t most = beacons * beacons + servers * servers + 2 * members +
-                      (clients.size() + guests_of_others) * servers +
-                      (lodgers != nullptr ? lodgers->connections_max() : 0);
+  const size_t connections = beacons * beacons + servers * servers + 2 * members +
+                             (clients.size() + guests_of_others) * servers +
+                             (lodgers != nullptr ? lodgers->connections_max() : 0);
+  const size_t most = connections * 2 * setup.networks;  // each has two paths on each network
   if (world.net().connection_count() > most)
-    add("network", std::to_string(world.net().connection_count()) + " connections, " +
+    add("network", std::to_string(world.net().connection_count()) + " sockets, " +
                        std::to_string(most) + " at most are of use");
   for (const Node& node : nodes) {
     if (node.beacon.up && node.beacon.beacon->view().commands_open > 0)

@@ -351,6 +351,13 @@ TEST_CASE(
       rig.world.run_for(std::chrono::milliseconds(random.below(500)));
     }
     rig.settle();
+    if (seed % 5 == 0) continue;
+
+    // No socket is left over.
+    rig.world.set_buggify(false);
+    for (uint8_t network = 0; network < count; ++network) rig.set(network, {});
+    rig.world.run_for(150s);
+    CHECK_EQ(rig.world.net().connection_count(), count);
   }
 }
 
