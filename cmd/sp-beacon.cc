@@ -39,6 +39,7 @@ Result<std::vector<map::Node>> read_again(const std::string& path, cli::NodeConf
   SP_TRY(const auto interfaces, cli::host_interfaces());
   SP_CHECK(cli::check_address_change(present, node, interfaces));
   if (!node.other_addresses.empty()) SP_CHECK(cli::check_subnets(node, interfaces));
+  SP_CHECK(cli::check_order(config, node, interfaces, 0));
   present = node;
   return rows_of(config);
 }
@@ -50,6 +51,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   if (!node.other_addresses.empty()) {
     SP_TRY(const auto interfaces, cli::host_interfaces());
     SP_CHECK(cli::check_subnets(node, interfaces));
+    // A mistake in the entry of another node must not keep this one from starting.
+    SP_CHECK(cli::check_order(config, node, interfaces, (config.nodes.size() - 1) / 2));
   }
   cli::name_hidden_paths(daemon.host().log, "sp-beacon", {node.state_dir});
   beacon::Options options;

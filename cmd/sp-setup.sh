@@ -136,21 +136,35 @@ refuse_twins() { # node
     first[$real]=$path
   done
 }
+# Compares with this host, which has the same subnets unless the networks are routed.
+refuse_crossed() { # node, place in its list, subnet there
+  local place ours near
+  IFS=+ read -ra ours <<<"${address[own]}+${other_addresses[own]}"
+  near=$(ip -o addr show to "$3" | awk '{ sub("/.*", "", $4); print $4 }')
+  for place in "${!ours[@]}"; do
+    [[ $place != "$2" && -n ${ours[place]} ]] || continue
+    ! grep -qFx "${ours[place]}" <<<"$near" ||
+      fail 2 "${name[$1]} has $3 on network $(($2 + 1)), but this host has that subnet on network $((place + 1)). Give the addresses of all servers in the same order"
+  done
+}
 # The beacon would refuse these only after the disks are formatted.
 check_networks() { # node
-  local ip other interface subnet all=("${address[$1]}")
+  local ip other interface subnet place all
   [ -n "${other_addresses[$1]}" ] || return 0
-  for ip in ${other_addresses[$1]//+/ }; do all+=("$ip"); done
-  for ip in "${all[@]}"; do
+  IFS=+ read -ra all <<<"${address[$1]}+${other_addresses[$1]}"
+  for place in "${!all[@]}"; do
+    ip=${all[place]}
+    [ -n "$ip" ] || continue
     read -r _ interface _ subnet _ < <(on "$1" ip -o addr show to "$ip" </dev/null) ||
       fail 3 "${name[$1]} does not have the address $ip, and nothing was changed. Add the address to an interface first"
     [ "$interface" != lo ] || continue
     for other in "${all[@]}"; do
-      [ "$other" != "$ip" ] || continue
+      [[ -n $other && $other != "$ip" ]] || continue
       ! grep -qFx "$(on "$1" ip -o addr show to "$other" </dev/null | awk '{ print $4 }')" \
         <<<"$(on "$1" ip -o addr show to "$subnet" </dev/null | awk '{ print $4 }')" ||
         fail 2 "${name[$1]} has $subnet and $other in one subnet, and nothing was changed. Give each network its own subnet"
     done
+    refuse_crossed "$1" "$place" "$subnet"
   done
 }
 # Makes drives[node] a list of "PATH,PARTS", and disks[node] the paths for sp.toml. A path that sp.toml has already stays as it is.

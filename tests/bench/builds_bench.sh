@@ -7,7 +7,10 @@ set -euo pipefail
 other=$(realpath "${1:?name the folder of another build}")
 . "$(dirname "$0")/three_servers.sh"
 
-with_other() { PATH=$other/bin:$PATH SP_CONFIG=$work/other/cluster/sp.toml work=$work/other port=$((port + 100)) "$@"; }
+with_other() {
+  local work=$work/other port=$((port + 100))
+  PATH=$other/bin:$PATH SP_CONFIG=$work/cluster/sp.toml "$@"
+}
 trap 'cluster down >/dev/null 2>&1; with_other cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
 
 prepare() {

@@ -63,6 +63,14 @@ says 'network 1 is drained' || fail "sp-status does not mention the drain"
 refuses "cannot be drained" sp-node drain-network 2
 sp-node drain-network 1 --end >/dev/null
 
+step_is "a node starts with a file that has the wrong address of another node"
+sed 's/fd00:99::1"/fd00:99::11"/' "$SP_CONFIG" >"$dir/stale.toml"
+cluster kill 4
+sp-beacon --config "$dir/stale.toml" >>"$dir/cluster/log/beacon4.log" 2>&1 &
+echo $! >"$dir/cluster/run/beacon4.pid"
+disown
+wait_for 'says "node 4 expects node 1 at fd00:99::11 on network 2, but that node uses fd00:99::1"'
+
 step_is "the first switch dies"
 fault 'net1-*' drop
 load_goes_on

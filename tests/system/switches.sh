@@ -67,6 +67,3 @@ fault() { # ports, statement
 repair() { at switch nft flush ruleset; }
 
 says() { { sp-status --timeout 5s 2>&1 || true; } >"$dir/status.log" && grep -qE "$1" "$dir/status.log"; }
-all_ways_are_good() { # count
-  [ "$(sp-node networks --json 2>/dev/null | jq 'map(select(.state == "good")) | length')" = "$1" ]
-}

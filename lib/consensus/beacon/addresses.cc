@@ -10,6 +10,7 @@ namespace sp::beacon {
 namespace {
 
 constexpr auto network_news_interval = std::chrono::seconds(1);
+constexpr auto conflict_told_after = std::chrono::seconds(5);  // a reload takes less
 
 io::Address address_of(const map::Node& checked) { return *io::Address::parse(checked.address); }
 
@@ -65,14 +66,36 @@ bool Addresses::follow(const map::Map& map) {
   const bool reads = std::exchange(reloads_, map.cluster.reloads) != map.cluster.reloads;
   if (reads) {
     const Status read = reload();
-    trouble_ = read.ok() ? "" : read.error().message();
-    if (!read.ok()) host_.log.warning("the addresses stay as they were", {{"why", trouble_}});
+    trouble_ = read.ok() ? "" : "keeps its earlier addresses: " + read.error().message();
+    if (!read.ok())
+      host_.log.warning("the addresses stay as they were", {{"why", read.error().message()}});
     tell_at_ = host_.clock.now();
   }
+  if (reads || conflict_.empty()) conflict_since_ = host_.clock.now();
+  conflict_ = conflict_with(map);
   wire::AddressBook book = wire::AddressBook::of(map);
   book.nodes[self_] = map::ips_of(own());
   links_.networks().follow(std::move(book));
   return reads;
+}
+
+// Each file may be right by itself, and yet two files may list the networks in different orders.
+std::string Addresses::conflict_with(const map::Map& map) const {
+  if (own().other_addresses.empty()) return "";
+  for (const map::Node& node : nodes_) {
+    const auto agreed = map.nodes.find(node.id);
+    if (agreed == map.nodes.end() || !agreed->second.up) continue;
+    const map::NodeIps listed = map::ips_of(node);
+    const map::NodeIps used = map::ips_of(agreed->second);
+    for (const uint8_t network : map::shared_networks(listed, used)) {
+      if (listed[network] == used[network]) continue;
+      return fmt::format(
+          "expects node {} at {} on network {}, but that node uses {}: give all nodes the same "
+          "sp.toml, then run 'sp-node reload'",
+          node.id, listed[network], network + 1, used[network]);
+    }
+  }
+  return "";
 }
 
 Status Addresses::reload() {
@@ -93,6 +116,8 @@ std::optional<wire::NetworkNews> Addresses::news(const Peers& peers, uint64_t te
   if (std::exchange(told_term_, term) == term && now < tell_at_) return std::nullopt;
   tell_at_ = now + network_news_interval;
   wire::NetworkNews news{own().address, own().other_addresses, reloads_, trouble_, peers.ways()};
+  if (news.trouble.empty() && now - conflict_since_ >= conflict_told_after)
+    news.trouble = conflict_;
   const size_t networks = map::ips_of(own()).size();
   std::erase_if(news.ways,
                 [networks](const wire::WayNews& way) { return way.network >= networks; });

@@ -33,6 +33,7 @@ class Addresses {
  private:
   const map::Node& own() const;
   Status reload();
+  std::string conflict_with(const map::Map& map) const;
   void log_changes(const std::vector<wire::WayNews>& ways);
 
   io::Host& host_;
@@ -42,6 +43,8 @@ class Addresses {
   std::vector<map::Node> nodes_;
   uint32_t reloads_ = 0;
   std::string trouble_;
+  std::string conflict_;
+  io::Instant conflict_since_;
   io::Instant tell_at_{INT64_MIN};
   uint64_t told_term_ = 0;
   std::map<std::pair<NodeId, uint8_t>, wire::WayState> logged_;  // by peer and network

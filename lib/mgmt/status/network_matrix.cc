@@ -26,7 +26,7 @@ std::map<NodeId, size_t> ways_by_node(const WayKeys& ways) {
 
 std::string pairs_text(const WayKeys& ways) {
   std::vector<std::string> pairs;
-  for (const auto& way : ways) pairs.push_back(fmt::format("{}-{}", way.low, way.high));
+  for (const auto& way : ways) pairs.push_back(fmt::format("{} and {}", way.low, way.high));
   return "between nodes " + some_of(pairs);
 }
 
@@ -61,9 +61,9 @@ const wire::NetworkNews* NetworkMatrix::news_of(NodeId node) const {
   return found == news_.end() ? nullptr : found->second;
 }
 
-bool NetworkMatrix::has_substitute(const Key& way) const {
+bool NetworkMatrix::has_good_way_beside(const Key& way, uint32_t drained_networks) const {
   for (uint8_t network = 0; network < limits::networks_max; ++network) {
-    if (network == way.network || map::is_drained(map_.cluster.drained_networks, network)) continue;
+    if (network == way.network || map::is_drained(drained_networks, network)) continue;
     const auto other = ways_.find({way.low, way.high, network});
     if (other != ways_.end() && other->second.state == wire::WayState::good) return true;
   }

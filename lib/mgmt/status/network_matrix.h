@@ -23,7 +23,7 @@ class NetworkMatrix {
   struct Fault {
     uint8_t network = 0;
     wire::WayState state = wire::WayState::down;
-    std::string place;  // "at node 3", "between most nodes", "between nodes 1-2, 4-5"
+    std::string place;  // "at node 3", "between most nodes", "between nodes 1 and 2, 4 and 5"
     std::vector<Key> ways;
   };
 
@@ -32,7 +32,9 @@ class NetworkMatrix {
   const std::map<Key, wire::WayNews>& ways() const { return ways_; }
   const wire::NetworkNews* news_of(NodeId node) const;  // nullptr: it has not reported
   // Whether the two nodes have a good way on another network that is not drained.
-  bool has_substitute(const Key& way) const;
+  bool has_substitute(const Key& way) const {
+    return has_good_way_beside(way, map_.cluster.drained_networks);
+  }
   std::vector<Fault> faults() const;  // without those of a drained network that nobody needs
 
   // network_warnings.cc
@@ -41,6 +43,7 @@ class NetworkMatrix {
   void put_figures(Json& json) const;  // the member "networkPeers" of SpFigures
 
  private:
+  bool has_good_way_beside(const Key& way, uint32_t drained_networks) const;
   std::vector<Fault> explain(wire::WayState state, std::vector<Key> bad) const;
   void find_distant_nodes(Findings& findings) const;
   void find_unused_addresses(Findings& findings) const;

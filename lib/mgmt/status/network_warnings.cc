@@ -34,8 +34,8 @@ std::pair<FindingCode, const char*> symptom_of(WayState state) {
 void NetworkMatrix::find(Findings& findings) const {
   for (const Fault& fault : faults()) {
     const auto [code, symptom] = symptom_of(fault.state);
-    const bool is_bypassed =
-        std::ranges::all_of(fault.ways, [this](const Key& way) { return has_substitute(way); });
+    const bool is_bypassed = std::ranges::all_of(
+        fault.ways, [this](const Key& way) { return has_good_way_beside(way, 0); });
     const char* const outcome = is_bypassed ? "another network carries its traffic"
                                 : fault.state == WayState::mtu ? "the services use small packets"
                                                                : "no other network is good there";
@@ -85,13 +85,17 @@ void NetworkMatrix::find_distant_nodes(Findings& findings) const {
 
 void NetworkMatrix::find_unused_addresses(Findings& findings) const {
   bool waits_for_level = false;
+  std::map<std::string, std::vector<std::string>> nodes_by_trouble;
   for (const auto& [node, news] : news_) {
     if (!news->trouble.empty())
-      findings.warn(FindingCode::network_setup,
-                    fmt::format("node {} keeps its earlier addresses: {}", node,
-                                news->trouble.substr(0, news->trouble.find('\n'))));
+      nodes_by_trouble[news->trouble.substr(0, news->trouble.find('\n'))].push_back(
+          std::to_string(node));
     waits_for_level = waits_for_level || !news->other_addresses.empty();
   }
+  for (const auto& [trouble, nodes] : nodes_by_trouble)
+    findings.warn(FindingCode::network_setup,
+                  fmt::format("{} {} {}", nodes.size() == 1 ? "node" : "each of nodes",
+                              some_of(nodes), trouble));
   if (waits_for_level && map_.cluster.feature_level < map::level_of_networks)
     findings.warn(FindingCode::network_setup,
                   fmt::format("all nodes depend on network 1: other_addresses needs feature level "

@@ -76,7 +76,10 @@ std::vector<Item> items_of(const map::Map& map) {
        fmt::format("id {:016x}, index {}, era {}, incarnation {}, feature level {}", map.cluster.id,
                    map.index, mark.era, mark.incarnation, map.cluster.feature_level)});
   for (const auto& [id, node] : map.nodes)
-    items.push_back({"node", id, node.name, 0, node.address + (node.voting ? ", votes" : "")});
+    items.push_back({"node", id, node.name, 0,
+                     node.address +
+                         (node.other_addresses.empty() ? "" : " and " + node.other_addresses) +
+                         (node.voting ? ", votes" : "")});
   for (const auto& [id, disk] : map.disks)
     items.push_back({"disk", id, std::to_string(id), disk.capacity_bytes,
                      fmt::format("server {} on node {}, {}", disk.server.instance, disk.server.node,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <thread>
 
 #include "api/findings.h"
@@ -39,10 +40,12 @@ void print_trimmed(std::string line) {
 
 void print_network_matrix(const api::Value& data) {
   std::map<std::tuple<int64_t, int64_t, int64_t>, char> marks;
+  std::set<int64_t> drained;
   for (const api::Value& way : data["ways"].elements()) {
     const int64_t node = way["node"].integer_or_zero();
     const int64_t peer = way["peer"].integer_or_zero();
     const int64_t network = way["network"].integer_or_zero();
+    if (way["drained"].boolean_or_false()) drained.insert(network);
     marks[{node, peer, network}] = marks[{peer, node, network}] =
         mark_of_state(way["state"].text_or_empty());
   }
@@ -67,7 +70,8 @@ void print_network_matrix(const api::Value& data) {
   }
   std::string legend = "\nOne mark for each network:\n";
   for (const auto& [name, mark] : state_marks) legend += fmt::format("{} {}  ", mark, name);
-  print_trimmed(legend);
+  print_trimmed(legend + "- none");
+  for (const int64_t network : drained) fmt::print("Network {} is drained.\n", network);
 }
 
 int show_networks(Remote& remote, const std::string& node) {
@@ -86,7 +90,7 @@ int drain_network(Remote& remote, const NetworkValues& values) {
   json.begin_object().put_number("network", network).put_boolean("end", values.end).end_object();
   return remote.change(
       "SpNetworkDrain", json.take(),
-      fmt::format("network {} is {}", network, values.end ? "in use again" : "drained"));
+      fmt::format("network {} is {}", network, values.end ? "not drained" : "drained"));
 }
 
 // The nodes, once each that is up has read its file, and the map has the result.
@@ -111,8 +115,8 @@ Result<api::Value> await_reload(Remote& remote, int64_t reloads) {
 
 // Why a node does not have the addresses that the file on this host gives it, or nothing.
 std::string reload_trouble(const api::Value& node, const Config& config) {
-  const std::string trouble = node["trouble"].text_or_empty();
-  if (!trouble.empty()) return "keeps its earlier addresses: " + trouble;
+  std::string trouble = node["trouble"].text_or_empty();
+  if (!trouble.empty()) return trouble;
   const auto listed = config.nodes.find(static_cast<NodeId>(node["id"].integer_or_zero()));
   if (listed == config.nodes.end() || !node["up"].boolean_or_false()) return "";
   std::vector<std::string> wanted = listed->second.other_addresses;
@@ -120,7 +124,8 @@ std::string reload_trouble(const api::Value& node, const Config& config) {
   if (std::ranges::equal(wanted, node["addresses"].elements(), {}, {}, &api::Value::text_or_empty))
     return "";
   return fmt::format(
-      "has other addresses in its own file than in {} here: copy the right file to all nodes",
+      "uses the addresses of its own file, which differ from {} here: copy the right file to all "
+      "nodes",
       config.path);
 }
 

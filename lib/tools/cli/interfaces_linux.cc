@@ -35,6 +35,32 @@ const Interface* interface_with(const std::string& ip, const std::vector<Interfa
   return found == interfaces.end() ? nullptr : &*found;
 }
 
+std::vector<std::string> ips_by_network(const NodeConfig& node) {
+  std::vector<std::string> ips = node.other_addresses;
+  ips.insert(ips.begin(), node.address);
+  return ips;
+}
+
+// Which address of the peer is in the subnet of another network of this node, or nothing.
+std::string crossed_address(const NodeConfig& node, const NodeConfig& peer,
+                            const std::vector<Interface>& interfaces) {
+  const auto near = ips_by_network(node);
+  const auto far = ips_by_network(peer);
+  for (size_t ours = 0; ours < near.size(); ++ours) {
+    const Interface* const interface =
+        near[ours].empty() ? nullptr : interface_with(near[ours], interfaces);
+    if (interface == nullptr || interface->is_loopback) continue;
+    for (size_t theirs = 0; theirs < far.size(); ++theirs) {
+      if (theirs == ours || far[theirs].empty() ||
+          !interface->address.contains(*map::Network::parse(far[theirs])))
+        continue;
+      return fmt::format("node.{} has {} on network {}, but node.{} has that subnet on network {}",
+                         peer.id, far[theirs], theirs + 1, node.id, ours + 1);
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 Result<std::vector<Interface>> host_interfaces() {
@@ -76,6 +102,17 @@ Status check_subnets(const NodeConfig& node, const std::vector<Interface>& inter
                                "networks through one interface; give each network its own subnet",
                                node.id, interface->address.text(), other.host));
     }
+  }
+  return {};
+}
+
+Status check_order(const Config& config, const NodeConfig& node,
+                   const std::vector<Interface>& interfaces, size_t tolerated) {
+  size_t count = 0;
+  for (const auto& [id, peer] : config.nodes) {
+    const std::string crossed = crossed_address(node, peer, interfaces);
+    if (!crossed.empty() && ++count > tolerated)
+      return Error(Code::invalid, crossed + "; list the networks in the same order for all nodes");
   }
   return {};
 }

@@ -69,13 +69,13 @@ TEST_CASE("a fault of a network is the smallest thing that explains the bad ways
   constexpr auto down = WayState::down;
   CHECK_EQ(Survey(5).places(), "");
   CHECK_EQ(Survey(3).set(2, 3, 0, down).places(), "at node 3;");
-  CHECK_EQ(Survey(3).set(2, 1, 3, down).places(), "between nodes 1-3;");
+  CHECK_EQ(Survey(3).set(2, 1, 3, down).places(), "between nodes 1 and 3;");
   CHECK_EQ(Survey(3).set(2, 0, 0, down).places(), "between all nodes;");
   CHECK_EQ(Survey(4).set(2, 1, 0, down).set(2, 4, 0, down).places(), "at node 1;at node 4;");
   CHECK_EQ(Survey(9).set(2, 0, 0, down).set(2, 1, 2, WayState::good).places(),
            "between most nodes;");
   CHECK_EQ(Survey(63).set(1, 7, 0, down).set(1, 8, 9, down).places(),
-           "at node 7;between nodes 8-9;");
+           "at node 7;between nodes 8 and 9;");
 }
 
 TEST_CASE("a finding names the network and the node, and says whether traffic has another way") {

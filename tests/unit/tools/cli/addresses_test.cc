@@ -81,5 +81,18 @@ TEST_CASE("two networks in one subnet are refused, and a missing address only wh
   CHECK_FALSE(check_address_change(one, two, first).ok());
 }
 
+TEST_CASE("a node that lists its subnets in another order is refused") {
+  Config config = *with_other_addresses(R"(["10.0.1.2"])");
+  NodeConfig& node = config.nodes.at(2);
+  const auto interfaces = interfaces_at({"10.0.0.2/24", "10.0.1.2/24"});
+  CHECK(check_order(config, node, interfaces, 0).ok());
+  std::swap(node.address, node.other_addresses.front());
+  const Status crossed = check_order(config, node, interfaces, 0);
+  REQUIRE_FALSE(crossed.ok());
+  CHECK(crossed.error().message().starts_with(
+      "node.1 has 10.0.1.1 on network 2, but node.2 has that subnet on network 1"));
+  CHECK(check_order(config, node, interfaces, 1).ok());
+}
+
 }  // namespace
 }  // namespace sp::cli
