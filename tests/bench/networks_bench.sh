@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # networks_bench.sh PART: what the faults of networks cost, on real processes in namespaces. Needs root. Prints rows of a Markdown table.
 #   switch  a switch dies under load, TURNS (10) times
-#   faults  a wrong MTU, loss, a link that flaps and changed bytes, on one of two networks
+#   faults  a wrong MTU, loss and changed bytes at one port, with two networks
+#   flaps   a link is lost five times
+#   loss    one of two networks loses 1 % of the packets; three turns
 #   single  a wrong MTU and loss on the only network; also works with the programs of 0.1.0
 #   spread  six servers and six clients: how the bytes spread, and the throughput at RATE (1gbit) for each port
 #   calm    moves in CALM_SECONDS (600) of full load, and while a server is stopped
@@ -75,9 +77,9 @@ part_switch() {
 }
 
 part_faults() {
-  local calm_p99 calm p99 hit from before case
+  local calm hit from before case
   begin 3 1 2
-  read -r calm_p99 calm < <(load 1s 10s)
+  read -r _ calm < <(load 1s 2s)
   for case in 'drop:is down' 'meta length > 1514 drop:drops large packets' 'numgen random mod 100 < 1 drop:loses packets' \
     'meta length > 1514 numgen random mod 20 < 1 @th,8000,8 set 0x55:changes bytes'; do
     start_afresh
@@ -86,13 +88,24 @@ part_faults() {
     row "one port ${case#*:}: longest request, and without the fault" "$hit ms, $calm ms$([ "$before" = "$(disturbances)" ] || echo '; DISTURBED')"
     until_named "$from" "network 2 ${case#*:} at node 3"
   done
+}
 
-  start_afresh
-  fault 'net2-*' 'numgen random mod 100 < 1 drop'
-  read -r p99 _ < <(load 10s 10s)
-  row "1 % loss on one of two networks: p99 after 10 s, and without loss" "$p99 us, $calm_p99 us: $(ratio "$p99" "$calm_p99")"
+part_loss() {
+  local calm lossy ratios=()
+  begin 3 1 2
+  for _ in 1 2 3; do
+    start_afresh
+    read -r calm _ < <(load 1s 10s)
+    fault 'net2-*' 'numgen random mod 100 < 1 drop'
+    read -r lossy _ < <(load 10s 10s)
+    ratios+=("$(ratio "$lossy" "$calm")")
+  done
+  row "1 % loss on one of two networks: p99 after 10 s, beside no loss" "${ratios[*]}"
+}
 
-  start_afresh
+part_flaps() {
+  local from before
+  begin 3 1 2
   before=$(disturbances) from=$(now_ms)
   load 200ms 6s >"$dir/flaps" &
   for _ in 1 2 3 4 5; do
@@ -103,7 +116,7 @@ part_faults() {
   done
   wait $!
   row "a link is lost five times for 0.3 s: longest request" "$(cut -d' ' -f2 "$dir/flaps") ms$([ "$before" = "$(disturbances)" ] || echo '; DISTURBED')"
-  looks=60 until_named "$from" "network 2 fails and returns repeatedly at node 3"
+  looks=20 until_named "$from" "network 2 fails and returns repeatedly at node 3"
 }
 
 part_single() {
@@ -170,6 +183,6 @@ part_calm() {
 }
 
 case ${1:-} in
-  switch | faults | single | spread | calm) "part_$1" ;;
-  *) fail "name a part: switch, faults, single, spread or calm" ;;
+  switch | faults | flaps | loss | single | spread | calm) "part_$1" ;;
+  *) fail "name a part: switch, faults, flaps, loss, single, spread or calm" ;;
 esac

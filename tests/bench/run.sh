@@ -231,7 +231,7 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Networks" "\`networks_bench.sh\`: nodes in network namespaces, with disks in memory."
   printf '| case | result |\n|---|---|\n'
-  for part in switch faults single spread calm; do "$root/tests/bench/networks_bench.sh" $part; done
+  for part in switch faults flaps loss single spread calm; do "$root/tests/bench/networks_bench.sh" $part; done
 fi
 
 # Only a run that has come to its end changes the page.

@@ -149,17 +149,32 @@ uint32_t Steering::measure(Slot& slot, const Answer& answer, io::Instant now) {
                                rise_of(line.segments.resent, answer.segments.resent)};
   health.note_segments(more, now,
                        std::max(lossy_for_min, lossy_for_surveys * options_.survey_interval));
-  if (answer.asked != line.round) return more.resent;
-
-  if (!slot.is_small) health.note_round_trip(now - answer.asked, &slot == in_use_ && is_loaded_);
-  // Random loss rarely hits both paths of a network at once. A stopped peer causes no resending.
-  if (more.resent != 0 && now - answer.asked >= outage_min) {
-    line.hit_round = line.round;
-    const Slot* const sibling = sibling_of(slot);
-    if (sibling != nullptr && sibling->line.hit_round == line.round)
-      health.note_outage(line.round, now);
-  }
+  if (!slot.is_small && answer.asked == line.round)
+    health.note_round_trip(now - answer.asked, &slot == in_use_ && is_loaded_);
+  look_for_outage(slot, answer.asked, more.resent != 0, now);
   return more.resent;
+}
+
+// A late answer is the network's fault if segments were lost, or if another path was much quicker.
+// A host whose own link is down counts no lost segments.
+void Steering::look_for_outage(Slot& slot, io::Instant asked, bool has_lost, io::Instant now) {
+  const auto overtaken = std::exchange(slot.line.overtaken, std::nullopt);
+  if (now - asked < outage_min) {
+    for (Slot& other : slots_) {
+      Line& line = other.line;
+      if (other.way.network != slot.way.network && !line.overtaken && line.waits_since &&
+          *line.waits_since <= asked)
+        line.overtaken = now;
+    }
+    return;
+  }
+  WayHealth& health = health_[slot.way.network];
+  const bool is_usually_quick = health.round_trip() < WayHealth::slow_from;
+  if (!has_lost && !(is_usually_quick && overtaken && now - *overtaken >= outage_min)) return;
+  slot.line.hit_until = now;
+  // Random loss rarely hits both paths of a network at once.
+  const Slot* const sibling = sibling_of(slot);
+  if (sibling != nullptr && sibling->line.hit_until > asked) health.note_outage(asked, now);
 }
 
 // The slot has just answered, so a move to it is unlikely to stall.

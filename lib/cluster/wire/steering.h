@@ -79,7 +79,9 @@ class Steering {
     io::Instant asked = long_ago;            // the newest question
     io::Instant round = long_ago;            // the newest question of a round
     io::Instant answered = long_ago;         // the newest question that has an answer
-    io::Instant hit_round = long_ago;        // the newest round in which it lost packets for long
+    io::Instant hit_until = long_ago;        // the end of its last long wait for lost packets
+    std::optional<io::Instant>
+        overtaken;  // since then another network has answered, and it has not
     io::SegmentCounts segments;
     bool has_joined = false;
   };
@@ -114,6 +116,7 @@ class Steering {
   void move_if_better(Slot& slot, io::Instant now);
   void move_to(Slot& slot);
   uint32_t measure(Slot& slot, const Answer& answer, io::Instant now);
+  void look_for_outage(Slot& slot, io::Instant asked, bool has_lost, io::Instant now);
 
   // steering_upkeep.cc
   void hurry();

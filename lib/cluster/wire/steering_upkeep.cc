@@ -136,7 +136,9 @@ void Steering::nobody_answers(io::Instant since) {
 
 bool Steering::wants_round(io::Instant now) const {
   const io::Duration pause = now - last_round_;
-  if (options_.survey_interval != 0ms && pause >= options_.survey_interval) return true;
+  // A little early is better than a whole tick late, which would miss short outages.
+  if (options_.survey_interval != 0ms && pause + hurried_tick / 2 >= options_.survey_interval)
+    return true;
   if (pause >= calm_tick / 2 && messages_since_round_ >= messages_per_round && !options_.is_local)
     return true;
   if (pause >= round_interval_max) return true;

@@ -192,8 +192,10 @@ TEST_CASE("paths: the only address of either end changes without a pause") {
 
 TEST_CASE("paths: beacons name the fault of a network, and its end") {
   const std::pair<io::SimInterfaceFault, std::string> faults[] = {
-      {PathRig::dead, "down "},  {{.is_mute = true}, "down "}, {{.has_small_mtu = true}, "mtu "},
-      {{.loss = 0.01}, "loss "}, {{.delay = 5ms}, "slow "},    {{.garbling = 0.1}, "damage "}};
+      {PathRig::dead, "down "},          {{.is_mute = true}, "down "},
+      {{.has_small_mtu = true}, "mtu "}, {{.loss = 0.01}, "loss "},
+      {{.delay = 5ms}, "slow "},         {{.delay = 50ms}, "slow "},
+      {{.garbling = 0.1}, "damage "}};
   for (const auto& [fault, state] : faults) {
     for (const uint8_t network : {uint8_t{0}, uint8_t{1}}) {
       PathRig rig(2, ServiceKind::beacon);
@@ -218,8 +220,11 @@ TEST_CASE("paths: beacons tell a link that flaps from a peer that stops") {
     rig.far.process.pause(time);
     CHECK_FALSE(rig.world.run_until([&rig] { return rig.states() != "good good "; }, time + 5s));
   }
+  io::SimInterfaceFault outage = PathRig::dead;
+  SUBCASE("packets are lost") {}
+  SUBCASE("packets wait in the host") { outage = {.delay = 75ms}; }
   for (int i = 0; i < 5; ++i) {
-    rig.set(1, PathRig::dead);
+    rig.set(1, outage);
     rig.world.run_for(300ms);
     rig.set(1, {});
     rig.world.run_for(1100ms);
