@@ -128,6 +128,22 @@ on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1 --json 2>/dev/null' | jq -e . 
 on 1 'sp-setup rome 10.0.0.{1,2,3},/dev/nvme1n1; [ $? -eq 5 ]'
 data_are_there
 
+step "a second network comes and goes under the mounted volume"
+for node in 1 2 3; do
+  on "$node" "ip addr add 10.0.1.$node/24 dev port"
+  on "$node" 'sed -i -E "s/^address = .10.0.0.([0-9]).$/&\nother_addresses = [\"10.0.1.\1\"]/" /etc/sp/sp.toml'
+done
+on 1 'sp-node reload'
+wait_for "on 1 'sp-node drain-network 1' 2>/dev/null"
+data_are_there
+on 1 'sp-node drain-network 1 --end'
+on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.0.2+10.0.1.2,10.0.0.3+10.0.1.3},/dev/nvme1n1 --json' | jq -e '.networks.all == 2' >/dev/null
+on 1 'ssh-keyscan 10.0.1.2 >>.ssh/known_hosts 2>/dev/null'
+on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.1.2+10.0.0.2},/dev/nvme1n1 --dry-run 2>&1' >"$dir/said" && fail "crossed networks are accepted"
+grep -q 'same order' "$dir/said" || fail "crossed networks: $(cat "$dir/said")"
+for node in 1 2 3; do on "$node" 'sed -i /^other_addresses/d /etc/sp/sp.toml'; done
+on 1 'sp-node reload'
+
 step "the programs for clouds"
 cp "$dir"/packages/sp-compat_*.deb "$dir/root2/root/"
 on 2 'apt-get install -y ./sp-compat_*.deb >/dev/null && storpool_mkconf && useradd -G storpool cloud'
