@@ -9,6 +9,7 @@
 #include "platform/base/units.h"
 #include "tools/admin/network_verbs.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/interfaces.h"
 
 namespace sp::cli {
 
@@ -119,8 +120,7 @@ std::string reload_trouble(const api::Value& node, const Config& config) {
   if (!trouble.empty()) return trouble;
   const auto listed = config.nodes.find(static_cast<NodeId>(node["id"].integer_or_zero()));
   if (listed == config.nodes.end() || !node["up"].boolean_or_false()) return "";
-  std::vector<std::string> wanted = listed->second.other_addresses;
-  wanted.insert(wanted.begin(), listed->second.address);
+  const std::vector<std::string> wanted = ips_by_network(listed->second);
   if (std::ranges::equal(wanted, node["addresses"].elements(), {}, {}, &api::Value::text_or_empty))
     return "";
   return fmt::format(

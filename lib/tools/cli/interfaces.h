@@ -13,6 +13,9 @@ struct Interface {
   bool is_loopback = false;
 };
 
+// An empty text stands for a network that the node lacks.
+std::vector<std::string> ips_by_network(const NodeConfig& node);
+
 // One for each address of this host.
 Result<std::vector<Interface>> host_interfaces();
 

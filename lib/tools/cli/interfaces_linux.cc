@@ -35,12 +35,6 @@ const Interface* interface_with(const std::string& ip, const std::vector<Interfa
   return found == interfaces.end() ? nullptr : &*found;
 }
 
-std::vector<std::string> ips_by_network(const NodeConfig& node) {
-  std::vector<std::string> ips = node.other_addresses;
-  ips.insert(ips.begin(), node.address);
-  return ips;
-}
-
 // Which address of the peer is in the subnet of another network of this node, or nothing.
 std::string crossed_address(const NodeConfig& node, const NodeConfig& peer,
                             const std::vector<Interface>& interfaces) {
@@ -62,6 +56,12 @@ std::string crossed_address(const NodeConfig& node, const NodeConfig& peer,
 }
 
 }  // namespace
+
+std::vector<std::string> ips_by_network(const NodeConfig& node) {
+  std::vector<std::string> ips = node.other_addresses;
+  ips.insert(ips.begin(), node.address);
+  return ips;
+}
 
 Result<std::vector<Interface>> host_interfaces() {
   std::vector<Interface> interfaces;

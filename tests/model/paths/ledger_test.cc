@@ -24,7 +24,6 @@ struct End {
   uint64_t made = 0;
   uint64_t delivered = 0;
   uint64_t moves = 0;
-  uint64_t moves_confirmed = 0;
   size_t in_use = 0;
   std::array<uint64_t, 2> next{};              // by path
   std::array<std::vector<Frame>, 2> outgoing;  // by path
@@ -56,7 +55,6 @@ struct End {
     if (frame.type == MessageType::path_ask) return ledger.compare(frame.first, frame.second);
     if (frame.type == MessageType::path_move) {
       next[path] = frame.second;
-      moves_confirmed = std::max(moves_confirmed, frame.first);
       if (frame.first > moves) move(path, frame.first);
       return frame.second <= ledger.taken();
     }
