@@ -29,6 +29,11 @@ struct Coding {
   // While it is being undone: a fresh id among those of layers, which primaries report as empty
   // as they do merged ones. SpliceLayers with it removes this row and the bands.
   VolumeId ending = 0;
+  // So many of the sets that are split next (map/split.h) are brought back to copies. `thawing` is
+  // for them what `ending` is for all. SpliceLayers with it sets `thawed`.
+  uint32_t thawing_sets = 0;
+  VolumeId thawing = 0;
+  bool thawed = false;
 };
 
 struct Band {
@@ -38,6 +43,7 @@ struct Band {
   std::vector<DiskId> columns;
   // Where they belong; one that differs is being filled. 0: there is no disk for it.
   std::vector<DiskId> wanted;
+  uint64_t made = 0;  // not 0: its sets were split, and this stands for Coding::made
 };
 
 template <class V, class R>
@@ -49,6 +55,9 @@ void fields(V& v, R& row) {
   v("bytes_per_second", row.bytes_per_second);
   v("made", row.made);
   v("ending", row.ending);
+  v.since(9, "thawing_sets", row.thawing_sets);
+  v.since(9, "thawing", row.thawing);
+  v.since(9, "thawed", row.thawed);
 }
 
 template <class V, class R>
@@ -59,6 +68,7 @@ void fields(V& v, R& row) {
   v("revision", row.revision);
   v("columns", row.columns);
   v("wanted", row.wanted);
+  v.since(9, "made", row.made);
 }
 
 // `data` 0 begins to undo it. While that goes on the same scheme may be taken up again; another

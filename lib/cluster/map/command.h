@@ -11,9 +11,11 @@
 #include <vector>
 
 #include "cluster/map/attachment_commands.h"
+#include "cluster/map/healing.h"
 #include "cluster/map/map.h"
 #include "cluster/map/retarget.h"
 #include "cluster/map/snapshot_commands.h"
+#include "cluster/map/split.h"
 #include "cluster/map/target_commands.h"
 
 namespace sp::map {

@@ -101,6 +101,9 @@ SP_FIELDS(SetReservation, F(row), F(client), F(generation))
 SP_FIELDS(ReturnHome, F(client), F(start_id))
 SP_FIELDS(SetCoding, F(group), F(data), F(after_ms), F(bytes_per_second))
 SP_FIELDS(ColumnFilled, F(band), F(revision), F(position), F(disk))
+SP_FIELDS(SetHealing, F(healing_off), F(heal_after_s), F(move_bytes_per_second), F(splitting_off))
+SP_FIELDS(HealDisks, F(disks), F(undo), F(now_ms))
+SP_FIELDS(SplitSets, F(group), F(set_count), F(count))
 #undef F
 #undef SP_FIELDS
 

@@ -30,6 +30,7 @@ struct DiskCare {
   uint32_t scrubs = 0;  // likewise
   bool scrub_paused = false;
   int64_t scrub_paused_ms = 0;  // since then
+  int64_t healed_ms = 0;        // not 0: the drain is one of HealDisks, and began then
 };
 
 template <class V, class R>
@@ -46,6 +47,7 @@ void fields(V& v, R& row) {
   v("scrubs", row.scrubs);
   v("scrub_paused", row.scrub_paused);
   v("scrub_paused_ms", row.scrub_paused_ms);
+  v.since(9, "healed_ms", row.healed_ms);
 }
 
 // Commands

@@ -59,6 +59,10 @@ void fields(V& v, R& row) {
   v("active_mgmt", row.active_mgmt);
   v.since(9, "drained_networks", row.drained_networks);
   v.since(9, "reloads", row.reloads);
+  v.since(9, "healing_off", row.healing_off);
+  v.since(9, "heal_after_s", row.heal_after_s);
+  v.since(9, "move_bytes_per_second", row.move_bytes_per_second);
+  v.since(9, "splitting_off", row.splitting_off);
 }
 
 template <class V, SameRow<Node> R>
@@ -124,6 +128,7 @@ void fields(V& v, R& row) {
   v("copies", row.copies);
   v("min_copies", row.min_copies);
   v("warning", row.warning);
+  v.since(9, "first_set_count", row.first_set_count);
 }
 
 template <class V, SameRow<DiskSet> R>

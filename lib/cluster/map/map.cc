@@ -88,9 +88,26 @@ Striping striping_of(const Map& map, const Volume& volume) {
   const auto group = map.groups.find(volume.group);
   SP_ASSERT(group != map.groups.end());
   const uint32_t set_count = group->second.set_count;
-  SP_ASSERT(set_count > 0 && (set_count & (set_count - 1)) == 0);
-  const auto first = static_cast<uint16_t>(mix64(volume.root) & (set_count - 1));
-  return {{volume.group, first}, set_count};
+  const uint32_t first_count =
+      group->second.first_set_count != 0 ? group->second.first_set_count : set_count;
+  SP_ASSERT(std::has_single_bit(first_count));
+  const auto low = static_cast<uint32_t>(mix64(volume.root) & (first_count - 1));
+  const uint32_t first = start_of(low, first_count) & (std::bit_ceil(set_count) - 1);
+  return {{volume.group, static_cast<uint16_t>(first)}, set_count};
+}
+
+uint32_t modulus_of(const Map& map, SetId set) {
+  const auto group = map.groups.find(set.group);
+  return group == map.groups.end() ? 1 : sp::modulus_of(set.index, group->second.set_count);
+}
+
+SetSpan span_of(const Map& map, SetId set) {
+  const auto group = map.groups.find(set.group);
+  if (group == map.groups.end() || group->second.first_set_count == 0) return {};
+  const uint32_t first = group->second.first_set_count;
+  const uint32_t count = sp::modulus_of(set.index, group->second.set_count);
+  if (count == first) return {};
+  return {static_cast<uint16_t>(first), static_cast<uint16_t>(count)};
 }
 
 SetId set_of(const Map& map, const Volume& volume, uint32_t object_index) {

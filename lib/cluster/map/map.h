@@ -45,6 +45,11 @@ struct Cluster {
   std::optional<ServiceId> active_mgmt;
   uint32_t drained_networks = 0;  // bit 0 is network 1
   uint32_t reloads = 0;           // each beacon reads its addresses again when this changes
+  // map/healing.h. A number that is 0 means the default.
+  bool healing_off = false;
+  uint32_t heal_after_s = 0;           // so long a disk is down before its copies are rebuilt
+  uint64_t move_bytes_per_second = 0;  // that a server sends for sets that lack no copy
+  bool splitting_off = false;
 };
 
 struct Node {
@@ -81,10 +86,11 @@ struct Disk {
 struct AllocationGroup {
   GroupId id = 0;
   std::string template_name;
-  uint32_t set_count = 0;  // power of two; never changes
+  uint32_t set_count = 0;  // a power of two, except while its sets are being split
   uint8_t copies = 3;
   uint8_t min_copies = 2;
-  std::string warning;  // degraded placement: why; empty when all is well
+  std::string warning;           // degraded placement: why; empty when all is well
+  uint32_t first_set_count = 0;  // before its first split (base/set_span.h); 0: there was none
 };
 
 // One disk set. `epoch` changes with `acting` and with every need of a new activation; `revision`

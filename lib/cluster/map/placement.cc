@@ -346,7 +346,7 @@ bool Placer::fill_by_exchange(uint32_t set, int position) {
   for (const int disk : c.disks) {
     if (c.left[disk] <= 0) continue;
     for (uint32_t i = 0; i < request_.set_count; ++i) {
-      const auto other = static_cast<uint32_t>((start + i) & (request_.set_count - 1));
+      const auto other = static_cast<uint32_t>((start + i) % request_.set_count);
       if (other == set) continue;
       for (const int place : c.positions) {
         const int member = is_given(place) ? none : sets_[other][place];
@@ -495,7 +495,7 @@ bool Placer::follows_weights() {
 }
 
 PlacementResult Placer::run() {
-  SP_ASSERT(request_.set_count > 0 && (request_.set_count & (request_.set_count - 1)) == 0);
+  SP_ASSERT(request_.set_count > 0);
   SP_ASSERT(request_.copies > 0 && request_.copies <= limits::copies_max);
   PlacementResult result;
   collect();

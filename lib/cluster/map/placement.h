@@ -19,7 +19,7 @@ struct PlacementDisk {
 };
 
 struct PlacementRequest {
-  uint32_t set_count = 0;  // power of two
+  uint32_t set_count = 0;
   uint32_t copies = 3;
   GroupId group = 0;                // seeds the hashes
   std::vector<PlacementDisk> all;   // candidates of the middle copies

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "platform/base/ids.h"
+#include "platform/base/set_span.h"
 
 namespace sp::wire {
 
@@ -39,6 +40,7 @@ struct BeginEpoch {  // "I lead epoch; what do you hold?" The copy notes the epo
   // or with `keep` counts as complete. 0: there was none.
   uint32_t lost_epoch = 0;
   bool keep = false;
+  SetSpan span{};  // in this epoch: the copy answers when it has split the set as far
 };
 struct KnownOperation {  // decided or not: a retry of it is answered, not applied again
   AttachmentId attachment;

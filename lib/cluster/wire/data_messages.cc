@@ -82,6 +82,7 @@ SP_BODY(OrderList) {
 SP_BODY(BeginEpoch) {
   c(m.set), c(m.disk), c(m.uuid), c(m.epoch), c(m.revision), c(m.recovering), c(m.create);
   c.since(9, m.lost_epoch), c.since(9, m.keep);
+  c.since(10, m.span.first), c.since(10, m.span.count);
 }
 
 SP_FIELDS(KnownOperation) { c(m.attachment), c(m.operation), c(m.version); }

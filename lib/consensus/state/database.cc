@@ -11,13 +11,23 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 3;
+constexpr int schema_version = 4;
 constexpr char from_schema_2[] =
     "BEGIN;"
     "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
     "ALTER TABLE cluster ADD COLUMN reloads INTEGER DEFAULT 0;"
     "ALTER TABLE nodes ADD COLUMN other_addresses TEXT DEFAULT '';"
-    "UPDATE meta SET value = '3' WHERE name = 'schema_version';"
+    "ALTER TABLE cluster ADD COLUMN healing_off INTEGER DEFAULT 0;"
+    "ALTER TABLE cluster ADD COLUMN heal_after_s INTEGER DEFAULT 0;"
+    "ALTER TABLE cluster ADD COLUMN move_bytes_per_second INTEGER DEFAULT 0;"
+    "ALTER TABLE cluster ADD COLUMN splitting_off INTEGER DEFAULT 0;"
+    "ALTER TABLE groups ADD COLUMN first_set_count INTEGER DEFAULT 0;"
+    "ALTER TABLE disk_care ADD COLUMN healed_ms INTEGER DEFAULT 0;"
+    "ALTER TABLE codings ADD COLUMN thawing_sets INTEGER DEFAULT 0;"
+    "ALTER TABLE codings ADD COLUMN thawing INTEGER DEFAULT 0;"
+    "ALTER TABLE codings ADD COLUMN thawed INTEGER DEFAULT 0;"
+    "ALTER TABLE bands ADD COLUMN made INTEGER DEFAULT 0;"
+    "UPDATE meta SET value = '4' WHERE name = 'schema_version';"
     "COMMIT";
 
 template <class F>

@@ -132,7 +132,10 @@ inline std::vector<Command> samples() {
           PurgeVolumes{{{{1, 2, true, 3, 4, true, false}, {5}}, {{"b", 6}}}, false, 7, 8},
           RedateSnapshot{{1, 2, true, 3, 5, false, true}, 4},
           DrainNetwork{2, true},
-          ReloadAddresses{3}};
+          ReloadAddresses{3},
+          SetHealing{true, 2, 3, false},
+          HealDisks{{1, 2}, true, 3},
+          SplitSets{1, 2, 3}};
 }
 
 }  // namespace sp::map
