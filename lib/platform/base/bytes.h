@@ -125,6 +125,7 @@ class Reader {
     return taken;
   }
   Bytes rest() const { return rest_; }
+  void fail() { failed_ = true; }  // for a value that the caller refuses
   bool failed() const { return failed_; }
   // Everything was read and nothing was short: the form a whole message must have.
   bool finished() const { return !failed_ && rest_.empty(); }

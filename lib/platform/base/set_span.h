@@ -9,6 +9,7 @@
 // index of an object and any set that it ever had. So a store splits a set without knowing volumes,
 // and can bring a set number from before a split up to date.
 #pragma once
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 
@@ -57,5 +58,18 @@ constexpr uint32_t modulus_of(uint32_t set_index, uint32_t set_count) {
 constexpr SetId set_before_split(SetId set, uint32_t count) {
   return {set.group, static_cast<uint16_t>(set.index & (count - 1))};
 }
+
+// What the spans of some sets say of their group.
+struct SetCount {
+  uint32_t first = 0;  // n; 0: no split is known
+  uint32_t least = 0;  // the group has at least this many sets
+
+  constexpr void note(SetId set, SetSpan span) {
+    if (span.first == 0) return;
+    const uint32_t before = span.count / 2U;
+    first = span.first;
+    least = std::max(least, before + set.index % before + 1);
+  }
+};
 
 }  // namespace sp

@@ -17,6 +17,7 @@ struct Operation {
     put_set,
     drop,
     remove_set,
+    split_set,
     remove_volume,
     recover,
     repair,

@@ -246,7 +246,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
   void digest_page() {
     for_each_owned([this](uint32_t, const Descriptor& owner, bool decided) {
       if (!decided) return;
-      SetDigest& digest = digests_[SetId::from_packed(owner.set)];
+      SetDigest& digest = digests_[store_->state().set_of(owner)];
       ++digest.blocks;
       digest.hash += digest_share(owner.object_id(),
                                   {owner.block(), Version::from_packed(owner.version), owner.crc});

@@ -57,7 +57,7 @@ class Object {
   Object(const Object&) = delete;
 
   const ObjectId id;
-  const SetId set;
+  SetId set;        // changes only when that set is split
   Version changed;  // newest decided write or discard
   Version floor;    // `changed` of the copy that this object was recovered from, while no block or
                     // range says so

@@ -93,8 +93,7 @@ void IndexSaver::save_sets() {
 
 void IndexSaver::save_set(SetId id, const SetState& set) {
   if (set.record) {
-    const SetBody body{set.record->complete_to.packed(), id.packed(), set.record->epoch,
-                       set.record->recovering ? 1u : 0u, 0};
+    const SetBody body = set_body_of(*set.record);
     at(set.record_lsn);
     append(static_cast<uint8_t>(RecordKind::set), {struct_bytes(body)});
   }

@@ -37,7 +37,7 @@ void KnownOperations::add(const OperationId& id, Version version, uint64_t lsn, 
   } else {
     known_.insert(place, {id, version, lsn});
   }
-  while (known_.size() > kept_max) known_.pop_front();
+  keep_newest(kept_max);
   if (!known_.empty()) log({version, lsn});
 }
 
@@ -49,6 +49,10 @@ void KnownOperations::log(Logged logged) {
   while (log_.front().version < known_.front().version) log_.pop_front();
   if (log_.size() > 2 * known_.size() + uncounted_least)
     std::erase_if(log_, [this](const Logged& item) { return counted(item) == nullptr; });
+}
+
+void KnownOperations::keep_newest(size_t count) {
+  while (known_.size() > count) known_.pop_front();
 }
 
 void KnownOperations::forget_after(Version version) {

@@ -8,6 +8,7 @@
 
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
+#include "storage/store/record_views.h"
 #include "storage/store/store_impl.h"
 
 namespace sp::store {
@@ -91,8 +92,7 @@ bool StoreImpl::collect_sets(uint32_t pages_limit) {
       }
     }
     if (set.record && set.record_lsn < reclaim_target_) {
-      const SetBody body{set.record->complete_to.packed(), id.packed(), set.record->epoch,
-                         set.record->recovering ? 1u : 0u, 0};
+      const SetBody body = set_body_of(*set.record);
       if (builder_.pages_with(1, sizeof(RecordHeader) + sizeof body) > pages_limit) return false;
       set.record_lsn = builder_.append(RecordKind::set, 0, {struct_bytes(body)});
     }

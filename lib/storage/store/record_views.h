@@ -16,6 +16,9 @@ void encode_record(MutableBytes to, RecordKind kind, uint8_t flags,
 bool take_record(Bytes& rest, Record& out);
 bool is_valid(const Record& record, const Bounds& bounds);
 
+SetRecord set_record_of(const SetBody& body);
+SetBody set_body_of(const SetRecord& record);
+
 // Views of a write record.
 WriteRecord write_record_of(const Record& record);
 WriteBody write_body_of(const WriteRecord& record);

@@ -64,6 +64,20 @@ bool operations_valid(const Record& record) {
          record.body.size() == sizeof(SetVersionBody) + head.count * sizeof(OperationEntry);
 }
 
+bool set_valid(const Record& record) {
+  if (record.body.size() != sizeof(SetBody)) return false;
+  const auto body = record.head<SetBody>();
+  return body.span.is_valid_for(SetId::from_packed(body.set));
+}
+
+bool span_valid(const Record& record) {
+  if (record.body.size() != sizeof(SetSpanBody)) return false;
+  const auto body = record.head<SetSpanBody>();
+  const SetId set = SetId::from_packed(body.set);
+  return record.kind == RecordKind::split_set ? is_valid_split(set, body.span)
+                                              : body.span.is_valid_for(set);
+}
+
 bool lanes_valid(const Record& record, const Bounds& bounds) {
   if (record.body.size() != sizeof(LanesBody)) return false;
   const auto body = record.head<LanesBody>();
@@ -81,9 +95,10 @@ bool is_valid(const Record& record, const Bounds& bounds) {
     case RecordKind::write: return write_valid(record, bounds);
     case RecordKind::decide:
     case RecordKind::drop:
-    case RecordKind::remove_set:
     case RecordKind::forget: return record.body.size() == sizeof(SetVersionBody);
-    case RecordKind::set: return record.body.size() == sizeof(SetBody);
+    case RecordKind::set: return set_valid(record);
+    case RecordKind::remove_set:
+    case RecordKind::split_set: return span_valid(record);
     case RecordKind::remove_volume: return record.body.size() == sizeof(VolumeBody);
     case RecordKind::tombstone: return tombstone_valid(record);
     case RecordKind::recovered: return placed_valid(record, bounds, 1, recovered_per_record);
@@ -137,6 +152,21 @@ void encode_record(MutableBytes to, RecordKind kind, uint8_t flags,
     at += part.size();
   }
   std::memset(at, 0, static_cast<size_t>(to.data() + to.size() - at));
+}
+
+SetRecord set_record_of(const SetBody& body) {
+  return {.set = SetId::from_packed(body.set),
+          .epoch = body.epoch,
+          .recovering = (body.flags & set_is_recovering) != 0,
+          .complete_to = Version::from_packed(body.complete_to),
+          .span = body.span,
+          .sealed = (body.flags & set_is_sealed) != 0};
+}
+
+SetBody set_body_of(const SetRecord& record) {
+  const uint32_t flags =
+      (record.recovering ? set_is_recovering : 0) | (record.sealed ? set_is_sealed : 0);
+  return {record.complete_to.packed(), record.set.packed(), record.epoch, flags, record.span};
 }
 
 WriteRecord write_record_of(const Record& record) {

@@ -18,7 +18,7 @@ enum class RecordKind : uint8_t {
   decide = 2,         // SetVersionBody: everything prepared up to the version is decided
   set = 3,            // SetBody
   drop = 4,           // SetVersionBody: decide up to the version, then forget all undecided writes
-  remove_set = 5,     // SetVersionBody, version unused
+  remove_set = 5,     // SetSpanBody
   remove_volume = 6,  // VolumeBody
   forget = 7,         // SetVersionBody: tombstones up to the version are gone
   tombstone = 8,      // TombstoneBody, then RangeEntry...: an object's discards, said again
@@ -31,6 +31,7 @@ enum class RecordKind : uint8_t {
   opened = 14,      // OpenedBody: a session begins; what the one before left torn is void
   index = 15,       // IndexBody: this saved index is on the device, whole
   lanes = 16,       // LanesBody: where the caps of the next page may lie
+  split_set = 17,   // SetSpanBody: the set gets this span, and a new set half of its objects
 };
 constexpr uint8_t flag_relogged = 1;  // of a write: said again, its data are long on the disk
 // Of recovered: no copy had the content of these blocks. What is in their slots proves nothing of
@@ -72,10 +73,22 @@ struct SetBody {
   uint64_t complete_to;
   uint32_t set;
   uint32_t epoch;
-  uint32_t recovering;
-  uint32_t reserved;
+  uint32_t flags;
+  SetSpan span;
 };
 static_assert(sizeof(SetBody) == 24);
+constexpr uint32_t set_is_recovering = 1, set_is_sealed = 2;
+
+struct SetSpanBody {
+  uint64_t reserved;
+  uint32_t set;
+  SetSpan span;
+};
+static_assert(sizeof(SetSpanBody) == 16);
+
+constexpr bool is_valid_split(SetId set, SetSpan span) {
+  return span.is_valid_for(set) && set.index < span.count / 2;
+}
 
 struct VolumeBody {
   uint32_t volume;

@@ -631,6 +631,8 @@ void Recovery::replay_step() {
 }
 
 void Recovery::finish() {
+  if (Status status = store_->state().finish_splits(); !status.ok())
+    return fail(std::move(status).error());
   store_->state().table().rebuild_free();
   store_->state().say_again().clear();  // the log tells it as it did
   if (saved_) {

@@ -25,6 +25,7 @@ bool StoreImpl::waits_for_removal(const Operation& operation) const {
     case Operation::Kind::prepare: set = operation.record.set; break;
     case Operation::Kind::put_set: set = operation.set_record.set; break;
     case Operation::Kind::drop:
+    case Operation::Kind::split_set:
     case Operation::Kind::remove_set: set = operation.set; break;
     case Operation::Kind::recover: set = operation.source.set; break;
     default: return false;

@@ -42,9 +42,12 @@ Bytes lost_content() {
 
 // Whether an object belongs to another set, or will when this round is durable. `object`: what is
 // known of it, null when it is new.
-bool is_of_other_set(const Object* object, const std::vector<Operation*>& round, ObjectId id,
-                     SetId set) {
+bool is_of_other_set(const State& state, const Object* object, const std::vector<Operation*>& round,
+                     ObjectId id, SetId set) {
   if (object != nullptr) return object->set != set;
+  const SetState* const known = state.find_set(set);
+  if (known != nullptr && known->record && set_at_span(set, id.index, known->record->span) != set)
+    return true;
   return std::any_of(round.begin(), round.end(), [&](const Operation* other) {
     if (!other->effective) return false;
     switch (other->kind) {
@@ -119,15 +122,16 @@ void StoreImpl::form_round() {
   while (!queue_.empty() && round_blocks_ < options_.round_blocks_max) {
     if (!is_ready(*queue_.front()) || waits_for_removal(*queue_.front())) break;
     if (begin_removal(*queue_.front())) continue;
-    const bool removes = queue_.front()->kind == Operation::Kind::remove_set;  // with no objects
-    if (removes && !round_operations_.empty()) break;
+    const bool is_alone = queue_.front()->kind == Operation::Kind::remove_set ||  // with no objects
+                          queue_.front()->kind == Operation::Kind::split_set;
+    if (is_alone && !round_operations_.empty()) break;
     if (take(*queue_.front(), calls_limit) == Taken::wait) break;
     Operation* taken = queue_.front();
     round_operations_.push_back(taken);
     queue_.pop_front();
     front_pins_.clear();
-    // What follows a removal has to be compared with the state after it.
-    if (removes || SP_BUGGIFY(store_round_of_one, host_)) break;
+    // What follows a removal or a split has to be compared with the state after it.
+    if (is_alone || SP_BUGGIFY(store_round_of_one, host_)) break;
   }
   // It may use the reserve only where it must follow.
   if (says_again || for_calls > 0) take_removal(limit, says_again);
@@ -167,6 +171,10 @@ StoreImpl::Taken StoreImpl::take(Operation& operation, uint32_t pages_limit) {
     case Operation::Kind::recover: return take_recover(operation, pages_limit);
     case Operation::Kind::repair: return take_repair(operation, pages_limit);
     case Operation::Kind::checkpoint: return Taken::yes;
+    case Operation::Kind::split_set:
+      operation.outcome = check_split(operation.set, operation.set_record.span);
+      if (!operation.outcome.ok()) return Taken::yes;
+      break;
     default: break;
   }
   if (builder_.pages_with(1, sizeof(RecordHeader) + sizeof(SetBody)) + pages_for_decides() >
@@ -177,19 +185,21 @@ StoreImpl::Taken StoreImpl::take(Operation& operation, uint32_t pages_limit) {
   log_decides();
   operation.effective = true;
   if (operation.kind == Operation::Kind::put_set) {
-    const SetRecord& record = operation.set_record;
-    const SetBody body{record.complete_to.packed(), record.set.packed(), record.epoch,
-                       record.recovering ? 1u : 0u, 0};
+    const SetBody body = set_body_of(operation.set_record);
     operation.lsn = builder_.append(RecordKind::set, 0, {struct_bytes(body)});
   } else if (operation.kind == Operation::Kind::remove_volume) {
     const VolumeBody body{operation.volume, 0};
     operation.lsn = builder_.append(RecordKind::remove_volume, 0, {struct_bytes(body)});
+  } else if (operation.kind == Operation::Kind::remove_set) {
+    const SetSpanBody body{0, operation.set.packed(), state_.span_for_removal(operation.set)};
+    operation.lsn = builder_.append(RecordKind::remove_set, 0, {struct_bytes(body)});
+  } else if (operation.kind == Operation::Kind::split_set) {
+    const SetSpanBody body{0, operation.set.packed(), operation.set_record.span};
+    operation.lsn = builder_.append(RecordKind::split_set, 0, {struct_bytes(body)});
   } else {
-    SetVersionBody body{0, operation.set.packed(), 0};
-    const bool drop = operation.kind == Operation::Kind::drop;
-    if (drop) body.version = decided_to(operation.set).packed();
-    RecordKind kind = drop ? RecordKind::drop : RecordKind::remove_set;
-    if (drop && SP_PLANTED_BUG(store_drops_in_memory_only)) kind = RecordKind::decide;
+    const SetVersionBody body{decided_to(operation.set).packed(), operation.set.packed(), 0};
+    const RecordKind kind =
+        SP_PLANTED_BUG(store_drops_in_memory_only) ? RecordKind::decide : RecordKind::drop;
     operation.lsn = builder_.append(kind, 0, {struct_bytes(body)});
   }
   return Taken::yes;
@@ -265,7 +275,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
                sizeof(RecordHeader) + sizeof(SetVersionBody) + sizeof(OperationEntry));
   if (builder_.pages_with(1, bytes) > pages_limit) return Taken::wait;
   const Object* object = state_.find(record.object);
-  if (is_of_other_set(object, round_operations_, record.object, record.set)) {
+  if (is_of_other_set(state_, object, round_operations_, record.object, record.set)) {
     operation.outcome =
         Error(Code::invalid, "the object belongs to another disk set here: remove that set first");
     return Taken::yes;
@@ -359,7 +369,7 @@ StoreImpl::Taken StoreImpl::take_recover(Operation& operation, uint32_t pages_li
   if (builder_.pages_with(records + 1, bytes_max) + pages_for_decides() > pages_limit)
     return Taken::wait;
   const Object* object = state_.find(source.object);
-  if (is_of_other_set(object, round_operations_, source.object, source.set)) {
+  if (is_of_other_set(state_, object, round_operations_, source.object, source.set)) {
     operation.outcome =
         Error(Code::invalid, "the object belongs to another disk set here: remove that set first");
     return Taken::yes;
@@ -545,6 +555,7 @@ void StoreImpl::apply(Operation& operation) {
       break;
     case Operation::Kind::remove_set:
     case Operation::Kind::remove_volume: apply_removal(operation); break;
+    case Operation::Kind::split_set: apply_split(operation); break;
     case Operation::Kind::recover: {
       const ObjectState& source = operation.source;
       ObjectBody head{source.changed.packed(), source.set.packed(), source.object.volume,

@@ -59,6 +59,8 @@ class State {
   bool is_known(const WriteRecord& record, const Object* object) const;
   static uint32_t growth_of(const WriteRecord& record, const Object* object);
   bool has_undecided(ObjectId object, uint32_t first, uint32_t count) const;
+  SetId set_of(const Descriptor& entry) const;  // the entry itself may be from before a split
+  SetSpan span_for_removal(SetId set) const;
   const Undecided* find_undecided(SetId set, Version version) const;
   uint64_t blocks_decided() const { return blocks_decided_; }
   uint64_t blocks_undecided() const { return blocks_undecided_; }
@@ -79,6 +81,7 @@ class State {
   void begin_drop(SetId set);                 // undecided -> dropping
   void finish_drop(SetId set, uint64_t lsn);  // frees what is dropping
   void put_set(const SetRecord& record, uint64_t lsn);
+  void split_set(SetId set, SetSpan span);
   // About so many blocks of it; false: more are left, and the record has to be there again.
   bool remove_set(SetId set, uint64_t lsn, uint64_t blocks_max);
   bool remove_volume(VolumeId volume, uint64_t lsn, uint64_t blocks_max);
@@ -126,6 +129,7 @@ class State {
   // block, too, and is not in memory, it does nothing but to say which in `needs`.
   Status load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, uint32_t& needs);
   Status replay(const Record& record, uint64_t lsn);
+  Status finish_splits();  // after the last record
 
  private:
   Object& object(ObjectId id, SetId set);
@@ -153,7 +157,13 @@ class State {
   Status replay_write(const Record& record, uint64_t lsn);
   Status replay_placed(const Record& record, uint64_t lsn);
   Status claim_for_replay(uint32_t slot, const Descriptor& owner);
-  Status check_set_of(ObjectId id, SetId set, uint64_t lsn) const;
+  Status check_set_of(ObjectId id, SetId set, uint64_t lsn);
+  // splitting.cc
+  void move_object(Object& object, SetId to);
+  void move_objects(SetId from, const std::function<SetId(ObjectId)>& set_for);
+  void end_grant_in(SetId half, const Undecided& end, SetSpan span);
+  void gather_objects(SetId set, SetSpan span);
+  bool follow_split(Object& object, SetId named);  // false: no split explains the two sets
 
   disk::Superblock superblock_;
   size_t operations_kept_max_;
@@ -167,6 +177,7 @@ class State {
   std::vector<Commit> commits_;
   std::deque<SayAgain> say_again_;
   std::set<std::pair<uint64_t, ObjectId>> tombstones_;
+  std::set<SetId> believed_split_;  // by follow_split
   ChangeWatch* watch_ = nullptr;
   uint64_t tombstone_bytes_ = 0;
   uint64_t blocks_decided_ = 0;

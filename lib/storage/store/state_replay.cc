@@ -16,9 +16,9 @@ std::string name_of(ObjectId id) {
 
 }  // namespace
 
-Status State::check_set_of(ObjectId id, SetId set, uint64_t lsn) const {
-  const Object* owner = find(id);
-  if (owner == nullptr || owner->set == set) return {};
+Status State::check_set_of(ObjectId id, SetId set, uint64_t lsn) {
+  Object* const owner = find(id);
+  if (owner == nullptr || (follow_split(*owner, set) && owner->set == set)) return {};
   return Error(Code::damaged,
                "log page " + std::to_string(lsn) + " places " + name_of(id) + " in two disk sets");
 }
@@ -34,7 +34,7 @@ Status State::load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, 
     return fault("is not possible");
   const SetId set = SetId::from_packed(entry.set);
   Object* known = find(entry.object_id());
-  if (known != nullptr && known->set != set) return fault("names another disk set");
+  if (known != nullptr && !follow_split(*known, set)) return fault("names another disk set");
   Object& owner = known != nullptr ? *known : object(entry.object_id(), set);
   const uint32_t other = owner.slot(entry.block());
   if (other != no_slot && table_.find(other) == nullptr) {
@@ -145,18 +145,19 @@ Status State::replay(const Record& record, uint64_t lsn) {
       set(id).decide_pending = set(id).decided_lsn == 0 && !set(id).decided.is_zero();
       break;
     }
-    case RecordKind::set: {
-      const auto body = record.head<SetBody>();
-      put_set({SetId::from_packed(body.set), body.epoch, body.recovering != 0,
-               Version::from_packed(body.complete_to)},
-              lsn);
+    case RecordKind::set: put_set(set_record_of(record.head<SetBody>()), lsn); break;
+    case RecordKind::remove_set: {
+      const auto body = record.head<SetSpanBody>();
+      gather_objects(SetId::from_packed(body.set), body.span);
+      while (!remove_set(SetId::from_packed(body.set), lsn, removal_blocks_max)) settle_all();
       break;
     }
-    case RecordKind::remove_set:
-      while (!remove_set(SetId::from_packed(record.head<SetVersionBody>().set), lsn,
-                         removal_blocks_max))
-        settle_all();
+    case RecordKind::split_set: {
+      const auto body = record.head<SetSpanBody>();
+      SP_PROBE(store_split_replayed);
+      split_set(SetId::from_packed(body.set), body.span);
       break;
+    }
     case RecordKind::remove_volume:
       while (!remove_volume(record.head<VolumeBody>().volume, lsn, removal_blocks_max))
         settle_all();

@@ -105,6 +105,9 @@ class Store {
   virtual void put_set(const SetRecord& record, Done durable) = 0;
   // Removes all objects, records and tombstones of the set: the disk is no longer a member.
   virtual void remove_set(SetId set, Done durable) = 0;
+  // Doubles the span of the set, which has a record and no calls open. The new set gets half of the
+  // objects with their undecided writes, and a copy of all else. Both records are sealed.
+  virtual void split_set(SetId set, SetSpan span, Done durable) = 0;
   // Removes all objects of a deleted volume.
   virtual void remove_volume(VolumeId volume, Done durable) = 0;
   // Of which there are objects, ascending.

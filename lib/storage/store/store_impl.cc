@@ -331,7 +331,7 @@ std::vector<LostBlock> StoreImpl::lost(uint32_t first_slot, size_t count_max) co
        ++it) {
     const auto& [slot, owner] = *it;
     if (!owner.uncommitted())
-      blocks.push_back({slot, owner.object_id(), SetId::from_packed(owner.set), owner.block()});
+      blocks.push_back({slot, owner.object_id(), state_.set_of(owner), owner.block()});
   }
   return blocks;
 }

@@ -3,7 +3,7 @@
 // in the background, frees the log: it says sticky state again, writes dirty table pages home, and
 // then moves the tail. What needs slot table entries that are not in memory waits for them
 // (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc, reclaim.cc, saving.cc,
-// raising.cc.
+// raising.cc, splitting.cc.
 #pragma once
 #include <deque>
 #include <unordered_map>
@@ -49,6 +49,7 @@ class StoreImpl final : public Store {
   std::vector<SetRecord> sets() const override;
   void put_set(const SetRecord& record, Done durable) override;
   void remove_set(SetId set, Done durable) override;
+  void split_set(SetId set, SetSpan span, Done durable) override;
   void remove_volume(VolumeId volume, Done durable) override;
   std::vector<VolumeId> volumes(VolumeId after, size_t count_max) const override;
   std::vector<ObjectId> changed_objects(SetId set, Version after, ObjectId cursor,
@@ -126,6 +127,8 @@ class StoreImpl final : public Store {
   bool waits_for_removal(const Operation&operation) const, begin_removal(Operation&operation);
   void take_removal(uint32_t pages_limit, bool says_again);
   void apply_removal(const Operation& operation);
+  Status check_split(SetId set, SetSpan span) const;
+  void apply_split(const Operation& operation);
   void decided(SetId set);
   void fail(Error error) override;
 

@@ -27,13 +27,12 @@ void StoreImpl::learn_sums(uint32_t page, const Object* only) {
   for (uint32_t slot = first; slot < end; slot++) {
     const Descriptor* const entry = table.find(slot);
     if (entry == nullptr || !entry->used() || entry->block() >= limits::blocks_per_object) continue;
-    const SetState* const set = state_.find_set(SetId::from_packed(entry->set));
-    if (set == nullptr || set->sums == KeepSums::no) continue;
     if (object == nullptr || object->id != entry->object_id())
       object = state_.find(entry->object_id());
+    const SetState* const set = object == nullptr ? nullptr : state_.find_set(object->set);
+    if (set == nullptr || set->sums == KeepSums::no) continue;
     // Else it is of a block that was replaced, or of a write that is not decided.
-    if (object != nullptr &&
-        (object->slot(entry->block()) == slot || SP_PLANTED_BUG(store_learns_sums_of_old_entries)))
+    if (object->slot(entry->block()) == slot || SP_PLANTED_BUG(store_learns_sums_of_old_entries))
       state_.sums().put(*object, *entry, set->sums, only == nullptr || only == object);
   }
 }

@@ -8,6 +8,7 @@
 #include "platform/base/early_version.h"
 #include "platform/base/ids.h"
 #include "platform/base/limits.h"
+#include "platform/base/set_span.h"
 
 namespace sp::store {
 
@@ -50,6 +51,8 @@ struct SetRecord {
   Version complete_to;      // while recovering: every decided write up to here is on this disk.
                             // Otherwise decided_to() says so, and tombstones up to here may have
                             // been forgotten.
+  SetSpan span{};
+  bool sealed = false;  // it was split since `epoch` was promised: nothing of that epoch is taken
 };
 
 struct BlockState {
