@@ -95,7 +95,10 @@ std::string why_not_scheme(const Map& map, GroupId id, uint32_t data) {
   if (group.set_count < data || group.set_count > coded_sets_max)
     return scheme + " needs " + std::to_string(data) + " to " + std::to_string(coded_sets_max) +
            " disk sets, not " + std::to_string(group.set_count) +
-           ", and that number never changes; make another template and move the volumes there";
+           (group.set_count < data ? "; give it more with 'sp-template split'"
+                                   : "; make another template and move the volumes there");
+  if (group.set_count % data != 0)
+    return "its disk sets are being split; wait until 'sp-template sets' shows the goal";
   const uint32_t found = fault_sets_for_columns(map, id);
   if (found >= data + parity_columns) return {};
   const uint32_t fitting = found >= 6 ? 4 : found >= 4 ? 2 : 0;

@@ -36,6 +36,18 @@ struct Coding {
   bool thawed = false;
 };
 
+inline void stop_thawing(Coding& coding) {
+  coding.thawing_sets = 0;
+  coding.thawing = 0;
+  coding.thawed = false;
+}
+
+// The id that primaries are to report as empty; 0: none.
+inline VolumeId awaited_empty(const Coding& coding) {
+  if (coding.ending != 0) return coding.ending;
+  return coding.thawed ? 0 : coding.thawing;
+}
+
 struct Band {
   SetId id;               // group, and its number j: it has the sets kj to kj + k - 1
   uint64_t revision = 0;  // rises with each change of the row, and from one Coding to the next
@@ -43,7 +55,6 @@ struct Band {
   std::vector<DiskId> columns;
   // Where they belong; one that differs is being filled. 0: there is no disk for it.
   std::vector<DiskId> wanted;
-  uint64_t made = 0;  // not 0: its sets were split, and this stands for Coding::made
 };
 
 template <class V, class R>
@@ -68,7 +79,6 @@ void fields(V& v, R& row) {
   v("revision", row.revision);
   v("columns", row.columns);
   v("wanted", row.wanted);
-  v.since(9, "made", row.made);
 }
 
 // `data` 0 begins to undo it. While that goes on the same scheme may be taken up again; another

@@ -104,6 +104,7 @@ SP_FIELDS(ColumnFilled, F(band), F(revision), F(position), F(disk))
 SP_FIELDS(SetHealing, F(healing_off), F(heal_after_s), F(move_bytes_per_second), F(splitting_off))
 SP_FIELDS(HealDisks, F(disks), F(undo), F(now_ms))
 SP_FIELDS(SplitSets, F(group), F(set_count), F(count))
+SP_FIELDS(WantSets, F(group), F(count))
 #undef F
 #undef SP_FIELDS
 

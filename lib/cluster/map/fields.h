@@ -129,6 +129,7 @@ void fields(V& v, R& row) {
   v("min_copies", row.min_copies);
   v("warning", row.warning);
   v.since(9, "first_set_count", row.first_set_count);
+  v.since(9, "sets_wanted", row.sets_wanted);
 }
 
 template <class V, SameRow<DiskSet> R>

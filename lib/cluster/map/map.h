@@ -91,6 +91,7 @@ struct AllocationGroup {
   uint8_t min_copies = 2;
   std::string warning;           // degraded placement: why; empty when all is well
   uint32_t first_set_count = 0;  // before its first split (base/set_span.h); 0: there was none
+  uint32_t sets_wanted = 0;      // by an administrator (map/split.h); 0: nobody has said
 };
 
 // One disk set. `epoch` changes with `acting` and with every need of a new activation; `revision`

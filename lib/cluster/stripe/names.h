@@ -4,12 +4,14 @@
 // that they begin at set 0. The k places of *unit* p / k are on the sets of one band
 // (map/coding.h). A *stripe* is blocks of these objects, its members, with two columns of parity
 // over them. It never changes. Its *row* r is the r-th block that each member has in it, or zeros.
-// A unit has at most `shelves` stripes, each on a shelf of its own.
+// A unit has at most `shelves` stripes, each on a shelf of its own. While the sets of a group
+// split, N is the modulus of the set (base/set_span.h); only band_of takes the number of all sets.
 //
 // All of it is content of `layer | hole_bit`, so it goes with the layer. The upper four bits of an
 // object's index, which volumes do not use, say what it is. In columns, each block has the
 // stripe's number as its version.
 #pragma once
+#include <bit>
 #include <bitset>
 #include <optional>
 
@@ -67,7 +69,9 @@ constexpr std::optional<ObjectId> member_of(Unit unit, uint16_t shift, uint32_t 
   return ObjectId{unit.layer, static_cast<uint32_t>(place - shift)};
 }
 constexpr SetId band_of(GroupId group, Unit unit, uint32_t k, uint32_t set_count) {
-  return {group, static_cast<uint16_t>(unit.index & (set_count / k - 1))};
+  const uint32_t bands = set_count / k, span = std::bit_ceil(bands);
+  const uint32_t index = unit.index & (span - 1);
+  return {group, static_cast<uint16_t>(index < bands ? index : index - span / 2)};
 }
 // Whose primary makes the stripes of this band.
 constexpr SetId coder_set(SetId band, uint32_t k) {

@@ -37,7 +37,7 @@ void Leader::splice_layers() {
   for (const auto& [volume, trim] : map.trims)
     left[map.volumes.at(volume).group].push_back(trim.id);
   for (const auto& [group, coding] : map.codings)
-    if (coding.ending != 0) left[group].push_back(coding.ending);
+    if (const VolumeId id = map::awaited_empty(coding); id != 0) left[group].push_back(id);
   map::SpliceLayers command;
   for (auto& [group, layers] : left) {
     if (!SP_PLANTED_BUG(leader_splices_layers_unheard)) keep_empty(group, layers);

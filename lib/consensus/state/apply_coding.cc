@@ -174,6 +174,7 @@ Status apply_one(Draft& draft, const SetCoding& command) {
     row.ending = 0;
     if (is_new || was_ending) place_group(draft, command.group);
   } else if (!was_ending) {
+    stop_thawing(row);
     SP_TRY(row.ending, new_volume_id(draft, who));
     // No loan of before is sealed any more.
     for (const SetId id : bands_of(draft.map(), command.group)) revise(draft, id);

@@ -3,6 +3,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/set_rules.h"
+#include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
 #include "consensus/state/trash.h"
@@ -40,7 +41,8 @@ uint32_t chosen_set_count(const Draft& draft, const Template& row) {
   }
   uint32_t count = 64;
   while (count < 4096 && count < 32 * disks.size()) count *= 2;
-  return count;
+  if (draft.map().cluster.feature_level < level_of_splits) return count;
+  return std::max(count, std::min(sets_for_disks(disks.size(), row.copies), coded_sets_max));
 }
 
 Status check_template(const Draft& draft, const PutTemplate& command) {
@@ -85,6 +87,7 @@ Status create_template(Draft& draft, const PutTemplate& command) {
   group.id = id;
   group.template_name = row.name;
   group.set_count = command.set_count != 0 ? command.set_count : chosen_set_count(draft, row);
+  if (draft.map().cluster.feature_level >= level_of_splits) group.sets_wanted = command.set_count;
   group.copies = row.copies;
   group.min_copies = row.min_copies;
   place_group(draft, id);
@@ -113,9 +116,9 @@ Status update_template(Draft& draft, const PutTemplate& command) {
   const GroupId id = known->group;
   const AllocationGroup old_group = *draft.find<AllocationGroup>(id);
   if (command.set_count != 0 && command.set_count != old_group.set_count)
-    return Error(Code::refused,
-                 "template '" + before + "' has " + std::to_string(old_group.set_count) +
-                     " disk sets, and that number never changes; make another template");
+    return Error(Code::refused, "template '" + before + "' has " +
+                                    std::to_string(old_group.set_count) +
+                                    " disk sets; 'sp-template split' changes that number");
   const bool moves = known->copies != command.row.copies ||
                      placement_groups_of(*known) != placement_groups_of(command.row);
   if (before != command.row.name) rename_template(draft, before, command.row.name);

@@ -261,7 +261,8 @@ Status apply_one(Draft& draft, const RedateSnapshot& command) {
 }
 
 Status apply_one(Draft& draft, const SpliceLayers& command) {
-  const size_t ended = end_trims(draft, command.layers) + end_codings(draft, command.layers);
+  const size_t ended = end_trims(draft, command.layers) + end_codings(draft, command.layers) +
+                       end_thawings(draft, command.layers);
   if (splice_layers(draft, command.layers) + ended > 0) return {};
   return Error(Code::stale, "none of these layers is to be merged; look at the newest map");
 }

@@ -29,4 +29,7 @@ Status check_room_for_columns(const Draft& draft, const std::string& who,
 size_t end_codings(Draft& draft, const std::vector<VolumeId>& endings);
 void erase_coding(Draft& draft, GroupId group);
 
+// Likewise for the sets that are about to split (Coding::thawing).
+size_t end_thawings(Draft& draft, const std::vector<VolumeId>& empty);
+
 }  // namespace sp::state

@@ -26,7 +26,7 @@ constexpr char from_schema_2[] =
     "ALTER TABLE codings ADD COLUMN thawing_sets INTEGER DEFAULT 0;"
     "ALTER TABLE codings ADD COLUMN thawing INTEGER DEFAULT 0;"
     "ALTER TABLE codings ADD COLUMN thawed INTEGER DEFAULT 0;"
-    "ALTER TABLE bands ADD COLUMN made INTEGER DEFAULT 0;"
+    "ALTER TABLE groups ADD COLUMN sets_wanted INTEGER DEFAULT 0;"
     "UPDATE meta SET value = '4' WHERE name = 'schema_version';"
     "COMMIT";
 

@@ -4,6 +4,7 @@
 
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/merges.h"
+#include "cluster/map/striping.h"
 #include "consensus/state/apply.h"
 #include "sim/check/stripe_view.h"
 #include "sim/cluster/cluster.h"
@@ -289,8 +290,8 @@ uint64_t Cluster::bytes_of_one_copy() {
         continue;
       }
       const ObjectId object =
-          stripe::noted_by({block.object, block.block}, view.map().groups.at(id.group).set_count);
-      const auto note = view.note(row.acting, id.group, object).value_or(stripe::Note());
+          stripe::noted_by({block.object, block.block}, map::modulus_of(view.map(), id));
+      const auto note = view.note(row.acting, id, object).value_or(stripe::Note());
       blocks += (note.blocks() & ~view.present(row.acting.front(), object)).count();
     }
   }

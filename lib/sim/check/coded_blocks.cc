@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
 #include "storage/store/check.h"
 
 namespace sp::sim {
@@ -14,18 +15,19 @@ CodedBlocks::CodedBlocks(Cluster& cluster) {
     const map::Volume& volume = map.volumes.at(id);
     const map::Coding* const coding = map::coding_of(map, volume.group);
     if (coding == nullptr) continue;
-    const uint32_t k = coding->data, set_count = map.groups.at(volume.group).set_count;
+    const uint32_t k = coding->data;
     for (const uint64_t block : cluster.history.blocks(id)) {
       const ObjectId object{id, static_cast<uint32_t>(block / limits::blocks_per_object)};
       const auto within = static_cast<uint16_t>(block % limits::blocks_per_object);
       const map::DiskSet& set = map.sets.at(map::set_of(map, volume, object.index));
       const store::Store* const leader = view.store(set.acting.front());
       if (leader == nullptr || store::locate(*leader, object, within)) continue;
-      const auto note = view.note(set.acting, volume.group, object);
+      const auto note = view.note(set.acting, set.id, object);
       const stripe::Part* const part = note ? note->part_with(within) : nullptr;
       if (part == nullptr) continue;
       const stripe::Stripe stripe{
-          stripe::unit_of(object, stripe::shift_of(object.index, set.id, set_count), k),
+          stripe::unit_of(object,
+                          stripe::shift_of(object.index, set.id, map::modulus_of(map, set.id)), k),
           part->shelf, part->number};
       const map::Column column = map::column_of_set(set.id, k);
       const std::vector<DiskId>& disks = map.bands.at(column.band).columns;

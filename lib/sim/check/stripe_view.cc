@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
 #include "platform/base/checksum.h"
 #include "storage/store/accounts.h"
 #include "storage/store/check.h"
@@ -56,9 +57,9 @@ std::optional<Buffer> StripeView::content(DiskId disk, ObjectId object, uint16_t
   return data;
 }
 
-std::optional<stripe::Note> StripeView::note(const std::vector<DiskId>& copies, GroupId group,
+std::optional<stripe::Note> StripeView::note(const std::vector<DiskId>& copies, SetId set,
                                              ObjectId object) const {
-  const stripe::NotePlace place = stripe::note_of(object, map_.groups.at(group).set_count);
+  const stripe::NotePlace place = stripe::note_of(object, map::modulus_of(map_, set));
   for (const DiskId disk : copies) {
     if (store(disk) == nullptr) continue;
     if (!store::locate(*store(disk), place.object, place.block)) return stripe::Note();

@@ -36,7 +36,7 @@ class StripeView {
   std::optional<Buffer> content(DiskId disk, ObjectId object, uint16_t block) const;
   // By the first of these copies that can tell; without parts where the object has none. Nothing:
   // none can.
-  std::optional<stripe::Note> note(const std::vector<DiskId>& copies, GroupId group,
+  std::optional<stripe::Note> note(const std::vector<DiskId>& copies, SetId set,
                                    ObjectId object) const;
   // On the disks that are the columns, by position; none of members that have fewer blocks.
   std::vector<Spot> row(SetId band, const stripe::Stripe& stripe, uint32_t row) const;

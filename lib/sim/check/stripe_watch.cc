@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
 
 namespace sp::sim {
 
@@ -17,11 +18,11 @@ const StripeWatch::Notes& StripeWatch::read(const StripeView& view, DiskId disk,
   const Version changed = view.store(disk)->changed(object);
   if (notes.changed == changed) return notes;
   notes = {changed, {}};
-  const uint32_t set_count = view.map().groups.at(set.group).set_count;
+  const uint32_t set_count = map::modulus_of(view.map(), set);
   for (const uint16_t block : stripe::numbers_of(view.present(disk, object))) {
     const ObjectId member = stripe::noted_by({object, block}, set_count);
     const uint16_t shift = stripe::shift_of(member.index, set, set_count);
-    const auto note = view.note({disk}, set.group, member).value_or(stripe::Note());
+    const auto note = view.note({disk}, set, member).value_or(stripe::Note());
     for (const stripe::Part& part : note.parts)
       notes.stripes.push_back({stripe::unit_of(member, shift, part.k), part.shelf, part.number});
   }

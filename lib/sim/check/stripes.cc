@@ -8,6 +8,7 @@
 #include <set>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
 #include "cluster/stripe/head.h"
 #include "platform/base/checksum.h"
 #include "platform/base/probe.h"
@@ -35,7 +36,7 @@ class BandCheck {
         band_(band),
         coding_(map_.codings.at(band.id.group)),
         k_(coding_.data),
-        set_count_(map_.groups.at(band.id.group).set_count) {}
+        set_count_(map::modulus_of(map_, map::set_of_band(band.id, k_, 0))) {}
 
   std::string execute() {
     for (uint32_t position = 0; position < k_; ++position)
@@ -81,7 +82,7 @@ class BandCheck {
         ++plain_[unit][position];
         continue;
       }
-      const auto note = view_.note(set.acting, set.id.group, object);
+      const auto note = view_.note(set.acting, set.id, object);
       if (!note || note->parts.empty())
         return fmt::format("the note of object {} of layer {} {}", object.index, object.volume,
                            note ? "names nothing" : "is damaged on every copy");

@@ -181,7 +181,7 @@ std::set<BlockKey> Beyond::damaged_without(const std::set<DiskId>& gone) {
       const store::Store* const copy = view.store(left.front());
       if (copy == nullptr || store::locate(*copy, object, within)) continue;
       const auto fate =
-          !view.note(left, set_of({volume, block}).id.group, object) ? CodedBlocks::Fate::lost
+          !view.note(left, set_of({volume, block}).id, object) ? CodedBlocks::Fate::lost
           : coded_.contains({volume, block}) ? coded_.fate(view, {volume, block}, gone)
                                              : CodedBlocks::Fate::readable;
       if (fate != CodedBlocks::Fate::readable) damaged.insert({volume, block});

@@ -1,5 +1,6 @@
 #include "storage/serve/context.h"
 
+#include "cluster/map/striping.h"
 #include "platform/base/planted.h"
 #include "storage/serve/column_reader.h"
 #include "storage/serve/columns.h"
@@ -68,7 +69,8 @@ uint64_t Context::kept_for_holes(DiskId id) const {
   return serve::kept_for_holes(row->second.capacity_bytes / limits::block_bytes, other_servers);
 }
 
-void Context::add_loss(wire::BeginEpoch& request) const {
+void Context::describe_set(wire::BeginEpoch& request) const {
+  request.span = map::span_of(map(), request.set);
   const auto loss = map().losses.find(request.set);
   if (loss == map().losses.end()) return;
   request.lost_epoch = loss->second.epoch;

@@ -47,6 +47,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   bool failed = false;          // nothing is asked of it any more
   bool failure_in_flight = false;
   std::unordered_map<SetId, std::unique_ptr<Replica>> replicas;
+  std::map<GroupId, SetCount> set_counts;  // see serve/splits.h
 
   Replica& replica(io::Host& host, SetId set) {
     auto& place = replicas[set];
@@ -130,8 +131,8 @@ struct Context {
   // Where the disk that the map means is. One of ours that only carries its id is not it.
   Place place(DiskId id);
   void ask_space(DiskId id);
-  void add_loss(wire::BeginEpoch& request) const;  // that was accepted for the set, if any
-  uint64_t kept_for_holes(DiskId id) const;        // of what its server has told
+  void describe_set(wire::BeginEpoch& request) const;  // its span, and an accepted loss
+  uint64_t kept_for_holes(DiskId id) const;            // of what its server has told
   Room room_on(const LocalDisk& disk) const { return room_of(disk.store->space(), other_servers); }
 };
 

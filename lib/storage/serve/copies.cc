@@ -1,6 +1,7 @@
 #include "storage/serve/copies.h"
 
 #include "platform/base/checksum.h"
+#include "storage/serve/splits.h"
 
 namespace sp::serve {
 
@@ -53,13 +54,13 @@ void begin_epoch(Context& context, const Place& place, const wire::BeginEpoch& r
                                       without_data(std::move(done)));
   }
   auto box = std::make_unique<Callback<void(Result<wire::BeginEpochReply>)>>(std::move(done));
-  place.local->replica(context.host, request.set)
-      .begin_epoch(request, [&context, box = std::move(box)](wire::BeginEpochReply reply) mutable {
-        auto carried = std::make_unique<wire::BeginEpochReply>(std::move(reply));
-        context.host.reactor.post([box = std::move(box), carried = std::move(carried)] {
-          box->call_once(std::move(*carried));
-        });
-      });
+  begin_epoch_at(context.host, *place.local, request,
+                 [&context, box = std::move(box)](wire::BeginEpochReply reply) mutable {
+                   auto carried = std::make_unique<wire::BeginEpochReply>(std::move(reply));
+                   context.host.reactor.post([box = std::move(box), carried = std::move(carried)] {
+                     box->call_once(std::move(*carried));
+                   });
+                 });
 }
 
 void fetch_undecided(Context& context, const Place& place, const wire::FetchUndecided& request,

@@ -1,5 +1,6 @@
 #include "storage/serve/notes.h"
 
+#include "cluster/map/striping.h"
 #include "platform/base/probe.h"
 #include "storage/serve/repair.h"
 
@@ -13,8 +14,7 @@ const stripe::Note no_note;
 
 Notes::Notes(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded)
     : context_(context), disk_(disk), set_(set), loaded_(std::move(loaded)) {
-  if (const auto group = context.map().groups.find(set.group); group != context.map().groups.end())
-    set_count_ = group->second.set_count;
+  set_count_ = map::modulus_of(context.map(), set);
 }
 
 const stripe::Note* Notes::known(ObjectId object) const {

@@ -7,11 +7,11 @@
 
 namespace sp::serve {
 
-std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer) {
-  const auto shift_of = [&map](VolumeId id) -> std::optional<uint16_t> {
+std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer, SetId set) {
+  const auto shift_of = [&map, set](VolumeId id) -> std::optional<uint16_t> {
     const auto volume = map.volumes.find(id);
     if (volume == map.volumes.end()) return std::nullopt;
-    return map::striping_of(map, volume->second).first.index;
+    return map::striping_of(map, volume->second).first.index % map::modulus_of(map, set);
   };
   if (map::layer_of(map, layer) == layer && map.volumes.contains(layer)) return shift_of(layer);
   for (const auto& [volume, lineage] : map.lineages)
@@ -32,7 +32,7 @@ std::optional<UserPlace> user_place(const map::Map& map, SetId set, ObjectId sto
   if (group == map.groups.end()) return std::nullopt;
   if (kind == stripe::Kind::notes) {
     const stripe::NotePlace note{stored, static_cast<uint16_t>(block)};
-    return UserPlace{set, stripe::noted_by(note, group->second.set_count), 0,
+    return UserPlace{set, stripe::noted_by(note, map::modulus_of(map, set)), 0,
                      limits::blocks_per_object};
   }
   const map::Coding* const coding = map::coding_of(map, set.group);
@@ -40,10 +40,11 @@ std::optional<UserPlace> user_place(const map::Map& map, SetId set, ObjectId sto
   const uint32_t k = coding->data;
   const map::Column column = map::column_stored_as(set, k);
   const stripe::Unit unit = stripe::stripe_of(stored, {}, k).unit;
-  const auto shift = shift_of_layer(map, unit.layer);
+  const SetId of_member = map::set_of_band(column.band, k, column.position);
+  const auto shift = shift_of_layer(map, unit.layer, of_member);
   const auto member = shift ? stripe::member_of(unit, *shift, k, column.position) : std::nullopt;
   if (!member) return std::nullopt;
-  return UserPlace{map::set_of_band(column.band, k, column.position), *member, block};
+  return UserPlace{of_member, *member, block};
 }
 
 std::string place_text(const UserPlace& place) {

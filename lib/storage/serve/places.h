@@ -23,6 +23,6 @@ std::string place_text(const map::Map& map, SetId stored_set, ObjectId stored, u
 
 // As stripe::shift_of. Nothing: no volume or snapshot stands on the layer. Not for the path of
 // reads.
-std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer);
+std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer, SetId set);
 
 }  // namespace sp::serve

@@ -37,8 +37,8 @@ bool Primary::may_decide() const {
 bool Primary::leads() const {
   if (SP_PLANTED_BUG(serve_reads_after_promise)) return context_.serves(disk_.id);
   if (SP_PLANTED_BUG(serve_ignores_lease))
-    return !superseded_ && replica_.epoch() == epoch() && context_.holds(disk_.id);
-  return !superseded_ && replica_.epoch() == epoch() && context_.serves(disk_.id);
+    return !superseded_ && replica_.stands_by(epoch()) && context_.holds(disk_.id);
+  return !superseded_ && replica_.stands_by(epoch()) && context_.serves(disk_.id);
 }
 
 void Primary::remove_copy(Copy& copy) {

@@ -51,7 +51,7 @@ void Primary::ask_begin(Copy& copy) {
   request.epoch = epoch();
   request.revision = row_.revision;
   request.create = copy.create;
-  context_.add_loss(request);
+  context_.describe_set(request);
   begin_epoch(context_, place, request,
               [weak = weak_from_this(), index, round](Result<wire::BeginEpochReply> reply) {
                 if (const auto self = weak.lock())

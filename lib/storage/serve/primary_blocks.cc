@@ -167,7 +167,7 @@ void Primary::admit_objects(ClientRequest request) {
   if (unsure || lost || layers.size() > listed_layers_max) known_to = 0;
   wire::AskObjectsReply body =
       list_objects(layers_->content(), layers, request.read.object.index, known_to);
-  body.stride = map.groups.at(map.volumes.at(volume).group).set_count;
+  body.stride = map::modulus_of(map, set());
   answer_question(request, wire::MessageType::ask_objects_reply, encode(body));
 }
 

@@ -206,7 +206,9 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
     wish.head = stripe::kind_of(object) == stripe::Kind::head;
     wish.blocks = {wanted.block};
     wish.damaged_on = disk.id;
-    if (wish.head) wish.shift = shift_of_layer(context.map(), wish.stripe.unit.layer).value_or(0);
+    const SetId member = map::set_of_band(seat->column.band, seat->k(), 0);
+    if (wish.head)
+      wish.shift = shift_of_layer(context.map(), wish.stripe.unit.layer, member).value_or(0);
     context.column_reader->read(
         std::move(wish), [self = shared_from_this()](const Result<ColumnReader::Blocks>& blocks) {
           self->computed(blocks);

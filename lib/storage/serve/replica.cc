@@ -13,12 +13,22 @@ namespace sp::serve {
 
 Replica::Replica(io::Host& host, store::Store& store, DiskId disk, SetId set)
     : host_(host), store_(store), disk_(disk), set_(set) {
-  if (const auto record = store_.set_record(set_)) promised_ = record->epoch;
+  come_from(*this);
+}
+
+void Replica::come_from(const Replica& other) {
+  const auto record = store_.set_record(set_);
+  if (!record) return;
+  promised_ = record->epoch;
+  sealed_ = record->sealed;
+  revision_ = std::max(revision_, other.revision_);
 }
 
 std::string Replica::refusal(uint32_t epoch) const {
   if (change_ != Change::none)
     return "disk " + std::to_string(disk_) + " is changing to epoch " + std::to_string(promised_);
+  if (sealed_)
+    return "disk " + std::to_string(disk_) + " has split the set, and waits for an epoch";
   return "disk " + std::to_string(disk_) + " is in epoch " + std::to_string(promised_) + ", not " +
          std::to_string(epoch);
 }
@@ -44,6 +54,11 @@ void Replica::begin_epoch(const wire::BeginEpoch& request,
 
 void Replica::remove(uint64_t revision, Callback<void(Status)> done) {
   removals_.emplace_back(revision, std::move(done));
+  if (change_ == Change::none) next_change();
+}
+
+void Replica::split(SetSpan span, std::function<void(Status)> done) {
+  splits_.emplace_back(span, std::move(done));
   if (change_ == Change::none) next_change();
 }
 
@@ -86,6 +101,10 @@ void Replica::next_change() {
     change_ = Change::remove;
     change_started_ = false;
   }
+  if (change_ == Change::none && !splits_.empty()) {
+    change_ = Change::split;
+    change_started_ = false;
+  }
   ended();
 }
 
@@ -99,6 +118,8 @@ void Replica::ended() {
   change_started_ = true;
   if (change_ == Change::begin)
     begin_now();
+  else if (change_ == Change::split)
+    split_now();
   else
     remove_now();
 }
@@ -146,6 +167,7 @@ void Replica::begin_put(Version complete_to) {
   record.epoch = promised_;
   record.recovering = begins_.front().request.recovering;
   record.complete_to = complete_to;
+  record.span = begins_.front().request.span;
   store_.put_set(record, [this](Status status) { begin_answer(std::move(status)); });
 }
 
@@ -159,6 +181,7 @@ void Replica::begin_answer(Status status) {
     reply.text = status.error().message();
   } else {
     decided_wanted_ = {};
+    sealed_ = false;
     reply.ok = true;
     reply.decided_to = store_.decided_to(set_);
     const auto record = store_.set_record(set_);
@@ -194,6 +217,23 @@ void Replica::remove_now() {
     done(std::move(status));
     if (change_ == Change::none) next_change();
   });
+}
+
+void Replica::split_now() {
+  const auto end = [this](Status status) {
+    auto done = std::move(splits_.front().second);
+    splits_.erase(splits_.begin());
+    come_from(*this);
+    change_ = Change::none;
+    done(std::move(status));
+    if (change_ == Change::none) next_change();
+  };
+  const SetSpan span = splits_.front().first;
+  const auto record = store_.set_record(set_);
+  if (!record || record->span.count >= span.count) return end({});
+  apply_decided();
+  decided_wanted_ = {};
+  store_.split_set(set_, span, end);
 }
 
 // writes
@@ -258,7 +298,7 @@ std::string Replica::open_work() const {
     if (count > 0) text += (text.empty() ? "" : ", ") + std::to_string(count) + " " + what;
   };
   add(working_, "calls of the store");
-  add(begins_.size() + removals_.size(), "changes of epoch");
+  add(begins_.size() + removals_.size() + splits_.size(), "changes of epoch");
   add(calls_.in_use() - in_flight_.size(), "records of prepares that nobody gave back");
   return text;
 }

@@ -8,6 +8,7 @@
 // Replica lives as long as its store.
 #pragma once
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -46,9 +47,21 @@ class Replica {
   // everything of the set goes, unless a primary with a newer row has spoken meanwhile.
   void remove(uint64_t revision, Callback<void(Status)> done);
 
+  // Splits the set to this span, if it is here with the one before. From then on nothing of the
+  // promised epoch has an effect. `done` comes after all changes that were asked for earlier.
+  void split(SetSpan span, std::function<void(Status)> done);
+  bool is_changing() const { return change_ != Change::none; }
+  // The store has just made this set out of the other one.
+  void come_from(const Replica& other);
+
   DiskId disk() const { return disk_; }
   SetId set() const { return set_; }
   uint32_t epoch() const { return promised_; }
+  // False from the moment when another epoch, or a split, is asked for.
+  bool stands_by(uint32_t epoch) const {
+    return epoch == promised_ &&
+           ((!sealed_ && splits_.empty()) || SP_PLANTED_BUG(split_primary_reads_on));
+  }
   // Of the newest row by which a primary has called this disk a member, in the life of this
   // process; 0: none has. A disk may leave a set within one epoch, and join it again.
   uint64_t revision() const { return revision_; }
@@ -74,9 +87,9 @@ class Replica {
     wire::BeginEpoch request;
     Callback<void(wire::BeginEpochReply)> done;
   };
-  enum class Change : uint8_t { none, begin, remove };
+  enum class Change : uint8_t { none, begin, remove, split };
   bool is_current(uint32_t epoch) const {
-    return change_ == Change::none && epoch != 0 &&
+    return change_ == Change::none && epoch != 0 && !sealed_ &&
            (epoch == promised_ || SP_PLANTED_BUG(serve_obeys_any_epoch));
   }
   std::string refusal(uint32_t epoch) const;
@@ -90,6 +103,7 @@ class Replica {
   void begin_put(Version complete_to);
   void begin_answer(Status status);
   void remove_now();
+  void split_now();
   void apply_decided();
   void forget_discards_to(Version passed, Callback<void()> forgotten);
   void digest_step(std::shared_ptr<struct DigestWork> work);
@@ -99,11 +113,13 @@ class Replica {
   DiskId disk_;
   SetId set_;
   uint32_t promised_ = 0;
+  bool sealed_ = false;  // as store::SetRecord::sealed
   uint64_t revision_ = 0;
   Change change_ = Change::none;  // at work: nothing else is taken
   bool change_started_ = false;
   std::deque<Begin> begins_;  // front: the one at work
   std::deque<std::pair<uint64_t, Callback<void(Status)>>> removals_;
+  std::vector<std::pair<SetSpan, std::function<void(Status)>>> splits_;
   bool recovers_ = false;           // has been sent objects, and not all, in this epoch
   std::vector<Version> in_flight_;  // prepares given to the store, ascending
   uint32_t working_ = 0;            // prepares and recoveries given to the store

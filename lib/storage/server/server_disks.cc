@@ -2,10 +2,13 @@
 // on them.
 #include <algorithm>
 
+#include "cluster/map/striping.h"
+#include "platform/base/probe.h"
 #include "platform/io/counted_disk.h"
 #include "storage/disk/superblock.h"
 #include "storage/serve/columns.h"
 #include "storage/serve/kept_sums.h"
+#include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
 #include "storage/upkeep/scrubber.h"
 
@@ -137,8 +140,10 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
   broken_.erase(disk->id);
   // Replicas of all sets it knows: they hold the promised epochs.
-  for (const auto& record : disk->store->sets())
+  for (const auto& record : disk->store->sets()) {
     if (!map::is_column(record.set)) disk->replica(host_, record.set);
+    note_span(*disk, record.set, record.span);
+  }
   host_.log.info("disk opened",
                  {{"disk", disk->id}, {"path", path}, {"sets", disk->replicas.size()}});
   context_.disks.emplace(disk->id, std::move(disk));
@@ -252,6 +257,14 @@ void ServerImpl::sweep_sets(LocalDisk& disk) {
       // Unknown because deleted, not because our map is behind: ids are never used again.
       if (record.set.group > context_.map().cluster.group_last) continue;
       if (context_.map().groups.count(record.set.group) != 0) continue;
+    } else if (const SetSpan span = map::span_of(context_.map(), record.set);
+               span != record.span && !SP_PLANTED_BUG(split_disk_removes_both_halves)) {
+      // The row says nothing of the objects that other sets have by now.
+      if (span.count > record.span.count && !replica.is_changing()) {
+        SP_PROBE(serve_set_split_by_map);
+        split_to(host_, disk, record.set, span, [](const Status&) {});
+      }
+      continue;
     } else {
       const auto lists = {&row->acting, &row->recovering, &row->base, &row->target};
       const bool member = std::any_of(lists.begin(), lists.end(), [&](const auto* list) {

@@ -6,6 +6,7 @@
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
 #include "storage/serve/repair.h"
+#include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
 
 namespace sp::server {
@@ -260,11 +261,11 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
           MessageType::begin_epoch_reply, [&](LocalDisk& disk, const wire::BeginEpoch& body) {
             if (body.uuid != disk.uuid && !SP_PLANTED_BUG(serve_believes_disk_by_id))
               return refuse_other_disk(link, request, disk);
-            disk.replica(host_, body.set)
-                .begin_epoch(body, [this, &disk, link, request](wire::BeginEpochReply reply) {
-                  reply.blocks_free = context_.room_on(disk).for_each;
-                  answer(link, request, MessageType::begin_epoch_reply, reply);
-                });
+            begin_epoch_at(host_, disk, body,
+                           [this, &disk, link, request](wire::BeginEpochReply reply) {
+                             reply.blocks_free = context_.room_on(disk).for_each;
+                             answer(link, request, MessageType::begin_epoch_reply, reply);
+                           });
           });
     case MessageType::decided: {
       const auto body = wire::decode<wire::Decided>(message.body, context_.links.protocol(link));

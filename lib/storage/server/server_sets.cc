@@ -154,7 +154,7 @@ wire::MergedReport ServerImpl::merged() {
   for (const auto& [volume, trim] : map.trims)
     left[map.volumes.at(volume).group].push_back(trim.id);
   for (const auto& [group, coding] : map.codings)
-    if (coding.ending != 0) left[group].push_back(coding.ending);
+    if (const VolumeId id = map::awaited_empty(coding); id != 0) left[group].push_back(id);
   for (auto& [group, layers] : left) {
     bool leads = false;
     for (auto at = led_.lower_bound({group, 0});

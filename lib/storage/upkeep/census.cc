@@ -15,7 +15,7 @@ void Census::tick() {
   const map::Coding* const coding = set_.coding();
   if (coding == nullptr) running_ = false, counted_ = {};
   if (coding == nullptr || !set_.is_active()) return;
-  const uint64_t terms = mix64(mix64(mix64(coding->made) + coding->ending) + coding->after_ms) +
+  const uint64_t terms = mix64(mix64(mix64(coding->made) + set_.ending()) + coding->after_ms) +
                          (coding->bytes_per_second > 0 ? 1 : 0);
   if (std::exchange(terms_, terms) != terms) running_ = false, next_ = {};
   if (!running_) {
@@ -38,7 +38,7 @@ void Census::tick() {
   }
   if (!message.units.empty())
     set_.context().exchange.tell(leader_of(set_.context(), message.set), message);
-  if (objects.empty() || (objects.size() < most && cursor_ == objects.back())) end_pass(*coding);
+  if (objects.empty() || (objects.size() < most && cursor_ == objects.back())) end_pass();
 }
 
 // False: with the next tick.
@@ -55,7 +55,7 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   const size_t parts = note == nullptr ? 0 : note->parts.size();
   const bool moves = coding.bytes_per_second > 0 && set_.is_sure();
   if (moves && set_.content().may_lose_note(object, {})) set_.uncode(object, {});
-  if (coding.ending != 0 && moves && parts > 0 && !thaw_.want(object)) return false;
+  if (set_.ending() != 0 && moves && parts > 0 && !thaw_.want(object)) return false;
   uint32_t had = 0, counts = 0;
   for (size_t i = 0; i < parts; ++i) {
     had += note->parts[i].had;
@@ -69,7 +69,7 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   counting_.blocks_noted += parts > 0 ? 1 : 0;
   const bool worth_asking =
       (quiet && plain.any()) || stripe::is_wasteful(had, counts) || parts >= stripe::shelves - 1;
-  if (coding.ending == 0 && moves && worth_asking && !is_merged(object.volume))
+  if (set_.ending() == 0 && moves && worth_asking && !is_merged(object.volume))
     proposals.push_back({set_.unit(object, coding.data), set_.shift(object)});
   return true;
 }
@@ -83,12 +83,12 @@ bool Census::is_merged(VolumeId layer) const {
   return found != merges.end() && found->from == layer;
 }
 
-void Census::end_pass(const map::Coding& coding) {
+void Census::end_pass() {
   running_ = false;
   counted_ = counting_;
   counted_.sets = 1;
   // An undo ends with the last object.
-  const io::Duration rest = rest_of_object * objects_ / (coding.ending != 0 ? 10 : 1);
+  const io::Duration rest = rest_of_object * objects_ / (set_.ending() != 0 ? 10 : 1);
   next_ = set_.context().now() +
           std::max(set_.context().tuning.walk_rest_least, std::min(rest, census_rest_max));
 }

@@ -21,7 +21,7 @@ class Census {
  private:
   bool visit(ObjectId object, const map::Coding& coding, std::vector<wire::Proposal>& proposals);
   bool is_merged(VolumeId layer) const;
-  void end_pass(const map::Coding& coding);
+  void end_pass();
 
   MemberSet& set_;
   Thaw& thaw_;

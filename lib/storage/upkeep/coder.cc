@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/map/split_rules.h"
+#include "cluster/map/striping.h"
 #include "platform/base/probe.h"
 #include "storage/upkeep/set_work.h"
 
@@ -92,6 +94,12 @@ void Coder::begin(const Task& task) {
   SetWork* const work = find_(set);
   if (work == nullptr || band == nullptr || stripe::coder_set(id, k) != set ||
       map.is_deleted(proposal.unit.layer) || !map::why_not_whole(map, *band).empty())
+    return;
+  // The proposal may be from before a split, and have a shift that leads to the other half.
+  const SetId first = map::set_of_band(id, k, 0);
+  const uint32_t first_member = proposal.unit.index * k - proposal.shift;
+  if (map::ending_of(map, set) != 0 ||
+      set_at_span(first, first_member, map::span_of(map, first)) != first)
     return;
   const Version number = work->next_number();
   if (number.is_zero()) return;

@@ -148,7 +148,7 @@ void Joiner::ask_begin(bool clear) {
   const auto& base = primary_.row_.base;
   request.recovering = std::find(base.begin(), base.end(), disk_) == base.end();
   request.create = clear;
-  context.add_loss(request);
+  context.describe_set(request);
   begin_epoch(context, place, request,
               [weak = primary_.weak_from_this(), disk = disk_, round = round_,
                recovering = request.recovering, clear](Result<wire::BeginEpochReply> reply) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/split_rules.h"
 #include "platform/base/planted.h"
 #include "storage/serve/columns.h"
 #include "storage/upkeep/column_maker.h"
@@ -91,8 +92,9 @@ void KeeperStep::drop(const Seat& seat) {
 
 // Members that name a stripe no more know nothing of the waste in it.
 void KeeperStep::propose(const Seat& seat) {
-  if (seat.column.position != seat.k() || !seat.serves() || seat.coding.ending != 0) return;
+  if (seat.column.position != seat.k() || !seat.serves()) return;
   wire::Propose message{stripe::coder_set(seat.column.band, seat.k()), {}};
+  if (map::ending_of(context_.map(), message.set) != 0) return;
   for (const auto& [stripe, need] : needs_.stripes) {
     const wire::Proposal proposal{stripe.unit, need.shift};
     if (need.lent || need.counts * 3 >= need.all * 2u || needs_.unknown.contains(stripe.unit) ||

@@ -15,9 +15,8 @@ constexpr size_t loans_max = 64;  // of a set; its band has one coder, and earli
 
 // Why nothing may be lent or sealed under this row; empty: it may.
 std::string Loans::why_not(uint64_t revision) const {
-  const map::Coding* const coding = set_.coding();
   const map::Band* const band = set_.band();
-  if (band == nullptr || coding->ending != 0) return "the template is not coded";
+  if (band == nullptr || set_.ending() != 0) return "the template is not coded";
   if (band->revision != revision) return "the band has other disks";
   if (!set_.is_sure()) return "a disk set of the band may not decide";
   return "";
@@ -229,7 +228,7 @@ bool Loans::order_note(ObjectId object, Loan& loan) {
 
 bool Loans::give_back(ObjectId object, Loan& loan) {
   const map::Band* const band = set_.band();
-  if (band == nullptr || set_.coding()->ending != 0) return false;
+  if (band == nullptr || set_.ending() != 0) return false;
   if (!set_.is_sure() || set_.is_held(object.volume) ||
       !map::why_not_whole(set_.context().map(), *band).empty())
     return true;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/split_rules.h"
 #include "storage/upkeep/coding_pace.h"
 #include "storage/upkeep/orders.h"
 
@@ -20,6 +21,8 @@ class MemberSet : public Orders {
   // Null: the group is not coded. Valid until the map changes.
   const map::Coding* coding() const { return map::coding_of(context().map(), id().group); }
   const map::Band* band() const;
+  // Not 0: the stripes of this set go back to copies, and none is begun.
+  VolumeId ending() const { return map::ending_of(context().map(), id()); }
 
   uint16_t shift(ObjectId object) const {
     return stripe::shift_of(object.index, id(), notes().set_count());

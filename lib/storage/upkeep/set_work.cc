@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/map/striping.h"
+
 namespace sp::upkeep {
 
 void SetWork::row_revised() {
@@ -59,6 +61,9 @@ void SetWork::tell_keepers() {
 }
 
 void SetWork::lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& answer) {
+  const SetSpan span = map::span_of(member_.context().map(), member_.id());
+  if (set_at_span(member_.id(), request.object.index, span) != member_.id())
+    return answer({.text = "the object has gone to another disk set"}, {});
   if (request.mode == wire::LendMode::thaw) {
     if (thaw_.want(request.object)) return answer({.status = wire::LendStatus::ok}, {});
     return answer({.text = "too many objects wait to be thawed"}, {});
@@ -113,7 +118,8 @@ void SetWork::stop() {
 
 bool SetWork::is_empty(VolumeId id) const {
   const map::Coding* const coding = member_.coding();
-  if (coding == nullptr || coding->ending != id) return ghosts_.is_empty(id);
+  if (coding == nullptr || map::awaited_empty(*coding) != id) return ghosts_.is_empty(id);
+  if (member_.ending() == 0) return true;  // other sets are about to split
   // By this map nothing is sealed any more, and a note that was ordered before has its loan.
   return member_.is_sure() && loans_.open() == 0 && member_.notes().noted({}, {}, 1).empty();
 }

@@ -135,7 +135,8 @@ inline std::vector<Command> samples() {
           ReloadAddresses{3},
           SetHealing{true, 2, 3, false},
           HealDisks{{1, 2}, true, 3},
-          SplitSets{1, 2, 3}};
+          SplitSets{1, 2, 3},
+          WantSets{1, 2}};
 }
 
 }  // namespace sp::map

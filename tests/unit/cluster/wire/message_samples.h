@@ -139,7 +139,7 @@ inline void add_of_copies(std::vector<Sample>& to) {
   const CopyRecord record{true, {7, 3}, Version(3, 9), {5, 6}, 10, 20, {4, 77}, 123456789012};
   const KnownOperation operation{{1, 2}, 3, Version(4, 5)};
   const RecoverBlock block{9, Version(1, 2), 5};
-  add(to, T::begin_epoch, BeginEpoch{{1, 2}, 3, 4, 5, 6, true, false, 7, true});
+  add(to, T::begin_epoch, BeginEpoch{{1, 2}, 3, 4, 5, 6, true, false, 7, true, {2, 4}});
   add(to, T::begin_epoch_reply,
       BeginEpochReply{
           true, false, true, 2, Version(3, 4), Version(5, 6), {record}, {operation}, 7, "text"});

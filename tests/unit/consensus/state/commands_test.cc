@@ -303,7 +303,7 @@ TEST_CASE("a template that was changed since it was read is not put back to what
   CHECK_EQ(world.map().templates.at("t").size_bytes, 1u << 20);
 }
 
-TEST_CASE("templates carry their allocation group, whose number of sets never changes") {
+TEST_CASE("templates carry their allocation group, whose number of sets an update keeps") {
   World world;
   world.refused(put_template("t"), Code::exists, "'t'");
   world.refused(put_template("u", 3), Code::invalid, "power of two");
@@ -327,7 +327,7 @@ TEST_CASE("templates carry their allocation group, whose number of sets never ch
   world.done(command);
   CHECK_EQ(world.map().groups.at(2).set_count, 256);  // 8 disks of 32 sets
   command.create = false, command.set_count = 64;
-  world.refused(command, Code::refused, "never changes");
+  world.refused(command, Code::refused, "sp-template split");
   command.set_count = 0, command.name_before = "v";
   world.refused(command, Code::not_found, "'v'");
   command.name_before = "t";
