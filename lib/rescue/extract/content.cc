@@ -100,8 +100,12 @@ VolumeId newer_layer(const Disks& disks, VolumeId known_last, const map::Stripin
     std::erase_if(seen, [](const Sighting& one) {
       return map::is_column(one.set) || stripe::kind_of(one.object) == stripe::Kind::notes;
     });
-    const auto fits = [&striping](const Sighting& one) {
-      return striping.set_of(one.object.index) == one.set;
+    // A disk may have missed splits.
+    const auto split = disks.splits.find(striping.first.group);
+    const uint32_t modulus = split == disks.splits.end() ? striping.set_count : split->second.first;
+    const auto fits = [&striping, modulus](const Sighting& one) {
+      return set_before_split(striping.set_of(one.object.index), modulus) ==
+             set_before_split(one.set, modulus);
     };
     // Of a layer that is all coded nothing tells whose it is.
     if (std::ranges::all_of(seen, fits)) return layer;

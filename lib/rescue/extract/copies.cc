@@ -18,6 +18,17 @@ struct Candidate {
   auto rank() const { return std::tuple(is_complete, !record.recovering, record.epoch, newest); }
 };
 
+// The record of the set, or of the one that has its objects on a disk that has missed a split.
+std::optional<store::SetRecord> record_for(const store::Store& store, SetId set, uint32_t first) {
+  if (auto own = store.set_record(set); own || first == 0) return own;
+  for (uint32_t count = first; count <= set.index; count *= 2) {
+    auto record = store.set_record(set_before_split(set, count));
+    if (record && record->span.count <= count && !SP_PLANTED_BUG(bare_misses_unsplit_copies))
+      return record;
+  }
+  return std::nullopt;
+}
+
 std::string listed(const std::vector<DiskId>& disks, const Disks& here) {
   std::string text;
   for (const DiskId disk : disks)
@@ -38,10 +49,12 @@ std::string columns_away(const Disks& disks, SetId set) {
 Copies copies_of(const Disks& disks, SetId set) {
   std::vector<Candidate> candidates;
   uint32_t epoch = 0;
+  const auto split = disks.splits.find(set.group);
+  const uint32_t first = split == disks.splits.end() ? 0 : split->second.first;
   for (const BareDisk& disk : disks.disks) {
-    const auto record = disk.store ? disk.store->set_record(set) : std::nullopt;
+    const auto record = disk.store ? record_for(*disk.store, set, first) : std::nullopt;
     if (!record) continue;
-    candidates.push_back({&disk, *record, false, disk.ordered_to.at(set)});
+    candidates.push_back({&disk, *record, false, disk.ordered_to.at(record->set)});
     if (!record->recovering) epoch = std::max(epoch, record->epoch);
   }
   const map::DiskSet* row = nullptr;
@@ -59,10 +72,13 @@ Copies copies_of(const Disks& disks, SetId set) {
   std::stable_sort(candidates.begin(), candidates.end(),
                    [](const Candidate& a, const Candidate& b) { return a.rank() > b.rank(); });
   Copies copies;
+  copies.set = set;
   if (row != nullptr) copies.newer = listed(row_counts ? row->base : row->target, disks);
   if (row != nullptr) copies.columns = columns_away(disks, set);
   if (candidates.empty()) return copies;
   copies.truth = candidates.front().disk;
+  copies.set = candidates.front().record.set;
+  copies.modulus = std::max<uint32_t>(candidates.front().record.span.count, first);
   copies.is_complete = candidates.front().is_complete;
   copies.is_partial = candidates.front().record.recovering && !copies.is_complete;
   for (size_t i = 1; i < candidates.size(); ++i) copies.others.push_back(candidates[i].disk);

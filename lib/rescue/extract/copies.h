@@ -10,6 +10,9 @@ namespace sp::bare {
 struct Copies {
   // The one that says what there is: null when no disk has been a member of the set.
   const BareDisk* truth = nullptr;
+  // As that disk knows them: it may have missed a split. A modulus of 0 is that of all sets.
+  SetId set;
+  uint32_t modulus = 0;
   bool is_complete = false;             // it had everything decided when it was written to last
   bool is_partial = false;              // it was being filled: what it lacks says nothing
   std::vector<const BareDisk*> others;  // for blocks that are damaged there, the best first

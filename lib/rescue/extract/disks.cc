@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "cluster/map/journal.h"
+#include "cluster/map/split_rules.h"
 #include "platform/base/planted.h"
 #include "storage/disk/state_copy.h"
 
@@ -148,7 +149,20 @@ struct Opening : std::enable_shared_from_this<Opening> {
     }
   }
 
+  void follow_splits() const {
+    for (const BareDisk& disk : found->disks) {
+      if (!disk.store) continue;
+      for (const store::SetRecord& record : disk.store->sets())
+        if (record.span.first != 0) found->splits[record.set.group].note(record.set, record.span);
+    }
+    if (!found->map) return;
+    for (const auto& [group, known] : found->splits) map::follow_splits(*found->map, group, known);
+    for (const auto& [id, group] : found->map->groups)
+      if (group.first_set_count != 0) found->splits[id] = {group.first_set_count, group.set_count};
+  }
+
   void finish() {
+    follow_splits();
     std::string why;
     for (const BareDisk& disk : found->disks) {
       if (disk.store) return done.call_once(std::move(found));

@@ -29,6 +29,8 @@ struct Disks {
   std::vector<BareDisk> disks;  // in the order given
   std::optional<map::Map> map;  // the newest state that any of them has
   size_t map_from = 0;          // the disk that has it
+  // What the disks and the state know of splits. The state has been split as far.
+  std::map<GroupId, SetCount> splits;
   // Of the disks that are read.
   const BareDisk* find(DiskId id) const;
 };

@@ -102,9 +102,10 @@ class HeldByCopies final : public Held {
     if (known == copies_.end()) known = copies_.emplace(set, copies_of(*disks_, set)).first;
     here_ = &known->second;
     Footing footing = footing_of(index, set);
-    footing.set = set;
-    footing.set_count =
+    const uint32_t set_count =
         content_.striping ? content_.striping->set_count : content_.spread.set_count;
+    footing.set = here_->set;
+    footing.set_count = here_->modulus != 0 ? here_->modulus : modulus_of(set.index, set_count);
     footing.columns = here_->columns;
     return footing;
   }

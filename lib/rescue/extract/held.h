@@ -29,7 +29,7 @@ class Held {
     Piece::Kind absent = Piece::Kind::zeros;  // what a block is that nobody has
     std::string why;                          // if that is lost
     SetId set = {};
-    uint32_t set_count = 1;    // of its group
+    uint32_t set_count = 1;    // the modulus of that set (base/set_span.h)
     std::string columns = {};  // disks that should have columns of its band, and are not here
   };
   // Of the object with this index, which the calls below are about until the next one.

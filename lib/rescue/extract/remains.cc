@@ -265,7 +265,7 @@ class HeldByRecords final : public Held {
     Footing footing{true, Piece::Kind::unknown, ""};
     if (const auto found = spread_.objects.find(index); found != spread_.objects.end())
       footing.set = found->second;
-    footing.set_count = spread_.set_count;
+    footing.set_count = modulus_of(footing.set.index, spread_.set_count);
     return footing;
   }
 

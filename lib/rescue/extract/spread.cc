@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "cluster/map/striping.h"
 #include "cluster/stripe/names.h"
 
 namespace sp::bare {
@@ -67,6 +68,23 @@ uint32_t count_sets(const Disks& disks, const std::vector<Sighting>& in_sets,
   return std::get<2>(best);
 }
 
+// Any set that an object ever had tells where all objects of the layer are.
+Spread spread_after_splits(const std::vector<Sighting>& in_sets, const Columns& columns,
+                           SetCount known) {
+  const Sighting& any = in_sets.front();
+  const uint32_t start = start_of(shift_in(any, known.first), known.first);
+  const map::Striping striping{{any.set.group, static_cast<uint16_t>(start)}, known.least};
+  Spread spread{known.least, {}};
+  const auto add = [&](uint32_t index) { spread.objects.emplace(index, striping.set_of(index)); };
+  for (const Sighting& one : in_sets)
+    add(index_of(one, modulus_of(striping.set_of(one.object.index).index, known.least)));
+  for (const uint32_t place : columns.places) {
+    const uint32_t shift = start % modulus_of(place % std::bit_floor(known.least), known.least);
+    if (place >= shift) add(place - shift);
+  }
+  return spread;
+}
+
 }  // namespace
 
 uint64_t Spread::end_bytes() const {
@@ -84,6 +102,8 @@ Spread spread_of(const Disks& disks, const std::vector<Sighting>& seen) {
   }
   Spread spread;
   if (in_sets.empty()) return spread;
+  if (const auto split = disks.splits.find(in_sets.front().set.group); split != disks.splits.end())
+    return spread_after_splits(in_sets, columns, split->second);
   const uint32_t count = spread.set_count = count_sets(disks, in_sets, columns);
   for (const Sighting& one : in_sets) spread.objects.emplace(index_of(one, count), one.set);
   // A column tells of an object even when no disk here has its set.

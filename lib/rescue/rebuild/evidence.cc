@@ -15,6 +15,7 @@ constexpr size_t head_bytes = 24;               // magic, crc64 of what follows 
 constexpr size_t crc_end = 16;
 constexpr uint32_t sources_max = 2 * limits::disks_max;
 constexpr size_t path_bytes_max = 4096;
+constexpr uint8_t facts_recovering = 1, facts_with_span = 2;
 
 void put(Writer& out, const map::Mark& mark) {
   out.number(mark.incarnation).number(mark.era).number(mark.era_id).number(mark.index);
@@ -23,12 +24,13 @@ void put(Writer& out, const map::Mark& mark) {
 void put(Writer& out, const DiskFacts& disk) {
   out.number(disk.id).number(disk.uuid).number(uint8_t{disk.closed}).number(disk.layer_last);
   out.number(static_cast<uint32_t>(disk.sets.size()));
-  for (const SetFacts& set : disk.sets)
-    out.number(set.set.packed())
-        .number(set.epoch)
-        .number(uint8_t{set.recovering})
-        .number(set.newest.packed())
-        .number(set.noted);
+  for (const SetFacts& set : disk.sets) {
+    const bool is_split = set.span.first != 0;
+    const int flags = (set.recovering ? facts_recovering : 0) | (is_split ? facts_with_span : 0);
+    out.number(set.set.packed()).number(set.epoch).number(static_cast<uint8_t>(flags));
+    out.number(set.newest.packed()).number(set.noted);
+    if (is_split) out.number(set.span.first).number(set.span.count);
+  }
   out.number(static_cast<uint32_t>(disk.columns.size()));
   for (const ColumnFacts& column : disk.columns) {
     out.number(column.stored.packed()).number(column.k).number(column.made);
@@ -71,9 +73,12 @@ DiskFacts take_disk(Reader& in) {
     SetFacts& set = disk.sets.emplace_back();
     set.set = SetId::from_packed(in.number<uint32_t>());
     set.epoch = in.number<uint32_t>();
-    set.recovering = in.boolean();
+    const auto flags = in.number<uint8_t>();
+    set.recovering = (flags & facts_recovering) != 0;
     set.newest = Version::from_packed(in.number<uint64_t>());
     set.noted = in.number<VolumeId>();
+    if ((flags & facts_with_span) != 0) set.span = {in.number<uint16_t>(), in.number<uint16_t>()};
+    if (flags > (facts_recovering | facts_with_span) || !set.span.is_valid_for(set.set)) in.fail();
   }
   const uint32_t columns = in.count(UINT32_MAX);
   for (uint32_t i = 0; i < columns && !in.failed(); ++i) {

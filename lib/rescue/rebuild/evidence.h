@@ -12,6 +12,7 @@
 #include "cluster/map/map.h"
 #include "platform/base/bytes.h"
 #include "platform/base/result.h"
+#include "platform/base/set_span.h"
 
 namespace sp::rescue {
 
@@ -21,6 +22,7 @@ struct SetFacts {  // what a disk knows of a set
   bool recovering = false;
   Version newest;      // of the writes that it has, decided or not
   VolumeId noted = 0;  // the newest layer with notes (stripe/note.h); 0: there are none
+  SetSpan span{};
   bool operator==(const SetFacts&) const = default;
 };
 

@@ -69,7 +69,8 @@ DiskFacts facts_of(const disk::Superblock& superblock, const store::Store& store
       facts.columns.push_back(column_facts(store, record));
     else
       facts.sets.push_back({record.set, record.epoch, record.recovering,
-                            newest_of(store, record.set), newest_noted(store, record.set)});
+                            newest_of(store, record.set), newest_noted(store, record.set),
+                            record.span});
   }
   return facts;
 }

@@ -15,6 +15,7 @@
 #include "rescue/rebuild/complete.h"
 #include "rescue/rebuild/donors.h"
 #include "rescue/rebuild/left_out.h"
+#include "rescue/rebuild/splits.h"
 
 namespace sp::rescue {
 
@@ -72,6 +73,7 @@ class Work {
     map_.cluster.active_mgmt.reset();
     free_exports();
     map_.index += indexes_skipped;
+    SP_CHECK(follow_splits());
     SP_CHECK(follow_bands());
     SP_CHECK(wake_sets());
     skip_ids();
@@ -208,6 +210,12 @@ class Work {
                                       source.log->lost_from));
   }
 
+  Status follow_splits() {
+    SP_TRY(const auto remarks, split_as_disks_have(map_, disks_));
+    remarks_.insert(remarks_.end(), remarks.begin(), remarks.end());
+    return {};
+  }
+
   Status follow_bands() {
     if (SP_PLANTED_BUG(rescue_believes_old_bands)) return {};
     SP_TRY(const auto remarks, follow_columns(map_, old_.index, disks_, evidence_.sources));
@@ -218,7 +226,8 @@ class Work {
   Status wake_sets() {
     std::map<SetId, Copies> here;
     for (const auto& [id, source] : disks_)
-      for (const SetFacts& set : source->disk->sets) here[set.set][id] = set;
+      for (const SetFacts& set : source->disk->sets)
+        for (const SetId half : sets_within(map_, set)) here[half][id] = set;
     uint32_t least = UINT32_MAX, most = 0;
     std::map<std::string, std::vector<std::string>> waiting;
     for (auto& [id, row] : map_.sets) {

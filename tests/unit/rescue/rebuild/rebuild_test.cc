@@ -316,3 +316,28 @@ TEST_CASE("a second rebuild takes in a disk that the first left out, and one sid
   REQUIRE_FALSE(blind.ok());
   CHECK(blind.error().message().find("on disk 10: give that one") != std::string::npos);
 }
+
+TEST_CASE("sets that disks have split after the state are split in the rebuilt one") {
+  Founded world;
+  const map::Map of_level_8 = world.map();
+  world.done(map::RaiseFeatureLevel{9});
+  const std::vector<DiskId> base = world.set(1).base;
+  const auto evidence_of = [&base](const map::Map& map) {
+    // The first disk has gone on with the new set, and the others have missed the split.
+    return all_of({disk_of(map, base[0], {{{1, 17}, 5, false, Version(5, 1), 0, {16, 32}}}),
+                   disk_of(map, base[1], {{{1, 0}, 1, false, Version(1, 9)}}),
+                   disk_of(map, base[2], {{{1, 1}, 1, false, Version(1, 9)}})});
+  };
+  const auto result = rebuilt(evidence_of(world.map()));
+  if (!result.ok()) FAIL(result.error().message());
+  const map::Map& map = *result->plan.evidence.state;
+  CHECK(says(*result, "split", "18 disk sets"));
+  CHECK(map.groups.at(1).first_set_count == 16);
+  REQUIRE(map.sets.size() == 18);
+  CHECK(map.sets.at({1, 17}).base == std::vector{base[0]});
+  CHECK(map.sets.at({1, 1}).base == std::vector{base[2]});
+  CHECK(map.sets.at({1, 16}).base == map.sets.at({1, 0}).base);
+  const auto refused = rebuilt(evidence_of(of_level_8));
+  REQUIRE_FALSE(refused.ok());
+  CHECK(refused.error().message().find("were split after the newest state") != std::string::npos);
+}
