@@ -1,9 +1,14 @@
 // sp-template: templates, that is how volumes are kept: copies, erasure coding, placement, limits.
 //   sp-template list | show NAME | status | create NAME | update NAME | delete NAME NAME
+//   sp-template sets | split NAME COUNT
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
+#include <bit>
+
 #include "api/findings.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
 #include "tools/admin/erasure_options.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/volume_options.h"
@@ -13,8 +18,8 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string name, rename, place_all, place_tail, place_head;
-  std::optional<uint64_t> copies, min_copies, size;
+  std::string name, set_count, rename, place_all, place_tail, place_head;
+  std::optional<uint64_t> copies, min_copies, size, disk_sets;
   cli::LimitOptions limits;
   cli::ErasureOptions erasure;
   bool propagate = false, exist_ok = false;
@@ -49,8 +54,10 @@ std::string policy(const Values& v, bool named) {
                                   {"rename", &v.rename}}) {
     if (!text->empty()) json.put(key, *text);
   }
-  for (const auto& [key, number] :
-       {std::pair{"replication", &v.copies}, {"minCopies", &v.min_copies}, {"size", &v.size}}) {
+  for (const auto& [key, number] : {std::pair{"replication", &v.copies},
+                                    {"minCopies", &v.min_copies},
+                                    {"size", &v.size},
+                                    {"diskSets", &v.disk_sets}}) {
     if (*number) json.put_number(key, **number);
   }
   v.limits.put(json);
@@ -69,6 +76,25 @@ int create(cli::Remote& remote, const Values& v) {
                "copies are needed (--min-copies)\n",
                copies);
   return code;
+}
+
+// Empty: the number follows the number of disks.
+Result<std::optional<uint64_t>> set_count_of(const std::string& text) {
+  if (text == "auto") return std::optional<uint64_t>();
+  const auto count = parse_number(text, limits::sets_per_group_max);
+  if (count.ok() && std::has_single_bit(*count)) return std::optional(*count);
+  return Error(Code::invalid, fmt::format("COUNT is 'auto', or a power of two up to {}",
+                                          limits::sets_per_group_max));
+}
+
+int split(cli::Remote& remote, const Values& v) {
+  const std::optional<uint64_t> count = *set_count_of(v.set_count);
+  api::Json json;
+  json.begin_object();
+  count ? json.put_number("diskSets", *count) : json.put_boolean("automatic", true);
+  return remote.change(v.call("SpTemplateSplit"), json.end_object().take(),
+                       count ? fmt::format("template {} is to have {} disk sets", v.name, *count)
+                             : fmt::format("template {} splits its disk sets by itself", v.name));
 }
 
 // The API names what has gone; a dry run has to look for itself.
@@ -110,6 +136,8 @@ int main(int argc, char** argv) {
       .required();
   creating.number("--copies", 1, 3, v.copies,
                   "Number of copies of each block, 1 to 3 (default 3).");
+  creating.number("--disk-sets", 1, limits::sets_per_group_max, v.disk_sets,
+                  "Fixed number of disk sets, a power of two (default: grows with the disks).");
   add_policy(creating, v);
   creating.flag("--exist-ok", v.exist_ok,
                 "Succeed if the template already exists with these settings.");
@@ -128,6 +156,16 @@ int main(int argc, char** argv) {
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
   });
   updating.run([&] { return v.erasure.update(remote, v.name, v.rename, policy(v, false)); });
+  options.verb("sets", "Show the number of disk sets of each template, and its goal.").run([&] {
+    return remote.list("SpTemplatesDiskSets", cli::columns::template_sets);
+  });
+  auto& splitting = verb("split", "Set the number of disk sets that a template is to have.");
+  splitting.argument("COUNT", v.set_count, "A power of two, or 'auto' to follow the disks.");
+  splitting.check([&v]() -> Status {
+    const auto count = set_count_of(v.set_count);
+    return count.ok() ? Status() : count.error();
+  });
+  splitting.run([&] { return split(remote, v); });
   auto& deleting = verb("delete", "Delete a template that no volume uses.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] { return delete_template(remote, v); });

@@ -9,6 +9,7 @@
 #include "mgmt/gate.h"
 #include "mgmt/jobs/emptier.h"
 #include "mgmt/jobs/expiry.h"
+#include "mgmt/jobs/splitter.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
 #include "mgmt/token.h"
@@ -24,6 +25,7 @@ CallRows client_calls();
 CallRows cluster_calls();
 CallRows disk_calls();
 CallRows drain_calls();
+CallRows disk_set_calls();
 CallRows erasure_calls();
 CallRows figure_calls();
 CallRows iscsi_calls();
@@ -60,16 +62,17 @@ CallRows volume_change_calls();
 namespace {
 
 constexpr CallRows (*call_files[])() = {
-    attachment_calls,  backup_calls,        balance_calls,     bucket_calls,
-    client_calls,      cluster_calls,       disk_calls,        drain_calls,
-    erasure_calls,     figure_calls,        iscsi_calls,       iscsi_change_calls,
-    location_calls,    loss_calls,          maintenance_calls, move_calls,
-    network_calls,     node_calls,          otherwise_calls,   page_calls,
-    page_care_calls,   page_series_calls,   page_volume_calls, premise_calls,
-    remote_calls,      request_calls,       retrim_calls,      share_calls,
-    snapshot_calls,    space_calls,         status_calls,      target_export_calls,
-    target_list_calls, target_portal_calls, template_calls,    trash_calls,
-    trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
+    attachment_calls,    backup_calls,      balance_calls,       bucket_calls,
+    client_calls,        cluster_calls,     disk_calls,          drain_calls,
+    disk_set_calls,      erasure_calls,     figure_calls,        iscsi_calls,
+    iscsi_change_calls,  location_calls,    loss_calls,          maintenance_calls,
+    move_calls,          network_calls,     node_calls,          otherwise_calls,
+    page_calls,          page_care_calls,   page_series_calls,   page_volume_calls,
+    premise_calls,       remote_calls,      request_calls,       retrim_calls,
+    share_calls,         snapshot_calls,    space_calls,         status_calls,
+    target_export_calls, target_list_calls, target_portal_calls, template_calls,
+    trash_calls,         trial_calls,       vag_calls,           volume_calls,
+    volume_change_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -113,7 +116,8 @@ class ApiOverMember : public Api {
   ApiOverMember(io::Host& host, member::Member& member, ApiOptions options)
       : core_(std::make_shared<Core>(host, member, std::move(options))),
         expiry_(core_),
-        emptier_(core_) {}
+        emptier_(core_),
+        splitter_(core_) {}
   ~ApiOverMember() override {
     audit_unanswered();
     core_->closed = true;
@@ -132,6 +136,7 @@ class ApiOverMember : public Api {
   void map_changed() override {
     core_->look_at_waits();
     if (core_->options.usage) core_->options.usage->map_changed();
+    splitter_.map_changed();
     expiry_.map_changed();
     emptier_.map_changed();
   }
@@ -179,6 +184,7 @@ class ApiOverMember : public Api {
   uint64_t changes_begun_ = 0;
   Expiry expiry_;
   Emptier emptier_;
+  Splitter splitter_;
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "access/client/servers.h"
+#include "cluster/map/striping.h"
 #include "cluster/wire/usage_messages.h"
 #include "platform/base/limits.h"
 
@@ -33,6 +34,7 @@ class Count final : public UsageCount {
   struct Walk {  // through the objects of one set
     SetId set;
     ObjectId after;
+    uint32_t modulus = 0;  // of the set, when the walk was last continued
   };
   using Rows = std::vector<wire::Usage>;
 
@@ -40,7 +42,8 @@ class Count final : public UsageCount {
     asked_ = std::exchange(next_, {});
     usage_ = {};
     trouble_since_.reset();
-    for (const auto& [id, row] : member_.map().sets) waiting_.push_back({id, {}});
+    for (const auto& [id, row] : member_.map().sets)
+      waiting_.push_back({id, {}, map::modulus_of(member_.map(), id)});
     open_ = 1;
     for (size_t i = 0; i < sets_asked_max; ++i) next_set();
     host_.reactor.post([this, alive = std::weak_ptr<char>(alive_)] {
@@ -64,10 +67,16 @@ class Count final : public UsageCount {
     for (const Done& done : asked) done(usage);
   }
 
-  void go_on(const Walk& walk) {
+  void go_on(Walk walk) {
     const map::Map& map = member_.map();
     const auto row = map.sets.find(walk.set);
     if (row == map.sets.end()) return set_done();  // with its template
+    // Half of the objects that are still to be counted have gone to another set.
+    while (walk.modulus < map::modulus_of(map, walk.set)) {
+      const SetId half{walk.set.group, static_cast<uint16_t>(walk.set.index + walk.modulus)};
+      walk.modulus *= 2;
+      waiting_.push_back({half, walk.after, walk.modulus});
+    }
     const DiskId disk = row->second.acting.front();
     const map::Service* const server = map.server_of(disk);
     if (server == nullptr || !map.disk_serves(disk))

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/band_rules.h"
+#include "cluster/map/striping.h"
 #include "mgmt/band_state.h"
 #include "mgmt/snapshot_names.h"
 #include "mgmt/target_views.h"
@@ -146,9 +147,11 @@ uint64_t objects_on(const map::Map& map, const map::Volume& volume, uint64_t set
                     uint64_t index) {
   const uint64_t objects = objects_of(volume);
   if (objects == 0) return 0;
-  const uint64_t first = map::set_of(map, volume, 0).index;  // object i: (first + i) mod set_count
-  const uint64_t distance = (index + set_count - first) % set_count;
-  return distance < objects ? (objects - distance - 1) / set_count + 1 : 0;
+  const uint64_t first = map::striping_of(map, volume).first.index;  // object i: first + i
+  const uint64_t modulus =
+      modulus_of(static_cast<uint32_t>(index), static_cast<uint32_t>(set_count));
+  const uint64_t distance = (index - first) & (modulus - 1);
+  return distance < objects ? (objects - distance - 1) / modulus + 1 : 0;
 }
 
 Parents::Parents(const map::Map& map) : map_(map) {

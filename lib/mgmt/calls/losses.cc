@@ -42,10 +42,9 @@ std::set<SetId> sets_lost_with(const map::Map& map, DiskId disk) {
 size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume,
                 const std::set<SetId>& sets, size_t room) {
   const map::Striping striping = map::striping_of(map, volume);
-  std::vector<bool> lost(striping.set_count);
+  std::vector<bool> lost(std::bit_ceil(striping.set_count));
   bool any = false;
-  for (uint32_t i = 0; i < striping.set_count; ++i)
-    any |= lost[i] = sets.contains(striping.set_of(i));
+  for (uint32_t i = 0; i < lost.size(); ++i) any |= lost[i] = sets.contains(striping.set_of(i));
   size_t ranges = 0;
   const uint64_t objects = (volume.size_bytes + limits::object_bytes - 1) / limits::object_bytes;
   for (uint64_t index = 0; any && index < objects && ranges < room; ++index) {

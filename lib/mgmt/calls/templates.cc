@@ -34,6 +34,8 @@ void put_template(Json& json, const map::Map& map, const map::Template& row) {
     json.put("size", "-");
   else
     json.put_number("size", row.size_bytes);
+  if (const auto group = map.groups.find(row.group); group != map.groups.end())
+    json.put_number("diskSets", group->second.set_count);
   put_erasure(json, map, row.group, nullptr);
   json.end_object();
 }
@@ -189,7 +191,7 @@ void template_create(const ContextPtr& context) {
     fields.require("name");
     fields.require("placeAll");
     put.row.name = fields.name("name", NameKind::template_).value_or("");
-    // Never changes afterwards. Left out: chosen by the number of disks.
+    // Left out: the number follows the number of disks.
     put.set_count =
         static_cast<uint32_t>(fields.number("diskSets", 1, limits::sets_per_group_max).value_or(0));
     read_policy(fields, context->map(), put.row);

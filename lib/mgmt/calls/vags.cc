@@ -71,8 +71,8 @@ void vag_update(const ContextPtr& context) {
   if (!group.ok()) return context->fail(group.error());
   if ((*group)->set_count == count) return context->reply_ok();
   context->fail(names::not_supported,
-                fmt::format("template '{}' has {} disk sets, which never changes: create one with "
-                            "other diskSets, and move the volumes there (VolumeUpdate)",
+                fmt::format("template '{}' has {} disk sets, which this call does not change: "
+                            "SpTemplateSplit gives it more",
                             (*group)->template_name, (*group)->set_count));
 }
 

@@ -37,6 +37,8 @@ void put_waiting(Json& json, const map::Map& map, const Reports& reports, const 
 // status/bands.cc
 void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
                Findings& findings);
+// status/split_warnings.cc
+void split_warnings(const map::Map& map, const Reports& reports, Findings& findings);
 // status/figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 

@@ -206,6 +206,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     networks.find(findings);
     planned_warnings(map, known, now_ms, findings);
     node_warnings(map, known, context->member().time(), findings);
+    split_warnings(map, known, findings);
     state_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);

@@ -39,6 +39,7 @@ export const firstCommands = {
   'COPIES-CROWDED': 'sp-placement list',
   'MIN-COPIES': 'sp-template list',
   'PLACEMENT': 'sp-placement list',
+  'SETS-FEW': 'sp-template sets',
   'REQUESTS-WAIT': 'sp-status',
   'BANDS-DOWN': 'sp-disk list',
   'COLUMNS-MISSING': 'sp-disk list',

@@ -59,6 +59,9 @@ inline constexpr char template_status[] =
     "codedPercent=erasure.codedPercent CODED percent, rawPerByte=erasure.rawPerByte RAW/BYTE, "
     "warm=erasure.warm WARM size, wasted=erasure.wasted WASTED size, "
     "stands=erasure.stands STANDS number, waits=erasure.waits WAITS";
+inline constexpr char template_sets[] =
+    "name NAME, diskSets SETS number, goal GOAL number, automatic AUTOMATIC boolean, "
+    "disks DISKS number, copiesPerDisk COPIES_PER_DISK number, waitsFor WAITS_FOR";
 inline constexpr char placement_groups[] = "name NAME, disks DISKS numbers";
 inline constexpr char nodes[] =
     "id NODE number, name NAME, address ADDRESS, faultSet FAULT_SET, voting VOTING boolean, "

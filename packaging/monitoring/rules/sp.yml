@@ -704,6 +704,16 @@ groups:
           when: 'The setting min_copies of a template was lowered to 1, and has not been raised again.'
           fix: 'sp-template list'
           see: 'MIN-COPIES'
+      - alert: SplitUnfinished
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="SETS-FEW", severity="warning"}[30s])) > 0
+        for: 1h
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a template has too few disk sets for its disks'
+          when: 'The disk sets of a template are to be split, and that has not ended.'
+          fix: 'sp-template sets'
+          see: 'SETS-FEW'
       - alert: PlacementPoor
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="PLACEMENT", severity="warning"}[30s])) > 0

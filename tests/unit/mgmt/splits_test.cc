@@ -1,0 +1,82 @@
+// Splitting through the API: its calls, its finding, and the steps that management proposes.
+#include "cluster/map/split_rules.h"
+#include "mgmt/split_plan.h"
+#include "mgmt/views.h"
+#include "state_bench.h"
+
+namespace sp::api::test {
+namespace {
+
+struct SplitBench : StateBench {
+  Value sets() { return data("GET", "SpTemplatesDiskSets").elements().at(0); }
+  const map::AllocationGroup& group() const { return agreed.map().groups.at(1); }
+  SplitStep step(const std::vector<member::ServiceReport>* reports = nullptr) const {
+    return next_split(agreed.map(), group(), reports);
+  }
+  // Each disk has 1000 blocks, and each set has 10 coded ones.
+  std::vector<member::ServiceReport> reports_with(uint64_t blocks_used) const {
+    member::ServiceReport report;
+    report.service = state::test::server(1);
+    for (const auto& [id, disk] : agreed.map().disks)
+      report.report.disks.push_back({id, 1000, blocks_used});
+    report.report.news.coding.groups = {{.group = 1, .sets = 64, .blocks_coded = 640}};
+    return {report};
+  }
+};
+
+}  // namespace
+
+TEST_CASE("a template is split step by step to the number that was asked for") {
+  SplitBench bench;
+  CHECK_FALSE(bench.step().command);
+  for (const char* wrong : {"{}", R"({"diskSets":100})", R"({"diskSets":128,"automatic":true})"})
+    CHECK(bench.error("POST", "SpTemplateSplit/t", wrong) == "invalidParam");
+  bench.create("v", R"("template":"t","size":1073741824)");
+  bench.post("SpTemplateSplit/t", R"({"diskSets":256})");
+  CHECK(mentions(bench.call("GET", "SpTemplatesDiskSets"), R"("goal":256,"automatic":false)"));
+  CHECK(mentions(bench.call("GET", "SpStatus"), "SETS-FEW"));
+  while (const auto command = bench.step().command) {
+    bench.agree(*command);
+    CHECK_FALSE(bench.step().command);  // until these sets serve again
+    bench.activate_sets();
+    const map::Map& map = bench.agreed.map();
+    uint64_t objects = 0;
+    for_each_set(map, map.volumes.begin()->second, [&](uint16_t, uint64_t on) { objects += on; });
+    CHECK(objects == 256);
+  }
+  CHECK(bench.group().set_count == 256);
+  CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "SETS-FEW"));
+}
+
+TEST_CASE("a split says why it waits") {
+  SplitBench bench;
+  bench.agree(map::WantSets{1, 128});
+  bench.agree(map::SetHealing{.splitting_off = true});
+  CHECK(bench.sets()["waitsFor"].text_or_empty() == "splitting is turned off");
+  bench.agree(map::SetHealing{.splitting_off = false});
+  const map::DiskSet set = bench.agreed.set(0);
+  bench.agree(map::SetEvict{set.id, set.epoch, set.acting.back()});
+  CHECK(bench.step().waits_for == "disk set 1.0 takes no writes");
+  bench.activate_sets();
+  CHECK(bench.step().waits_for == "disk set 1.0 is rebuilding a copy");
+}
+
+TEST_CASE("coded sets go back to copies for a split only where that fits") {
+  SplitBench bench;
+  bench.agree(map::SetCoding{1, 2});
+  bench.activate_sets();
+  bench.agree(map::WantSets{1, 128});
+  CHECK(bench.step().needs_reports);
+  const auto full = bench.reports_with(795), fitting = bench.reports_with(780);
+  CHECK(bench.step(&full).waits_for.find("more than 80 % full") != std::string::npos);
+  const auto command = bench.step(&fitting).command;
+  REQUIRE(command);
+  CHECK(command->count == 2);
+  bench.agree(*command);
+  CHECK_FALSE(bench.step(&fitting).command);
+  bench.agree(map::WantSets{1, 64});
+  REQUIRE(bench.step().command);
+  CHECK(bench.step().command->count == 0);
+}
+
+}  // namespace sp::api::test
