@@ -11,6 +11,7 @@
 #include "sim/actor/coding_admin.h"
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
+#include "sim/actor/split_admin.h"
 #include "sim/check/liveness.h"
 #include "sim/check/stripe_watch.h"
 #include "sim/check/stripes.h"
@@ -174,6 +175,7 @@ class Run {
         caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0),
         coding_(cluster_, {knobs_.number(Knob::coding), knobs_.number(Knob::coding_after_ms),
                            knobs_.number(Knob::coding_ms), knobs_[Knob::beyond] == beyond_copies}),
+        splits_(cluster_, knobs_.number(Knob::splits), options.faults_for),
         targets_(cluster_, knobs_, plan_) {}
 
   ClusterRunResult execute() {
@@ -217,6 +219,7 @@ class Run {
     calendar_.start();
     caretakers_.start();
     coding_.start();
+    splits_.start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
@@ -234,6 +237,7 @@ class Run {
     calendar_.clear();
     caretakers_.clear();
     coding_.clear();
+    splits_.clear();
     // A patient caller whose request was lost waits so long before it begins to clear up.
     const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
     const bool settled = advance(
@@ -241,14 +245,15 @@ class Run {
           return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
                  calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
                  faults_.unsettled().empty() && cluster_.unsettled().empty() &&
-                 cluster_.unmended().empty() && targets_.unsettled().empty();
+                 cluster_.unmended().empty() && targets_.unsettled().empty() &&
+                 splits_.waits_for().empty();
         },
         heal_limit + patience);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after " + std::to_string((heal_limit + patience).count()) +
              " s: " + faults_.unsettled() + cluster_.unsettled() + cluster_.unmended() +
-             targets_.unsettled() +
+             targets_.unsettled() + splits_.waits_for() +
              (administrators_.cleared()
                   ? ""
                   : "; an administrator waits for " + administrators_.waits_for()) +
@@ -613,6 +618,7 @@ class Run {
   Calendar calendar_;
   Caretakers caretakers_;
   CodingAdmin coding_;
+  SplitAdmin splits_;
   Targets targets_;
   NetworkFaults network_faults_{cluster_, options_.seed};
   StripeWatch stripe_watch_;

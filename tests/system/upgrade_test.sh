@@ -13,7 +13,6 @@ if [ "${1:-}" = make ]; then make=$(realpath "${2:?name the file}") BUILD=$(dirn
 . "$(dirname "$0")/one_cluster.sh"
 . "$(dirname "$0")/upgrades.sh"
 port=28800 # is part of what a cluster knows; nothing else uses it
-kept=$dir/cluster
 
 tags() { sp-volume list --json | jq -cS '[.[] | select(.name != "load") | {name, size, tags}] | sort'; }
 has_coded() { sp-template status --json | jq -e --argjson mib "$1" 'any(.[]; .erasure.coded > $mib * 1048576)' >/dev/null; }
@@ -73,16 +72,6 @@ if [ -n "$make" ]; then
   make_cluster
   exit
 fi
-
-unpack() { # archive
-  rm -rf "$kept"
-  tar -C "$dir" --sparse -xf "$1"
-  sed -i "s,$(cat "$kept/was_at"),$kept," "$SP_CONFIG"
-  sed -i "s,^block_dir = .*/,block_dir = \"$dir/," "$SP_CONFIG"
-  mkdir -p "$kept"/{run,log}
-  disks=("$kept"/disks/*)
-  old_minor=$(minors "${disks[@]}")
-}
 
 is_whole() { # when
   diff "$kept/contents" <(contents) >&2 || fail "$1: not what was stored"

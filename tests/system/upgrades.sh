@@ -36,6 +36,18 @@ minors() { # file...
   done | tr -d ' ' | sort -u | paste -sd' '
 }
 
+# Puts a cluster of tests/data in the place of the test's own.
+kept=$dir/cluster
+unpack() { # archive
+  rm -rf "$kept"
+  tar -C "$dir" --sparse -xf "$1"
+  sed -i "s,$(cat "$kept/was_at"),$kept," "$SP_CONFIG"
+  sed -i "s,^block_dir = .*/,block_dir = \"$dir/," "$SP_CONFIG"
+  mkdir -p "$kept"/{run,log}
+  disks=("$kept"/disks/*)
+  old_minor=$(minors "${disks[@]}")
+}
+
 # What copies and parity say of each other, and what the disks hold. Stops the cluster.
 check_and_stop() {
   local disk

@@ -99,7 +99,7 @@ uint32_t CodingAdmin::any_scheme(const map::AllocationGroup& group) {
   const bool another = was_on_ && options_.pause_ms != 0 && random_.below(2) == 0;
   uint32_t data = !another ? options_.data : options_.data == 2 ? 4 : options_.data / 2;
   if (clearing_ && refusals_ > 0) data = 2;
-  return std::min(data, group.set_count);
+  return std::min(data, std::bit_floor(group.set_count));
 }
 
 uint64_t CodingAdmin::any_rate() {

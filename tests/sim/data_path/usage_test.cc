@@ -63,6 +63,24 @@ struct UsageRig : LayerRig {
 
 }  // namespace
 
+TEST_CASE("usage: sets that split during a count are counted once") {
+  ClusterOptions options = quiet();
+  options.placed = true;
+  options.sets = 32;  // more than are asked at a time
+  options.volume_bytes = uint64_t{64} * limits::object_bytes;
+  UsageRig rig(options);
+  for (uint64_t object = 0; object < 64; ++object)
+    REQUIRE(rig.write(object * limits::blocks_per_object, 1).ok());
+  rig.agree(map::WantSets{rig.group, 64});
+  const uint64_t before = UsageRig::all(rig.whole());
+  std::optional<api::Usage> found;
+  rig.count->ask([&](const api::Usage& usage) { found = usage; });
+  rig.agree(map::SplitSets{rig.group, 32, 32});
+  REQUIRE(rig.world.run_until([&] { return found.has_value(); }, seconds(20)));
+  CHECK_EQ(found->missing, "");
+  CHECK_EQ(UsageRig::all(*found), before);
+}
+
 TEST_CASE(
     "a volume holds what was written since its snapshot, which alone has what was written over") {
   UsageRig rig;
