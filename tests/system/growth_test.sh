@@ -50,7 +50,7 @@ api "VagList/$group" | jq -e '.data.targetDiskSets | ([.[][0]] | unique | length
   fail "the disk sets are not spread over all disks"
 echo "from 128 to 512 disk sets: whole, after $(written) writes"
 
-sp-healing set --after 10s >/dev/null
+sp-disk healing --after 10s >/dev/null
 for failure in "break 501" "kill 10"; do
   # shellcheck disable=SC2086 # two words
   cluster $failure
