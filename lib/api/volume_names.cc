@@ -1,6 +1,12 @@
 #include "api/volume_names.h"
 
+#include "cluster/map/field_codec.h"
+
 namespace sp::api {
+
+bool VolumeNames::has_many_old(const map::Map& map) const {
+  return known_.size() > 2 * map.volumes.size() + 1000;
+}
 
 const map::Volume* VolumeNames::look(const map::Map& map, const std::string& name) const {
   const auto known = known_.find(name);
@@ -9,10 +15,26 @@ const map::Volume* VolumeNames::look(const map::Map& map, const std::string& nam
   return row != map.volumes.end() && row->second.name == name ? &row->second : nullptr;
 }
 
+void VolumeNames::learn_all(const map::Map& map) {
+  known_.clear();
+  for (const auto& [id, volume] : map.volumes) known_.emplace(volume.name, id);
+}
+
+void VolumeNames::follow(const map::Map& map, const std::vector<map::Change>& changes) {
+  if (!std::exchange(is_followed_, true) || changes.empty() || has_many_old(map))
+    return learn_all(map);
+  for (const map::Change& change : changes) {
+    if (change.table != map::Table::volume) continue;
+    const auto row = map.volumes.find(map::decode_value<VolumeId>(change.key).value_or(0));
+    if (row != map.volumes.end()) known_[row->second.name] = row->first;
+  }
+}
+
 const map::Volume* VolumeNames::find(const map::Map& map, std::string_view wanted) {
   const std::string name(wanted);
   if (name.empty()) return nullptr;
-  if (known_.size() > 2 * map.volumes.size() + 1000) known_.clear(), seen_to_ = 0;
+  if (is_followed_) return look(map, name);
+  if (has_many_old(map)) known_.clear(), seen_to_ = 0;
   if (const map::Volume* const row = look(map, name)) return row;
   for (auto at = map.volumes.upper_bound(seen_to_); at != map.volumes.end(); ++at) {
     known_[at->second.name] = at->first;

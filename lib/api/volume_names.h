@@ -1,6 +1,7 @@
 // VolumeNames: finds volumes and snapshots by their names, without looking through all of them each
 // time. What it remembers is only where to look first: an answer is always that of the map which is
-// given. Thread rule: one thread.
+// given. Only a name that is not there takes a search through all rows, unless follow() is used.
+// Thread rule: one thread.
 #pragma once
 #include <string>
 #include <string_view>
@@ -13,12 +14,17 @@ namespace sp::api {
 class VolumeNames {
  public:
   const map::Volume* find(const map::Map& map, std::string_view name);  // null: there is none
+  // Whoever calls it once has to call it after each change of the map. No changes: it came whole.
+  void follow(const map::Map& map, const std::vector<map::Change>& changes);
 
  private:
+  bool has_many_old(const map::Map& map) const;  // names that are gone
+  void learn_all(const map::Map& map);
   const map::Volume* look(const map::Map& map, const std::string& name) const;
 
   std::unordered_map<std::string, VolumeId> known_;
-  VolumeId seen_to_ = 0;  // ids grow: those above are new
+  VolumeId seen_to_ = 0;      // ids grow: those above are new
+  bool is_followed_ = false;  // then known_ has every name of the map
 };
 
 }  // namespace sp::api

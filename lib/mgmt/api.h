@@ -66,6 +66,8 @@ class Api {
   // Why the move of a volume cannot go on just now, for who asks; empty: it does.
   virtual void move_waits(VolumeId volume, const std::string& why) = 0;
   virtual void map_changed() = 0;  // to be called after each change of the Member's map
+  // Likewise, before map_changed(). If nobody calls it, an unknown name takes a search of all rows.
+  virtual void follow_names(const std::vector<map::Change>& changes) = 0;
   // Requests that have no answer yet, in words; empty: none.
   virtual std::string open_work() const = 0;
 };

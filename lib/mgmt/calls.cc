@@ -129,6 +129,9 @@ class ApiOverMember : public Api {
       if (!core->closed) run(core, std::move(waiting->first), std::move(waiting->second));
     });
   }
+  void follow_names(const std::vector<map::Change>& changes) override {
+    core_->names.follow(core_->member.map(), changes);
+  }
   void map_changed() override {
     core_->look_at_waits();
     if (core_->options.usage) core_->options.usage->map_changed();

@@ -31,6 +31,7 @@ class Context : public std::enable_shared_from_this<Context> {
   // By name or "~GLOBALID"; errors as of find_volume and find_snapshot (api/fields.h).
   Result<const map::Volume*> volume(std::string_view name);
   Result<const map::Volume*> snapshot(std::string_view name);
+  VolumeNames& volume_names() { return core_->names; }
   const Value& json() const { return json_; }
   const std::string& argument(size_t i) const { return arguments_.at(i); }
   const std::string& from() const { return request_.from; }

@@ -15,7 +15,8 @@ MgmtService::MgmtService(io::Host& host, member::Options options, std::string to
   const uint64_t start_id = options.self.start_id;
   auto servers = client::make_servers(host, options.key, options.self);
   member::Member::Events events;
-  events.map_changed = [this](const std::vector<map::Change>&) {
+  events.map_changed = [this](const std::vector<map::Change>& changes) {
+    api_->follow_names(changes);
     api_->map_changed();
     if (on_map_changed) on_map_changed();
   };

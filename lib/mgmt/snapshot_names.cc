@@ -26,15 +26,15 @@ std::string time_text(int64_t wall_ms) {
 
 }  // namespace
 
-std::string made_name(const map::Map& map, const map::Volume& volume, int64_t wall_ms,
-                      const std::set<std::string>& taken) {
+std::string made_name(const map::Map& map, VolumeNames& names, const map::Volume& volume,
+                      int64_t wall_ms, const std::set<std::string>& taken) {
   std::string stem = shown_name(map, volume);
   // Names of snapshots do not begin with these.
   if (stem.starts_with('~') || stem.starts_with('#')) stem.erase(0, 1);
   stem.resize(std::min(stem.size(), limits::name_bytes_max - form.size() - 1));
   std::string name;
   do name = stem + time_text(wall_ms++);
-  while (taken.count(name) != 0 || map.find_volume(name) != nullptr);
+  while (taken.count(name) != 0 || names.find(map, name) != nullptr);
   return name;
 }
 

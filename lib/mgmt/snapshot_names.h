@@ -6,13 +6,14 @@
 #include <string>
 #include <string_view>
 
+#include "api/volume_names.h"
 #include "cluster/map/map.h"
 
 namespace sp::api {
 
 // A name that nothing in the map and nothing in `taken` has: of that millisecond, or a later one.
-std::string made_name(const map::Map& map, const map::Volume& volume, int64_t wall_ms,
-                      const std::set<std::string>& taken);
+std::string made_name(const map::Map& map, VolumeNames& names, const map::Volume& volume,
+                      int64_t wall_ms, const std::set<std::string>& taken);
 // Whether a name has this form; people may choose such a name too.
 bool is_made_name(std::string_view name);
 

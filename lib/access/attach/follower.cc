@@ -43,6 +43,7 @@ Follower::Follower(io::Host& host, member::Options options, Presenter& presenter
       volumes_(std::move(volumes)),
       retry_(host.reactor) {
   if (!volumes_) volumes_ = std::make_shared<LocalVolumes>(host, options.key, options.self);
+  options.part = wire::MapPart{};
   member::Member::Events events;
   events.map_changed = [this](const std::vector<map::Change>& changes) {
     volumes_->map_changed(*member_, changes);

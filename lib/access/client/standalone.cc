@@ -36,6 +36,8 @@ class Session {
     member.self.versions = options_.versions;
     member.self.start_id = host_.random.number() | 1;
     member.beacons = options_.beacons;
+    // No volume has a longer name, and the request would not be valid with it.
+    member.part = wire::MapPart{options_.volume.substr(0, limits::name_bytes_max)};
     member.registration.id = member.self.service;
     member.registration.start_id = member.self.start_id;
     member.registration.version = SP_VERSION;

@@ -50,7 +50,7 @@ class Standalone {
 
   virtual Volume& volume() = 0;
   virtual uint32_t generation() const = 0;  // of the attachment; a higher one takes the volume
-  virtual member::Member& member() = 0;
+  virtual member::Member& member() = 0;     // its map may lack all other volumes
   virtual Servers& servers() = 0;
   virtual void detach(Callback<void(Status)> done) = 0;
   virtual void on_fenced(Callback<void()> fenced) = 0;

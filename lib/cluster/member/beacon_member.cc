@@ -296,16 +296,21 @@ void BeaconMember::send_register() {
       {MessageType::register_,
        0,
        encode(wire::Register{options_.registration, options_.disks, options_.with_buckets,
-                             options_.self.versions.feature_level_newest},
+                             options_.self.versions.feature_level_newest, options_.part},
               connection_->protocol()),
        {}});
 }
 
 void BeaconMember::send_lease_request() {
   const auto anchor = anchor_;
+  Report now = report();
+  if (anchor->alive) send_lease_request(std::move(now));
+}
+
+void BeaconMember::send_lease_request(Report said) {
+  if (!connected()) return;
   wire::LeaseRequest request;
-  request.report = report();
-  if (!anchor->alive || !connected()) return;
+  request.report = std::move(said);
   wire::trim(request.report);
   const int64_t now = host_.clock.now().ns;
   request.sent_ns = static_cast<uint64_t>(now);
@@ -333,23 +338,32 @@ Report BeaconMember::report() {
   return report;
 }
 
-// After a change of the map others wait until it is in force here, and until the cuts that it
-// opened are settled: say so soon, not with the next regular request.
-void BeaconMember::watch_fencing() {
+// After some changes of the map others wait until they are in force here, or until the open cuts
+// are settled: say so soon, not with the next regular request.
+void BeaconMember::watch_fencing(Awaited awaited) {
   if (options_.self.service.kind != ServiceKind::server || !anchor_->events.make_report) return;
+  if (awaited.fenced) fenced_awaited_ = map_.index;
+  if (awaited.settled) settled_awaited_ = map_.index;
+  if (!awaited.fenced && (!awaited.settled || map_.cuts.empty())) return;
+  // A stream of changes must not put the report off again and again.
+  if (fencing_timer_.armed() && fencing_delay_ == fencing_delay_first) return;
   fencing_delay_ = fencing_delay_first;
   fencing_timer_.arm(fencing_delay_, [this] { fencing_step(); });
 }
 
 void BeaconMember::fencing_step() {
-  const auto all_said = [this] {
-    return fenced_sent_ >= map_.index && (map_.cuts.empty() || settled_sent_ >= map_.index);
+  const auto owes_fenced = [this] { return fenced_sent_ < fenced_awaited_; };
+  const auto owes_settled = [this] {
+    return !map_.cuts.empty() && settled_sent_ < settled_awaited_;
   };
+  const auto all_said = [&] { return !owes_fenced() && !owes_settled(); };
   if (!connected() || all_said()) return;
   const auto anchor = anchor_;
-  const Report now = report();
+  Report now = report();
   if (!anchor->alive) return;
-  if (now.fenced_index > fenced_sent_ || now.settled_index > settled_sent_) send_lease_request();
+  if ((owes_fenced() && now.fenced_index > fenced_sent_) ||
+      (owes_settled() && now.settled_index > settled_sent_))
+    send_lease_request(std::move(now));
   if (!anchor->alive || all_said() || fencing_delay_ >= fencing_delay_last) return;
   fencing_delay_ *= 4;
   fencing_timer_.arm(fencing_delay_, [this] { fencing_step(); });
@@ -488,8 +502,9 @@ void BeaconMember::on_map(Bytes bytes, uint64_t index) {
   told_past_ = false;
   map_ = std::move(*map);
   map_.index = told_index_ = index;
+  has_new_addresses_ = true;
   look_for_removal();
-  watch_fencing();
+  watch_fencing({true, true});
   const auto anchor = anchor_;
   if (anchor->events.map_changed) anchor->events.map_changed({});
   if (anchor->alive) settle_commands();
@@ -512,6 +527,8 @@ void BeaconMember::on_delta(Bytes bytes, uint64_t from_index, uint64_t index) {
   }
   if (!knows_eras(eras)) return leave_other_past();
   if (index <= map_.index) return;
+  const Awaited awaited = awaited_of(map_, changes, options_.self.service);
+  has_new_addresses_ = has_new_addresses_ || may_change_addresses(map_, changes);
   for (const map::Change& change : changes) {
     if (map::apply(map_, change)) continue;
     map_ = {};  // half changed: ask for the whole map
@@ -520,7 +537,7 @@ void BeaconMember::on_delta(Bytes bytes, uint64_t from_index, uint64_t index) {
   map_.index = index;
   if (!changes.empty()) told_index_ = index;
   look_for_removal();
-  watch_fencing();
+  watch_fencing(awaited);
   const auto anchor = anchor_;
   if (anchor->events.map_changed && !changes.empty()) anchor->events.map_changed(changes);
   if (anchor->alive) settle_commands();
@@ -543,7 +560,7 @@ void BeaconMember::on_lease_grant(const Message& message) {
     const io::Instant from =
         SP_PLANTED_BUG(member_lease_from_grant) ? host_.clock.now() : io::Instant{sent};
     lease_until_ = std::max(lease_until_, from + io::Duration(length));
-    networks_.follow(map_);
+    if (map_.index != 0 && std::exchange(has_new_addresses_, false)) networks_.follow(map_);
     learn_beacon_addresses();
   }
   confirmed(grant->confirmed_index);

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "cluster/member/awaited.h"
 #include "cluster/member/member.h"
 #include "cluster/wire/networks.h"
 
@@ -70,7 +71,8 @@ class BeaconMember final : public Member {
   void send_register();
   Report report();
   void send_lease_request();
-  void watch_fencing();
+  void send_lease_request(Report said);
+  void watch_fencing(Awaited awaited);
   void fencing_step();
   // These may run callbacks: afterwards nothing of *this may be touched unless the anchor is alive.
   void on_message(wire::Message message);
@@ -117,6 +119,8 @@ class BeaconMember final : public Member {
   io::Instant loses_answer_next_;  // see on_command_reply
   uint64_t fenced_sent_ = 0;       // fenced_index of the newest report that went out
   uint64_t settled_sent_ = 0;      // its settled_index
+  uint64_t fenced_awaited_ = 0, settled_awaited_ = 0;  // others wait for reports up to here
+  bool has_new_addresses_ = false;                     // the map may have, and networks_ not yet
 
   io::Instant lease_until_{INT64_MIN};
   std::deque<int64_t> lease_requests_;  // times of sending, oldest first

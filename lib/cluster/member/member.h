@@ -17,6 +17,7 @@
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,8 @@ struct Options {
   map::Service registration;         // address, version, started_ms
   std::vector<map::Disk> disks;      // servers: the disks held now
   bool with_buckets = false;         // mgmt only
+  // Clients that need no other volumes than their own. The beacon may still send the whole map.
+  std::optional<wire::MapPart> part{};
 };
 
 // The part of a Member that only reads.

@@ -27,8 +27,11 @@ SP_FIELDS(map::Disk) {
   c.text(m.description, reply_text_max), c(m.solid_state);
 }
 
+SP_FIELDS(MapPart) { c.text(m.volume, limits::name_bytes_max); }
+
 SP_BODY(Register) {
   c(m.service), c.list(m.disks, report_disks_max), c(m.with_buckets), c.since(2, m.feature_level);
+  c.since(10, m.part);
 }
 
 SP_BODY(RegisterRefused) { c.text(m.text, reply_text_max); }

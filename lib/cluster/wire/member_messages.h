@@ -112,12 +112,19 @@ struct ServiceReport {
   NodeReport node;  // from protocol version 9 on
 };
 
+// What a client asks for in place of the whole map. Of the tables with rows for each volume it then
+// needs only its own attachments, their volumes, and the volume that it names here.
+struct MapPart {
+  std::string volume;  // name, or ~ID; empty: none
+};
+
 struct Register {  // first message of a service after the handshake, and again when its disks
                    // change
   map::Service service;
   std::vector<map::Disk> disks;  // servers: the disks held now
   bool with_buckets = false;
-  uint32_t feature_level = 1;  // newest that the process supports; from protocol version 2 on
+  uint32_t feature_level = 1;     // newest that the process supports; from protocol version 2 on
+  std::optional<MapPart> part{};  // from protocol version 10 on
 };
 
 struct RegisterRefused {  // beacon to service, which is not taken as it is

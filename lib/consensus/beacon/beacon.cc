@@ -1,7 +1,9 @@
 #include "consensus/beacon/beacon.h"
 
+#include <algorithm>
 #include <vector>
 
+#include "cluster/map/cluster_row.h"
 #include "consensus/beacon/addresses.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
@@ -47,12 +49,14 @@ class BeaconImpl final : public Beacon {
                {[this](LinkId id, const wire::Identity& peer) { link_ready(id, peer); },
                 [this](LinkId id, Message message) { link_message(id, message); },
                 [this](LinkId id, const Error& why) { link_closed(id, why); }}),
-        sessions_(host, links_, node_,
-                  {[this](std::vector<std::byte> command, bool gone, Sessions::Done done) {
-                     propose(std::move(command), gone, std::move(done));
-                   },
-                   [this](wire::NodeLeaseRequest request) { ask_leases(std::move(request)); },
-                   [this](LinkId id, uint64_t request) { query_reports(id, request); }}),
+        sessions_(
+            host, links_, node_,
+            {[this](std::vector<std::byte> command, bool gone, Sessions::Done done) {
+               propose(std::move(command), gone, std::move(done));
+             },
+             [this](wire::NodeLeaseRequest request) { ask_leases(std::move(request)); },
+             [this](LinkId id, uint64_t request) { query_reports(id, request); },
+             [this](std::string_view name) { return consensus_->state().volume_named(name); }}),
         proposals_(host, node_, options_.self.start_id,
                    [this](const wire::ForwardCommand& forward) {
                      send(leader_, {MessageType::forward_command, 0, encode(forward), {}});
@@ -118,7 +122,7 @@ class BeaconImpl final : public Beacon {
   void told_of_removal(NodeId from, uint64_t index);
   void told_of_later_life(NodeId from, uint32_t incarnation);
   uint32_t incarnation() const;
-  void follow_group();
+  void follow_group(const std::vector<map::Change>& changes);
   uint8_t protocol(NodeId peer) const {
     return peer == node_ ? options_.self.versions.protocol_newest : peers_->protocol(peer);
   }
@@ -137,9 +141,13 @@ class BeaconImpl final : public Beacon {
   std::unique_ptr<Peers> peers_;  // these two from started() on
   std::unique_ptr<Leader> leader_part_;
   NodeId leader_ = 0;
-  std::pair<uint64_t, uint64_t> followed_;  // indices of map and group that the peers are of
-  uint64_t distributed_ = 0;                // the map's index that the sessions have
-  std::vector<map::Change> changes_;        // since then
+  struct Followed {                            // what the peers are of, beside the rows of nodes
+    std::pair<raft::Index, raft::Term> group;  // its entry in the log
+    map::Cluster cluster;
+  };
+  std::optional<Followed> followed_;
+  uint64_t distributed_ = 0;          // the map's index that the sessions have
+  std::vector<map::Change> changes_;  // since then
   std::vector<Taken> taken_;
   bool settling_ = false;
   bool stopped_ = false;
@@ -313,6 +321,7 @@ void BeaconImpl::take(const raft::LogEntry& entry, const Envelope* envelope,
 void BeaconImpl::restored() {
   changes_.clear();
   taken_.clear();
+  followed_.reset();
   distributed_ = consensus_->state().map().index;
   sessions_.replaced(consensus_->state().map());
   proposals_.restored();
@@ -334,7 +343,7 @@ void BeaconImpl::settled() {
     for (const Taken& one : taken)
       proposals_.applied(one.entry, one.envelope ? &*one.envelope : nullptr, &one.applied);
     if (!taken.empty()) sessions_.reconcile();
-    follow_group();
+    follow_group(changes);
     leader_ = consensus_->raft().leader();
     leader_part_->settled();
     proposals_.leader(leader_, consensus_->raft().term());
@@ -342,10 +351,18 @@ void BeaconImpl::settled() {
   settling_ = false;
 }
 
-void BeaconImpl::follow_group() {
-  const uint64_t group = consensus_->raft().log().config_index();
+void BeaconImpl::follow_group(const std::vector<map::Change>& changes) {
+  const raft::Log& log = consensus_->raft().log();
+  const std::pair group(log.config_index(), log.term_at(log.config_index()));
   const map::Map& map = consensus_->state().map();
-  if (std::exchange(followed_, std::pair(map.index, group)) == std::pair(map.index, group)) return;
+  const auto concerns_nodes = [&](const map::Change& change) {
+    return change.table == map::Table::node || change.table == map::Table::removed_node ||
+           (change.table == map::Table::cluster &&
+            !map::has_same_settings(followed_->cluster, map.cluster));
+  };
+  if (followed_ && followed_->group == group && std::ranges::none_of(changes, concerns_nodes))
+    return;
+  followed_ = Followed{group, map.cluster};
   const auto& config = consensus_->raft().config();
   if (addresses_.follow(map)) {
     peers_->configure(addresses_.first(), addresses_.others());

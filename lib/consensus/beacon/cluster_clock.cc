@@ -84,7 +84,7 @@ bool ClusterClock::may_begin(const map::Map& map, int64_t now_ms) {
   behind_ = since_ms < -to_ms(leap_min);
   // Also when nothing has a date yet: a date that is made now would be over once they are set.
   if (behind_) return false;
-  return !has_dates(map) || (is_known && since_ms <= to_ms(away_max));
+  return (is_known && since_ms <= to_ms(away_max)) || !has_dates(map);
 }
 
 void ClusterClock::follow(const map::Map& map, int64_t difference_ms, io::Instant now) {

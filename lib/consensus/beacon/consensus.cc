@@ -11,6 +11,8 @@ constexpr uint8_t envelope_version = 1;
 constexpr auto disk_stalled_after = std::chrono::milliseconds(500);
 constexpr auto compact_again_after = std::chrono::seconds(10);
 constexpr auto database_again_after = std::chrono::seconds(1);
+constexpr size_t snapshot_slice_bytes = 256 << 10;  // a few milliseconds
+constexpr auto snapshot_slice_pause = std::chrono::milliseconds(1);
 constexpr int64_t aside_share = 10;  // of the time, at most one part in so many for each such work
 
 Error too_old(uint32_t level, uint32_t newest) {
@@ -100,10 +102,8 @@ void Consensus::carry_out(raft::Output output) {
   for (const raft::Answer& answer : output.answers) events_.answered(answer);
   for (const raft::Member& member : output.strangers) events_.stranger(member);
   if (output.snapshot_wanted) {
-    auto bytes = std::make_shared<const std::vector<std::byte>>(encode_state());
-    host_.log.info("sending a snapshot of the state",
-                   {{"index", processed_}, {"bytes", bytes->size()}});
-    queue_.emplace_back(raft::SupplySnapshot{processed_, std::move(bytes)});
+    if (!slicing_) begin_snapshot();
+    slicing_->for_follower = true;
   }
   if (output.caught_up) {
     host_.log.info("caught up with the log after losing entries: this node votes again");
@@ -162,6 +162,10 @@ void Consensus::apply(const raft::LogEntry& entry) {
     return;  // restored from a state that was ahead of the mark
   const state::Applied applied = state_->apply(entry.index, *command);
   state_bytes_ += envelope->command.size();
+  if (slicing_) {
+    SP_PROBE(consensus_state_changes_under_snapshot);
+    slicing_->bytes_since += envelope->command.size();
+  }
   events_.applied(entry, &*envelope, &applied);
 }
 
@@ -169,16 +173,44 @@ Status Consensus::restore(Bytes snapshot) {
   const uint32_t level = map::feature_level_of(snapshot);
   if (level > options_.feature_level_newest) return too_old(level, options_.feature_level_newest);
   state_bytes_ = snapshot.size();
+  if (slicing_ && slicing_->through) compacting_ = false;
+  slicing_.reset();
+  slice_timer_.cancel();
   return state_->restore(snapshot);
 }
 
-std::vector<std::byte> Consensus::encode_state() {
+void Consensus::measure_state() {
   const io::Instant before = host_.clock.now();
-  std::vector<std::byte> bytes = state_->snapshot();
+  state_bytes_ = state_->snapshot().size();
   const io::Instant after = host_.clock.now();
-  state_bytes_ = bytes.size();
   measure_next_ = after + (after - before) * (aside_share - 1);
-  return bytes;
+}
+
+// A large state takes longer to encode than a lease has to spare.
+void Consensus::begin_snapshot() {
+  slicing_ = Slicing{.applied = state_->applied_index(), .processed = processed_};
+  state_->begin_snapshot(state_bytes_ + state_bytes_ / 2);
+  slice_timer_.arm(io::Duration(0), [this] { slice_snapshot(); });
+}
+
+void Consensus::slice_snapshot() {
+  if (!running()) return;
+  const uint32_t draw = SP_BUGGIFY(consensus_snapshot_in_small_slices, host_);
+  auto bytes = state_->snapshot_slice(draw != 0 ? 1 + draw % 500 : snapshot_slice_bytes);
+  if (!bytes)
+    return slice_timer_.arm(snapshot_slice_pause * (1 + draw % 100), [this] { slice_snapshot(); });
+  const Slicing made = *std::exchange(slicing_, std::nullopt);
+  state_bytes_ = bytes->size() + made.bytes_since;
+  raft::SharedBytes to_send;
+  if (made.for_follower) to_send = std::make_shared<const std::vector<std::byte>>(*bytes);
+  if (made.through)
+    snapshots_->write(
+        made.applied, std::move(*bytes),
+        [this, through = *made.through](Status status) { compacted(std::move(status), through); });
+  if (!to_send) return;
+  host_.log.info("sending a snapshot of the state",
+                 {{"index", made.processed}, {"bytes", to_send->size()}});
+  submit(raft::SupplySnapshot{made.processed, std::move(to_send)});
 }
 
 bool Consensus::log_fills_up() const {
@@ -197,7 +229,7 @@ bool Consensus::has_room(uint64_t command_bytes) {
   const uint64_t most = snapshots_->capacity_bytes() / 2;
   const uint64_t coming = command_bytes + bytes_coming();
   // Commands that replaced or deleted something were counted as if they had added: look again.
-  if (state_bytes_ + coming > most && host_.clock.now() >= measure_next_) encode_state();
+  if (state_bytes_ + coming > most && host_.clock.now() >= measure_next_) measure_state();
   return state_bytes_ + coming <= most;
 }
 
@@ -240,13 +272,12 @@ void Consensus::compact() {
   const raft::Index applied = state_->applied_index();
   const bool full = log_->frames_used_bytes() > log_->frames_total_bytes() / 4;
   const bool many = applied > base + 2 * uint64_t{options_.log_entries_kept};
-  if (compacting_ || applied <= base || host_.clock.now() < compact_next_) return;
+  if (compacting_ || slicing_ || applied <= base || host_.clock.now() < compact_next_) return;
   const bool early = SP_BUGGIFY(consensus_compacts_early, host_) != 0;
   if (!full && !many && !early) return;
   compacting_ = true;
-  const raft::Index through = full || early ? applied : applied - options_.log_entries_kept;
-  snapshots_->write(applied, encode_state(),
-                    [this, through](Status status) { compacted(std::move(status), through); });
+  begin_snapshot();
+  slicing_->through = full || early ? applied : applied - options_.log_entries_kept;
 }
 
 // Without room the log goes on as long as it has some itself: what makes room goes through it.

@@ -94,7 +94,9 @@ class Consensus {
   void carry_out(raft::Output output);
   void persist(raft::Persist batch);
   void apply(const raft::LogEntry& entry);
-  std::vector<std::byte> encode_state();
+  void measure_state();
+  void begin_snapshot();
+  void slice_snapshot();
   void compact();
   void compacted(Status status, raft::Index through);
   void look_at_database();
@@ -119,6 +121,15 @@ class Consensus {
   bool stepping_ = false;
   bool failed_ = false;
   bool compacting_ = false;
+  struct Slicing {         // a snapshot that the State is encoding
+    uint64_t applied = 0;  // the indexes that it is of
+    raft::Index processed = 0;
+    uint64_t bytes_since = 0;            // of the commands that were applied meanwhile
+    bool for_follower = false;           // Raft has asked for it
+    std::optional<raft::Index> through;  // the log is compacted up to here when it is written
+  };
+  std::optional<Slicing> slicing_;
+  io::Timer slice_timer_{host_.reactor};
   io::Instant compact_next_{INT64_MIN};  // after one that found no room
   uint64_t state_bytes_ = 0;             // encoded last, and the commands applied since
   io::Instant measure_next_{INT64_MIN};

@@ -62,6 +62,8 @@ void Leader::end() {
   primaries_.clear();
   dropped_.clear();
   cuts_.clear();
+  groups_.clear();
+  own_floors_.clear();
   merges_.reset();
   layers_.reset();
   untold_.clear();
@@ -82,7 +84,7 @@ void Leader::settled() {
     charged_ = true;
     // What an earlier leader has confirmed lies in what it had committed, so in this: no server
     // that is behind it may serve.
-    confirmed_ = cut_floor_ = consensus_.state().map().index;
+    confirmed_ = sets_floor_ = cut_floor_ = consensus_.state().map().index;
     learn_primaries();
   }
   if (charged_ && !has_era()) begin_era();

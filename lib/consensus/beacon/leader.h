@@ -101,6 +101,11 @@ class Leader {
     io::Instant seen;        // so, by this leader, first
     io::Instant proposed;    // CloseCut, last
   };
+  struct GroupWatch {         // what the sets of a group are, until a set, disk or server changes
+    bool may_decide = false;  // all of them; else there are no primaries
+    std::vector<std::pair<ServiceId, uint64_t>> primaries;  // each server once, with its start id
+    size_t awaited = 0;  // the one that a cut has waited for last
+  };
   struct Dropped {  // a live server that is no primary of the set any more
     ServiceId server;
     uint64_t index = 0;
@@ -138,8 +143,11 @@ class Leader {
   // leader_cuts.cc
   void note_cut_floor(uint64_t index, const std::vector<map::Change>& changes);
   void close_cuts();
-  std::optional<bool> verdict(const map::Cut& cut, const CutWatch& watch) const;
-  bool is_settled(const map::Cut& cut) const;
+  std::optional<bool> verdict(const map::Cut& cut, const CutWatch& watch);
+  uint64_t floor_of(const map::Cut& cut) const;
+  GroupWatch watch_group(GroupId group) const;
+  bool is_settled(GroupId group, uint64_t floor);
+  bool is_settled(const map::Cut& cut);
   // leader_merges.cc
   void splice_layers();
   void keep_empty(GroupId group, std::vector<VolumeId>& layers) const;
@@ -173,8 +181,13 @@ class Leader {
   std::map<ServiceId, io::Instant> lease_end_;
   std::map<ServiceId, uint64_t> fence_floor_;
   uint64_t confirmed_ = 0;
+  ServiceId awaited_;  // whose report has kept confirmed_ from rising last
   std::map<VolumeId, CutWatch> cuts_;
-  uint64_t cut_floor_ = 0;  // reports made under an older map say nothing about cuts, nor merges
+  std::map<GroupId, GroupWatch> groups_;
+  // Reports made under an older map than a floor say nothing.
+  uint64_t sets_floor_ = 0;                  // about any cut
+  std::map<VolumeId, uint64_t> own_floors_;  // about this cut
+  uint64_t cut_floor_ = 0;                   // about moves and merges; no other floor is higher
   std::optional<map::LayerIndex> layers_;
   std::optional<std::vector<map::Merge>> merges_;  // as map::merges_of; none: layers have changed
   io::Instant merges_next_;

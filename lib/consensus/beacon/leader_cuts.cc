@@ -14,6 +14,7 @@
 // sets are settled, so that no write to the copy can still appear.
 #include <algorithm>
 
+#include "cluster/map/field_codec.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
@@ -27,6 +28,15 @@ constexpr auto propose_again_after = std::chrono::milliseconds(500);
 // What is left to copy at the end of a move takes much less. Writes of the volume wait meanwhile.
 constexpr auto held_max = std::chrono::seconds(3);
 
+bool may_change_primaries(const map::Change& change) {
+  if (change.table == map::Table::service) {
+    const auto id = map::decode_value<ServiceId>(change.key);
+    return !id || id->kind == ServiceKind::server;
+  }
+  return change.table == map::Table::set || change.table == map::Table::disk ||
+         change.table == map::Table::group;
+}
+
 }  // namespace
 
 // A report made under an older map may be about other sets than those that its server leads now.
@@ -36,14 +46,25 @@ void Leader::note_cut_floor(uint64_t index, const std::vector<map::Change>& chan
     if (layers_) layers_->follow(consensus_.state().map(), change);
   }
   for (const map::Change& change : changes) {
-    switch (change.table) {
-      case map::Table::set:
-      case map::Table::cut:
-      case map::Table::disk:
-      case map::Table::service: cut_floor_ = index; return;
-      default: break;
+    if (may_change_primaries(change)) {
+      sets_floor_ = cut_floor_ = index;
+      groups_.clear();
+    } else if (change.table == map::Table::cut) {
+      cut_floor_ = index;
+      const VolumeId id = *map::decode_value<VolumeId>(change.key);
+      if (change.row)
+        own_floors_[id] = index;
+      else
+        own_floors_.erase(id);
     }
   }
+}
+
+// What becomes of other cuts does not matter to a snapshot: a report is about all that its map has.
+uint64_t Leader::floor_of(const map::Cut& cut) const {
+  if (cut.snapshots.empty()) return cut_floor_;
+  const auto own = own_floors_.find(cut.id);
+  return own == own_floors_.end() ? sets_floor_ : std::max(sets_floor_, own->second);
 }
 
 void Leader::close_cuts() {
@@ -69,7 +90,7 @@ void Leader::close_cuts() {
 }
 
 // Whether to close it as taken, to give it up, or neither yet.
-std::optional<bool> Leader::verdict(const map::Cut& cut, const CutWatch& watch) const {
+std::optional<bool> Leader::verdict(const map::Cut& cut, const CutWatch& watch) {
   const io::Duration open = host_.clock.now() - watch.seen;
   switch (watch.phase) {
     case map::MovePhase::held: return open < held_max ? std::nullopt : std::optional(false);
@@ -83,27 +104,50 @@ std::optional<bool> Leader::verdict(const map::Cut& cut, const CutWatch& watch) 
   }
 }
 
-bool Leader::is_settled(const map::Cut& cut) const {
+Leader::GroupWatch Leader::watch_group(GroupId group) const {
+  const map::Map& map = consensus_.state().map();
+  const uint32_t min_copies = map.groups.at(group).min_copies;
+  std::set<DiskId> disks;
+  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
+       ++at) {
+    if (!at->second.activated || !map::may_decide(at->second, min_copies)) return {};
+    disks.insert(at->second.acting.front());
+  }
+  std::map<ServiceId, uint64_t> servers;
+  for (const DiskId disk : disks) {
+    if (!map.disk_serves(disk)) return {};
+    const map::Service& server = *map.server_of(disk);
+    servers.emplace(server.id, server.start_id);
+  }
+  return {true, {servers.begin(), servers.end()}};
+}
+
+// As in raise_confirmed(), the search begins where it has stopped last.
+bool Leader::is_settled(GroupId group, uint64_t floor) {
+  const auto [at, is_new] = groups_.try_emplace(group);
+  GroupWatch& watch = at->second;
+  if (is_new) watch = watch_group(group);
+  if (SP_BUGGIFY(index_checked_by_scan, host_)) {
+    const GroupWatch found = watch_group(group);
+    SP_ASSERT(found.may_decide == watch.may_decide && found.primaries == watch.primaries);
+  }
+  for (size_t left = watch.primaries.size(); left > 0; --left) {
+    const auto& [server, start_id] = watch.primaries[watch.awaited];
+    const Service* const known = watched(server);
+    if (known == nullptr || known->start_id != start_id || known->report.settled_index < floor)
+      return false;
+    watch.awaited = (watch.awaited + 1) % watch.primaries.size();
+  }
+  return watch.may_decide;
+}
+
+bool Leader::is_settled(const map::Cut& cut) {
   if (SP_PLANTED_BUG(leader_closes_cut_unsettled)) return true;
   const map::Map& map = consensus_.state().map();
   std::set<GroupId> groups;
   for (const VolumeId volume : cut.volumes) groups.insert(map.volumes.at(volume).group);
-  const auto settled_at = [&](DiskId primary) {
-    const map::Service* const server = map.disk_serves(primary) ? map.server_of(primary) : nullptr;
-    const Service* const known = server == nullptr ? nullptr : watched(server->id);
-    return known != nullptr && known->start_id == server->start_id &&
-           known->report.settled_index >= cut_floor_;
-  };
-  for (const GroupId group : groups) {
-    const uint32_t min_copies = map.groups.at(group).min_copies;
-    for (auto at = map.sets.lower_bound({group, 0});
-         at != map.sets.end() && at->first.group == group; ++at) {
-      const map::DiskSet& row = at->second;
-      if (!row.activated || !map::may_decide(row, min_copies) || !settled_at(row.acting.front()))
-        return false;
-    }
-  }
-  return true;
+  const uint64_t floor = floor_of(cut);
+  return std::ranges::all_of(groups, [&](GroupId group) { return is_settled(group, floor); });
 }
 
 }  // namespace sp::beacon

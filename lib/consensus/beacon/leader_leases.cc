@@ -142,17 +142,24 @@ uint64_t Leader::fenced_index(ServiceId id) const {
   return same ? service->report.fenced_index : 0;
 }
 
-// Everything that may be serving has put the map up to here in force.
+// Everything that may be serving has put the map up to here in force. Each request for leases comes
+// here, so the search begins with the service that has stopped it last: mostly it does so again.
 void Leader::raise_confirmed() {
-  if (!in_charge()) return;
   const map::Map& map = consensus_.state().map();
+  if (!in_charge() || map.index <= confirmed_) return;
+  const io::Instant now = host_.clock.now();
   uint64_t least = map.index;
-  for (const auto& [id, end] : lease_end_) {
-    if (end <= host_.clock.now() || !answers_by_itself(map, id)) continue;
+  auto at = lease_end_.lower_bound(awaited_);
+  for (size_t left = lease_end_.size(); left > 0; --left, ++at) {
+    if (at == lease_end_.end()) at = lease_end_.begin();
+    const auto& [id, end] = *at;
+    if (end <= now || !answers_by_itself(map, id)) continue;
     if (SP_PLANTED_BUG(leader_confirms_unfenced)) continue;
     least = std::min(least, fenced_index(id));
+    if (least > confirmed_) continue;
+    awaited_ = id;
+    return;
   }
-  if (least <= confirmed_) return;
   confirmed_ = least;
   for (const auto& [node, watch] : nodes_) {
     events_.send(node,

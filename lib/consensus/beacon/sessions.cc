@@ -383,7 +383,22 @@ void Sessions::send_pieces(LinkId id, Session& session, MessageType type, uint64
   session.map_index = index;
 }
 
+VolumeId Sessions::named_by(const Session& session) {
+  if (!session.registration->part) return 0;
+  const std::string& name = session.registration->part->volume;
+  if (!name.starts_with('~')) return events_.volume_named(name);
+  const map::Volume* const row = map_->find_volume(name);
+  return row == nullptr ? 0 : row->id;
+}
+
 void Sessions::send_map(LinkId id, Session& session) {
+  const ServiceId service = session.identity.service;
+  if (session.registration->part && service.kind == ServiceKind::client &&
+      map_->cluster.feature_level >= level_of_map_parts) {
+    if (!session.part) session.part.emplace(client_of(service.node, service.instance));
+    return send_pieces(id, session, MessageType::map_full, 0, map_->index,
+                       map::encode(session.part->begin(*map_, named_by(session)), false));
+  }
   const size_t view = view_of(*session.registration);
   const bool with_buckets = (view & view_buckets) != 0;
   std::vector<std::byte>& encoded = encoded_map_[view];
@@ -419,6 +434,11 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
     }
     if (session.map_index == map.index) continue;  // taken in just now
     SP_ASSERT_OP(session.map_index, ==, from_index);
+    if (session.part) {
+      send_pieces(id, session, MessageType::map_delta, from_index, map.index,
+                  changes_in_view(session.part->follow(map, changes, named_by(session)), 0));
+      continue;
+    }
     const auto [bytes, is_new] = encoded.try_emplace(view_of(*session.registration));
     if (is_new) bytes->second = changes_in_view(changes, bytes->first);
     send_pieces(id, session, MessageType::map_delta, from_index, map.index, bytes->second);
@@ -427,7 +447,7 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
 
 void Sessions::take_map(const map::Map& map) {
   map_ = &map;
-  for (auto& encoded : encoded_map_) encoded = {};
+  for (auto& encoded : encoded_map_) encoded = std::vector<std::byte>();  // frees its memory
 }
 
 void Sessions::replaced(const map::Map& map) {
@@ -476,14 +496,16 @@ void Sessions::reconcile_down() {
   const io::Instant now = host_.clock.now();
   // Up in the state, yet not here: since before this beacon started. Its leases came through our
   // predecessor.
-  for (auto it = map_->services.lower_bound(ServiceId{ServiceKind::server, 0, 0});
-       it != map_->services.end(); ++it) {
-    const auto& [id, service] = *it;
-    if (id.node != self_ || !service.up || departing_.count(id) != 0) continue;
-    const LinkId link = link_of(id);
-    if (link != 0 && sessions_.at(link).identity.start_id == service.start_id) continue;
-    departing_[id] = {service.start_id,
-                      std::max(now, started_ + io::Duration(limits::node_silent_after)), false};
+  for (const ServiceKind kind : {ServiceKind::server, ServiceKind::client, ServiceKind::mgmt}) {
+    for (auto it = map_->services.lower_bound({kind, self_, 0});
+         it != map_->services.end() && it->first.kind == kind && it->first.node == self_; ++it) {
+      const auto& [id, service] = *it;
+      if (!service.up || departing_.count(id) != 0) continue;
+      const LinkId link = link_of(id);
+      if (link != 0 && sessions_.at(link).identity.start_id == service.start_id) continue;
+      departing_[id] = {service.start_id,
+                        std::max(now, started_ + io::Duration(limits::node_silent_after)), false};
+    }
   }
   for (auto it = departing_.begin(); it != departing_.end();) {
     const auto& [id, departing] = *it;
@@ -652,7 +674,8 @@ void Sessions::confirmed(uint64_t index) {
   if (index <= confirmed_) return;
   confirmed_ = index;
   for (auto& [id, session] : sessions_) {
-    if (session.registration)
+    // Servers wait for no confirmation, and are told with each lease.
+    if (session.registration && session.identity.service.kind != ServiceKind::server)
       send(id, session, {MessageType::confirmed, 0, encode(wire::Confirmed{index}), {}});
   }
 }

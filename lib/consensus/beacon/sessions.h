@@ -16,6 +16,7 @@
 #include "cluster/map/command.h"
 #include "cluster/map/map.h"
 #include "cluster/wire/beacon_messages.h"
+#include "consensus/beacon/client_map.h"
 #include "consensus/beacon/links.h"
 
 namespace sp::beacon {
@@ -28,6 +29,7 @@ class Sessions {
     Callback<void(wire::NodeLeaseRequest)>
         ask_leases;  // to the leader; start id and applied index are filled in there
     Callback<void(LinkId, uint64_t request)> query_reports;
+    Callback<VolumeId(std::string_view name)> volume_named;  // in the state; 0: there is none
   };
   Sessions(io::Host& host, Links& links, NodeId self, Events events);
   // What this node is known to support: the least of its services; `newest` without any.
@@ -64,9 +66,10 @@ class Sessions {
   struct Session {
     wire::Identity identity;
     std::optional<wire::Register> registration;
-    bool register_again = false;  // its disks changed, or were not taken in
-    std::set<DiskId> doubles;     // refused as long as another server has one of that id in use
-    uint64_t map_index = 0;       // of what was sent, 0: nothing yet
+    bool register_again = false;    // its disks changed, or were not taken in
+    std::set<DiskId> doubles;       // refused as long as another server has one of that id in use
+    uint64_t map_index = 0;         // of what was sent, 0: nothing yet
+    std::optional<ClientMap> part;  // none: it has the whole map
     io::Instant heard;
     io::Instant said;
     bool wants_lease = false;
@@ -97,6 +100,7 @@ class Sessions {
 
   void send(LinkId id, Session& session, wire::Message message);
   void take_map(const map::Map& map);
+  VolumeId named_by(const Session& session);
   void send_map(LinkId id, Session& session);
   void send_pieces(LinkId id, Session& session, wire::MessageType type, uint64_t from_index,
                    uint64_t index, Bytes bytes);

@@ -229,8 +229,7 @@ std::vector<Attachment> attachments_of(const Draft& draft, VolumeId volume) {
 
 Result<uint16_t> free_position(const Draft& draft, ClientId client) {
   std::vector<bool> used(limits::attachments_per_client_max);
-  for (const auto& [key, row] : draft.map().attachments)
-    if (key.second == client) used[row.position] = true;
+  for (const Attachment& row : draft.attachments_at(client)) used[row.position] = true;
   const auto found = std::find(used.begin(), used.end(), false);
   if (found == used.end())
     return Error(Code::no_space, "client " + std::to_string(client) +
@@ -248,10 +247,7 @@ void drop_abandoned(Draft& draft, VolumeId volume) {
 }
 
 void ask_for_devices(Draft& draft, ClientId client) {
-  std::vector<Attachment> rows;
-  for (const auto& [key, row] : draft.map().attachments)
-    if (row.client == client) rows.push_back(row);
-  for (const Attachment& row : rows) ask_for_device(draft, row);
+  for (const Attachment& row : draft.attachments_at(client)) ask_for_device(draft, row);
 }
 
 Status apply_one(Draft& draft, const Reassign& command) {

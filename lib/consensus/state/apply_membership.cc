@@ -96,13 +96,11 @@ Status check_disk(const Disk& disk) {
 
 // Clients that attached for themselves and are gone with all their attachments leave no row.
 void forget_clients(Draft& draft, NodeId node) {
-  std::set<ClientId> attached;
-  for (const auto& [key, row] : draft.map().attachments) attached.insert(row.client);
   std::vector<ServiceId> gone;
   for (const auto& [id, service] : draft.map().services) {
     const bool own = id.kind == ServiceKind::client && id.node == node && id.instance > 1;
     if (own && !service.up && !protocol_of(service) &&
-        !attached.contains(client_of(id.node, id.instance)))
+        draft.attachments_at(client_of(id.node, id.instance)).empty())
       gone.push_back(id);
   }
   for (const ServiceId id : gone) draft.erase<Service>(id);

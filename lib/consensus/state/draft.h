@@ -5,19 +5,24 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
+#include "consensus/state/rows_before.h"
 
 namespace sp::state {
 
 class Draft {
  public:
   using VolumeNames = std::map<std::string, VolumeId, std::less<>>;
+  using Attached = std::set<std::pair<ClientId, VolumeId>>;  // the keys of all attachments
 
-  Draft(map::Map& map, const VolumeNames& names) : map_(map), names_(names) {}
+  // Both indexes are of the map before the command. Without `attached` the table is searched.
+  Draft(map::Map& map, const VolumeNames& names, const Attached* attached = nullptr)
+      : map_(map), names_(names), attached_(attached) {}
 
   const map::Map& map() const { return map_; }
   // The volume of this name before the command, or 0. (Map::find_volume looks through all of them.)
@@ -25,6 +30,9 @@ class Draft {
     const auto found = names_.find(name);
     return found == names_.end() ? 0 : found->second;
   }
+
+  // The attachments that a client has at this moment, by volume.
+  std::vector<map::Attachment> attachments_at(ClientId client) const;
 
   template <class Row>
   const Row* find(const typename map::Rows<Row>::Key& key) const {
@@ -80,31 +88,16 @@ class Draft {
     });
     return out;
   }
+  RowsBefore take_rows_before() && { return std::move(before_); }
 
  private:
   template <class Row>
-  using Before = std::map<typename map::Rows<Row>::Key, std::optional<Row>>;
-  // A struct per row type: several have the same key type.
-  template <class Row>
-  struct Slot {
-    Before<Row> rows;
-  };
-
-  struct NoSlot {};
-  struct Slots : NoSlot
-#define SP_TABLE(NAME, NUMBER, LEVEL, ROW, ...) , Slot<map::ROW>
-#include "cluster/map/tables.def"
-#undef SP_TABLE
-  {
-  };
-
-  template <class Row>
-  Before<Row>& before() {
-    return static_cast<Slot<Row>&>(before_).rows;
+  RowsBefore::Table<Row>& before() {
+    return before_.of<Row>();
   }
   template <class Row>
-  const Before<Row>& before() const {
-    return static_cast<const Slot<Row>&>(before_).rows;
+  const RowsBefore::Table<Row>& before() const {
+    return before_.of<Row>();
   }
   template <class Row>
   void remember(const typename map::Rows<Row>::Key& key) {
@@ -116,8 +109,9 @@ class Draft {
 
   map::Map& map_;
   const VolumeNames& names_;
+  const Attached* attached_;
   std::optional<map::Cluster> cluster_;
-  Slots before_;
+  RowsBefore before_;
 };
 
 }  // namespace sp::state

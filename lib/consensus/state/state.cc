@@ -9,6 +9,7 @@
 #include "consensus/state/apply.h"
 #include "consensus/state/database.h"
 #include "consensus/state/draft.h"
+#include "consensus/state/snapshot_slicer.h"
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
 
@@ -34,22 +35,25 @@ class SqliteState final : public State {
   SqliteState(std::unique_ptr<Database> database, map::Map map, uint64_t content_hash)
       : database_(std::move(database)), map_(std::move(map)), content_hash_(content_hash) {
     name_volumes();
+    list_attachments();
   }
 
   Applied apply(uint64_t index, const map::Command& command) override {
     SP_ASSERT_OP(index, >, map_.index);
     Applied applied;
-    Draft draft(map_, volume_names_);
+    Draft draft(map_, volume_names_, &attached_);
     applied.status = state::apply(draft, command);
     if (applied.status.ok()) {
       uint64_t hash_change = 0;
       applied.changes = draft.changes(hash_change);
       content_hash_ += hash_change;
+      if (slicer_) slicer_->changed(std::move(draft).take_rows_before());
     } else {
       if (!SP_PLANTED_BUG(state_keeps_refused_changes)) draft.roll_back();
     }
     map_.index = index;
     follow_names(applied.changes);
+    follow_attachments(applied.changes);
     const auto is_secret = [](const auto& row) { return row.table == map::Table::host_secret; };
     if (std::ranges::any_of(applied.changes, is_secret)) secrets_hash_ = hash_of_secrets(map_);
     keep(applied.changes);
@@ -59,12 +63,23 @@ class SqliteState final : public State {
   uint64_t applied_index() const override { return map_.index; }
   uint64_t content_hash() const override { return content_hash_; }
   const map::Map& map() const override { return map_; }
+  VolumeId volume_named(std::string_view name) const override {
+    const auto found = volume_names_.find(name);
+    return name.empty() || found == volume_names_.end() ? 0 : found->second;
+  }
   const std::optional<Error>& database_error() const override { return database_error_; }
   void catch_up() override {
     if (database_error_) write_unwritten();
   }
 
   std::vector<std::byte> snapshot() const override { return encode_snapshot(map_); }
+  void begin_snapshot(size_t expected_bytes) override { slicer_.emplace(map_, expected_bytes); }
+  std::optional<std::vector<std::byte>> snapshot_slice(size_t bytes) override {
+    SP_ASSERT(slicer_.has_value());
+    auto snapshot = slicer_->next(bytes);
+    if (snapshot) slicer_.reset();
+    return snapshot;
+  }
 
   Status restore(Bytes snapshot) override {
     const Error damaged(Code::damaged,
@@ -76,7 +91,9 @@ class SqliteState final : public State {
     auto map = map::decode_map(body);
     if (!map) return damaged;
     const uint64_t content_hash = hash_of(*map);
+    slicer_.reset();
     map_ = std::move(*map);
+    list_attachments();
     content_hash_ = content_hash;
     secrets_hash_ = hash_of_secrets(map_);
     unwritten_.clear();
@@ -140,12 +157,29 @@ class SqliteState final : public State {
     }
   }
 
+  void list_attachments() {
+    attached_.clear();
+    for (const auto& [key, row] : map_.attachments) attached_.emplace(key.second, key.first);
+  }
+  void follow_attachments(const std::vector<map::Change>& changes) {
+    for (const map::Change& change : changes) {
+      if (change.table != map::Table::attachment) continue;
+      const auto [volume, client] = *map::decode_value<map::AttachmentKey>(change.key);
+      if (change.row)
+        attached_.emplace(client, volume);
+      else
+        attached_.erase({client, volume});
+    }
+  }
+
   std::unique_ptr<Database> database_;  // or none
   map::Map map_;
   uint64_t content_hash_;
   uint64_t secrets_hash_ = 0;  // of the rows that the database leaves out
   Draft::VolumeNames volume_names_;
   std::map<VolumeId, std::string> name_of_;
+  Draft::Attached attached_;
+  std::optional<SnapshotSlicer> slicer_;
   std::map<std::pair<map::Table, std::vector<std::byte>>, map::Change> unwritten_;
   bool all_unwritten_ = false;  // a snapshot replaced the state, or more is missing than is noted
   std::optional<Error> database_error_;

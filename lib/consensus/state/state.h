@@ -41,6 +41,7 @@ class State {
   virtual uint64_t applied_index() const = 0;
   virtual uint64_t content_hash() const = 0;
   virtual const map::Map& map() const = 0;
+  virtual VolumeId volume_named(std::string_view name) const = 0;  // or snapshot; 0: there is none
   // Why the database is behind the state; none when it is not, or there is none.
   virtual const std::optional<Error>& database_error() const = 0;
   // Tries to bring a database that is behind up to date, which `apply` does not: many rows may be
@@ -51,6 +52,11 @@ class State {
   // database that cannot be written now). Code::damaged when malformed.
   virtual std::vector<std::byte> snapshot() const = 0;
   virtual Status restore(Bytes snapshot) = 0;
+  // What `snapshot` would give now, made in slices between which commands may be applied. Each
+  // call of `snapshot_slice` encodes about so many bytes, and the last one returns all of them.
+  // Another beginning, and `restore`, give up what was begun.
+  virtual void begin_snapshot(size_t expected_bytes) = 0;
+  virtual std::optional<std::vector<std::byte>> snapshot_slice(size_t bytes) = 0;
 };
 
 // The bytes of `State::snapshot` of a state that is this map.

@@ -35,7 +35,8 @@ Result<map::OpenCut> read_backup(Context& context, bool is_group) {
   std::set<std::string> taken;
   for (const std::string& name : names) {
     SP_TRY(const map::Volume* const volume, context.volume(name));
-    const std::string made = made_name(context.map(), *volume, open.created_ms, taken);
+    const std::string made =
+        made_name(context.map(), context.volume_names(), *volume, open.created_ms, taken);
     taken.insert(made);
     open.items.push_back({volume->id, made, tags});
   }

@@ -46,10 +46,10 @@ std::optional<int64_t> read_delete_at(Fields& fields, Context& context) {
 }
 
 // The name that the request has for a snapshot, or one that is made.
-std::string read_name(Fields& fields, const map::Map& map, const map::Volume& volume,
-                      int64_t now_ms, const std::set<std::string>& taken) {
+std::string read_name(Fields& fields, Context& context, const map::Volume& volume, int64_t now_ms,
+                      const std::set<std::string>& taken) {
   const auto name = fields.name_or_none("name", NameKind::snapshot);
-  return name ? *name : made_name(map, volume, now_ms, taken);
+  return name ? *name : made_name(context.map(), context.volume_names(), volume, now_ms, taken);
 }
 
 void reply_taken(Context& context, VolumeId id) {
@@ -93,7 +93,7 @@ Status read_group_item(const Value& element, Context& context,
   const auto volume = context.volume(volume_name);
   if (volume.ok()) {
     item.volume = (*volume)->id;
-    item.name = read_name(fields, context.map(), **volume, open.created_ms, taken);
+    item.name = read_name(fields, context, **volume, open.created_ms, taken);
   } else {
     fields.ignore("name");
   }
@@ -217,7 +217,8 @@ void revert_and_keep(Context& context, VolumeId volume, const map::Command& reve
     return context.fail(names::does_not_exist, "the volume was deleted meanwhile");
   map::OpenCut open;
   open.created_ms = context.time_ms();
-  const std::string name = made_name(context.map(), row->second, open.created_ms, {});
+  const std::string name =
+      made_name(context.map(), context.volume_names(), row->second, open.created_ms, {});
   open.items.push_back({volume, name, {}, 0});
   take_snapshots(context, open, [revert, name, then](Context& taken, const auto& snapshots) {
     const ContextPtr self = taken.shared_from_this();
@@ -242,14 +243,13 @@ void revert_and_keep(Context& context, VolumeId volume, const map::Command& reve
 
 void volume_snapshot(const ContextPtr& context) {
   context->in_turn([context] {
-    const map::Map& map = context->map();
     const auto volume = context->volume(context->argument(0));
     if (!volume.ok()) return context->fail(volume.error());
     Fields fields(context->json());
     map::OpenCut open;
     open.created_ms = context->time_ms();
     map::OpenCut::Item item{.volume = (*volume)->id, .tags = fields.tags("tags")};
-    item.name = read_name(fields, map, **volume, open.created_ms, {});
+    item.name = read_name(fields, *context, **volume, open.created_ms, {});
     item.delete_at_s = read_delete_at(fields, *context).value_or(0);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
     open.items.push_back(std::move(item));

@@ -173,11 +173,11 @@ void create_of_volume(Context& context, Fields& fields, const Wish& wish) {
   map::CloneVolume clone = clone_of(fields, map, wish, **found);
   const std::string home = home_of_clone(fields, map, wish, **found, destination_of(map, **found));
   if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
-  if (!wish.name.empty() && map.find_volume(wish.name) != nullptr)
+  if (!wish.name.empty() && context.volume_names().find(map, wish.name) != nullptr)
     return context.fail(names::exists, fmt::format("volume '{}' exists already", wish.name));
   map::OpenCut open;
   open.created_ms = context.time_ms();
-  const std::string name = made_name(map, **found, open.created_ms, {});
+  const std::string name = made_name(map, context.volume_names(), **found, open.created_ms, {});
   const int64_t delete_at_s = (open.created_ms + base_snapshot_kept_ms) / 1000;
   open.items.push_back({(*found)->id, name, {}, delete_at_s});
   const auto make = [clone, name, home](Context& taken, const auto& snapshots) {

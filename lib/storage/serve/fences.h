@@ -32,6 +32,8 @@ class Fences {
   // Attachments from this generation on came and went, of volumes that nobody can name.
   void add_unknown(uint32_t ended, uint32_t generation);
   void settle(uint32_t ended);
+  // If not, add() tells volumes not apart, and of several generations only the least one counts.
+  bool is_here() const { return here_; }
 
   // A fence of the volume is known and not settled. `generation_decided`: of some decided write.
   bool is_open(VolumeId volume, uint32_t generation_decided) const;

@@ -27,6 +27,10 @@ Peers::Peer& Peers::peer(ServiceId service) {
   if (!peer) {
     peer = std::make_unique<Peer>(host_.reactor);
     peer->service = service;
+    if (const auto known = listeners_.find(service); known != listeners_.end()) {
+      peer->address = known->second.address;
+      peer->start_id = known->second.start_id;
+    }
   }
   return *peer;
 }
@@ -39,7 +43,10 @@ Peers::Peer* Peers::on(uint64_t link) {
 }
 
 void Peers::set_address(ServiceId service, const std::string& address, uint64_t start_id) {
-  Peer& p = peer(service);
+  listeners_[service] = {address, start_id};
+  const auto found = peers_.find(service);
+  if (found == peers_.end()) return;
+  Peer& p = *found->second;
   if (p.address == address && p.start_id == start_id) return;
   p.address = address;
   p.start_id = start_id;
@@ -51,7 +58,7 @@ void Peers::set_address(ServiceId service, const std::string& address, uint64_t 
 }
 
 void Peers::keep_only(const std::function<bool(ServiceId)>& known) {
-  for (const auto& [service, peer] : peers_)
+  for (const auto& [service, listener] : listeners_)
     if (!known(service)) set_address(service, "", 0);
 }
 

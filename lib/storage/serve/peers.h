@@ -78,6 +78,10 @@ class Peers {
     Reply reply;
     Body late;  // if there is one, it makes the body
   };
+  struct Listener {
+    std::string address;
+    uint64_t start_id = 0;
+  };
   struct Peer {
     explicit Peer(io::Reactor& reactor) : redial(reactor) {}
     ServiceId service;
@@ -109,7 +113,8 @@ class Peers {
   io::Host& host_;
   Links& links_;
   ServiceId self_;
-  std::map<ServiceId, std::unique_ptr<Peer>> peers_;
+  std::map<ServiceId, Listener> listeners_;           // of all servers
+  std::map<ServiceId, std::unique_ptr<Peer>> peers_;  // those that were ever needed
 };
 
 }  // namespace sp::serve

@@ -72,7 +72,16 @@ class ServerImpl final : public Server {
   void keep_state();  // in the copies on the disks
   void report_care(member::Report& report) const;
   // server_sets.cc
+  struct Concerns;
+  void note_concern(const map::Change& change, Concerns& concerns);
   void update_peers();
+  void update_peer(ServiceId server);
+  void count_other_servers();
+  void update_all_sets();
+  void update_led_sets();
+  void update_group(GroupId group);
+  bool is_ours(DiskId disk) const;  // by the map
+  void check_sets_by_scan() const;
   void update_set(SetId set);
   upkeep::SetWork* work_of(SetId set);
   void report_coding(member::Report& report);
@@ -139,6 +148,10 @@ class ServerImpl final : public Server {
   std::set<std::pair<DiskId, VolumeId>> removing_volumes_;
   std::vector<VolumeId> deleted_;  // volumes and layers, since the last sweep
   std::set<SetId> led_;            // whose primary the map has here
+  // As of the last map, to tell which changes concern all sets.
+  map::Cluster cluster_seen_;
+  std::map<DiskId, ServiceId> servers_seen_;
+  std::map<GroupId, uint8_t> min_copies_seen_;
   std::set<std::pair<DiskId, SetId>> removing_sets_;
   io::Timer tick_timer_;
 };

@@ -1,6 +1,7 @@
 // What a server makes of the map: peers, leaderships, fences.
 #include <algorithm>
 
+#include "cluster/map/cluster_row.h"
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
 #include "cluster/wire/networks.h"
@@ -10,60 +11,146 @@
 
 namespace sp::server {
 
-void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
-  bool peers = changes.empty(), all_sets = changes.empty(), fences = changes.empty();
-  bool layers = changes.empty(), groups = changes.empty(), addresses = changes.empty();
+// What some changes of the map ask of this server.
+struct ServerImpl::Concerns {
+  bool addresses = false, fences = false, layers = false, disks_moved = false;
+  bool led_sets = false;  // their primaries may wait for any disk or server
+  bool all_sets = false;  // other disks may be ours than before
+  std::set<ServiceId> peers;
+  std::set<GroupId> groups;  // whose sets may decide by another rule
   std::vector<SetId> sets;
-  for (const map::Change& change : changes) {
-    if (!change.row && (change.table == map::Table::volume || change.table == map::Table::layer))
-      if (const auto id = map::decode_value<VolumeId>(change.key)) deleted_.push_back(*id);
-    switch (change.table) {
-      case map::Table::service:
-        // Clients come and go with each command.
-        if (const auto id = map::decode_value<ServiceId>(change.key);
-            id && id->kind != ServiceKind::server)
-          break;
-        [[fallthrough]];
-      case map::Table::disk: peers = all_sets = true; break;
-      case map::Table::group: groups = all_sets = true; break;
-      case map::Table::node: addresses = true; break;
-      case map::Table::cluster: addresses = fences = true; break;
-      case map::Table::volume:
-      case map::Table::attachment: fences = true; break;
-      case map::Table::set:
-        // A node that comes back changes a thousand of them, one after the other.
-        if (const auto id = map::decode_value<SetId>(change.key)) sets.push_back(*id);
-        break;
-      case map::Table::layer:
-      case map::Table::lineage:
-      case map::Table::cut:
-      case map::Table::move: layers = true; break;
-      default: break;
-    }
+};
+
+void ServerImpl::note_concern(const map::Change& change, Concerns& concerns) {
+  const map::Map& map = context_.map();
+  const ServiceId self = options_.self.service;
+  if (!change.row && (change.table == map::Table::volume || change.table == map::Table::layer))
+    if (const auto id = map::decode_value<VolumeId>(change.key)) deleted_.push_back(*id);
+  switch (change.table) {
+    case map::Table::service:
+      // Clients come and go with each command.
+      if (const auto id = map::decode_value<ServiceId>(change.key);
+          id && id->kind == ServiceKind::server) {
+        concerns.led_sets = true;
+        concerns.all_sets |= *id == self;
+        concerns.peers.insert(*id);
+      }
+      break;
+    case map::Table::disk:
+      if (const auto id = map::decode_value<DiskId>(change.key)) {
+        const auto row = map.disks.find(*id);
+        const ServiceId now = row == map.disks.end() ? ServiceId{} : row->second.server;
+        const ServiceId before = std::exchange(servers_seen_[*id], now);
+        concerns.led_sets = true;
+        concerns.all_sets |= before == self || now == self;
+        concerns.disks_moved |= before != now;
+      }
+      break;
+    case map::Table::group:
+      if (const auto id = map::decode_value<GroupId>(change.key)) {
+        // By each row on the way: the rule may have been another one for a while.
+        const auto row =
+            change.row ? map::decode_value<map::AllocationGroup>(*change.row) : std::nullopt;
+        const uint8_t now = row ? row->min_copies : uint8_t{0};
+        concerns.led_sets = true;
+        if (std::exchange(min_copies_seen_[*id], now) != now) concerns.groups.insert(*id);
+        if (!row) min_copies_seen_.erase(*id);
+      }
+      break;
+    case map::Table::node: concerns.addresses = true; break;
+    case map::Table::cluster:
+      concerns.addresses |= !map::has_same_settings(cluster_seen_, map.cluster);
+      cluster_seen_ = map.cluster;
+      [[fallthrough]];
+    case map::Table::volume:
+    case map::Table::attachment: concerns.fences = true; break;
+    case map::Table::set:
+      // A node that comes back changes a thousand of them, one after the other.
+      if (const auto id = map::decode_value<SetId>(change.key)) concerns.sets.push_back(*id);
+      break;
+    case map::Table::layer:
+    case map::Table::lineage:
+    case map::Table::cut:
+    case map::Table::move: concerns.layers = true; break;
+    default: break;
   }
+}
+
+void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
+  const map::Map& map = context_.map();
+  const bool is_whole = changes.empty();
+  Concerns concerns;
+  for (const map::Change& change : changes) note_concern(change, concerns);
   context_.state_feed.map_changed(changes);
-  context_.facts.map_changed(context_.map(), changes);
+  context_.facts.map_changed(map, changes);
   keeper_.map_changed(changes);
-  if (groups)
+  // A server may have been started when its Member had a map already.
+  const bool knows_nothing = is_whole || fenced_index_ == 0;
+  if (knows_nothing) {
+    cluster_seen_ = map.cluster;
+    servers_seen_.clear();
+    for (const auto& [id, disk] : map.disks) servers_seen_.emplace(id, disk.server);
+    min_copies_seen_.clear();
+    for (const auto& [id, group] : map.groups) min_copies_seen_.emplace(id, group.min_copies);
     for (auto& [set, known] : fences_) known->lost_track();
-  if (addresses) context_.links.networks().follow(context_.map());
-  if (peers) update_peers();
-  if (all_sets) {
-    std::vector<SetId> gone;
-    for (const auto& [set, primary] : primaries_) {
-      if (context_.row(set) == nullptr) gone.push_back(set);
-    }
-    for (const SetId set : gone) update_set(set);
-    led_.clear();
-    for (const auto& [set, row] : context_.map().sets) update_set(set);
-  } else {
-    for (const SetId set : sets) update_set(set);
   }
-  if (fences) fence(changes);
-  if (layers)
+  for (const GroupId group : concerns.groups)
+    for (auto at = fences_.lower_bound({group, 0}); at != fences_.end() && at->first.group == group;
+         ++at)
+      at->second->lost_track();
+  if (knows_nothing || concerns.addresses) context_.links.networks().follow(map);
+  if (knows_nothing) update_peers();
+  for (const ServiceId server : concerns.peers) update_peer(server);
+  if (knows_nothing || concerns.disks_moved) count_other_servers();
+  if (knows_nothing || concerns.all_sets) update_all_sets();
+  for (const SetId set : concerns.sets) update_set(set);
+  for (const GroupId group : concerns.groups) update_group(group);
+  if (concerns.led_sets) update_led_sets();
+  if (is_whole || concerns.fences) fence(changes);
+  if (is_whole || concerns.layers)
     for (auto& [set, primary] : primaries_) primary->layers_changed();
-  fenced_index_ = context_.map().index;
+  fenced_index_ = map.index;
+  if (SP_BUGGIFY(index_checked_by_scan, host_)) check_sets_by_scan();
   take_candidates();
+}
+
+void ServerImpl::update_all_sets() {
+  std::vector<SetId> gone;
+  for (const auto& [set, primary] : primaries_) {
+    if (context_.row(set) == nullptr) gone.push_back(set);
+  }
+  for (const SetId set : gone) update_set(set);
+  led_.clear();
+  for (const auto& [set, row] : context_.map().sets) update_set(set);
+}
+
+// Of any other set update_set() asks only its row, its group's rule, and which disks are ours.
+void ServerImpl::update_led_sets() {
+  std::set<SetId> sets = led_;
+  for (const auto& [set, primary] : primaries_) sets.insert(set);
+  for (const SetId set : sets) update_set(set);
+}
+
+void ServerImpl::update_group(GroupId group) {
+  const auto& sets = context_.map().sets;
+  for (auto at = sets.lower_bound({group, 0}); at != sets.end() && at->first.group == group; ++at)
+    update_set(at->first);
+}
+
+bool ServerImpl::is_ours(DiskId disk) const {
+  const map::Service* const server = context_.map().server_of(disk);
+  return server != nullptr && server->id == options_.self.service;
+}
+
+void ServerImpl::check_sets_by_scan() const {
+  const auto ours = [this](DiskId disk) { return is_ours(disk); };
+  std::set<SetId> led;
+  for (const auto& [set, row] : context_.map().sets) {
+    if (!row.acting.empty() && is_ours(row.acting.front())) led.insert(set);
+    SP_ASSERT(fences_.at(set)->is_here() ==
+              (std::ranges::any_of(row.base, ours) || std::ranges::any_of(row.recovering, ours)));
+  }
+  SP_ASSERT(led == led_);
 }
 
 // From the return on no write of an attachment that is gone is taken, and none that was taken is
@@ -106,8 +193,15 @@ void ServerImpl::fence(const std::vector<map::Change>& changes) {
   }
   // What one command has attached came with its fences; of several the order is not known.
   const uint32_t before = map.index == fenced_index_ + 1 ? seen : newest;
-  for (const auto& [volume, generation] : lost)
-    for (auto& [set, known] : fences_) known->add(ended, volume, generation, before);
+  if (!lost.empty()) {
+    const auto oldest = *std::ranges::min_element(lost, {}, &std::pair<VolumeId, uint32_t>::second);
+    for (auto& [set, known] : fences_) {
+      if (known->is_here())
+        for (const auto& [volume, generation] : lost) known->add(ended, volume, generation, before);
+      else
+        known->add(ended, oldest.first, oldest.second, before);
+    }
+  }
   for (auto& [set, primary] : primaries_) primary->attachments_changed();
 }
 
@@ -178,6 +272,16 @@ void ServerImpl::update_peers() {
     context_.peers.set_address(id, service.address, service.start_id);
   }
   context_.peers.keep_only([this](ServiceId id) { return context_.map().services.contains(id); });
+}
+
+void ServerImpl::update_peer(ServiceId server) {
+  if (server == options_.self.service) return;
+  const auto row = context_.map().services.find(server);
+  if (row == context_.map().services.end()) return context_.peers.set_address(server, "", 0);
+  context_.peers.set_address(server, row->second.address, row->second.start_id);
+}
+
+void ServerImpl::count_other_servers() {
   std::set<ServiceId> others;
   for (const auto& [id, disk] : context_.map().disks) {
     if (disk.server != options_.self.service) others.insert(disk.server);
@@ -187,10 +291,7 @@ void ServerImpl::update_peers() {
 
 void ServerImpl::update_set(SetId set) {
   const map::DiskSet* row = context_.row(set);
-  const map::Service* const leader = row == nullptr || row->acting.empty()
-                                         ? nullptr
-                                         : context_.map().server_of(row->acting.front());
-  if (leader != nullptr && leader->id == options_.self.service)
+  if (row != nullptr && !row->acting.empty() && is_ours(row->acting.front()))
     led_.insert(set);
   else
     led_.erase(set);
@@ -198,12 +299,9 @@ void ServerImpl::update_set(SetId set) {
   const auto group = context_.map().groups.find(set.group);
   const uint32_t min_copies = group == context_.map().groups.end() ? 2 : group->second.min_copies;
   if (row != nullptr) {
-    const auto is_ours = [&](DiskId disk) {
-      const map::Service* const server = context_.map().server_of(disk);
-      return server != nullptr && server->id == options_.self.service;
-    };
+    const auto ours = [this](DiskId disk) { return is_ours(disk); };
     const bool here =
-        std::ranges::any_of(row->base, is_ours) || std::ranges::any_of(row->recovering, is_ours);
+        std::ranges::any_of(row->base, ours) || std::ranges::any_of(row->recovering, ours);
     fences_of(set).follow(context_.map(), *row, min_copies, here);
   }
   if (found != primaries_.end()) {

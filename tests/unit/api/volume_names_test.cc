@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/map/field_codec.h"
+
 namespace sp::api {
 
 TEST_CASE("a volume is found by the name that it has now, whatever was remembered") {
@@ -37,6 +39,33 @@ TEST_CASE("a volume is found by the name that it has now, whatever was remembere
   other.volumes[7].id = 7;
   other.volumes[7].name = "a";
   CHECK_EQ(names.find(other, "a")->id, 7);
+}
+
+TEST_CASE("names that follow the changes of a map are found without a search") {
+  map::Map map;
+  VolumeNames names;
+  const auto put = [&](VolumeId id, const std::string& name) {
+    map.volumes[id] = {.id = id, .name = name};
+    return map::to_change(map.volumes[id]);
+  };
+  const auto found = [&](const char* name) {
+    const map::Volume* const row = names.find(map, name);
+    return row == nullptr ? 0 : row->id;
+  };
+  put(1, "a");
+  names.follow(map, {put(2, "b")});
+  CHECK_EQ(found("a"), 1);
+  names.follow(map, {put(1, "x"), put(2, "a"), put(3, "b")});
+  CHECK_EQ(found("a"), 2);
+  CHECK_EQ(found("b"), 3);
+  for (int i = 0; i < 3000; ++i) names.follow(map, {put(3, std::to_string(i))});
+  CHECK_EQ(found("b"), 0);
+  CHECK_EQ(found("2999"), 3);
+  CHECK_EQ(found("x"), 1);
+  put(1, "untold");
+  CHECK_EQ(found("untold"), 0);  // only a search would find it
+  names.follow(map, {});
+  CHECK_EQ(found("untold"), 1);
 }
 
 }  // namespace sp::api

@@ -126,17 +126,18 @@ TEST_CASE("a snapshot without a name gets one of its volume and of the time, nev
 TEST_CASE("made names tell the time in UTC and step aside for those that are taken") {
   const map::Map map = sample_map();
   const map::Volume& alpha = map.volumes.at(1);
-  CHECK(made_name(map, alpha, 1'700'000'000'123, {}) == "alpha@20231114-221320.123");
-  CHECK(made_name(map, alpha, 1'700'000'000'123, {"alpha@20231114-221320.123"}) ==
+  VolumeNames index;
+  CHECK(made_name(map, index, alpha, 1'700'000'000'123, {}) == "alpha@20231114-221320.123");
+  CHECK(made_name(map, index, alpha, 1'700'000'000'123, {"alpha@20231114-221320.123"}) ==
         "alpha@20231114-221320.124");
   map::Volume other = alpha;
   other.name = "#" + std::string(199, 'x');
-  const std::string cut = made_name(map, other, 0, {});
+  const std::string cut = made_name(map, index, other, 0, {});
   CHECK(cut.starts_with("xxx"));
   CHECK(cut.size() < limits::name_bytes_max);
   CHECK(is_made_name(cut));
   other.name.clear();
-  CHECK_FALSE(made_name(map, other, 0, {}).starts_with("~"));
+  CHECK_FALSE(made_name(map, index, other, 0, {}).starts_with("~"));
   for (const char* name : {"", "@20231114-221320.123", "db@monday", "db@20231114-221320-123"})
     CHECK_FALSE(is_made_name(name));
 }

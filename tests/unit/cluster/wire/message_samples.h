@@ -187,7 +187,7 @@ inline void add_of_members(std::vector<Sample>& to) {
   const map::Service service{server, true, 5, "10.0.0.2:4101", "0.1.0", 1700000000000};
   const map::Disk disk{17,       server,  true,     "failure", 18,  19,
                        "device", "model", "serial", "slot",    true};
-  add(to, T::register_, Register{service, {disk}, true, 7});
+  add(to, T::register_, Register{service, {disk}, true, 7, MapPart{"db"}});
   add(to, T::map_full, MapPiece{0, 2, 3, 4, opaque()});
   add(to, T::map_delta, MapPiece{1, 2, 3, 4, opaque()});
   add(to, T::lease_request, LeaseRequest{1, 2, report()});

@@ -38,6 +38,7 @@ class Cluster {
     std::string protocol;  // of a target service
     bool fences = true;    // puts each map in force at once
     uint64_t map_changes = 0;
+    std::optional<wire::MapPart> part;
 
     bool leased() const {
       return host->alive() && member && host->host().clock.now() < member->lease_until();
@@ -146,6 +147,7 @@ class Cluster {
     options.registration.version = "test";
     options.disks = s.disks;
     options.with_buckets = s.id.kind == ServiceKind::mgmt;
+    options.part = s.part;
     s.report = {};
     member::Member::Events events;
     events.map_changed = [&s](const std::vector<map::Change>&) {

@@ -1,0 +1,69 @@
+#include "consensus/beacon/client_map.h"
+
+#include "cluster/map/field_codec.h"
+
+namespace sp::beacon {
+
+namespace {
+
+constexpr bool is_for_all_clients(map::Table table) {
+  using map::Table;
+  return table == Table::cluster || table == Table::node || table == Table::removed_node ||
+         table == Table::service || table == Table::disk || table == Table::group ||
+         table == Table::set || table == Table::era;
+}
+
+}  // namespace
+
+map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
+  map::Map part;
+  part.index = map.index;
+  part.cluster = map.cluster;
+  map::for_each_row_type([&]<class Row>(std::type_identity<Row>) {
+    if constexpr (is_for_all_clients(map::Rows<Row>::table))
+      map::Rows<Row>::in(part) = map::Rows<Row>::in(map);
+  });
+  volumes_.insert(named);
+  for (const auto& [key, row] : map.attachments) {
+    if (row.client != client_) continue;
+    part.attachments.emplace(key, row);
+    volumes_.insert(row.volume);
+  }
+  std::erase_if(volumes_, [&](VolumeId id) { return !map.volumes.contains(id); });
+  for (const VolumeId id : volumes_) part.volumes.emplace(id, map.volumes.at(id));
+  return part;
+}
+
+std::vector<map::Change> ClientMap::follow(const map::Map& map,
+                                           const std::vector<map::Change>& changes,
+                                           VolumeId named) {
+  std::vector<map::Change> part;
+  std::set<VolumeId> due;  // whose rows are sent as they are in the end
+  if (named != 0 && !volumes_.contains(named)) due.insert(named);
+  for (const map::Change& change : changes) {
+    if (is_for_all_clients(change.table)) {
+      part.push_back(change);
+    } else if (change.table == map::Table::volume) {
+      const VolumeId id = *map::decode_value<VolumeId>(change.key);
+      if (volumes_.contains(id)) due.insert(id);
+    } else if (change.table == map::Table::attachment) {
+      const auto [volume, client] = *map::decode_value<map::AttachmentKey>(change.key);
+      if (client != client_) continue;
+      part.push_back(change);
+      // Also when it was sent before: a client that was ahead of this beacon has skipped that.
+      due.insert(volume);
+    }
+  }
+  for (const VolumeId id : due) {
+    if (const auto row = map.volumes.find(id); row != map.volumes.end()) {
+      volumes_.insert(id);
+      part.push_back(map::to_change(row->second));
+    } else {
+      volumes_.erase(id);
+      part.push_back(map::to_removal<map::Volume>(id));
+    }
+  }
+  return part;
+}
+
+}  // namespace sp::beacon

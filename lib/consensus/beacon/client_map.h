@@ -1,0 +1,34 @@
+// ClientMap: the part of the map that one client gets when it asks for no more (wire::MapPart). The
+// part has the cluster's hardware and disk sets, the client's attachments, and their volumes.
+//
+// Invariant: each row of the part is the row of the whole map at the same index. A volume stays in
+// the part after its attachment has ended, so a client never takes a fenced volume for a deleted
+// one. Thread rule: one thread.
+#pragma once
+#include <set>
+#include <vector>
+
+#include "cluster/map/map.h"
+
+namespace sp::beacon {
+
+// A client that keeps a part could not follow the changes that an older beacon sends. From this
+// feature level on there is no older beacon.
+constexpr uint32_t level_of_map_parts = 9;
+
+class ClientMap {
+ public:
+  explicit ClientMap(ClientId client) : client_(client) {}
+
+  // `named`: the volume that has the name which the client has asked for at present, or 0.
+  map::Map begin(const map::Map& map, VolumeId named);
+  // The changes that lead from the last part to that of `map`, which has all of `changes`.
+  std::vector<map::Change> follow(const map::Map& map, const std::vector<map::Change>& changes,
+                                  VolumeId named);
+
+ private:
+  ClientId client_;
+  std::set<VolumeId> volumes_;
+};
+
+}  // namespace sp::beacon
