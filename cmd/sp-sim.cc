@@ -5,6 +5,7 @@
 //          [--until-failure] [--shrink] [--drawn] [--set NAME=VALUE]... [--without-faults NUMBERS]
 //          [--watch VOLUME:BLOCK] [--list-knobs] [--probes] [--require-probes] [--plant NAME]
 //          [--list-planted] [--verbose]
+//   sp-sim --scale [--first-seed S] [--set NAME=VALUE]... [--compare NAME=VALUE]... [--list-knobs]
 //
 // Exit codes: 0 every run kept the promises; 1 some did not; 2 wrong usage.
 #include <malloc.h>
@@ -14,6 +15,7 @@
 
 #include "platform/base/planted.h"
 #include "sim/report.h"
+#include "sim/scale/scale_batch.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/options.h"
 
@@ -46,9 +48,10 @@ int main(int argc, char** argv) {
   std::optional<uint64_t> seeds, first_seed, nodes, jobs;
   std::chrono::milliseconds time = std::chrono::seconds(15);
   std::string plant, without, watch;
-  std::vector<std::string> set;
+  std::vector<std::string> set, compare;
   bool verbose = false, list_planted = false, list_knobs = false, probes = false, shrink = false,
-       drawn = false;
+       drawn = false, scale = false;
+  sim::ScaleBatch at_scale;
   sim::BatchOptions batch;
   options
       .number("--seeds", 1, UINT32_MAX, seeds, "Number of runs, one for each seed (default 100).")
@@ -78,17 +81,34 @@ int main(int argc, char** argv) {
             "Omit the faults with these numbers, such as 3,7-9.")
       .text("--watch", "VOLUME:BLOCK", watch, "Print the last events of this block, such as 2:17.")
       .flag("--list-knobs", list_knobs, "List the knobs with their ranges and meanings, and exit.")
+      .flag("--scale", scale,
+            "Measure the control plane of a large cluster, in place of runs with faults.")
+      .list("--compare", "NAME=VALUE", compare,
+            "With --scale, add a run in which this knob is different.")
       .check([&] { return choose_bug(plant); })
-      .check([&] { return sim::choose(batch.run, set, without, watch); });
+      .check([&]() -> Status {
+        if (!scale && !compare.empty()) return Error(Code::invalid, "--compare needs --scale");
+        if (!scale) return sim::choose(batch.run, set, without, watch);
+        if (seeds || jobs || !without.empty() || !watch.empty() || shrink || verbose || probes)
+          return Error(Code::invalid,
+                       "--scale goes only with --set, --compare, --nodes, --first-seed and "
+                       "--list-knobs");
+        if (nodes) set.push_back("nodes=" + std::to_string(*nodes));
+        SP_TRY(at_scale, sim::choose_scale(set, compare));
+        return {};
+      });
   if (auto code = options.parse(argc, argv)) return *code;
   if (list_planted) {
     sim::print_planted();
     return cli::exit_done;
   }
   if (list_knobs) {
-    sim::print_knobs();
+    scale ? sim::print_scale_knobs() : sim::print_knobs();
     return cli::exit_done;
   }
+  if (scale)
+    return sim::print_scale_runs(first_seed.value_or(1), at_scale) ? cli::exit_done
+                                                                   : cli::exit_failed;
   batch.run.seed = first_seed.value_or(1);
   batch.seeds = seeds.value_or(100);
   batch.jobs = static_cast<uint32_t>(jobs.value_or(1));

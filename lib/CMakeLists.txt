@@ -109,7 +109,7 @@ sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/usage USES cli LIBRARIES cpp-httplib)
 sp_module(tools/compat USES cli)
 
-sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_load.cc)
+sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
 
 # sp_optimise_less(LEVEL module...): for modules that no read or write of a volume passes through.
 function(sp_optimise_less level)

@@ -92,6 +92,7 @@ sp_test(crash state USES state io)
 sp_test(crash beacon USES beacon APART snapshot_crash_test.cc)
 sp_test(sim cluster USES sim)
 sp_test(sim data_path USES sim extract APART coding_test.cc)
+sp_test(sim scale USES sim)
 sp_test(sim sites USES sim sites)
 
 foreach(directory fuzz bench cli system)

@@ -170,7 +170,10 @@ bool SimWorld::run_next(int64_t until_ns) {
   ++events_by_kind_[entry.tag.kind];
   trace_hash_ = mix64(trace_hash_ ^ static_cast<uint64_t>(entry.time_ns)) +
                 (uint64_t{entry.tag.owner} << 8 | entry.tag.kind);
+  SimTurns* const turns = entry.tag.owner == sim_no_host ? nullptr : turns_;
+  if (turns != nullptr) turns->begins();
   entry.work();
+  if (turns != nullptr) turns->ended(*hosts_[entry.tag.owner]);
   return true;
 }
 

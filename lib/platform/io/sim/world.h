@@ -40,6 +40,7 @@ class SimHost final : public Reactor, private Clock {
   SimHost(SimWorld& world, uint32_t index, std::string name, std::string ip);
 
   Host& host() { return host_; }
+  uint32_t index() const { return index_; }  // among the hosts of its world
   const std::string& name() const { return name_; }
   const std::string& ip() const { return ip_; }
   bool alive() const { return alive_; }
@@ -90,6 +91,14 @@ class SimHost final : public Reactor, private Clock {
   Host host_;
 };
 
+// Is told of each event of a host, to measure it.
+class SimTurns {
+ public:
+  virtual ~SimTurns() = default;
+  virtual void begins() = 0;
+  virtual void ended(SimHost& host) = 0;
+};
+
 class SimWorld {
  public:
   explicit SimWorld(uint64_t seed, SimOptions options = {});
@@ -107,6 +116,7 @@ class SimWorld {
   Random& random() { return random_; }
   // Whether the points of io/buggify.def fire; off at first.
   void set_buggify(bool on) { buggify_ = on; }
+  void watch_turns(SimTurns* turns) { turns_ = turns; }  // null: nobody does
   // Runs work of the test in `delay` of world time, outside of any host.
   void at(Duration delay, Callback<void()> work);
 
@@ -133,6 +143,7 @@ class SimWorld {
   uint64_t seed_;
   SimOptions options_;
   bool buggify_ = false;
+  SimTurns* turns_ = nullptr;
   SimCore core_;
   SeededRandom random_;
   SimDisks disks_;
