@@ -103,7 +103,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
     "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
     "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
-    "sp-sim ") printf '%s\n' --drawn '--first-seed=N' --help '--jobs=N' --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
+    "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' --help '--jobs=N' --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
     "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-snap create") printf '%s\n' --bind '--delete-after=DURATION' '--freeze=COMMAND' --help '--tag=NAME=VALUE' ;;
     "sp-snap list") printf '%s\n' --help ;;
