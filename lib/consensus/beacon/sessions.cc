@@ -28,6 +28,9 @@ constexpr size_t asked_kept = 1024;
 // Between requests to the leader that say more than the last one, for each node of the cluster: so
 // that all of them together are no more than those for leases may be.
 constexpr auto news_interval = 300us;
+// Likewise between all others, where that is longer than limits::lease_round_interval. In the
+// largest cluster a lease then has 43 ms less to spare.
+constexpr auto plain_interval = 1ms;
 constexpr size_t reports_bytes_max = 800u << 10;
 constexpr size_t services_asked_max = 64;
 constexpr uint32_t commands_per_session_max = 1024;
@@ -252,8 +255,11 @@ void Sessions::message(LinkId id, const Message& message) {
 void Sessions::ask_soon(bool tells) {
   const io::Instant now = host_.clock.now();
   io::Duration pause = limits::lease_round_interval;
-  if (tells && map_ != nullptr)
-    pause = std::min<io::Duration>(pause, news_interval * static_cast<int64_t>(map_->nodes.size()));
+  if (map_ != nullptr) {
+    const auto nodes = static_cast<int64_t>(map_->nodes.size());
+    pause = tells ? std::min<io::Duration>(pause, news_interval * nodes)
+                  : std::max<io::Duration>(pause, plain_interval * nodes);
+  }
   const io::Instant due = asked_at_ + pause;
   if (due <= now) return ask_leases();
   if (ask_timer_.armed() && ask_due_ <= due) return;

@@ -36,6 +36,8 @@ void tell_sets(Draft& draft, const std::set<DiskId>& disks, Event event) {
   if (disks.empty()) return;
   std::vector<DiskSet> changed;
   for (const auto& [id, set] : draft.map().sets) {
+    const auto is_mentioned = [&row = set](DiskId disk) { return mentions(row, disk); };
+    if (std::ranges::none_of(disks, is_mentioned)) continue;  // most: they are not even copied
     SetEvent last{set, false};
     bool any = false;
     for (const DiskId disk : disks) {

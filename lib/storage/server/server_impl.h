@@ -80,7 +80,6 @@ class ServerImpl final : public Server {
   void update_all_sets();
   void update_led_sets();
   void update_group(GroupId group);
-  bool is_ours(DiskId disk) const;  // by the map
   void check_sets_by_scan() const;
   void update_set(SetId set);
   upkeep::SetWork* work_of(SetId set);
@@ -152,6 +151,7 @@ class ServerImpl final : public Server {
   map::Cluster cluster_seen_;
   std::map<DiskId, ServiceId> servers_seen_;
   std::map<GroupId, uint8_t> min_copies_seen_;
+  std::set<DiskId> own_disks_;  // that the map has at this server
   std::set<std::pair<DiskId, SetId>> removing_sets_;
   io::Timer tick_timer_;
 };

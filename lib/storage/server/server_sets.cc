@@ -115,6 +115,10 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
 }
 
 void ServerImpl::update_all_sets() {
+  own_disks_.clear();
+  if (context_.map().services.contains(options_.self.service))
+    for (const auto& [disk, server] : servers_seen_)
+      if (server == options_.self.service) own_disks_.insert(disk);
   std::vector<SetId> gone;
   for (const auto& [set, primary] : primaries_) {
     if (context_.row(set) == nullptr) gone.push_back(set);
@@ -137,16 +141,14 @@ void ServerImpl::update_group(GroupId group) {
     update_set(at->first);
 }
 
-bool ServerImpl::is_ours(DiskId disk) const {
-  const map::Service* const server = context_.map().server_of(disk);
-  return server != nullptr && server->id == options_.self.service;
-}
-
 void ServerImpl::check_sets_by_scan() const {
-  const auto ours = [this](DiskId disk) { return is_ours(disk); };
+  const auto ours = [this](DiskId disk) {
+    const map::Service* const server = context_.map().server_of(disk);
+    return server != nullptr && server->id == options_.self.service;
+  };
   std::set<SetId> led;
   for (const auto& [set, row] : context_.map().sets) {
-    if (!row.acting.empty() && is_ours(row.acting.front())) led.insert(set);
+    if (!row.acting.empty() && ours(row.acting.front())) led.insert(set);
     SP_ASSERT(fences_.at(set)->is_here() ==
               (std::ranges::any_of(row.base, ours) || std::ranges::any_of(row.recovering, ours)));
   }
@@ -291,7 +293,7 @@ void ServerImpl::count_other_servers() {
 
 void ServerImpl::update_set(SetId set) {
   const map::DiskSet* row = context_.row(set);
-  if (row != nullptr && !row->acting.empty() && is_ours(row->acting.front()))
+  if (row != nullptr && !row->acting.empty() && own_disks_.contains(row->acting.front()))
     led_.insert(set);
   else
     led_.erase(set);
@@ -299,7 +301,7 @@ void ServerImpl::update_set(SetId set) {
   const auto group = context_.map().groups.find(set.group);
   const uint32_t min_copies = group == context_.map().groups.end() ? 2 : group->second.min_copies;
   if (row != nullptr) {
-    const auto ours = [this](DiskId disk) { return is_ours(disk); };
+    const auto ours = [this](DiskId disk) { return own_disks_.contains(disk); };
     const bool here =
         std::ranges::any_of(row->base, ours) || std::ranges::any_of(row->recovering, ours);
     fences_of(set).follow(context_.map(), *row, min_copies, here);

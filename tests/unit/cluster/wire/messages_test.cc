@@ -142,7 +142,7 @@ constexpr BodyDigests body_digests[] = {
     {91, "ask_ages", {0, 0, 0x2956015bd7a253bb}},
     {92, "ages_reply", {0, 0, 0xf0e5743725033054}},
     {95, "order_list", {0, 0, 0x599dfbfe2ac4a788}},
-    {96, "register", {0xc799ed53b62a6d90, 0xc799ed53b62a6d90, 0xc799ed53b62a6d90}},
+    {96, "register", {0xc799ed53b62a6d90, 0xc799ed53b62a6d90, 0x4d7d02375e714de6}},
     {97, "map_full", {0xe85f2313e63f2ab5, 0xe85f2313e63f2ab5, 0xe85f2313e63f2ab5}},
     {98, "map_delta", {0xf934ae4d81c43558, 0xf934ae4d81c43558, 0xf934ae4d81c43558}},
     {99, "lease_request", {0x68daad16750555bb, 0xf3a716b912d00dcf, 0x77b9413313eae23c}},
