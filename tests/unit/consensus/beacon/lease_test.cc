@@ -124,6 +124,7 @@ TEST_CASE("an evicted primary that puts the change in force at once holds nobody
   REQUIRE(
       c.command(c.server_of(c.row().acting[1]), map::SetEvict{c.set, c.row().epoch, disk}).ok());
   const auto start = c.world.now();
+  REQUIRE(c.run_until([&] { return c.row().acting.front() != disk; }, 1s));
   REQUIRE(c.activate().ok());
   CHECK(c.world.now() - start < 150ms);
   CHECK(c.server_of(disk).leased());
