@@ -13,6 +13,9 @@ using wire::MessageType;
 namespace {
 constexpr auto client_report_kept = std::chrono::milliseconds(1500);
 constexpr size_t asking_max = 4096;  // more than nodes may ask while a lease lasts
+// Between rounds, for each node of the cluster, where that is longer than
+// limits::lease_round_interval: a round costs the leader two messages for each node.
+constexpr auto round_interval_of_node = std::chrono::microseconds(600);
 
 // Servers, and sp-nfs, which answers from a cache: a confirmed map is in force at all of them that
 // have a lease.
@@ -53,7 +56,9 @@ void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
 void Leader::start_round() {
   if (round_tag_ != 0 || asking_.empty()) return;
   const io::Instant now = host_.clock.now();
-  io::Instant due = round_started_ + io::Duration(limits::lease_round_interval);
+  const auto nodes = static_cast<int64_t>(consensus_.state().map().nodes.size());
+  io::Instant due = round_started_ + std::max<io::Duration>(limits::lease_round_interval,
+                                                            round_interval_of_node * nodes);
   if (const uint32_t draw = SP_BUGGIFY(leader_rounds_late, host_); draw != 0 && due > now)
     due = due + std::chrono::milliseconds(draw % 200);
   if (round_started_.ns != INT64_MIN && due > now) {
@@ -142,17 +147,24 @@ uint64_t Leader::fenced_index(ServiceId id) const {
   return same ? service->report.fenced_index : 0;
 }
 
-// Everything that may be serving has put the map up to here in force.
+// Everything that may be serving has put the map up to here in force. Each request for leases comes
+// here, so the search begins with the service that has stopped it last: mostly it does so again.
 void Leader::raise_confirmed() {
-  if (!in_charge()) return;
   const map::Map& map = consensus_.state().map();
+  if (!in_charge() || map.index <= confirmed_) return;
+  const io::Instant now = host_.clock.now();
   uint64_t least = map.index;
-  for (const auto& [id, end] : lease_end_) {
-    if (end <= host_.clock.now() || !answers_by_itself(map, id)) continue;
+  auto at = lease_end_.lower_bound(awaited_);
+  for (size_t left = lease_end_.size(); left > 0; --left, ++at) {
+    if (at == lease_end_.end()) at = lease_end_.begin();
+    const auto& [id, end] = *at;
+    if (end <= now || !answers_by_itself(map, id)) continue;
     if (SP_PLANTED_BUG(leader_confirms_unfenced)) continue;
     least = std::min(least, fenced_index(id));
+    if (least > confirmed_) continue;
+    awaited_ = id;
+    return;
   }
-  if (least <= confirmed_) return;
   confirmed_ = least;
   for (const auto& [node, watch] : nodes_) {
     events_.send(node,
