@@ -1,6 +1,7 @@
 #include "cluster/map/bands.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <optional>
 #include <set>
@@ -28,14 +29,24 @@ class ColumnPlacer {
     for (const PlacementDisk& disk : disks) {
       if (disk.weight == 0) continue;
       const uint64_t unit = (uint64_t{1} << 40) / std::max<uint64_t>(disk.weight >> 16, 1);
+      if (disk.id >= index_.size()) index_.resize(size_t{disk.id} + 1, nowhere);
       index_[disk.id] = static_cast<int>(spots_.size());
       spots_.push_back({disk.id, std::max<uint64_t>(unit, 1), disk.node, number_of(disk.fault_set),
                         disk.keeps, is_new_ || map.disk_serves(disk.id)});
     }
     for (size_t index = 0; index < rows_.size(); ++index) rows_[index].resize(width_);
-    for (size_t set = 0; set < sets.size(); ++set)
-      for (const DiskId disk : sets[set])
-        rows_[set / data_][set % data_].copies.push_back(spot_of(disk));
+    for (size_t set = 0; set < rows_.size() * data_; ++set) {
+      std::vector<int>& copies = rows_[set / data_][set % data_].copies;
+      copies.reserve(sets[set].size());
+      for (const DiskId disk : sets[set]) copies.push_back(spot_of(disk));
+    }
+    std::map<std::pair<int, NodeId>, size_t> numbers;
+    for (int spot = 0; spot < static_cast<int>(spots_.size()); ++spot) {
+      Spot& disk = spots_[spot];
+      disk.host = numbers.try_emplace({disk.fault_set, disk.node}, numbers.size()).first->second;
+      hosts_.resize(numbers.size());
+      if (!disk.keeps) hosts_[disk.host].spots.push_back(spot);
+    }
   }
 
   Leads run(DiskId back, DiskId only_to) {
@@ -63,6 +74,13 @@ class ColumnPlacer {
     int fault_set = 0;
     bool keeps = false, serves = false;
     uint64_t leads = 0, columns = 0;
+    size_t host = 0;
+  };
+  using Fill = std::pair<uint64_t, int>;  // how full a spot is, and the spot
+  struct Host {                           // the spots of one node that take columns
+    std::vector<int> spots;
+    // For parity and for data: the emptiest of those that serve, or else of the others.
+    std::array<int, 2> emptiest{nowhere, nowhere};  // nowhere: to be found again
   };
   struct Place {              // one column
     int at = nowhere;         // the spot that it is wanted on
@@ -78,19 +96,37 @@ class ColumnPlacer {
   enum class Pass : uint8_t { roles, leaders, parity };
 
   int number_of(const std::string& fault_set) {
-    return fault_sets_.emplace(fault_set, static_cast<int>(fault_sets_.size())).first->second;
+    return fault_sets_.try_emplace(fault_set, static_cast<int>(fault_sets_.size())).first->second;
   }
-  int spot_of(DiskId disk) const {
-    const auto found = index_.find(disk);
-    return found == index_.end() ? nowhere : found->second;
-  }
+  int spot_of(DiskId disk) const { return disk < index_.size() ? index_[disk] : nowhere; }
 
   void put(Row& row, int position, int spot) {
     const uint64_t leads = position < data_ ? 1 : 0;
     int& at = row[position].at;
     if (at != nowhere) --spots_[at].columns, spots_[at].leads -= leads;
+    for (const int changed : {at, spot})
+      if (changed != nowhere) hosts_[spots_[changed].host].emptiest = {nowhere, nowhere};
     at = spot;
     if (at != nowhere) ++spots_[at].columns, spots_[at].leads += leads;
+  }
+
+  uint64_t load(int spot, bool leads) const {
+    return leads ? spots_[spot].leads : spots_[spot].columns;
+  }
+  Fill with_more(int spot, bool leads) const {
+    return {(load(spot, leads) + 1) * spots_[spot].unit, spot};
+  }
+  Fill with_less(int spot, bool leads) const {
+    return {(std::max<uint64_t>(load(spot, leads), 1) - 1) * spots_[spot].unit, spot};
+  }
+
+  int emptiest_of(Host& host, bool leads) {
+    int& known = host.emptiest[leads ? 1 : 0];
+    if (known != nowhere) return known;
+    std::pair<bool, Fill> least{true, {UINT64_MAX, nowhere}};
+    for (const int spot : host.spots)
+      least = std::min(least, {!spots_[spot].serves, with_more(spot, leads)});
+    return known = least.second.second;
   }
 
   // Other columns that are wanted in the same fault set; then on the same node; then on the disk.
@@ -184,19 +220,32 @@ class ColumnPlacer {
     }
   }
 
-  int best_for(const Row& row, int position) const {
+  // Spots of one node differ only in how full they are, unless the band or the set is on them.
+  int best_for(const Row& row, int position) {
     const Place& place = row[position];
-    std::optional<std::tuple<int, bool, bool, bool, int, uint64_t, int>> best;
-    for (int spot = 0; spot < static_cast<int>(spots_.size()); ++spot) {
-      const Spot& disk = spots_[spot];
-      if (disk.keeps && spot != place.home) continue;
-      const uint64_t load = position < data_ ? disk.leads : disk.columns;
-      const std::tuple rank(crowding(row, position, spot), spot != place.home,
-                            is_held(row, position, spot), !disk.serves, copies_moved(place, spot),
-                            (load + 1) * disk.unit, spot);
-      if (!best || rank < *best) best = rank;
+    const bool leads = position < data_;
+    using Rank = std::tuple<int, bool, bool, bool, int, Fill>;
+    Rank best{INT32_MAX, true, true, true, 0, {0, nowhere}};
+    const auto consider = [&](int spot) {
+      if (spot == nowhere || (spots_[spot].keeps && spot != place.home)) return;
+      best = std::min(best, Rank(crowding(row, position, spot), spot != place.home,
+                                 is_held(row, position, spot), !spots_[spot].serves,
+                                 copies_moved(place, spot), with_more(spot, leads)));
+    };
+    consider(place.home);
+    for (const int spot : place.copies) consider(spot);
+    const int least_moved = place.copies.empty() ? 0 : 1;
+    for (Host& host : hosts_) {
+      const int spot = emptiest_of(host, leads);
+      if (spot == nowhere ||
+          best < Rank(0, true, false, !spots_[spot].serves, least_moved, with_more(spot, leads)))
+        continue;
+      consider(spot);
+      const auto is_there = [spot](const Place& other) { return other.at == spot; };
+      if (std::get<0>(best) > 0 && std::any_of(row.begin(), row.end(), is_there))
+        for (const int other : host.spots) consider(other);
     }
-    return best ? std::get<6>(*best) : nowhere;
+    return std::get<Fill>(best).second;
   }
 
   void fill(Row& row) {
@@ -250,39 +299,71 @@ class ColumnPlacer {
     return on;
   }
 
+  bool takes_part(int spot) const {
+    return spot != nowhere && spots_[spot].serves && !spots_[spot].keeps;
+  }
+
+  // The spots that are worth asking to take one of these columns. `takers` is by fault set. Whether
+  // a column may go to a spot depends on the fault set alone, except that a role needs a copy.
+  void find_takers(const std::vector<Where>& columns, const std::vector<std::set<Fill>>& takers,
+                   Pass pass, std::vector<Fill>& found) const {
+    const bool leads = pass != Pass::parity;
+    found.clear();
+    if (only_to_ != 0) {
+      if (takes_part(spot_of(only_to_))) found.push_back(with_more(spot_of(only_to_), leads));
+      return;
+    }
+    bool anywhere = pass != Pass::roles;
+    for (size_t i = 0; pass == Pass::roles && i < columns.size(); ++i) {
+      const std::vector<int>& copies = (*columns[i].row)[columns[i].position].copies;
+      anywhere = anywhere || copies.empty();
+      for (const int spot : copies)
+        if (takes_part(spot)) found.push_back(with_more(spot, leads));
+    }
+    for (size_t i = 0; anywhere && i < takers.size(); ++i)
+      if (!takers[i].empty()) found.push_back(*takers[i].begin());
+  }
+
   // From the fullest disk to the emptiest one that may have the column, while the first is no
   // emptier then. Leaders count by themselves, as they do the work; parity evens out the rest.
   bool even_out(Pass pass) {
     auto on = columns_that_may_move(pass);
-    const auto load = [&](int spot) {
-      return pass == Pass::parity ? spots_[spot].columns : spots_[spot].leads;
-    };
-    using Rank = std::pair<uint64_t, int>;
-    const auto with_less = [&](int spot) {
-      return Rank((std::max<uint64_t>(load(spot), 1) - 1) * spots_[spot].unit, spot);
-    };
-    const auto with_more = [&](int spot) {
-      return Rank((load(spot) + 1) * spots_[spot].unit, spot);
-    };
-    std::set<Rank, std::greater<>> givers;
-    std::set<Rank> takers;
+    const bool leads = pass != Pass::parity;
+    std::set<Fill, std::greater<>> givers;
+    std::vector<std::set<Fill>> takers(fault_sets_.size());
     const auto enter = [&](int spot) {
-      givers.insert(with_less(spot)), takers.insert(with_more(spot));
+      givers.insert(with_less(spot, leads));
+      takers[spots_[spot].fault_set].insert(with_more(spot, leads));
     };
     for (int spot = 0; spot < static_cast<int>(spots_.size()); ++spot)
-      if (spots_[spot].serves && !spots_[spot].keeps) enter(spot);
+      if (takes_part(spot)) enter(spot);
     bool moved = false;
+    std::vector<Fill> asked;
     while (!givers.empty()) {
-      const auto [left, from] = *givers.begin();
+      const uint64_t left = givers.begin()->first;
+      const int from = givers.begin()->second;
       givers.erase(givers.begin());
-      for (const auto& [filled, spot] : takers) {
-        // A leader takes copies with it: that has to be worth a sixteenth.
-        if (filled + (pass == Pass::leaders ? filled / 16 : 0) > left) break;
-        if (only_to_ != 0 && spots_[spot].id != only_to_) continue;
-        const int to = spot;
+      // A leader takes copies with it: that has to be worth a sixteenth.
+      const auto is_too_full = [&](const Fill& fill) {
+        return fill.first + (pass == Pass::leaders ? fill.first / 16 : 0) > left;
+      };
+      const auto is_full = [&](const auto& all) {
+        return all.empty() || is_too_full(*all.begin());
+      };
+      if (std::all_of(takers.begin(), takers.end(), is_full)) break;
+      find_takers(on[from], takers, pass, asked);
+      std::erase_if(asked, is_too_full);
+      while (!asked.empty()) {
+        const Fill emptiest = *std::min_element(asked.begin(), asked.end());
+        const int to = emptiest.second;
         const auto found = movable(on[from], to, pass);
-        if (!found) continue;
-        givers.erase(with_less(to)), takers.erase(with_more(to)), takers.erase(with_more(from));
+        if (!found) {
+          std::erase(asked, emptiest);
+          continue;
+        }
+        givers.erase(with_less(to, leads));
+        for (const int spot : {to, from})
+          takers[spots_[spot].fault_set].erase(with_more(spot, leads));
         const Where column = on[from][*found];
         put(*column.row, column.position, to);
         on[from].erase(on[from].begin() + static_cast<ptrdiff_t>(*found));
@@ -299,6 +380,7 @@ class ColumnPlacer {
     Leads leads;
     for (const Row& row : rows_) {
       auto& wanted = leads.wanted.emplace_back();
+      wanted.reserve(row.size());
       for (int position = 0; position < width_; ++position) {
         const int spot = row[position].at;
         wanted.push_back(spot == nowhere ? DiskId{0} : spots_[spot].id);
@@ -317,7 +399,8 @@ class ColumnPlacer {
   const bool is_new_;
   DiskId only_to_ = 0;
   std::vector<Spot> spots_;
-  std::map<DiskId, int> index_;
+  std::vector<Host> hosts_;
+  std::vector<int> index_;  // by disk id
   std::map<std::string, int> fault_sets_;
   std::vector<Row> rows_;  // by band
 };

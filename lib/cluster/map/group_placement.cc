@@ -1,6 +1,9 @@
 #include "cluster/map/group_placement.h"
 
 #include <algorithm>
+#include <bit>
+#include <limits>
+#include <utility>
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/bands.h"
@@ -49,28 +52,57 @@ bool is_same(const std::vector<PlacementDisk>& a, const std::vector<PlacementDis
 
 // Whether the shares that disks have were chosen by what they hold: then it is not for placement to
 // change them. Judged without disks that have come since, and with those that go.
-bool is_balanced(const Map& map, const PlacementRequest& now) {
-  if (map.cluster.feature_level < level_of_balance) return false;
+// `now` is the same afterwards: its sets are only lent.
+bool is_balanced(const Map& map, PlacementRequest& now) {
+  if (map.cluster.feature_level < level_of_balance || now.current.empty()) return false;
+  std::vector<Disks> current = std::exchange(now.current, {});
   PlacementRequest before = now;
+  before.current = std::move(current);
   const auto restore = [&](std::vector<PlacementDisk>& list, size_t first, size_t last) {
-    std::set<DiskId> held;
-    for (const Disks& set : now.current)
-      for (size_t place = first; place <= last && place < set.size(); ++place)
-        held.insert(set[place]);
-    std::erase_if(list, [&](const PlacementDisk& disk) { return held.erase(disk.id) == 0; });
-    for (const DiskId id : held) {
-      const auto disk = map.disks.find(id);
-      if (disk != map.disks.end())
-        list.push_back(
-            {id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id)});
-    }
+    std::vector<uint8_t> held(size_t{std::numeric_limits<DiskId>::max()} + 1);
+    for (const Disks& set : before.current)
+      for (size_t place = first; place <= last && place < set.size(); ++place) held[set[place]] = 1;
+    std::erase_if(list,
+                  [&](const PlacementDisk& disk) { return std::exchange(held[disk.id], 0) == 0; });
+    for (const auto& [id, disk] : map.disks)
+      if (held[id] != 0)
+        list.push_back({id, disk.capacity_bytes, disk.server.node, fault_set_of(map, id)});
   };
   const size_t last = now.copies - 1u;
   const bool alike = is_same(now.all, now.tail) && is_same(now.all, now.head);
   restore(before.tail, 0, alike ? last : 0);
-  restore(before.head, alike ? 0 : last, last);
-  restore(before.all, alike || last < 2 ? 0 : 1, alike || last < 2 ? last : last - 1);
-  return !before.current.empty() && !follows_weights(before);
+  if (alike) {
+    before.all = before.head = before.tail;
+  } else {
+    restore(before.head, last, last);
+    restore(before.all, last < 2 ? 0 : 1, last < 2 ? last : last - 1);
+  }
+  const bool follows = follows_weights(before);
+  now.current = std::move(before.current);
+  return !follows;
+}
+
+// Whether a doubling is under way, and each new set is still where the set is that it came from.
+bool halves_are_together(const Map& map, const PlacementRequest& request, const Coding* coding) {
+  const uint32_t whole = std::bit_floor(request.set_count);
+  const std::vector<Disks>& sets = request.current;
+  if (!request.wide || whole == request.set_count || sets.size() != request.set_count ||
+      !std::equal(sets.begin() + whole, sets.end(), sets.begin()))
+    return false;
+  for (uint32_t index = whole; coding != nullptr && index < sets.size(); index += coding->data) {
+    const auto band = [&](uint32_t set) {
+      return band_of(map, {request.group, static_cast<uint16_t>(set / coding->data)});
+    };
+    const Band *const half = band(index), *const first = band(index - whole);
+    if (half != nullptr && first != nullptr && half->wanted != first->wanted) return false;
+  }
+  return true;
+}
+
+// Lengthens the list by repeating it.
+void repeat_to(std::vector<Disks>& list, size_t size) {
+  list.reserve(size);
+  for (size_t index = 0; list.size() < size; ++index) list.push_back(list[index]);
 }
 
 // Columns first, then each set around its leader.
@@ -173,23 +205,38 @@ PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_wei
   request.copies = group.copies;
   request.group = id;
   request.all = candidates(map, row.place_all);
-  request.tail = candidates(map, placement_group_at(row, 0, group.copies));
-  request.head = candidates(map, row.place_head.empty() ? row.place_all : row.place_head);
+  const auto disks_of = [&](const std::string& name) {
+    return name.empty() || name == row.place_all ? request.all : candidates(map, name);
+  };
+  request.tail = disks_of(row.place_tail);
+  request.head = disks_of(row.place_head);
+  request.wide =
+      is_placed_wide(map.cluster.feature_level, group.set_count, group.first_set_count != 0);
   request.anew = back;
   const auto stays = [&](DiskId disk) {
     return disk == back || drain_of(map, disk) == Drain::paused;
   };
-  for (uint32_t index = 0; index < group.set_count; ++index) {
-    const auto set = map.sets.find({id, static_cast<uint16_t>(index)});
-    if (set == map.sets.end()) continue;
-    Disks target = final_target(map, set->second);
-    if (target == set->second.target || stays(set->second.target.front()))
-      target = without_moves(map, set->second, stays);
+  request.current.reserve(group.set_count);
+  for (auto at = map.sets.lower_bound({id, 0});
+       at != map.sets.end() && at->first.group == id && at->first.index < group.set_count; ++at) {
+    const DiskSet& set = at->second;
+    Disks target = final_target(map, set);
+    if (target == set.target || stays(set.target.front()))
+      target = set.acting == set.target ? set.target : without_moves(map, set, stays);
     request.current.push_back(std::move(target));
   }
-  request.keep_shares = !by_weight && is_balanced(map, request);
   const Coding* const coding = coding_of(map, id);
-  return coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
+  if (halves_are_together(map, request, coding)) {
+    request.set_count = std::bit_floor(group.set_count);
+    request.current.resize(request.set_count);
+  }
+  request.keep_shares = !by_weight && is_balanced(map, request);
+  PlacementResult result =
+      coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
+  repeat_to(result.sets, group.set_count);
+  if (coding != nullptr && !result.columns.empty())
+    repeat_to(result.columns, group.set_count / coding->data);
+  return result;
 }
 
 }  // namespace sp::map

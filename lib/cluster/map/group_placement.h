@@ -12,6 +12,16 @@
 
 namespace sp::map {
 
+// From this level on, a group that was split or has more sets than this is placed by the rules of
+// PlacementRequest::wide.
+constexpr uint32_t level_of_wide_placement = 9, narrow_sets_max = 2048;
+constexpr bool is_placed_wide(uint32_t feature_level, uint32_t set_count, bool was_split) {
+  return feature_level >= level_of_wide_placement && (was_split || set_count > narrow_sets_max);
+}
+
+// While the number of sets is being doubled, the halves of a split set move together. So all that
+// is placed has one size, and the first placement after the doubling can tell from the sets alone
+// whether their shares followed the weights.
 // Of a coded group: the targets once all columns are where they are wanted.
 // `back`: a disk whose draining was cancelled. What has not left it stays, and it gets its share.
 // `by_weight`: disks stand elsewhere than they did, so shares that fitted that do not count.

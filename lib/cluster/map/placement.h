@@ -1,7 +1,7 @@
 // Placement: which disks hold which set, computed from disks, weights and fault sets alone (no
 // state, no randomness beyond hashes of ids), so that anyone can recompute it. Shares within 2 % of
 // weight at 256 sets and more; copies in different fault sets; the least data moved when disks come
-// and go.
+// and go. Beacons of different releases have to agree, so the result for a request never changes.
 #pragma once
 #include <string>
 #include <vector>
@@ -33,6 +33,10 @@ struct PlacementRequest {
   DiskId anew = 0;
   // By set, or empty: these lead, whatever their shares are (map/bands.h). 0: any.
   std::vector<DiskId> primaries;
+  // The rules for groups that are large or were split, from feature level 9 on. Rounding favours
+  // what disks hold, disks give up first the sets whose partners they have in other sets too, and
+  // a vacancy costs the same time however many disks there are.
+  bool wide = false;
 };
 
 struct PlacementResult {
@@ -44,7 +48,8 @@ struct PlacementResult {
 
 PlacementResult place(const PlacementRequest& request);
 // Whether the disks have the shares of `current` that their weights give them. If not, somebody has
-// balanced them by what they hold (map/balance.h), or weights have changed since.
+// balanced them by what they hold (map/balance.h), or weights have changed since. With `wide`
+// any rounding counts, also that of half as many sets if each of these was split in two.
 bool follows_weights(const PlacementRequest& request);
 
 }  // namespace sp::map

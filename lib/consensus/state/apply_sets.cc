@@ -119,14 +119,16 @@ void place_group(Draft& draft, GroupId id) { place_with(draft, id, 0); }
 
 void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight, DiskId columns_to) {
   const AllocationGroup group = *draft.find<AllocationGroup>(id);
-  const PlacementResult result = map::place_group(draft.map(), id, back, by_weight, columns_to);
+  PlacementResult result = map::place_group(draft.map(), id, back, by_weight, columns_to);
   want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
+  const auto& sets = draft.map().sets;
+  auto row = sets.lower_bound({id, 0});
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
-    const DiskSet* set = draft.find<DiskSet>(set_id);
-    std::vector<DiskId> target = result.sets[index];
-    if (target.empty()) continue;
+    const DiskSet* set = row != sets.end() && row->first == set_id ? &(row++)->second : nullptr;
+    std::vector<DiskId> target = std::move(result.sets[index]);
+    if (target.empty() || (set != nullptr && set->target == target)) continue;
     if (set != nullptr) target = target_meanwhile(draft.map(), *set, std::move(target));
     if (set != nullptr && set->target == target) continue;
     DiskSet next =
