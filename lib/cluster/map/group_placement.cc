@@ -8,6 +8,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/bands.h"
 #include "cluster/map/fault_sets.h"
+#include "platform/base/checksum.h"
 
 namespace sp::map {
 
@@ -108,7 +109,12 @@ void repeat_to(std::vector<Disks>& list, size_t size) {
 // Columns first, then each set around its leader.
 PlacementResult place_coded(const Map& map, const Coding& coding, PlacementRequest& request,
                             DiskId columns_to) {
-  Leads leads = lead(map, coding, request.all, request.current, request.anew, columns_to);
+  // Of equal disks the first gets a column. In the order of ids, one node would take a rebuild.
+  std::vector<PlacementDisk> disks = request.all;
+  if (request.wide)
+    std::sort(disks.begin(), disks.end(),
+              [](const auto& a, const auto& b) { return mix64(a.id) < mix64(b.id); });
+  Leads leads = lead(map, coding, disks, request.current, request.anew, columns_to);
   for (const Disks& wanted : leads.wanted)
     request.primaries.insert(request.primaries.end(), wanted.begin(), wanted.begin() + coding.data);
   PlacementResult result = place(request);

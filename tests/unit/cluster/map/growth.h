@@ -28,6 +28,10 @@ struct Growth {
   // The share of all copies that gets another disk.
   double place() {
     const PlacementResult result = place_group(map, 1);
+    for (size_t index = 0; index < result.columns.size(); ++index) {
+      const SetId id{1, static_cast<uint16_t>(index)};
+      map.bands[id] = {.id = id, .columns = result.columns[index], .wanted = result.columns[index]};
+    }
     double moves = 0;
     for (auto& [id, row] : map.sets) {
       const std::vector<DiskId>& target = result.sets[id.index];
@@ -47,6 +51,12 @@ struct Growth {
       DiskSet half = set(group.set_count - std::bit_floor(group.set_count));
       half.id.index = static_cast<uint16_t>(group.set_count);
       map.sets[half.id] = half;
+      const uint32_t data = map.codings.empty() ? 0 : map.codings.at(1).data;
+      if (data == 0 || group.set_count % data != 0) continue;
+      const uint32_t first = group.set_count - std::bit_floor(group.set_count);
+      Band band = map.bands.at({1, static_cast<uint16_t>(first / data)});
+      band.id.index = static_cast<uint16_t>(group.set_count / data);
+      map.bands[band.id] = band;
     }
   }
   bool lacks_sets() const { return size_t{set_count()} * 3 < map.disks.size() * 24; }

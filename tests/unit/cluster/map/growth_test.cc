@@ -3,8 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include "placement_cases.h"
-
 namespace sp::map::test {
 namespace {
 
@@ -50,6 +48,16 @@ void forget_disk(Growth& growth, DiskId disk) {
   growth.map.disks.erase(disk);
 }
 
+std::set<DiskId> takers_of_columns(Growth& growth, DiskId lost) {
+  growth.map.placement_groups["t"].disks.erase(lost);
+  const PlacementResult result = place_group(growth.map, 1);
+  std::set<DiskId> takers;
+  for (const auto& [id, band] : growth.map.bands)
+    for (size_t position = 0; position < band.columns.size(); ++position)
+      if (band.columns[position] == lost) takers.insert(result.columns[id.index][position]);
+  return takers;
+}
+
 }  // namespace
 
 TEST_CASE("a group that grows from 3 nodes to 63 is even, and many disks rebuild one") {
@@ -70,6 +78,32 @@ TEST_CASE("a group that grows from 3 nodes to 63 is even, and many disks rebuild
       CHECK(rebuild.all.size() >= 55);
     }
   }
+}
+
+TEST_CASE("a coded group that grows is even, and each lost column goes to another disk") {
+  Growth growth(12, 0);
+  grow_to(growth, 7);
+  growth.map.codings[1] = {.group = 1, .data = 4};
+  growth.place();
+  grow_to(growth, 40);
+  CHECK(spread_of(growth.copies()) <= 1);
+  CHECK(growth.copies(1).size() == 480);
+  std::map<DiskId, int> columns;
+  for (const auto& [id, band] : growth.map.bands)
+    for (const DiskId disk : band.columns) ++columns[disk];
+  CHECK(columns.size() == 480);
+  CHECK(spread_of(columns) <= 1);
+  CHECK(std::ssize(takers_of_columns(growth, 64 * 9 + 1)) == columns[64 * 9 + 1]);
+}
+
+TEST_CASE("many nodes rebuild the columns of a disk of a newly coded group") {
+  Growth growth(12, 0);
+  grow_to(growth, 40);
+  growth.map.codings[1] = {.group = 1, .data = 4};
+  growth.place();
+  std::set<int> nodes;
+  for (const DiskId disk : takers_of_columns(growth, 64 * 9 + 1)) nodes.insert(disk / 64);
+  CHECK(nodes.size() >= 8);  // for 12 or 13 columns
 }
 
 TEST_CASE("the rounding of shares is not doubled with the sets") {
@@ -99,9 +133,8 @@ TEST_CASE("the halves of a set move together until the doubling is complete") {
     CAPTURE(data);
     Growth growth(5, 0);
     grow_to(growth, 7);
-    Random random{1};
     if (data != 0) growth.map.codings[1] = {.group = 1, .data = data};
-    take_result(growth.map, place_group(growth.map, 1), random, 0);
+    growth.place();
     const uint32_t whole = growth.set_count();
     growth.split(100);
     growth.add_hardware();
