@@ -33,6 +33,7 @@ Nodes and disks:
   disk-init   Format a device or a file as a disk of the cluster.
   drive       Show the drives of this node and their health.
   placement   Manage placement groups, which are named sets of disks.
+  plan        Calculate usable space, survived failures and rebuild times.
   balance     Move data from the fullest disks to the emptiest disks.
   scrub       Verify the data on disks, and repair damage.
   compare     Verify that all copies of the data are equal.

@@ -80,6 +80,9 @@ _sp_options() { # command, verb: its options, one a line
     "sp-placement remove") printf '%s\n' --force --help ;;
     "sp-placement rename") printf '%s\n' --help ;;
     "sp-placement delete") printf '%s\n' --dry-run --help --yes ;;
+    "sp-plan ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
+    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
     "sp-replicate ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-replicate key") printf '%s\n' --help '--host-key=PATH' ;;
     "sp-replicate site") printf '%s\n' --dry-run --help --yes ;;
@@ -210,6 +213,7 @@ _sp_verbs() { # command: its verbs
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload ;;
     sp-placement) echo list show add remove rename delete ;;
+    sp-plan) echo hardware cluster ;;
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys ;;
     sp-scrub) echo start pause continue status ;;
     sp-share) echo list create update move delete ;;
@@ -247,6 +251,7 @@ _sp_names() { # command, verb
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
     # compgen expands its words, and a drive may call itself anything.
     sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
+    sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;
@@ -334,4 +339,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume

@@ -219,7 +219,8 @@ Result<Drives> drives_of(const ListRow& row, const ListColumns& columns) {
   const std::string size = cell_of(row, columns, size_field);
   if (!columns.of[count_field]) return parse_drives(size, columns.unit);
   const std::string given = cell_of(row, columns, count_field);
-  const auto count = parse_number(given, limits::disks_max - 1);
+  const size_t digits = given.size() - (given.ends_with(".0") || given.ends_with(",0") ? 2 : 0);
+  const auto count = parse_number(given.substr(0, digits), limits::disks_max - 1);
   if (!count.ok())
     return Error(Code::invalid, fmt::format("'{}' is not a number of drives from 0 to {}", given,
                                             limits::disks_max - 1));
@@ -232,6 +233,21 @@ Result<Drives> drives_of(const ListRow& row, const ListColumns& columns) {
   return Drives{*count, drives.size_bytes};
 }
 
+// A stray character would make two nodes of one, or two racks.
+Status check_list_name(const std::string& name) {
+  const auto is_plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
+  const auto is_allowed = [&](char c) {
+    return is_plain(c) || std::string_view(" ._:/-").find(c) != std::string_view::npos;
+  };
+  const std::string lower = lower_case(name);
+  if (lower.empty() ||
+      (is_plain(lower.back()) && std::all_of(lower.begin(), lower.end(), is_allowed)))
+    return {};
+  return Error(Code::invalid, fmt::format("'{}' is not a name; use A to Z, digits, spaces and "
+                                          "._:/- and end with a letter or digit",
+                                          name));
+}
+
 Status add_row(const ListRow& row, const ListColumns& columns, bool with_racks,
                Hardware& hardware) {
   if (row.cells.size() > columns.count)
@@ -241,6 +257,8 @@ Status add_row(const ListRow& row, const ListColumns& columns, bool with_racks,
   const std::string node = cell_of(row, columns, node_field),
                     rack = cell_of(row, columns, rack_field);
   if (node.empty()) return Error(Code::invalid, "the node is empty; name it in every row");
+  SP_CHECK(check_list_name(node));
+  SP_CHECK(check_list_name(rack));
   for (const std::string_view sum : {"total", "totals", "sum", "subtotal", "grand total"})
     if (lower_case(node) == sum)
       return Error(Code::invalid, fmt::format("'{}' is a sum, not a node; remove the row", node));

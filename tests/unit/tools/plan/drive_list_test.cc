@@ -54,7 +54,7 @@ TEST_CASE("an amount that can be read in two ways, or in none, is refused") {
 TEST_CASE("a list means the same however it was saved") {
   for (const char* text : {
            "node,rack,count,size\na,r1,2,3.84TB\nb,r2,1,3.84TB\n",
-           "a,r1,2,3.84TB\rb,r2,1,3.84TB",
+           "a,r1,2.0,3.84TB\rb,r2,1,3.84TB",
            "a\tr1\t2x3.84TB\nb\tr2\t3.84TB\n",
            "# ours\na  r1 3.84TB\nb  r2 3.84TB\na  r1 3.84TB\n",
            "sep=;\r\nOffer, May;;\r\n;;\r\nSize (TB);Host;Qty;Fault "
@@ -81,6 +81,7 @@ TEST_CASE("a doubtful row is refused with its line and value") {
   refuses("node,rack,size\na,r1,4TB\nb,,4TB\n", "line 3: node 'b' has no rack");
   refuses("a,r1,4TB\na,r2,4TB\n", "line 2: node 'a' cannot be in rack 'r2'");
   refuses("a,r1,4TB\nb,R1,4TB\n", "line 2: rack 'R1' differs from 'r1' only in case");
+  refuses("a,4TB\na.,4TB\n", "line 2: 'a.' is not a name");
   refuses("node,host,size\na,b,4TB\n", "line 1: the columns 'node' and 'host'");
   refuses("node,size\n\"a,4TB\n", "line 2: a quotation mark is not closed");
   refuses("name,space\na,4TB\n", "line 1: 'name,space' is neither a header");
