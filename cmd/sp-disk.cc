@@ -1,5 +1,6 @@
 // sp-disk: the disks of the cluster.
 //   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
+//   sp-disk drain [DISK] | healing
 //   sp-disk forget DISK DISK [--accept-loss [--keep DISK]]
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
@@ -7,6 +8,7 @@
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/admin/drain_verbs.h"
+#include "tools/admin/healing_verb.h"
 #include "tools/cli/remote.h"
 
 using namespace sp;
@@ -48,6 +50,8 @@ int main(int argc, char** argv) {
   cli::Remote remote(options);
   cli::DrainValues drained;
   cli::add_drain_verb(options, remote, drained);
+  cli::HealingValues healing;
+  cli::add_healing_verb(options, remote, healing);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     cli::Options& made = options.verb(name, help).argument("DISK", v.disk, "Number of the disk.");
     return made.check([&]() -> Status {

@@ -21,6 +21,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-compare ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--spin=DURATION' '--timeout=DURATION' --verbose --version ;;
     "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-disk drain") printf '%s\n' --cancel --force --help --pause --wait ;;
+    "sp-disk healing") printf '%s\n' '--after=DURATION' '--heal=on|off' --help '--move-rate=SIZE' '--split=on|off' ;;
     "sp-disk list") printf '%s\n' --help ;;
     "sp-disk show") printf '%s\n' --help ;;
     "sp-disk describe") printf '%s\n' --help ;;
@@ -204,7 +205,7 @@ _sp_verbs() { # command: its verbs
   case "$1" in
     sp-balance) echo plan apply cancel status ;;
     sp-check) echo cluster node disk care sites monitor ;;
-    sp-disk) echo drain list show describe eject retest retrim forget ;;
+    sp-disk) echo drain healing list show describe eject retest retrim forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-kv) echo list get set unset create delete ;;

@@ -9,6 +9,7 @@
 #include "mgmt/gate.h"
 #include "mgmt/jobs/emptier.h"
 #include "mgmt/jobs/expiry.h"
+#include "mgmt/jobs/healer.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
 #include "mgmt/token.h"
@@ -26,6 +27,7 @@ CallRows disk_calls();
 CallRows drain_calls();
 CallRows erasure_calls();
 CallRows figure_calls();
+CallRows healing_calls();
 CallRows iscsi_calls();
 CallRows iscsi_change_calls();
 CallRows location_calls();
@@ -70,6 +72,7 @@ constexpr CallRows (*call_files[])() = {
     snapshot_calls,    space_calls,         status_calls,      target_export_calls,
     target_list_calls, target_portal_calls, template_calls,    trash_calls,
     trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
+    healing_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -112,6 +115,7 @@ class ApiOverMember : public Api {
  public:
   ApiOverMember(io::Host& host, member::Member& member, ApiOptions options)
       : core_(std::make_shared<Core>(host, member, std::move(options))),
+        healer_(core_),
         expiry_(core_),
         emptier_(core_) {}
   ~ApiOverMember() override {
@@ -132,6 +136,7 @@ class ApiOverMember : public Api {
   void map_changed() override {
     core_->look_at_waits();
     if (core_->options.usage) core_->options.usage->map_changed();
+    healer_.map_changed();
     expiry_.map_changed();
     emptier_.map_changed();
   }
@@ -177,6 +182,7 @@ class ApiOverMember : public Api {
   std::shared_ptr<Core> core_;
   std::map<uint64_t, OpenChange> open_changes_;  // without an answer, the oldest first
   uint64_t changes_begun_ = 0;
+  Healer healer_;
   Expiry expiry_;
   Emptier emptier_;
 };

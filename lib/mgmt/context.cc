@@ -46,13 +46,14 @@ bool Core::in_place() const {
   return row != map.services.end() && row->second.start_id == options.start_id;
 }
 
-int64_t Context::time_ms() const {
-  const int64_t now_ms = core_->member.time().now_ms;
+int64_t Context::time_ms() const { return core_->time_ms(); }
+
+int64_t Core::time_ms() const {
+  const int64_t now_ms = member.time().now_ms;
   if (now_ms > 0) return now_ms;
   // A new leader does not know the time yet, and the clock of this host may be far behind.
-  const auto& agreed = core_->member.map().clocks;
-  return std::max(core_->host.clock.wall_ms(),
-                  agreed.empty() ? 0 : agreed.begin()->second.known_ms);
+  const auto& agreed = member.map().clocks;
+  return std::max(host.clock.wall_ms(), agreed.empty() ? 0 : agreed.begin()->second.known_ms);
 }
 
 Result<const map::Volume*> Context::volume(std::string_view name) {
@@ -155,11 +156,16 @@ void Context::in_turn(std::function<void()> work) {
 void Context::end_turn() {
   if (!in_turn_) return;
   in_turn_ = false;
-  // The next one starts in a turn of the reactor of its own, so that a long queue does not become a
-  // deep stack.
-  core_->host.reactor.post([core = core_] {
+  core_->pass_turn();
+}
+
+// The next one starts in a turn of the reactor of its own, so that a long queue does not become a
+// deep stack.
+void Core::pass_turn() {
+  host.reactor.post([core = shared_from_this()] {
+    if (core->closed) return;
     core->changes.pop_front();
-    if (!core->closed && !core->changes.empty()) core->changes.front()();
+    if (!core->changes.empty()) core->changes.front()();
   });
 }
 

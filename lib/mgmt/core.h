@@ -10,6 +10,7 @@
 
 #include "api/volume_names.h"
 #include "mgmt/api.h"
+#include "mgmt/healing.h"
 
 namespace sp::api {
 
@@ -37,12 +38,15 @@ struct Core : std::enable_shared_from_this<Core> {
   std::multiset<VolumeId> updating;               // those whose date is being changed
   std::map<VolumeId, std::string> moves_waiting;  // and why
   VolumeNames names;
+  HealingWatch healing;
   // By number, those that are asked of the series; see series_fetch.h.
   std::map<uint64_t, std::shared_ptr<void>> fetches;
   uint64_t fetches_begun = 0;
 
-  bool active() const;    // this service is the active one, under a lease
-  bool in_place() const;  // it is the active one as far as its map goes
+  bool active() const;      // this service is the active one, under a lease
+  bool in_place() const;    // it is the active one as far as its map goes
+  int64_t time_ms() const;  // as Context::time_ms
+  void pass_turn();         // changes[0] has ended
   void look_at_waits();
   void drop_waits();  // without an answer
 };

@@ -8,6 +8,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/heal_rules.h"
 
 namespace sp::map {
 
@@ -177,7 +178,8 @@ class ColumnPlacer {
       for (int position = 0; position < width_; ++position) {
         const Place& place = row[position];
         if (place.home == nowhere || place.at == nowhere) continue;
-        const bool stays = spots_[place.home].keeps || spots_[place.home].id == back;
+        const Spot& home = spots_[place.home];
+        const bool stays = home.keeps || home.id == back || is_returning(map_, home.id);
         if (stays && crowding(row, position, place.home) <= crowding(row, position, place.at))
           put(row, position, place.home);
       }

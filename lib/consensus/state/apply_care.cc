@@ -36,14 +36,14 @@ std::string read_by(const Draft& draft, DiskId disk) {
   return {};
 }
 
+}  // namespace
+
 void drop_if_idle(Draft& draft, DiskId disk) {
   const DiskCare& row = *draft.find<DiskCare>(disk);
   const bool idle = row.drain == Drain::off && row.trial == Trial::none && row.times_out == 0 &&
                     row.tests == 0 && row.scrubs == 0 && !row.scrub_paused;
   if (idle) draft.erase<DiskCare>(disk);
 }
-
-}  // namespace
 
 std::string text_of_trial(const DiskCare& row) {
   std::string text = row.why.empty() ? "taken out" : row.why;
@@ -76,6 +76,8 @@ Status apply_one(Draft& draft, const CareForDisk& command) {
   DiskCare& row = draft.edit<DiskCare>(id);
   row.disk = id;
   if (command.drain) row.drain = *command.drain;
+  // From here on the drain is the administrator's, and stays when the disk returns.
+  if (command.drain && !SP_PLANTED_BUG(heal_undoes_drain_of_administrator)) row.healed_ms = 0;
   if (draft.map().disk_serves(id))
     SP_CHECK(check_room_for_columns(draft, disk_text(id) + " cannot be drained", room));
   if (command.scrub_paused && *command.scrub_paused != row.scrub_paused) {

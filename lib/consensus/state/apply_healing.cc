@@ -1,7 +1,69 @@
 // Healing: its settings, and disks whose copies are rebuilt without an administrator.
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/heal_rules.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/place.h"
+#include "platform/base/probe.h"
 
 namespace sp::state {
+
+namespace {
+
+void place_groups_of_disks(Draft& draft, const std::vector<DiskId>& disks) {
+  std::set<std::string> names;
+  for (const auto& [name, group] : draft.map().placement_groups)
+    if (std::ranges::find_first_of(disks, group.disks) != disks.end()) names.insert(name);
+  place_groups_of(draft, names);
+}
+
+// The map may have changed since the management service judged it, so all is judged again but the
+// delay and the space.
+Status begin_healing(Draft& draft, const map::HealDisks& command) {
+  const map::Map& map = draft.map();
+  if (command.disks != map::disks_to_heal(map))
+    return Error(Code::stale, "other disks are down by now; read the map again");
+  if (const auto obstacle = map::obstacle_to_healing(map, command.disks, command.now_ms))
+    return Error(Code::refused, obstacle->why);
+  std::map<SetId, std::vector<DiskId>> targets, columns;
+  for (const auto& [id, set] : map.sets) targets[id] = map::final_target(map, set);
+  for (const auto& [id, band] : map.bands) columns[id] = band.wanted;
+  for (const DiskId disk : command.disks) {
+    map::DiskCare& row = draft.edit<map::DiskCare>(disk);
+    row.disk = disk;
+    row.drain = map::Drain::on;
+    row.healed_ms = std::max<int64_t>(command.now_ms, 1);
+  }
+  place_groups_of_disks(draft, command.disks);
+  const auto check = [&](SetId id, const auto& before, const auto& after) -> Status {
+    std::string why = map::why_not_healed_to(map, id.group, command.disks, before, after);
+    return why.empty() ? Status() : Error(Code::refused, std::move(why));
+  };
+  for (const auto& [id, before] : targets)
+    SP_CHECK(check(id, before, map::final_target(map, map.sets.at(id))));
+  for (const auto& [id, before] : columns) SP_CHECK(check(id, before, map.bands.at(id).wanted));
+  SP_PROBE(state_disks_healed);
+  if (!columns.empty()) SP_PROBE(state_columns_healed);
+  return {};
+}
+
+Status undo_healing(Draft& draft, const std::vector<DiskId>& disks) {
+  for (const DiskId disk : disks)
+    if (!map::is_healed(draft.map(), disk) || !draft.map().disk_serves(disk))
+      return Error(Code::stale, "disk " + std::to_string(disk) +
+                                    " is not a healed disk that is up; read the map again");
+  for (const DiskId disk : disks) draft.edit<map::DiskCare>(disk).drain = map::Drain::off;
+  place_groups_of_disks(draft, disks);
+  for (const DiskId disk : std::set(disks.begin(), disks.end())) {
+    draft.edit<map::DiskCare>(disk).healed_ms = 0;
+    drop_if_idle(draft, disk);
+  }
+  SP_PROBE(state_healing_undone);
+  return {};
+}
+
+}  // namespace
 
 Status apply_one(Draft& draft, const map::SetHealing& command) {
   map::Cluster& row = draft.edit_cluster();
@@ -12,8 +74,9 @@ Status apply_one(Draft& draft, const map::SetHealing& command) {
   return {};
 }
 
-Status apply_one(Draft& /*draft*/, const map::HealDisks& /*command*/) {
-  return Error(Code::refused, "healing is switched off");
+Status apply_one(Draft& draft, const map::HealDisks& command) {
+  if (command.disks.empty()) return Error(Code::invalid, "name the disks that are to be healed");
+  return command.undo ? undo_healing(draft, command.disks) : begin_healing(draft, command);
 }
 
 }  // namespace sp::state

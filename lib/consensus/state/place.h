@@ -13,6 +13,9 @@ namespace sp::state {
 // them.
 Status place_drained(Draft& draft, DiskId disk);
 
+// Erases the disk's row of DiskCare, which exists, if the row says nothing.
+void drop_if_idle(Draft& draft, DiskId disk);
+
 // Servers that are down and whose disks others have: nobody is to miss them.
 void forget_idle_servers(Draft& draft);
 

@@ -105,7 +105,7 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     for (const auto& disk : service.report.disks)
       used[disk.disk] = disk.blocks_used * limits::block_bytes;
   for (const auto& [id, care] : map.disk_care) {
-    if (care.drain == map::Drain::off || !map.disks.contains(id)) continue;
+    if (care.drain == map::Drain::off || care.healed_ms != 0 || !map.disks.contains(id)) continue;
     const Draining left = draining(map, id, used[id]);
     const std::string who = fmt::format("disk {}", id);
     const std::string rest =

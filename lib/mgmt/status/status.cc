@@ -13,6 +13,7 @@
 #include "mgmt/settings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
+#include "mgmt/status/healing_warnings.h"
 #include "mgmt/status/network_matrix.h"
 #include "mgmt/status/node_warnings.h"
 #include "mgmt/status/parts.h"
@@ -205,6 +206,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
   if (quorum) {
     networks.find(findings);
     planned_warnings(map, known, now_ms, findings);
+    healing_warnings(map, context->core().healing, context->host().clock.now(), now_ms, findings);
     node_warnings(map, known, context->member().time(), findings);
     state_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);

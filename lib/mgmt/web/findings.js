@@ -26,6 +26,7 @@ export const firstCommands = {
   'DISK-REFUSED': 'sp-disk list',
   'DISK-FULL': 'sp-volume space',
   'DISK-DRAINED': 'sp-disk drain',
+  'HEALING': 'sp-disk healing',
   'SCRUB-LATE': 'sp-scrub status',
   'STATE-COPY': 'sp-disk list',
   'DRIVE-WORN': 'sp-disk list',

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/heal_rules.h"
 #include "platform/base/planted.h"
 
 namespace sp::upkeep {
@@ -32,6 +33,7 @@ void CodingPace::tick() {
   const io::Instant now = context_.now();
   const double seconds = std::chrono::duration<double>(now - std::exchange(ticked_, now)).count();
   looks = looks_of_tick;
+  moves.tick(map::move_rate(context_.map().cluster), seconds);
   requests_before_ = std::exchange(requests_at_tick_, requests());
   io::Duration pause = mark_pause_max;
   std::erase_if(owed_,

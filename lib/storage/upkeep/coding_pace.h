@@ -7,6 +7,7 @@
 #include <set>
 
 #include "cluster/wire/stripe_messages.h"
+#include "storage/upkeep/move_pace.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
@@ -38,6 +39,7 @@ class CodingPace {
 
   uint32_t looks = 0;    // at objects, that are left in this tick
   uint32_t thawing = 0;  // objects
+  MovePace moves;        // of the joiners, in all groups
 
  private:
   struct Mark {

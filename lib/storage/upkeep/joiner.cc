@@ -62,8 +62,28 @@ Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t r
 void Joiner::tick() {
   const io::Instant now = primary_.context_.now();
   if (step_ == Step::resting && now >= next_) begin();
+  resume_parked();
   if (stands_still()) fail("does not answer");
   if (step_ == Step::promoting && !command_open_ && now >= next_) promote();
+}
+
+MovePace& Joiner::pace() const { return SetWork::of(primary_).member_.pace().moves; }
+
+// The set has all its copies without this one, and the rate of moves holds for it.
+bool Joiner::is_move() const {
+  const auto& groups = primary_.context_.map().groups;
+  const auto group = groups.find(primary_.set().group);
+  if (!pace().is_limited() || group == groups.end()) return false;
+  return primary_.row_.acting.size() >= group->second.copies ||
+         SP_PLANTED_BUG(serve_paces_rebuilds);
+}
+
+void Joiner::resume_parked() {
+  if (parked_.empty()) return;
+  moved_ = primary_.context_.now();  // it is not the copy that is waited for
+  const uint32_t round = round_;
+  for (auto& chunk : std::exchange(parked_, {}))
+    if (round == round_) read_chunk(std::move(chunk));
 }
 
 // A server may answer for all but one disk. The copy of that one holds a place that others wait
@@ -90,6 +110,8 @@ void Joiner::next_round() { round_ = ++SetWork::of(primary_).joiner_round_last_;
 void Joiner::leave() {
   if (holds_place_) --primary_.context_.recoveries;
   holds_place_ = false;
+  move_place_.reset();
+  parked_.clear();
 }
 
 void Joiner::stop() {
@@ -119,7 +141,11 @@ void Joiner::fail(const std::string& why) {
 
 void Joiner::begin() {
   Context& context = primary_.context_;
-  if (context.recoveries >= context.tuning.recoveries || !context.map().disk_serves(disk_)) return;
+  // A rebuild does not wait for the places of moves, which are slow on purpose.
+  const bool moves = is_move();
+  const uint32_t taken = context.recoveries - (moves ? 0 : pace().places_taken());
+  if (taken >= context.tuning.recoveries || !context.map().disk_serves(disk_)) return;
+  if (moves) move_place_ = pace().take_place();
   ++context.recoveries;
   holds_place_ = true;
   moved_ = context.now();
@@ -303,6 +329,10 @@ void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
   const size_t most = context.tuning.recovery_blocks;
   chunk->count =
       std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
+  if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
+    SP_PROBE(serve_move_waits_for_rate);
+    return parked_.push_back(std::move(chunk));
+  }
   chunk->read_to = 0;
   chunk->carried.clear();
   chunk->lost.clear();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "storage/serve/primary.h"
+#include "storage/upkeep/move_pace.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
@@ -47,6 +48,9 @@ class Joiner {
   static Joiner* find(const std::weak_ptr<Primary>& primary, DiskId disk, uint32_t round,
                       std::shared_ptr<Primary>& keep);
 
+  MovePace& pace() const;
+  bool is_move() const;
+  void resume_parked();
   void next_round();
   void begin();
   void ask_begin(bool clear);
@@ -76,8 +80,10 @@ class Joiner {
   DiskId disk_;
   Step step_ = Step::resting;
   uint32_t round_ = 0;
-  bool cleared_ = false;      // the copy had nothing when it began
-  bool holds_place_ = false;  // one of the server's recoveries in flight
+  bool cleared_ = false;                        // the copy had nothing when it began
+  bool holds_place_ = false;                    // one of the server's recoveries in flight
+  MovePace::Place move_place_;                  // beside that, of a move
+  std::vector<std::shared_ptr<Chunk>> parked_;  // wait for the rate of moves
   bool command_open_ = false;
   io::Instant next_;
   io::Duration pause_{};

@@ -605,6 +605,16 @@ groups:
           when: 'A disk is being drained, but no other disk is allowed to take its copies.'
           fix: 'sp-status'
           see: 'DISK-DRAINED'
+      - alert: HealingWaits
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="HEALING", severity="warning"}[30s])) > 0
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the cluster cannot heal itself: copies of disks that stay down are not rebuilt'
+          when: 'Disks have been down for the delay of healing and their data cannot be rebuilt on other disks, or a healed disk is back and its share does not fit.'
+          fix: 'sp-disk healing'
+          see: 'HEALING'
       - alert: ScrubLate
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="SCRUB-LATE", severity="warning"}[30s])) > 0

@@ -1,0 +1,185 @@
+#include "cluster/map/heal_rules.h"
+
+#include <algorithm>
+#include <set>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/fault_sets.h"
+#include "cluster/map/stop_check.h"
+#include "platform/base/planted.h"
+
+namespace sp::map {
+
+namespace {
+
+const DiskCare& care_of_disk(const Map& map, DiskId disk) {
+  static const DiskCare none;
+  const auto row = map.disk_care.find(disk);
+  return row == map.disk_care.end() ? none : row->second;
+}
+
+bool is_listed(const std::vector<DiskId>& disks, DiskId disk) {
+  return std::find(disks.begin(), disks.end(), disk) != disks.end();
+}
+
+bool is_placed_on(const Map& map, DiskId disk) {
+  for (const auto& [name, row] : map.templates) {
+    for (const std::string* used : {&row.place_all, &row.place_tail, &row.place_head}) {
+      const auto group = map.placement_groups.find(*used);
+      if (group != map.placement_groups.end() && group->second.disks.contains(disk)) return true;
+    }
+  }
+  return false;
+}
+
+bool has_places(const Map& map, DiskId disk) {
+  for (const auto& [id, set] : map.sets)
+    if (is_listed(set.target, disk)) return true;
+  return !columns_on(map, disk).empty();
+}
+
+std::string disk_on_node(const Map& map, DiskId disk) {
+  return "disk " + std::to_string(disk) + " on node " +
+         std::to_string(map.disks.at(disk).server.node);
+}
+
+std::string only_copy_among(const Map& map, const std::vector<DiskId>& disks) {
+  if (SP_PLANTED_BUG(heal_gives_up_only_copy)) return {};
+  const auto serves = [&map](DiskId disk) { return map.disk_serves(disk); };
+  for (const auto& [id, set] : map.sets) {
+    if (std::ranges::any_of(set.base, serves)) continue;
+    const auto held = std::ranges::find_first_of(set.base, disks);
+    if (held == set.base.end()) continue;
+    return "disk " + std::to_string(*held) + " has a complete copy of disk set " +
+           std::to_string(id.group) + '.' + std::to_string(id.index) +
+           ", and no disk that is up has one";
+  }
+  for (const auto& [id, band] : map.bands) {
+    if (columns_serving(map, band) >= data_columns(band)) continue;
+    const auto held = std::ranges::find_first_of(band.columns, disks);
+    if (held == band.columns.end()) continue;
+    return "disk " + std::to_string(*held) + " has a column without which " + band_text(id) +
+           " cannot be read";
+  }
+  return {};
+}
+
+// A drained disk that is down counts until its copies are rebuilt. The map does not say whose copy
+// a set lacks, so it counts while any rebuild runs.
+std::string other_fault_set(const Map& map, const std::vector<DiskId>& disks) {
+  const std::string first = fault_set_of(map, disks.front());
+  for (const DiskId disk : disks)
+    if (fault_set_of(map, disk) != first && !SP_PLANTED_BUG(heal_ignores_fault_sets))
+      return "more than one fault set is affected: " + disk_on_node(map, disks.front()) + " and " +
+             disk_on_node(map, disk) + " are down";
+  for (const auto& [disk, care] : map.disk_care) {
+    if (care.drain != Drain::on || !map.disks.contains(disk) || map.disk_serves(disk) ||
+        fault_set_of(map, disk) == first)
+      continue;
+    if (!is_rebuilding(map) && !SP_PLANTED_BUG(heal_only_once)) break;
+    return "more than one fault set is affected: " + disk_on_node(map, disk) +
+           " is down too, and copies are still being rebuilt";
+  }
+  return {};
+}
+
+NodeId node_in_maintenance(const Map& map, int64_t now_ms) {
+  for (const auto& [node, row] : map.maintenance) {
+    const auto is_there = [node = node](const auto& disk) {
+      return disk.second.server.node == node;
+    };
+    if (is_in_maintenance(row, now_ms) && std::ranges::any_of(map.disks, is_there)) return node;
+  }
+  return 0;
+}
+
+// How many disks, and how many fault sets. A band has 0 for a column without a disk.
+std::pair<size_t, size_t> spread_over(const Map& map, const std::vector<DiskId>& disks) {
+  std::set<DiskId> distinct(disks.begin(), disks.end());
+  distinct.erase(0);
+  std::set<std::string> fault_sets;
+  for (const DiskId disk : distinct) fault_sets.insert(fault_set_of(map, disk));
+  return {distinct.size(), fault_sets.size()};
+}
+
+}  // namespace
+
+uint32_t heal_after_s(const Cluster& cluster) {
+  return cluster.heal_after_s != 0 ? cluster.heal_after_s : heal_after_s_default;
+}
+
+uint64_t move_rate(const Cluster& cluster) {
+  if (cluster.feature_level < level_of_healing) return 0;
+  return cluster.move_bytes_per_second != 0 ? cluster.move_bytes_per_second
+                                            : move_bytes_per_second_default;
+}
+
+bool is_healed(const Map& map, DiskId disk) {
+  const DiskCare& care = care_of_disk(map, disk);
+  return care.healed_ms != 0 && care.drain == Drain::on;
+}
+
+bool is_returning(const Map& map, DiskId disk) {
+  const DiskCare& care = care_of_disk(map, disk);
+  return care.healed_ms != 0 && care.drain == Drain::off;
+}
+
+std::vector<DiskId> disks_to_heal(const Map& map) {
+  std::vector<DiskId> disks;
+  for (const auto& [id, disk] : map.disks) {
+    if (map.disk_serves(id) || !is_placed_on(map, id)) continue;
+    const Drain drain = care_of_disk(map, id).drain;
+    if (drain == Drain::off || (drain == Drain::paused && has_places(map, id))) disks.push_back(id);
+  }
+  return disks;
+}
+
+std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<DiskId>& disks,
+                                            int64_t now_ms) {
+  if (map.cluster.feature_level < level_of_healing)
+    return Obstacle{Hindrance::off,
+                    "healing needs feature level " + std::to_string(level_of_healing)};
+  if (map.cluster.healing_off) return Obstacle{Hindrance::off, "healing is turned off"};
+  if (disks.empty()) return std::nullopt;
+  if (std::string why = only_copy_among(map, disks); !why.empty())
+    return Obstacle{Hindrance::only_copy, std::move(why)};
+  if (std::string why = other_fault_set(map, disks); !why.empty())
+    return Obstacle{Hindrance::fault_sets, std::move(why)};
+  if (const NodeId node = node_in_maintenance(map, now_ms); node != 0)
+    return Obstacle{Hindrance::maintenance, "node " + std::to_string(node) + " is in maintenance"};
+  for (const DiskId disk : disks)
+    if (care_of_disk(map, disk).drain == Drain::paused)
+      return Obstacle{Hindrance::paused, "the drain of disk " + std::to_string(disk) +
+                                             " is paused; 'sp-disk drain " + std::to_string(disk) +
+                                             "' continues it"};
+  return std::nullopt;
+}
+
+std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<DiskId>& healed,
+                              const std::vector<DiskId>& before, const std::vector<DiskId>& after) {
+  if (std::ranges::find_first_of(after, healed) == after.end()) {
+    if (after == before) return {};
+    const auto [disks_before, fault_sets_before] = spread_over(map, before);
+    const auto [disks_after, fault_sets_after] = spread_over(map, after);
+    if (disks_after >= disks_before && fault_sets_after >= fault_sets_before) return {};
+  }
+  return "template " + map.groups.at(group).template_name +
+         " has too few other disks in different fault sets";
+}
+
+bool is_rebuilding(const Map& map) {
+  for (const auto& [id, set] : map.sets)
+    if (!set.recovering.empty() && set.acting.size() < set.target.size()) {
+      const auto serving =
+          std::ranges::count_if(set.target, [&map](DiskId disk) { return map.disk_serves(disk); });
+      if (set.acting.size() < static_cast<size_t>(serving)) return true;
+    }
+  for (const auto& [id, band] : map.bands)
+    for (size_t i = 0; i < band.columns.size(); ++i)
+      if (band.columns[i] != band.wanted[i] && !map.disk_serves(band.columns[i]) &&
+          map.disk_serves(band.wanted[i]))
+        return true;
+  return false;
+}
+
+}  // namespace sp::map

@@ -1,0 +1,63 @@
+// When the copies of disks that are down may be rebuilt on other disks, as far as the map tells it.
+// The management service asks before it proposes HealDisks (map/healing.h), and the beacons ask
+// again when they apply the command. Pure.
+//
+// Healing is a drain of disks that are down. DiskCare::healed_ms tells it from the drain of an
+// administrator. All disks that need healing are healed together or not at all: otherwise placement
+// would give the copies of one of them to another.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/map/healing.h"
+#include "cluster/map/map.h"
+
+namespace sp::map {
+
+// Longer than the restart of a large host, with a firmware update.
+constexpr uint32_t heal_after_s_default = 30 * 60;
+constexpr uint64_t move_bytes_per_second_default = 100 << 20;
+
+uint32_t heal_after_s(const Cluster& cluster);
+// In bytes a second, of one server. 0: no limit, which holds below level_of_healing.
+uint64_t move_rate(const Cluster& cluster);
+
+bool is_healed(const Map& map, DiskId disk);  // its drain is one of HealDisks
+// Holds only while HealDisks with `undo` computes the placement: the disk keeps its columns.
+bool is_returning(const Map& map, DiskId disk);
+
+// The disks that are down, and on which placement still counts. Ascending.
+std::vector<DiskId> disks_to_heal(const Map& map);
+
+enum class Hindrance : uint8_t {
+  off,          // by the setting, or by the feature level
+  only_copy,    // some data exists only on these disks
+  fault_sets,   // more than one is affected
+  maintenance,  // of a node with disks
+  paused,       // an administrator has paused the drain of one of the disks
+  // Found by the management service (mgmt/healing.h):
+  delay,      // a disk has not been down for long enough
+  placement,  // the other disks are in too few fault sets
+  space,      // the other disks would be too full
+  uncounted,  // it is not known how full they would be
+};
+struct Obstacle {
+  Hindrance kind = Hindrance::off;
+  std::string why;  // for people
+};
+
+// What forbids the healing of `disks`, which are disks_to_heal(); nothing: the map allows it.
+std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<DiskId>& disks,
+                                            int64_t now_ms);
+
+// Why a set or band of the group must not get the disks `after` for the disks `before`, while
+// `healed` leave: one of those stays, or it would have fewer disks or fault sets. Empty: it may.
+std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<DiskId>& healed,
+                              const std::vector<DiskId>& before, const std::vector<DiskId>& after);
+
+// Some set or band lacks a copy or a column, which a disk that is up is getting.
+bool is_rebuilding(const Map& map);
+
+}  // namespace sp::map

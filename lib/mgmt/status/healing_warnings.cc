@@ -1,0 +1,45 @@
+#include "mgmt/status/healing_warnings.h"
+
+#include <fmt/format.h>
+
+namespace sp::api {
+
+namespace {
+
+std::string healing_disks_text(const std::vector<DiskId>& disks) {
+  std::vector<std::string> names;
+  names.reserve(disks.size());
+  for (const DiskId disk : disks) names.push_back(std::to_string(disk));
+  return (disks.size() == 1 ? "disk " : "disks ") + some_of(names);
+}
+
+// A note, where an administrator wants it so or it passes by itself.
+Severity severity_of_hindrance(map::Hindrance kind) {
+  using enum map::Hindrance;
+  return kind == off || kind == maintenance || kind == delay ? Severity::note : Severity::warning;
+}
+
+}  // namespace
+
+// Within the delay a disk that is down has its own finding, and nothing waits yet.
+void healing_warnings(const map::Map& map, const HealingWatch& watch, io::Instant now,
+                      int64_t now_ms, Findings& findings) {
+  const HealingVerdict down = judge_healing(map, watch, now, now_ms);
+  if (down.obstacle && down.longest >= std::chrono::seconds(map::heal_after_s(map.cluster)))
+    findings.add(severity_of_hindrance(down.obstacle->kind), FindingCode::healing,
+                 fmt::format("the copies of {} are not rebuilt: {}", healing_disks_text(down.disks),
+                             down.obstacle->why));
+  if (const HealingVerdict back = judge_return(map, watch, now); back.obstacle)
+    findings.add(severity_of_hindrance(back.obstacle->kind), FindingCode::healing,
+                 fmt::format("{} returned, and will get data again later: {}",
+                             healing_disks_text(back.disks), back.obstacle->why));
+  std::vector<DiskId> healed;
+  for (const auto& [disk, care] : map.disk_care)
+    if (map::is_healed(map, disk) && !map.disk_serves(disk)) healed.push_back(disk);
+  if (healed.empty()) return;
+  findings.note(FindingCode::healing, fmt::format("the copies of {} {} rebuilt on other disks",
+                                                  healing_disks_text(healed),
+                                                  map::is_rebuilding(map) ? "are being" : "were"));
+}
+
+}  // namespace sp::api

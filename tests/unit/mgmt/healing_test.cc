@@ -1,0 +1,493 @@
+// Self-healing: the job, the command and sp-status together, over the real state.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/fault_sets.h"
+#include "cluster/map/heal_rules.h"
+#include "state_bench.h"
+
+namespace sp::api::test {
+
+namespace {
+
+// The delay is a minute. Nodes 1 to 4 have the disks 10, 11 to 40, 41, of 1000 MiB each.
+struct HealBench : StateBench {
+  using Disks = std::vector<DiskId>;
+  explicit HealBench(uint32_t level = 9) : StateBench(level) {
+    if (level >= map::level_of_healing) post("SpHealingSet", R"({"afterSeconds":60})");
+    fill(100);
+  }
+
+  // So much is stored, in three copies. Each disk reports what it has now.
+  void fill(uint64_t size_mib) {
+    std::map<DiskId, uint64_t> used;
+    for (const auto& [id, set] : member.row.sets) {
+      stored->usage.sets[id] = (size_mib << 20) / 64;
+      for (const DiskId disk : set.acting) used[disk] += stored->usage.sets[id];
+    }
+    member.report_list.clear();
+    for (const auto& [id, disk] : member.row.disks) {
+      member::ServiceReport& row = member.report_list.emplace_back();
+      row.service = disk.server;
+      row.report.disks = {{id, 1000 * 256, used[id] / 4096}};
+    }
+  }
+  void happen(const map::Command& command) {
+    agree(command);
+    api->map_changed();
+  }
+  void pass(int seconds) { world.run_for(std::chrono::seconds(seconds)); }
+  void fail_disk(DiskId id) {
+    happen(map::DiskFailed{.disk = id, .start_id = id / 10U, .why = "broken"});
+    activate_all();
+  }
+  void return_disk(DiskId id, uint64_t uuid = 0) {
+    map::Disk row = state::test::disk(id, state::test::server(id / 10));
+    if (uuid != 0) row.uuid = uuid;
+    happen(map::DiskReturned{.disk = row, .start_id = id / 10U});
+    activate_all();
+  }
+  void fail_node(NodeId node) {
+    happen(map::NodeDown{node});
+    activate_all();
+  }
+  void return_node(NodeId node) {
+    const ServiceId id = state::test::server(node);
+    const auto first = static_cast<DiskId>(node * 10);
+    happen(map::NodeUp{node});
+    happen(state::test::service_up(
+        id, node, {state::test::disk(first, id), state::test::disk(first + 1, id)}));
+    activate_all();
+  }
+  void add_node(NodeId node) {
+    happen(state::test::put_node(node));
+    return_node(node);
+    const auto first = static_cast<DiskId>(node * 10);
+    happen(map::UpdatePlacementGroup{.name = "ssd", .add = {first, DiskId(first + 1)}});
+    recover();
+    fill(100);
+  }
+  void activate_all() {
+    for (const auto& [id, set] : agreed.map().sets)
+      if (!set.activated) (void)agreed.apply(map::SetActivated{id, set.epoch});
+    member.row.sets = agreed.map().sets;
+  }
+  // All copies and columns that are being filled become complete.
+  void recover() {
+    for (bool more = true; std::exchange(more, false);) {
+      activate_all();
+      for (const auto& [id, set] : agreed.map().sets)
+        if (!set.recovering.empty())
+          more |= agreed.apply(map::SetPromote{id, set.revision, set.recovering[0]}).status.ok();
+      for (const auto& [id, band] : agreed.map().bands)
+        for (uint8_t i = 0; i < band.columns.size(); ++i)
+          if (band.columns[i] != band.wanted[i])
+            more |=
+                agreed.apply(map::ColumnFilled{id, band.revision, i, band.wanted[i]}).status.ok();
+    }
+    happen(map::SetHealing{});
+  }
+
+  size_t targets(DiskId disk) const {
+    return std::ranges::count_if(member.row.sets, [disk](const auto& row) {
+      return std::ranges::count(row.second.target, disk) > 0;
+    });
+  }
+  bool is_whole() const {
+    return std::ranges::all_of(member.row.sets, [this](const auto& row) {
+      return row.second.acting.size() == 3 && !map::is_crowded(member.row, row.second.acting);
+    });
+  }
+  size_t proposed() const {
+    return std::ranges::count_if(
+        member.commands, [](const map::Command& command) { return command.is<map::HealDisks>(); });
+  }
+  bool healed(DiskId disk) const { return map::is_healed(member.row, disk); }
+  std::string waits_for(const char* which = "down") {
+    return std::string(data("GET", "SpHealing")[which]["waitsFor"].text_or_empty());
+  }
+  // The findings HEALING, one after the other.
+  std::string said() {
+    std::string text;
+    const Value status = data("GET", "SpStatus");
+    for (const Value& finding : status["warnings"].elements())
+      if (finding["code"].text_or_empty() == "HEALING")
+        text += fmt::format("{}{}: {}", text.empty() ? "" : " | ",
+                            finding["severity"].text_or_empty(), finding["text"].text_or_empty());
+    return text;
+  }
+  void code() {
+    happen(map::SetCoding{1, 2, 1000, map::coding_bytes_per_second});
+    recover();
+  }
+  void count_coded(uint64_t size_mib) {
+    member.report_list[0].report.news.coding.groups = {
+        {.group = 1, .sets = 64, .blocks_coded = size_mib * 256}};
+  }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(HealBench, "healing: a disk that stays down is rebuilt after the delay") {
+  fail_disk(20);
+  pass(59);
+  CHECK_EQ(proposed(), 0);
+  CHECK_EQ(waits_for(), "delay");
+  CHECK_EQ(data("GET", "SpHealing")["down"]["secondsLeft"].integer_or_zero(), 2);
+  CHECK_EQ(said(), "");
+  pass(2);
+  CHECK_EQ(targets(20), 0);
+  CHECK_EQ(said(), "note: the copies of disk 20 are being rebuilt on other disks");
+  recover();
+  CHECK(is_whole());
+  CHECK_EQ(said(), "note: the copies of disk 20 were rebuilt on other disks");
+  pass(600);
+  CHECK_EQ(proposed(), 1);
+  post("DiskForget/20");
+  CHECK_EQ(said(), "");
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the disks of a node are one command, there and back") {
+  const size_t share = targets(20);
+  fail_disk(20);
+  pass(30);
+  fail_node(2);
+  pass(40);
+  CHECK_EQ(said(),
+           "note: the copies of disks 20, 21 are not rebuilt: disk 21 has 21.0 s left to return");
+  pass(21);
+  CHECK_EQ(last_command<map::HealDisks>(*this).disks, (Disks{20, 21}));
+  recover();
+  CHECK(is_whole());
+  return_node(2);
+  pass(59);
+  CHECK_EQ(waits_for("back"), "delay");
+  pass(2);
+  CHECK_EQ(proposed(), 2);
+  CHECK(member.row.disk_care.empty());
+  CHECK_EQ(targets(20), share);
+  CHECK_EQ(targets(21), share);
+  CHECK(is_whole());  // the copies that leave stay until the new ones are complete
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a disk that returns early keeps its sets, and counts anew") {
+  const auto before = member.row.sets;
+  fail_disk(20);
+  pass(50);
+  return_disk(20);
+  fail_disk(20);
+  pass(50);
+  return_disk(20);
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  for (const auto& [id, set] : before) CHECK_EQ(member.row.sets.at(id).target, set.target);
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a disk that fails again at once does not stop its rebuild") {
+  fail_disk(20);
+  pass(61);
+  for (int round = 0; round < 5; ++round) {
+    return_disk(20);
+    pass(30);
+    fail_disk(20);
+  }
+  CHECK_EQ(proposed(), 1);
+  CHECK_EQ(targets(20), 0);
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: another disk under the number of a healed one is used") {
+  fail_disk(20);
+  pass(61);
+  return_disk(20, 4711);
+  post("SpHealingSet", R"({"healing":false})");
+  pass(61);
+  CHECK(targets(20) > 0);
+  recover();
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the drain of an administrator is never undone") {
+  bool is_first = false;
+  SUBCASE("before the disk fails") { is_first = true; }
+  SUBCASE("after it was healed") {}
+  if (is_first) post("DiskSoftEject/20");
+  fail_disk(20);
+  pass(61);
+  CHECK_EQ(proposed(), is_first ? 0 : 1);
+  post("DiskSoftEject/20");
+  return_disk(20);
+  pass(600);
+  CHECK_EQ(targets(20), 0);
+  agreed.refused(map::HealDisks{{20}, true, 1}, Code::stale, "not a healed disk");
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits for a paused drain, unless that disk is empty") {
+  post("DiskSoftEject/20");
+  SUBCASE("with copies") {
+    post("DiskSoftEjectPause/20");
+    fail_disk(20);
+    pass(600);
+    CHECK_EQ(proposed(), 0);
+    CHECK_EQ(waits_for(), "paused");
+  }
+  SUBCASE("empty") {
+    recover();
+    post("DiskSoftEjectPause/20");
+    fail_disk(20);
+    fail_disk(30);
+    pass(61);
+    CHECK(healed(30));
+  }
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits while two fault sets are affected") {
+  fail_disk(20);
+  fail_disk(30);
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  CHECK_EQ(said(),
+           "warning: the copies of disks 20, 30 are not rebuilt: more than one fault set is "
+           "affected: disk 20 on node 2 and disk 30 on node 3 are down");
+  agreed.refused(map::HealDisks{{20, 30}, false, 1}, Code::refused, "more than one fault set");
+  agreed.refused(map::HealDisks{{20}, false, 1}, Code::stale, "other disks are down");
+  return_disk(30);
+  pass(1);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: two nodes of one rack are one fault set") {
+  add_node(5);
+  for (const NodeId id : {4, 5}) {
+    map::PutNode put = state::test::put_node(id);
+    put.node.fault_set = "rack";
+    happen(put);
+  }
+  recover();
+  fail_node(4);
+  fail_node(5);
+  pass(61);
+  CHECK_EQ(last_command<map::HealDisks>(*this).disks, (Disks{40, 41, 50, 51}));
+  recover();
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a second failure is healed when the first one is over") {
+  fail_disk(20);
+  pass(61);
+  fail_disk(30);
+  pass(600);
+  CHECK_EQ(waits_for(), "faultSets");
+  recover();
+  pass(1);
+  CHECK(healed(30));
+  recover();
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits for maintenance, and the delay begins at its end") {
+  post("MaintenanceSet", R"({"nodeId":2,"duration":600})");
+  fail_node(2);
+  pass(300);
+  CHECK_EQ(said(), "note: the copies of disks 20, 21 are not rebuilt: node 2 is in maintenance");
+  pass(355);
+  CHECK_EQ(proposed(), 0);
+  pass(10);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits for the maintenance of another node") {
+  post("MaintenanceSet", R"({"nodeId":3,"duration":600})");
+  fail_disk(20);
+  pass(300);
+  CHECK_EQ(waits_for(), "maintenance");
+  agreed.refused(map::HealDisks{{20}, false, member.time().now_ms}, Code::refused,
+                 "in maintenance");
+  post("MaintenanceComplete", R"({"nodeId":3})");
+  pass(1);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a disk with the only complete copy is left alone") {
+  map::PutTemplate single = state::test::put_template("single");
+  single.row.copies = single.row.min_copies = 1;
+  happen(single);
+  fail_disk(20);
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  CHECK_EQ(waits_for(), "onlyCopy");
+  agreed.refused(map::HealDisks{{20}, false, 1}, Code::refused, "no disk that is up has one");
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits for a third fault set") {
+  fail_node(2);
+  pass(61);
+  recover();
+  fail_node(3);
+  pass(600);
+  CHECK_EQ(proposed(), 1);
+  CHECK_EQ(waits_for(), "placement");
+  agreed.refused(map::HealDisks{{30, 31}, false, 1}, Code::refused, "template t has too few");
+  return_node(2);
+  pass(130);
+  recover();
+  pass(61);
+  CHECK(healed(30));
+  recover();
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits until the copies fit") {
+  fill(2000);
+  fail_node(2);
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  CHECK(said().starts_with(
+      "warning: the copies of disks 20, 21 are not rebuilt: disk 10 would be 100 % full"));
+  fill(1500);
+  pass(61);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits while the free space is not known") {
+  SUBCASE("a set does not answer") { stored->usage.missing = "disk set 1 of group 1: silent"; }
+  SUBCASE("a disk has not reported") { member.report_list.pop_back(); }
+  fail_disk(20);
+  pass(600);
+  CHECK_EQ(waits_for(), "uncounted");
+  stored->usage.missing.clear();
+  fill(100);
+  pass(61);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench,
+                  "healing: a disk that returns gets no share that would not fit on it") {
+  fail_disk(20);
+  pass(61);
+  recover();
+  fill(1000);
+  member.report_list[2].report.disks = {{20, 100 * 256, 0}};
+  return_disk(20);
+  pass(600);
+  CHECK_EQ(waits_for("back"), "space");
+  CHECK_EQ(targets(20), 0);
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: columns are rebuilt, or stay if their disks return first") {
+  add_node(5);
+  code();
+  const auto before = member.row.bands;
+  fail_node(2);
+  pass(61);
+  CHECK_EQ(waits_for(), "uncounted");
+  count_coded(20'000);
+  pass(61);
+  CHECK_EQ(waits_for(), "space");
+  count_coded(100);
+  pass(61);
+  REQUIRE(healed(20));
+  SUBCASE("rebuilt") {
+    recover();
+    CHECK(map::columns_on(member.row, 20).empty());
+  }
+  SUBCASE("returned") {
+    return_node(2);
+    pass(61);
+    size_t kept = 0;
+    for (const auto& [id, band] : before)
+      for (size_t i = 0; i < band.columns.size(); ++i)
+        if (band.columns[i] / 10 == 2) kept += member.row.bands.at(id).wanted[i] == band.columns[i];
+    CHECK(kept >= 24);  // of about 26
+    recover();
+  }
+  for (const auto& [id, band] : member.row.bands)
+    CHECK_EQ(map::why_not_whole(member.row, band), "");
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: two columns of a band never get one fault set") {
+  code();
+  count_coded(100);
+  fail_node(2);
+  pass(600);
+  CHECK_EQ(waits_for(), "placement");
+  agreed.refused(map::HealDisks{{20, 21}, false, 1}, Code::refused, "template t has too few");
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the time of day does not change the delay") {
+  fail_disk(20);
+  pass(10);
+  host.set_wall_offset_ms(86'400'000);
+  pass(10);
+  CHECK_EQ(proposed(), 0);
+  host.set_wall_offset_ms(-86'400'000);
+  pass(41);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a service that becomes active continues the count") {
+  const ServiceId self{ServiceKind::mgmt, 1, 1}, other{ServiceKind::mgmt, 3, 1};
+  happen(state::test::service_up(other, 8));
+  happen(map::ServiceDown{self, 7});
+  happen(state::test::service_up(self, 7));
+  fail_disk(20);
+  pass(62);
+  CHECK_EQ(proposed(), 0);
+  happen(map::ServiceDown{other, 8});
+  pass(5);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the count begins again after a long time without a quorum") {
+  fail_disk(20);
+  pass(50);
+  member.has_lease = false;
+  pass(600);
+  member.has_lease = true;
+  pass(55);
+  CHECK_EQ(proposed(), 0);
+  pass(10);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a command that is lost is proposed again") {
+  fail_disk(20);
+  member.refuse_next = Error(Code::timed_out, "no leader");
+  pass(63);
+  CHECK_EQ(proposed(), 2);
+  CHECK(healed(20));
+}
+
+TEST_CASE("healing: it begins with feature level 9, and can be turned off") {
+  HealBench bench(8);
+  CHECK_FALSE(bench.data("GET", "SpHealing")["healing"].boolean_or_false());
+  CHECK_EQ(bench.data("GET", "SpHealing")["moveRate"].integer_or_zero(), 0);
+  bench.fail_disk(20);
+  bench.pass(4000);
+  CHECK_EQ(bench.said(), "");
+  bench.happen(map::RaiseFeatureLevel{9});
+  bench.post("SpHealingSet", R"({"healing":false})");
+  bench.pass(1830);
+  CHECK_EQ(bench.proposed(), 0);
+  CHECK_EQ(bench.said(), "note: the copies of disk 20 are not rebuilt: healing is turned off");
+  bench.post("SpHealingSet", R"({"healing":true})");
+  bench.pass(1);
+  CHECK(bench.healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: only the settings that are given change") {
+  post("SpHealingSet", R"({"moveRate":2097152,"splitting":false})");
+  const Value shown = data("GET", "SpHealing");
+  CHECK(shown["healing"].boolean_or_false());
+  CHECK_FALSE(shown["splitting"].boolean_or_false());
+  CHECK_EQ(shown["afterSeconds"].integer_or_zero(), 60);
+  CHECK_EQ(shown["moveRate"].integer_or_zero(), 2 << 20);
+  post("SpHealingSet", R"({"afterSeconds":0})");
+  CHECK_EQ(data("GET", "SpHealing")["afterSeconds"].integer_or_zero(), 1800);
+  for (const char* wrong : {R"({"moveRate":5})", R"({"afterSeconds":-1})", R"({"heal":true})"})
+    CHECK_EQ(error("POST", "SpHealingSet", wrong), "invalidParam");
+}
+
+}  // namespace sp::api::test
