@@ -9,6 +9,7 @@
 #include "sim/actor/calendar.h"
 #include "sim/actor/caretakers.h"
 #include "sim/actor/coding_admin.h"
+#include "sim/actor/healing_admin.h"
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
 #include "sim/check/liveness.h"
@@ -172,6 +173,8 @@ class Run {
         calendar_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::dated) : 0,
                   works_beside(knobs_) ? knobs_.number(Knob::reprieves) : 0),
         caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0),
+        healing_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::heal_s) : 0,
+                 knobs_.number(Knob::move_mib)),
         coding_(cluster_, {knobs_.number(Knob::coding), knobs_.number(Knob::coding_after_ms),
                            knobs_.number(Knob::coding_ms), knobs_[Knob::beyond] == beyond_copies}),
         targets_(cluster_, knobs_, plan_) {}
@@ -216,6 +219,7 @@ class Run {
     relocator_.start();
     calendar_.start();
     caretakers_.start();
+    healing_.start();
     coding_.start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
@@ -233,11 +237,13 @@ class Run {
     relocator_.clear();
     calendar_.clear();
     caretakers_.clear();
+    healing_.clear();
     coding_.clear();
     // A patient caller whose request was lost waits so long before it begins to clear up.
     const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
     const bool settled = advance(
         [this] {
+          if (!healing_.cleared()) return false;
           return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
                  calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
                  faults_.unsettled().empty() && cluster_.unsettled().empty() &&
@@ -257,6 +263,7 @@ class Run {
              (relocator_.cleared() ? "" : "; a move waits for " + relocator_.waits_for()) +
              (calendar_.cleared() ? "" : "; a calendar waits for " + calendar_.waits_for()) +
              (caretakers_.cleared() ? "" : "; VolumeCare waits for " + caretakers_.waits_for()) +
+             (healing_.cleared() ? "" : "; healing is not turned off") +
              (coding_.cleared() ? "" : "; the coding waits for " + coding_.waits_for());
     cluster_.note("all has healed");
     if (knobs_[Knob::rebuild] != 0 && !is_beyond(knobs_)) {
@@ -612,6 +619,7 @@ class Run {
   Relocator relocator_;
   Calendar calendar_;
   Caretakers caretakers_;
+  HealingAdmin healing_;
   CodingAdmin coding_;
   Targets targets_;
   NetworkFaults network_faults_{cluster_, options_.seed};

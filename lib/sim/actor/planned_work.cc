@@ -68,11 +68,23 @@ bool has_planned_work(const map::Map& map) {
                      [](const auto& row) { return row.second.drain != map::Drain::off; });
 }
 
+// A drain of healing has to end by itself, unless management says that space is short.
 void end_planned_work(Cluster& cluster, const map::Map& map) {
-  for (const auto& [id, care] : map.disk_care)
-    if (care.drain != map::Drain::off)
-      cluster.administrate(
-          Management::post("DiskSoftEjectCancel/" + std::to_string(id), R"({"force":true})"));
+  const auto cancel = [&cluster](int64_t disk) {
+    cluster.administrate(
+        Management::post("DiskSoftEjectCancel/" + std::to_string(disk), R"({"force":true})"));
+  };
+  bool has_healed = false;
+  for (const auto& [id, care] : map.disk_care) {
+    has_healed = has_healed || care.healed_ms != 0;
+    if (care.drain != map::Drain::off && care.healed_ms == 0) cancel(id);
+  }
+  if (!has_healed) return;
+  cluster.administrate(Management::get("SpHealing"), [cancel](const Management::Answer& answer) {
+    const api::Value& back = answer.data["back"];
+    if (back["waitsFor"].text_or_empty() != "space") return;
+    for (const api::Value& disk : back["disks"].elements()) cancel(disk.integer_or_zero());
+  });
 }
 
 }  // namespace sp::sim

@@ -67,6 +67,7 @@ void Atlas::observe(const map::Map& map) {
     });
     doubt_newcomers(filled, id);
   }
+  heals_ = map.cluster.heal_after_s != 0 && !map.cluster.healing_off;
   sets_ = map.sets;
   bands_ = map.bands;
   min_copies_.clear();
@@ -207,6 +208,10 @@ bool Atlas::may_doubt(DiskId disk) const {
            std::set<DiskId> members;
            for (const auto* list : {&set.acting, &set.recovering, &set.base, &set.target})
              members.insert(list->begin(), list->end());
+           if (heals_) {
+             members.insert(disk);
+             for (const auto& [lost, uuid] : lost_) members.insert(lost);
+           }
            if (!members.contains(disk)) return true;
            const auto doubted = std::count_if(members.begin(), members.end(), [&](DiskId other) {
              return other == disk || is_lost(other);

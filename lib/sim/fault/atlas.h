@@ -82,6 +82,7 @@ class Atlas {
   uint32_t worst_with(const map::Band& band, DiskId also, const Marks& marks) const;
 
   bool codes_;
+  bool heals_ = false;  // within a run: any disk may become a member of any set at any time
   uint64_t index_ = 0;
   std::map<SetId, map::Band> bands_;
   std::map<SetId, map::DiskSet> sets_;

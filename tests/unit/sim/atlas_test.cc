@@ -120,6 +120,17 @@ TEST_CASE("of the copies that a write needs one is not doubted") {
   CHECK_FALSE(scene.atlas.may_doubt(1));
 }
 
+TEST_CASE("disks that healing may put into one set are not both doubted") {
+  Scene scene;
+  scene.map.groups[1].min_copies = 2;
+  scene.agree();
+  scene.atlas.lose(1);
+  CHECK(scene.atlas.may_doubt(4));
+  scene.map.cluster.heal_after_s = 1;
+  scene.agree();
+  CHECK_FALSE(scene.atlas.may_doubt(4));
+}
+
 TEST_CASE("a copy that was filled beside damaged ones may have got the damage") {
   Scene scene;
   scene.spoil(1, 7);
