@@ -20,12 +20,12 @@ help:
 	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (root; KEEP=1 leaves it)"
 	@echo "make test       all tests"
 	@echo "make tidy       style: include direction, lengths, banned words, pages and completions, linters on newer C++, JavaScript and Python (ALL=1: clang-tidy on all)"
-	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests"
+	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
 	@echo "make bench      benchmarks, as ratios to floors of the same run (VITASTOR=FOLDER, PEER=\"ceph nbdkit tgt\": and beside these; SKIP_OURS=1: only these)"
 	@echo "make profile    instructions per operation by layer, under callgrind (TOP=20: and functions)"
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
-	@echo "make soak       SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
+	@echo "make soak       all tests with sanitizers, SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
 	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs; migrations under libvirt (GUEST=RUNNER: kernel drivers in another one)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
 	@echo "make cross-arm64  compile the programs and the tests for arm64 (EMULATE=1: and run some unit tests in an emulator)"
@@ -72,10 +72,10 @@ sanitize-build: deps-test
 	$(Q)test -f $(BUILD)-sanitize/build.ninja || cmake -S . -B $(BUILD)-sanitize -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined -DSP_OPTIMISE_CONTROL=OFF >/dev/null
 	@echo "building with clang++ and sanitizers into $(BUILD)-sanitize/ ..."
-	$(Q)$(COMPILE) $(BUILD)-sanitize sanitized_tests
+	$(Q)$(COMPILE) $(BUILD)-sanitize sanitized_tests $(if $(SHORT),,sanitized_long_tests)
 
 sanitize: sanitize-build
-	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|model|sim|fuzz' --no-tests=error
+	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|fuzz$(if $(SHORT),,|model|sim)' --no-tests=error
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 
 fuzz: deps-test
@@ -98,7 +98,7 @@ planted: deps-test
 	  $$(grep -v '^#' tests/planted/bugs.tsv | grep -oE 'sp-sim|tests/[a-z_]+' | sed 's,tests/,,' | sort -u)
 	$(Q)BUILD=$(BUILD)-planted BUGS="$(BUGS)" KEEP=$(KEEP) tests/planted/run.sh
 
-soak: deps-test build
+soak: deps-test build sanitize
 	$(Q)BUILD=$(BUILD) SEEDS=$(SEEDS) FAULTS=$(FAULTS) tests/system/soak.sh
 
 guest-test: deps-test build

@@ -6,7 +6,9 @@ target_include_directories(sp_test_main PUBLIC ${CMAKE_SOURCE_DIR}/lib ${CMAKE_C
 target_compile_definitions(sp_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 
 # What `make sanitize` runs, and so all that it has to build.
+# With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest.
 add_custom_target(sanitized_tests DEPENDS sp-sim)
+add_custom_target(sanitized_long_tests)
 
 # sp_test(KIND [GROUP/]NAME USES module... [ARGUMENTS ...] [APART file...]): the program KIND_NAME, of all *.cc in that folder of KIND.
 function(sp_test kind folder)
@@ -32,8 +34,10 @@ function(sp_test kind folder)
   foreach(used ${T_USES})
     target_link_libraries(${kind}_${name} PRIVATE sp_${used})
   endforeach()
-  if(NOT kind STREQUAL "crash")
+  if(kind STREQUAL "unit")
     add_dependencies(sanitized_tests ${kind}_${name})
+  elseif(NOT kind STREQUAL "crash")
+    add_dependencies(sanitized_long_tests ${kind}_${name})
   endif()
   # Paths that ccache has made relative are so to the build folder.
   add_test(NAME ${kind}_${name} COMMAND ${kind}_${name} ${T_ARGUMENTS} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
