@@ -124,7 +124,7 @@ class ServerImpl final : public Server {
   DiskGuard guard_;
   Detours detours_;
   upkeep::Coder coder_;
-  upkeep::Keeper keeper_{context_};
+  upkeep::Keeper keeper_{context_, coder_.pace().moves};
   std::map<SetId, std::shared_ptr<Primary>> primaries_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
   uint32_t opening_ = 0;

@@ -39,7 +39,7 @@ class CodingPace {
 
   uint32_t looks = 0;    // at objects, that are left in this tick
   uint32_t thawing = 0;  // objects
-  MovePace moves;        // of the joiners, in all groups
+  MovePace moves;        // of the joiners and the keeper, in all groups
 
  private:
   struct Mark {

@@ -5,6 +5,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/field_codec.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 #include "storage/serve/columns.h"
 
 namespace sp::upkeep {
@@ -29,7 +30,7 @@ std::pair<stripe::Unit, io::Instant> first_look(const std::map<stripe::Unit, io:
 
 }  // namespace
 
-Keeper::Keeper(Context& context) : context_(context) {
+Keeper::Keeper(Context& context, MovePace& moves) : context_(context), moves_(moves) {
   Columns& columns = *context.columns;
   columns.on_touch = [this](DiskId disk, map::Column column, const stripe::Stripe& stripe) {
     for (const auto& [number, step] : steps_) step->touched(disk, column, stripe);
@@ -209,6 +210,13 @@ int Keeper::rank(const Duty& duty) const {
   return 4;
 }
 
+// The column is being filled, and is still on its old disk.
+bool Keeper::is_move(const Duty& duty) const {
+  const map::Band* const band = map::band_of(context_.map(), duty.post.column.band);
+  return duty.fills && band != nullptr &&
+         map::columns_serving(context_.map(), *band) == band->columns.size();
+}
+
 void Keeper::start_some() {
   while (!ready_.empty() && steps_.size() - compares_ < std::max(context_.tuning.recoveries, 1u)) {
     const Key key = std::get<Key>(*ready_.begin());
@@ -224,6 +232,11 @@ void Keeper::start(const Key& key, Duty& duty) {
   if (!context_.columns->open(*seat)) {
     duty.trouble = "old columns are being removed";
     rest(duty);
+    return plan(key, duty);
+  }
+  if (is_move(duty) && !duty.is_filled && !moves_.has_credit()) {
+    SP_PROBE(upkeep_column_move_waits);
+    duty.rests_until = context_.now() + limits::server_tick;
     return plan(key, duty);
   }
   const bool may_look = !duty.looks.empty() && first_look(duty.looks).second <= context_.now();
@@ -274,6 +287,7 @@ uint64_t Keeper::run(const Seat& seat, KeeperStep::Order order, KeeperStep::Done
 void Keeper::stepped(const Key& key, Duty& duty, const KeeperStep::Order& order, bool of_pass,
                      const KeeperStep::Outcome& outcome) {
   duty.bytes_made += outcome.bytes_made;
+  if (is_move(duty)) moves_.charge(outcome.bytes_made);
   if (!outcome.trouble.empty()) duty.trouble = outcome.trouble;
   const bool came_on = outcome.listed && !outcome.stopped && outcome.to > order.from;
   if (!came_on || (!of_pass && !outcome.trouble.empty())) {

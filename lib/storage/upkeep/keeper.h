@@ -19,12 +19,13 @@
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/coding_news.h"
 #include "storage/upkeep/keeper_step.h"
+#include "storage/upkeep/move_pace.h"
 
 namespace sp::upkeep {
 
 class Keeper {
  public:
-  explicit Keeper(Context& context);
+  Keeper(Context& context, MovePace& moves);
 
   void map_changed(const std::vector<map::Change>& changes);
   void disk_opened() { follows_all_ = true; }
@@ -84,6 +85,7 @@ class Keeper {
   void unplan(const Key& key, Duty& duty);
   void plan(const Key& key, Duty& duty);
   int rank(const Duty& duty) const;
+  bool is_move(const Duty& duty) const;
   void start_some();
   void start(const Key& key, Duty& duty);
   uint64_t run(const Seat& seat, KeeperStep::Order order, KeeperStep::Done done);
@@ -96,6 +98,7 @@ class Keeper {
   void count_blocks();
 
   Context& context_;
+  MovePace& moves_;
   std::map<Key, Duty> duties_;
   std::set<std::pair<io::Instant, Key>> waiting_;
   std::set<Turn> ready_;

@@ -1,4 +1,4 @@
-// MovePace: how many bytes one server may still send for copies of sets that lack none
+// MovePace: how many bytes one server may still move for sets and bands that lack nothing
 // (Cluster::move_bytes_per_second), and how many of its recoveries are such moves. A token bucket.
 // Thread rule: one reactor.
 #pragma once
@@ -26,6 +26,10 @@ class MovePace {
     credit_ -= static_cast<double>(bytes);
     return true;
   }
+
+  // For work whose size is known only afterwards.
+  bool has_credit() const { return !is_limited() || credit_ > 0; }
+  void charge(uint64_t bytes) { credit_ -= is_limited() ? static_cast<double>(bytes) : 0; }
 
   Place take_place() const { return places_; }
   uint32_t places_taken() const { return static_cast<uint32_t>(places_.use_count() - 1); }

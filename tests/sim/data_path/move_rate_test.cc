@@ -1,5 +1,6 @@
 // The rate of moves: it holds for copies of sets that lack none, and never for a rebuild.
-#include "rig.h"
+#include "coding_rig.h"
+#include "storage/server/server_impl.h"
 
 namespace sp::sim {
 namespace {
@@ -46,6 +47,27 @@ TEST_CASE("move rate: a set that lacks no copy moves at that rate") {
   CHECK(paced < 3.7);
   rig.heal();
   rig.same_copies();
+}
+
+TEST_CASE("move rate: a column waits for the rate when it moves, and not when it is rebuilt") {
+  for (const bool is_lost : {false, true}) {
+    CodingRig rig;
+    rig.fill();
+    rig.code();
+    rig.agree(map::SetHealing{.move_bytes_per_second = 1 << 20});
+    if (is_lost) rig.kill(CodingRig::p);
+    rig.world.run_for(seconds(2));
+    for (ServerProcess& process : rig.servers) {
+      if (!process.up) continue;
+      const upkeep::Coder& coder = static_cast<server::ServerImpl&>(*process.server).coder();
+      const_cast<upkeep::Coder&>(coder).pace().moves.charge(5 << 20);  // as by other moves
+    }
+    const io::Instant began = rig.world.now();
+    const DiskId leaving = rig.parts[CodingRig::p];
+    rig.agree(map::CareForDisk{.disk = leaving, .drain = map::Drain::on});
+    rig.until([&] { return rig.band().columns[CodingRig::p] != leaving; });
+    CHECK((rig.world.now() - began < seconds(4)) == is_lost);
+  }
 }
 
 TEST_CASE("move rate: a rebuild waits neither for the rate nor for the place of a move") {
