@@ -10,7 +10,7 @@ namespace {
 
 constexpr int64_t second_ms = 1000;
 
-const char* state_of(const map::DiskCare& care, const map::Disk& disk, bool serves) {
+const char* disk_state_name(const map::DiskCare& care, const map::Disk& disk, bool serves) {
   if (care.trial == map::Trial::retired) return "retired";
   if (care.trial == map::Trial::out) return "testing";
   if (serves && care.drain == map::Drain::on) return "draining";
@@ -80,7 +80,7 @@ void DiskStates::put_state(Json& json, DiskId disk) const {
   const wire::DiskNews& news = this->news(disk);
   const map::DiskCare& care = this->care(disk);
   const map::Disk& row = map_.disks.at(disk);
-  json.put("state", state_of(care, row, map_.disk_serves(disk)))
+  json.put("state", disk_state_name(care, row, map_.disk_serves(disk)))
       .put("stateReason", row.failure)
       .put_number("timesOut", care.times_out)
       .put_number("ioErrors", news.errors)

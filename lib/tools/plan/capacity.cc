@@ -9,6 +9,7 @@
 
 #include "cluster/map/group_placement.h"
 #include "cluster/map/quotas.h"
+#include "cluster/map/split_rules.h"
 
 namespace sp::plan {
 namespace {
@@ -17,7 +18,7 @@ using Disks = std::vector<DiskId>;
 
 constexpr GroupId planned_group = 1;
 constexpr uint32_t copies = 3, min_copies = 2;
-constexpr uint32_t first_set_count = 128, copies_per_disk_least = 24;
+constexpr uint32_t first_set_count = 128;
 constexpr uint64_t fill_percent_rebuilt = 90;  // of the space check, sp-placement(8)
 
 // Disks that fail together.
@@ -282,11 +283,7 @@ class SchemePlanner {
 }  // namespace
 
 uint32_t set_count_for(size_t disk_count) {
-  uint32_t count = first_set_count;
-  while (count < limits::sets_per_group_max &&
-         size_t{count} * copies < disk_count * copies_per_disk_least)
-    count *= 2;
-  return count;
+  return std::max(first_set_count, map::sets_for_disks(disk_count, copies));
 }
 
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,
