@@ -157,8 +157,10 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template list") printf '%s\n' --help ;;
     "sp-template status") printf '%s\n' --help ;;
     "sp-template show") printf '%s\n' --help ;;
-    "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
+    "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' '--disk-sets=N' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
     "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --force '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' ;;
+    "sp-template sets") printf '%s\n' --help ;;
+    "sp-template split") printf '%s\n' --help ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-top ") printf '%s\n' --batch '--config=PATH' '--count=N' --exact '--format=table|tsv|json' --help '--interval=DURATION' --json --no-header '--node=N' '--rows=N' --show-config '--sort=iops|bytes|latency' --version ;;
     "sp-top volumes") printf '%s\n' --help ;;
@@ -222,7 +224,7 @@ _sp_verbs() { # command: its verbs
     sp-stat) echo print targets ;;
     sp-state) echo save show diff rebuild apply ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
-    sp-template) echo list status show create update delete ;;
+    sp-template) echo list status show create update sets split delete ;;
     sp-top) echo volumes disks servers nodes threads ;;
     sp-usage) echo volumes tag templates ;;
     sp-vcctl) echo config status plan run take hold release revert clone forget ;;
