@@ -20,7 +20,8 @@ struct SetHealing {
 };
 
 // By the management service: the copies of these disks, which are down, are rebuilt on other disks.
-// With `undo`: the disks are back, and keep the copies that were not rebuilt yet.
+// With `undo`: the disks are back. They keep the columns that were not rebuilt yet, and get a share
+// of the copies like new disks.
 struct HealDisks {
   std::vector<DiskId> disks;
   bool undo = false;
