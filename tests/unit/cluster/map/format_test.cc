@@ -96,6 +96,10 @@ constexpr PinnedCommand pinned_commands[] = {
     {"RedateSnapshot", 73, 8, 42, 0xf5d323bdee265975},
     {"DrainNetwork", 120, 9, 7, 0xcabe6ee40e5a5697},
     {"ReloadAddresses", 121, 9, 6, 0x7d02efc0b94ba24d},
+    {"SetHealing", 130, 9, 20, 0xc0862b90bf8edb1c},
+    {"HealDisks", 131, 9, 19, 0xaabd6faef388de8f},
+    {"SplitSets", 132, 9, 12, 0x1e549391b3617e0d},
+    {"WantSets", 133, 9, 8, 0xaf1c75bbed5b7541},
 };
 
 struct PinnedMap {
@@ -164,7 +168,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0x73aae9aaf8f80eb3);
+  CHECK_EQ(crc64(bytes), 0xc566d04a3f4ab889);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);

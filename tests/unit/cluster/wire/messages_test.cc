@@ -115,7 +115,7 @@ constexpr BodyDigests body_digests[] = {
     {46, "direct_write", {0, 0, 0x5a1c598cdc495779}},
     {47, "direct_reply", {0, 0, 0xd29618d7786e7d2f}},
     {48, "open_grant", {0, 0, 0x87f4ffb7b9b5cdab}},
-    {64, "begin_epoch", {0xabb633665bc84ba0, 0x75237a95ea8a7b52, 0x75237a95ea8a7b52}},
+    {64, "begin_epoch", {0xabb633665bc84ba0, 0x75237a95ea8a7b52, 0x10edf2c58e66dfd6}},
     {65, "begin_epoch_reply", {0x0966af033e90df2b, 0x0966af033e90df2b, 0x0966af033e90df2b}},
     {66, "prepare", {0x4564066f1d20c16b, 0x4564066f1d20c16b, 0x4564066f1d20c16b}},
     {67, "prepare_reply", {0xa46a91dfbfc0880b, 0xa46a91dfbfc0880b, 0xa46a91dfbfc0880b}},

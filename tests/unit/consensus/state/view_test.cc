@@ -231,6 +231,16 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE cluster DROP COLUMN drained_networks;"
                        "ALTER TABLE cluster DROP COLUMN reloads;"
                        "ALTER TABLE nodes DROP COLUMN other_addresses;"
+                       "ALTER TABLE cluster DROP COLUMN healing_off;"
+                       "ALTER TABLE cluster DROP COLUMN heal_after_s;"
+                       "ALTER TABLE cluster DROP COLUMN move_bytes_per_second;"
+                       "ALTER TABLE cluster DROP COLUMN splitting_off;"
+                       "ALTER TABLE groups DROP COLUMN first_set_count;"
+                       "ALTER TABLE groups DROP COLUMN sets_wanted;"
+                       "ALTER TABLE disk_care DROP COLUMN healed_ms;"
+                       "ALTER TABLE codings DROP COLUMN thawing_sets;"
+                       "ALTER TABLE codings DROP COLUMN thawing;"
+                       "ALTER TABLE codings DROP COLUMN thawed;"
                        "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
                        nullptr, nullptr, nullptr) == SQLITE_OK);
   sqlite3_close(older);
