@@ -317,7 +317,8 @@ struct ColumnRig final : member::Member {
   std::deque<test::FakeMedium> media;
   test::FakeMachine machine{3};
   Context context{machine.host, *this, {}, self};
-  upkeep::Keeper keeper{context};
+  upkeep::MovePace moves;
+  upkeep::Keeper keeper{context, moves};
   uint64_t numbers = 0, lists = 0;
   std::array<std::map<stripe::Stripe, wire::ListedStripe>, map::data_columns_max> named;
   std::vector<stripe::Unit> unknown;
