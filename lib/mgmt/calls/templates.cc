@@ -34,8 +34,6 @@ void put_template(Json& json, const map::Map& map, const map::Template& row) {
     json.put("size", "-");
   else
     json.put_number("size", row.size_bytes);
-  if (const auto group = map.groups.find(row.group); group != map.groups.end())
-    json.put_number("diskSets", group->second.set_count);
   put_erasure(json, map, row.group, nullptr);
   json.end_object();
 }
