@@ -51,6 +51,16 @@ bool is_same(const std::vector<PlacementDisk>& a, const std::vector<PlacementDis
                     [](const auto& one, const auto& other) { return one.id == other.id; });
 }
 
+// Where fault sets leave no choice, a placement by weight misses some quotas itself.
+bool is_as_placed_by_weight(const PlacementRequest& request) {
+  std::map<DiskId, int> more;
+  for (const Disks& set : request.current)
+    for (const DiskId disk : set) --more[disk];
+  for (const Disks& set : place(request).sets)
+    for (const DiskId disk : set) ++more[disk];
+  return std::ranges::all_of(more, [](const auto& disk) { return disk.second == 0; });
+}
+
 // Whether the shares that disks have were chosen by what they hold: then it is not for placement to
 // change them. Judged without disks that have come since, and with those that go.
 // `now` is the same afterwards: its sets are only lent.
@@ -78,7 +88,9 @@ bool is_balanced(const Map& map, PlacementRequest& now) {
     restore(before.head, last, last);
     restore(before.all, last < 2 ? 0 : 1, last < 2 ? last : last - 1);
   }
-  const bool follows = follows_weights(before);
+  const bool follows =
+      follows_weights(before) ||
+      (map.cluster.feature_level >= level_of_wide_placement && is_as_placed_by_weight(before));
   now.current = std::move(before.current);
   return !follows;
 }

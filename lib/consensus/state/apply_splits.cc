@@ -6,6 +6,7 @@
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
+#include "consensus/state/place.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -77,7 +78,8 @@ void split(Draft& draft, const map::AllocationGroup& group, uint32_t count) {
   for (const map::Loss& row : rows.losses) draft.edit<map::Loss>(row.set) = row;
   for (const map::Band& row : rows.bands) draft.edit<map::Band>(row.id) = row;
   SP_PROBE(state_sets_split);
-  if (std::has_single_bit(rows.group.set_count)) place_group(draft, group.id);
+  // Shares that a balancing has chosen were for sets of twice the size, and for far fewer disks.
+  if (std::has_single_bit(rows.group.set_count)) place_with(draft, group.id, 0, true);
 }
 
 }  // namespace

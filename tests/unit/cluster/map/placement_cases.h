@@ -94,11 +94,13 @@ inline void take_result(Map& map, const PlacementResult& result, Random& random,
   }
 }
 
+inline uint32_t level_of_changes(uint64_t seed) { return seed % 3 == 0 ? 9 : 8; }
+
 // A group, coded or not, through ten changes of its disks.
 inline uint64_t digest_of_changes(uint64_t seed) {
   Random random{seed};
   Map map;
-  map.cluster.feature_level = seed % 3 == 0 ? 9 : 8;
+  map.cluster.feature_level = level_of_changes(seed);
   const uint64_t racks = random.below(2) == 0 ? 0 : 3 + random.below(9);
   const uint64_t each = 1 + random.below(6);
   const bool alike = random.below(2) == 0;

@@ -18,14 +18,22 @@ TEST_CASE("placement of generated requests is what released beacons compute") {
 }
 
 TEST_CASE("placement of changing groups, coded or not, is what released beacons compute") {
-  const uint64_t digests[] = {0xe9d2f5bbdb60bfa1, 0x273a63a2b2a881d4, 0x8b65e1cab5969239,
-                              0x6482ca9cc33cbd16};
+  const uint64_t digests[] = {0x237832fb510bbb7b, 0xd94d9a99a99ed2a7, 0x2fa340d7e4b3466a,
+                              0xaefe1fb5d6a709f9};
   uint64_t seed = 0;
   for (const uint64_t pinned : digests) {
     uint64_t digest = 0;
-    for (int i = 0; i < 100; ++i) digest = mix64(digest ^ digest_of_changes(seed++));
+    for (int i = 0; i < 100; ++i, ++seed)
+      if (level_of_changes(seed) == 8) digest = mix64(digest ^ digest_of_changes(seed));
     CHECK(digest == pinned);
   }
+}
+
+TEST_CASE("placement of changing groups is what every beacon of feature level 9 computes") {
+  uint64_t digest = 0;
+  for (uint64_t seed = 0; seed < 400; ++seed)
+    if (level_of_changes(seed) == 9) digest = mix64(digest ^ digest_of_changes(seed));
+  CHECK(digest == 0xa694e21fe8c7b476);
 }
 
 TEST_CASE("placement on 63 nodes is what released beacons compute") {

@@ -7,16 +7,30 @@
 namespace sp::state::test {
 namespace {
 
+void activate(World& world) {
+  for (const auto& [id, row] : world.map().sets) {
+    if (!row.activated) world.done(map::SetActivated{id, row.epoch});
+  }
+}
+
+void add_node(World& world, NodeId node, DiskId count) {
+  std::vector<map::Disk> disks;
+  map::UpdatePlacementGroup update{"ssd", {}, {}, {}};
+  for (DiskId i = 0; i < count; ++i) {
+    update.add.push_back(static_cast<DiskId>(100 * node + i));
+    disks.push_back(disk(update.add.back(), server(node)));
+  }
+  world.done(put_node(node));
+  world.done(map::NodeUp{node});
+  world.done(service_up(server(node), node, disks));
+  world.done(update);
+}
+
 struct SplitWorld : World {
   explicit SplitWorld(uint32_t set_count = 8) : World(4, set_count) {
     done(map::RaiseFeatureLevel{map::level_of_splits});
     done(create_volume("v"));
-    activate();
-  }
-  void activate() {
-    for (const auto& [id, row] : map().sets) {
-      if (!row.activated) done(map::SetActivated{id, row.epoch});
-    }
+    activate(*this);
   }
   const map::AllocationGroup& group() const { return map().groups.at(1); }
   map::SplitSets next(uint32_t count) const { return {1, group().set_count, count}; }
@@ -26,18 +40,6 @@ struct SplitWorld : World {
     for (uint32_t object = 0; object < 200; ++object)
       sets.push_back(map::set_of(map(), map().volumes.begin()->second, object));
     return sets;
-  }
-  void add_node(NodeId node, DiskId count) {
-    std::vector<map::Disk> disks;
-    map::UpdatePlacementGroup update{"ssd", {}, {}, {}};
-    for (DiskId i = 0; i < count; ++i) {
-      update.add.push_back(static_cast<DiskId>(100 * node + i));
-      disks.push_back(disk(update.add.back(), server(node)));
-    }
-    done(put_node(node));
-    done(map::NodeUp{node});
-    done(service_up(server(node), node, disks));
-    done(update);
   }
 };
 
@@ -68,7 +70,7 @@ TEST_CASE("a split gives half of a set's objects to a new set on the same disks,
       moved += are[object] == half ? 1 : 0;
     }
     CHECK(moved >= were.size() / whole / 2);
-    world.activate();
+    activate(world);
   }
   CHECK(world.group().first_set_count == 8);
 }
@@ -89,7 +91,7 @@ TEST_CASE("a split that is late, too large or not wanted is refused") {
   world.done(map::SetHealing{.splitting_off = false});
   world.done(world.next(8));
   world.refused(world.next(1), Code::transient, "takes no writes");
-  world.activate();
+  activate(world);
   world.done(world.next(1));
   world.refused(map::WantSets{1, 16}, Code::refused, "at least 32");
   world.refused(map::SetCoding{1, 2}, Code::refused, "being split");
@@ -103,9 +105,9 @@ TEST_CASE("a template follows its disks, unless its number of sets was chosen") 
     return map::set_count_goal(world.map(), world.map().groups.at(id));
   };
   CHECK(world.goal() == 64);  // 8 disks with 24 copies each
-  world.add_node(5, 1);
+  add_node(world, 5, 1);
   CHECK(world.goal() == 128);
-  world.add_node(6, 31);
+  add_node(world, 6, 31);
   CHECK(world.goal() == 512);
   CHECK(goal_of(2) == 64);
   CHECK(goal_of(3) == 512);
@@ -116,10 +118,31 @@ TEST_CASE("a template follows its disks, unless its number of sets was chosen") 
   CHECK(SplitWorld(8).goal() == 8);
 }
 
+TEST_CASE("disks get equal shares after a time in which few nodes had most of them") {
+  for (const bool splits : {false, true}) {
+    World world(4, 128);
+    world.done(map::RaiseFeatureLevel{map::level_of_splits});
+    world.done(map::UpdatePlacementGroup{"ssd", {}, {}, {11, 21, 31, 41}});
+    add_node(world, 5, 7);
+    add_node(world, 6, 7);
+    if (splits) {
+      activate(world);
+      world.done(map::SplitSets{1, 128, 128});
+    }
+    add_node(world, 7, 7);
+    add_node(world, 8, 7);
+    std::map<DiskId, size_t> copies;
+    for (const auto& [id, set] : world.map().sets) {
+      for (const DiskId disk : set.target) ++copies[disk];
+    }
+    for (const auto& [disk, count] : copies) CHECK(count <= world.map().sets.size() * 3 / 32 + 1);
+  }
+}
+
 TEST_CASE("coded sets split only after their stripes have gone, one step at a time") {
   SplitWorld world;
   world.done(map::SetCoding{1, 2});
-  world.activate();
+  activate(world);
   world.done(map::WantSets{1, 16});
   world.refused(world.next(3), Code::invalid, "one step");
   world.done(world.next(2));
