@@ -46,9 +46,13 @@ load_goes_on
 is_whole "with 48 disks"
 wait_for 'sp-template status --json | jq -e "any(.[]; .erasure.coded > 7 * 1048576)" >/dev/null'
 group=$(api Volume/load | jq '.data[0].vagId')
-api "VagList/$group" | jq -e '.data.targetDiskSets | ([.[][0]] | unique | length) == 48 and (flatten | group_by(.) | map(length) | max) <= 33' >/dev/null ||
-  fail "the disk sets are not spread over all disks"
-echo "from 128 to 512 disk sets: whole, after $(written) writes"
+api "VagList/$group" | jq .data.targetDiskSets >"$dir/sets.log"
+[ "$(jq '[.[][0]] | unique | length' "$dir/sets.log")" -eq 48 ] || fail "some disks answer no reads"
+# The share of all space that is used when the first disk is full. The old disks have another size.
+usable=$(api DisksList | jq --slurpfile sets "$dir/sets.log" '($sets[0] | flatten) as $copies | .data as $disks |
+  ($copies | group_by(.) | map($disks[.[0] | tostring].sectorsCount / length) | min) * ($copies | length) * 100 / ([$disks[].sectorsCount] | add) | floor')
+[ "$usable" -ge 95 ] || fail "only $usable % of the space is usable: $(jq -c 'flatten | group_by(.) | map(length)' "$dir/sets.log")"
+echo "from 128 to 512 disk sets, $usable % usable: whole, after $(written) writes"
 
 sp-disk healing --after 10s >/dev/null
 for failure in "break 501" "kill 10"; do
