@@ -52,12 +52,13 @@ if(NOT SP_SANITIZE)
 endif()
 
 sp_module(platform/base LIBRARIES fmt isal)
+sp_module(platform/crypto USES base LIBRARIES crypto)
 sp_module(platform/io USES base LIBRARIES uring Threads::Threads APART linux/uring_disk.cc)
 sp_module(platform/os USES io)
 
 sp_module(cluster/map USES base)
 sp_module(cluster/stripe USES map)
-sp_module(cluster/wire USES stripe io LIBRARIES crypto)
+sp_module(cluster/wire USES stripe io crypto LIBRARIES ssl crypto)
 sp_module(cluster/member USES wire)
 sp_module(cluster/meter USES map io)
 
