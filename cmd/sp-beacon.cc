@@ -9,6 +9,7 @@
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/interfaces.h"
+#include "tools/cli/node_keys.h"
 #include "tools/cli/sandbox.h"
 
 using namespace sp;
@@ -56,7 +57,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   }
   cli::name_hidden_paths(daemon.host().log, "sp-beacon", {node.state_dir});
   beacon::Options options;
-  SP_TRY(options.key.bytes, cli::load_key(config));
+  SP_TRY(options.key, cli::load_credentials(config, node));
   options.self.cluster = config.cluster_id;
   options.self.service = {ServiceKind::beacon, node.id, 1};
   options.self.start_id = daemon.host().random.number();

@@ -10,6 +10,7 @@
 #include "storage/server/server.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/node_keys.h"
 #include "tools/cli/sandbox.h"
 
 using namespace sp;
@@ -72,7 +73,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   if (const auto arena = daemon.real().use_arena(); !arena.ok())
     daemon.host().log.warning("buffers come from the heap", {{"why", arena.error().message()}});
   server::ServerOptions options;
-  SP_TRY(options.key.bytes, cli::load_key(config));
+  SP_TRY(options.key, cli::load_credentials(config, node));
   options.self.cluster = config.cluster_id;
   options.self.service = {ServiceKind::server, node.id, static_cast<uint8_t>(instance)};
   options.self.start_id = daemon.host().random.number();

@@ -105,6 +105,14 @@ SP_FIELDS(SetHealing, F(healing_off), F(heal_after_s), F(move_bytes_per_second),
 SP_FIELDS(HealDisks, F(disks), F(undo), F(now_ms))
 SP_FIELDS(SplitSets, F(group), F(set_count), F(count))
 SP_FIELDS(WantSets, F(group), F(count))
+SP_FIELDS(EnrolKey, F(node), F(key), F(keyless), F(now_ms))
+SP_FIELDS(FinishRotation, F(node), F(key), F(now_ms))
+SP_FIELDS(EndInvitation, F(node), F(key))
+SP_FIELDS(RotateKey, F(node))
+SP_FIELDS(RevokeKey, F(node), F(now_ms))
+SP_FIELDS(InviteNode, F(node), F(key), F(roles), F(until_ms))
+SP_FIELDS(SetNodeRoles, F(node), F(roles))
+SP_FIELDS(SetSecurity, F(node_keys_required), F(api_tls_required), F(data_encrypted), F(aes_256))
 #undef F
 #undef SP_FIELDS
 

@@ -63,6 +63,11 @@ void fields(V& v, R& row) {
   v.since(9, "heal_after_s", row.heal_after_s);
   v.since(9, "move_bytes_per_second", row.move_bytes_per_second);
   v.since(9, "splitting_off", row.splitting_off);
+  v.since(9, "trust_version", row.trust_version);
+  v.since(9, "node_keys_required", row.node_keys_required);
+  v.since(9, "api_tls_required", row.api_tls_required);
+  v.since(9, "data_encrypted", row.data_encrypted);
+  v.since(9, "aes_256", row.aes_256);
 }
 
 template <class V, SameRow<Node> R>

@@ -20,6 +20,7 @@
 #include "cluster/map/loss.h"
 #include "cluster/map/maintenance.h"
 #include "cluster/map/move.h"
+#include "cluster/map/node_key.h"
 #include "cluster/map/removed_node.h"
 #include "cluster/map/table.h"
 #include "cluster/map/target.h"
@@ -50,6 +51,12 @@ struct Cluster {
   uint32_t heal_after_s = 0;           // so long a disk is down before its copies are rebuilt
   uint64_t move_bytes_per_second = 0;  // that a server sends for sets that lack no copy
   bool splitting_off = false;
+  // map/node_key.h
+  uint64_t trust_version = 0;       // counts the changes of node_keys and of the next four members
+  bool node_keys_required = false;  // the cluster key admits nobody
+  bool api_tls_required = false;    // plain HTTP only for the tokens that allow it
+  bool data_encrypted = false;      // connections to servers stay encrypted after the handshake
+  bool aes_256 = false;             // instead of AES-128, for new connections
 };
 
 struct Node {
@@ -179,6 +186,7 @@ struct Map : TargetTables {
   std::map<SetId, Loss> losses;
   std::map<GroupId, Coding> codings;
   std::map<SetId, Band> bands;
+  std::map<NodeId, NodeKey> node_keys;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

@@ -15,6 +15,9 @@
 // call, except none. Destroying a Connection closes it; its callbacks do not run any more, also
 // when destroyed inside one of them.
 //
+// If both ends have node keys, TLS replaces the HMAC (wire/tls_channel.h). A connection closes when
+// its peer loses the cluster's trust (wire/trust.h).
+//
 // A connection that wire::Networks has started may use several sockets, its paths
 // (wire/connection_impl.h). Its owner still gets each message once and in order.
 #pragma once
@@ -32,8 +35,13 @@
 
 namespace sp::wire {
 
+class KeyStore;
+
+// What a service shows to its peers: the key that all nodes share, and the keys of its own node.
 struct ClusterKey {
   std::array<std::byte, 32> bytes{};
+  bool is_missing = false;                // `bytes` mean nothing: the node has only its own keys
+  std::shared_ptr<KeyStore> node_keys{};  // null: the service cannot speak TLS
 };
 
 enum class Role : uint8_t { beacon = 1, server = 2, client = 3, mgmt = 4 };
@@ -42,9 +50,10 @@ struct Identity {
   ClusterId cluster = 0;
   uint32_t incarnation = 1;  // of the cluster: another one is refused
   ServiceId service;
-  uint64_t start_id = 0;  // of the process
-  Versions versions;      // of a peer only its protocol versions are known
-  uint8_t lane = 0;       // tells the threads of a client apart
+  uint64_t start_id = 0;      // of the process
+  Versions versions;          // of a peer only its protocol versions are known
+  uint8_t lane = 0;           // tells the threads of a client apart
+  bool has_node_key = false;  // of a peer: it speaks TLS
 };
 
 class Networks;

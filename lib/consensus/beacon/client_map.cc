@@ -10,7 +10,7 @@ constexpr bool is_for_all_clients(map::Table table) {
   using map::Table;
   return table == Table::cluster || table == Table::node || table == Table::removed_node ||
          table == Table::service || table == Table::disk || table == Table::group ||
-         table == Table::set || table == Table::era;
+         table == Table::set || table == Table::era || table == Table::node_key;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/node_addresses.h"
+#include "cluster/map/node_roles.h"
 #include "consensus/state/apply.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -164,6 +165,11 @@ Status apply_one(Draft& draft, const RemoveNode& command) {
     if (service.node == id) services.push_back(service);
   for (const DiskId disk : disks) draft.erase<Disk>(disk), draft.erase<DiskCare>(disk);
   draft.erase<Maintenance>(id);
+  // A revoked node stays revoked, because it may still have the cluster key.
+  if (const NodeKey* const key = draft.find<NodeKey>(id); key != nullptr && !key->is_revoked) {
+    draft.erase<NodeKey>(id);
+    ++draft.edit_cluster().trust_version;
+  }
   for (const ServiceId service : services) draft.erase<Service>(service);
   draft.edit<RemovedNode>(id) = {id, known->name, known->address};
   draft.erase<Node>(id);
@@ -177,6 +183,9 @@ Status apply_one(Draft& draft, const SetNodeVoting& command) {
   if (!command.voting && is_last_voter(draft, command.node))
     return Error(Code::refused, node_text(command.node) +
                                     " is the last one that votes; let another one vote first");
+  if (command.voting && (roles_of(draft.map(), command.node) & node_role::voter) == 0)
+    return Error(Code::refused,
+                 node_text(command.node) + " lacks the role voter; see 'sp-node roles'");
   if (known->voting != command.voting) draft.edit<Node>(command.node).voting = command.voting;
   return {};
 }
@@ -190,6 +199,12 @@ Status apply_one(Draft& draft, const RaiseFeatureLevel& command) {
     return Error(Code::refused, "the feature level is " + std::to_string(now) +
                                     " and is never lowered: what it brought may be in use");
   draft.edit_cluster().feature_level = command.level;
+  // A new cluster encrypts its data. An upgraded one keeps its speed until an administrator
+  // decides.
+  if (draft.map().nodes.empty() && command.level >= level_of_node_keys) {
+    draft.edit_cluster().data_encrypted = true;
+    ++draft.edit_cluster().trust_version;
+  }
   if (now < level_of_moved_disks && command.level >= level_of_moved_disks)
     place_crowded_groups(draft);
   return {};

@@ -4,6 +4,7 @@
 
 #include "platform/base/client_id.h"
 #include "tools/cli/claim.h"
+#include "tools/cli/node_keys.h"
 
 namespace sp::cli {
 
@@ -19,7 +20,7 @@ Result<member::Options> member_options(io::Host& host, const Config& config, con
                                        ServiceKind kind, uint8_t instance,
                                        const io::Address& address) {
   member::Options options;
-  SP_TRY(options.key.bytes, load_key(config));
+  SP_TRY(options.key, load_credentials(config, node));
   const ServiceId id{kind, node.id, instance};
   options.self = {.cluster = config.cluster_id, .service = id, .start_id = host.random.number()};
   options.beacons = addresses_of(node, node.beacon_port);  // no other one lets it register

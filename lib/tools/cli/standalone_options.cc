@@ -1,12 +1,13 @@
 #include "tools/cli/standalone_options.h"
 
 #include "tools/cli/identity.h"
+#include "tools/cli/node_keys.h"
 
 namespace sp::cli {
 
 Result<client::StandaloneOptions> standalone_options(const Config& config, const NodeConfig& node) {
   client::StandaloneOptions options;
-  SP_TRY(options.key.bytes, load_key(config));
+  SP_TRY(options.key, load_credentials(config, node));
   options.key_file = config.key_file;
   SP_TRY(options.instance, claim_client_instance(config, node.id));
   options.cluster = config.cluster_id;

@@ -14,6 +14,7 @@
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/claim.h"
 #include "tools/cli/identity.h"
+#include "tools/cli/node_keys.h"
 #include "tools/replicate/door.h"
 #include "tools/replicate/ssh.h"
 
@@ -103,7 +104,7 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
                                     .device = program,
                                     .timeout = remote.timeout,
                                     .room_wait = std::chrono::seconds(5)};
-  SP_TRY(options.key.bytes, cli::load_key(config));
+  SP_TRY(options.key, cli::load_credentials(config, node));
   SP_TRY(options.instance, cli::claim_client_instance(config, node.id));
   SP_TRY(station->real_, io::RealHost::create({.name = program, .log_least = LogLevel::warning}));
   std::signal(SIGPIPE, SIG_IGN);  // a link that is gone is an error of the write

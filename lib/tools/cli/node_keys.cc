@@ -1,0 +1,144 @@
+#include "tools/cli/node_keys.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <sstream>
+
+#include "platform/os/os_linux.h"
+#include "tools/cli/text_file.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr mode_t key_directory_mode = S_ISGID | S_IRWXU | S_IRGRP | S_IXGRP;
+constexpr mode_t key_file_mode = S_IRUSR | S_IWUSR | S_IRGRP;
+constexpr std::string_view key_file_format = "sp-node-key-1";
+
+// Root may write these files for a beacon that runs as another user.
+Status give_to_owner_of(const os::Fd& directory, const os::Fd& file, mode_t mode,
+                        const std::string& path) {
+  struct stat owner {};
+  if (fstat(directory.number(), &owner) != 0 ||
+      (geteuid() == 0 && fchown(file.number(), owner.st_uid, owner.st_gid) != 0) ||
+      fchmod(file.number(), mode) != 0)
+    return os::system_error("set the owner and mode of " + path, errno);
+  return {};
+}
+
+class KeyFiles final : public wire::KeyStore {
+ public:
+  KeyFiles(const Config& config, const NodeConfig& node)
+      : cluster_(config.cluster_id),
+        node_(node.id),
+        state_dir_(node.state_dir),
+        directory_(key_directory(node)) {}
+
+  Result<std::vector<crypto::Key>> load_seeds() const override {
+    const std::string path = directory_ + "/node.key";
+    std::vector<crypto::Key> seeds;
+    const auto text = read_text(path, Secrecy::secret);
+    if (!text.ok()) return text.error().code() == Code::not_found ? Result(seeds) : text.error();
+    std::istringstream in(*text);
+    std::string format, owner, word;
+    in >> format >> owner;
+    bool is_intact = format == key_file_format;
+    while (is_intact && in >> word) is_intact = from_hex(word, seeds.emplace_back());
+    if (!is_intact || seeds.empty() || seeds.size() > wire::own_keys_max)
+      return Error(Code::invalid, path + " is damaged. Remove it, and see sp-node-keys(7)");
+    // A host that was copied from another node must not share that node's key.
+    if (owner != owner_text()) seeds.clear();
+    return seeds;
+  }
+
+  Result<wire::TrustList> load_trust() const override {
+    const std::string path = directory_ + "/trust";
+    const auto text = read_text(path, Secrecy::open);
+    if (!text.ok())
+      return text.error().code() == Code::not_found ? Result(wire::TrustList()) : text.error();
+    auto list = wire::TrustList::parse(*text);
+    if (!list.ok())
+      return Error(Code::invalid, fmt::format("{}: {}. Copy this file from another node", path,
+                                              list.error().message()));
+    return list->cluster == cluster_ ? list : wire::TrustList();
+  }
+
+  Status save_seeds(const std::vector<crypto::Key>& seeds) override {
+    std::string text = fmt::format("{} {}\n", key_file_format, owner_text());
+    for (const crypto::Key& seed : seeds) text += to_hex(seed) + "\n";
+    return replace("node.key", text);
+  }
+
+  Status save_trust(const wire::TrustList& list) override { return replace("trust", list.text()); }
+
+ private:
+  std::string owner_text() const { return fmt::format("{:016x}/{}", cluster_, node_); }
+
+  Result<os::Fd> open_directory() const {
+    SP_TRY(const os::Fd parent, os::open_fd(state_dir_, O_RDONLY | O_DIRECTORY));
+    const bool is_new = mkdir(directory_.c_str(), S_IRWXU) == 0;
+    if (!is_new && errno != EEXIST) return os::system_error("create " + directory_, errno);
+    SP_TRY(os::Fd directory, os::open_fd(directory_, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
+    if (!is_new) return directory;
+    SP_CHECK(give_to_owner_of(parent, directory, key_directory_mode, directory_));
+    if (fsync(parent.number()) != 0) return os::system_error("flush " + state_dir_, errno);
+    return directory;
+  }
+
+  Status replace(const std::string& name, const std::string& text) const {
+    SP_TRY(const os::Fd directory, open_directory());
+    const int at = directory.number();
+    const std::string part = name + ".new", path = directory_ + "/" + name;
+    (void)unlinkat(at, part.c_str(), 0);
+    const os::Fd file(openat(at, part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR));
+    if (!file) return os::system_error("create " + path, errno);
+    SP_CHECK(give_to_owner_of(directory, file, key_file_mode, path));
+    errno = ENOSPC;  // the reason for a short write
+    if (write(file.number(), text.data(), text.size()) != std::ssize(text) ||
+        fsync(file.number()) != 0 || renameat(at, part.c_str(), at, name.c_str()) != 0 ||
+        fsync(at) != 0)
+      return os::system_error("write " + path, errno);
+    return {};
+  }
+
+  const ClusterId cluster_;
+  const NodeId node_;
+  const std::string state_dir_, directory_;
+};
+
+}  // namespace
+
+std::string key_directory(const NodeConfig& node) { return node.state_dir + "/keys"; }
+
+std::shared_ptr<wire::KeyStore> key_store(const Config& config, const NodeConfig& node) {
+  return std::make_shared<KeyFiles>(config, node);
+}
+
+Result<std::vector<crypto::KeyPair>> load_node_keys(const Config& config, const NodeConfig& node) {
+  SP_TRY(const auto seeds, KeyFiles(config, node).load_seeds());
+  return std::vector<crypto::KeyPair>(seeds.begin(), seeds.end());
+}
+
+Result<wire::TrustList> load_trust(const Config& config, const NodeConfig& node) {
+  return KeyFiles(config, node).load_trust();
+}
+
+Result<wire::ClusterKey> load_credentials(const Config& config, const NodeConfig& node) {
+  wire::ClusterKey key{.node_keys = key_store(config, node)};
+  auto bytes = load_key(config);
+  if (bytes.ok()) {
+    key.bytes = *bytes;
+    return key;
+  }
+  const auto trust = key.node_keys->load_trust();
+  if (!trust.ok() || !trust->nodes.contains(node.id) ||
+      (bytes.error().code() != Code::not_found && !trust->node_keys_required))
+    return std::move(bytes).error();
+  key.is_missing = true;
+  return key;
+}
+
+}  // namespace sp::cli
