@@ -63,6 +63,10 @@ void fields(V& v, R& row) {
   v.since(9, "heal_after_s", row.heal_after_s);
   v.since(9, "move_bytes_per_second", row.move_bytes_per_second);
   v.since(9, "splitting_off", row.splitting_off);
+  v.since(9, "recovery_key", row.recovery_key);
+  v.since(9, "recovery_serial", row.recovery_serial);
+  v.since(9, "encrypts_disks", row.encrypts_disks);
+  v.since(9, "encryption_paused", row.encryption_paused);
   v.since(9, "trust_version", row.trust_version);
   v.since(9, "node_keys_required", row.node_keys_required);
   v.since(9, "api_tls_required", row.api_tls_required);

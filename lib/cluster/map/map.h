@@ -15,6 +15,7 @@
 #include "cluster/map/clock.h"
 #include "cluster/map/coding.h"
 #include "cluster/map/disk_care.h"
+#include "cluster/map/disk_encryption.h"
 #include "cluster/map/era.h"
 #include "cluster/map/lineage.h"
 #include "cluster/map/loss.h"
@@ -51,6 +52,11 @@ struct Cluster {
   uint32_t heal_after_s = 0;           // so long a disk is down before its copies are rebuilt
   uint64_t move_bytes_per_second = 0;  // that a server sends for sets that lack no copy
   bool splitting_off = false;
+  // map/disk_encryption.h
+  std::string recovery_key{};    // its public half, as crypto::PublicKey::text(); empty: none
+  uint64_t recovery_serial = 0;  // a newer recovery key has a higher one
+  bool encrypts_disks = false;   // all disks are to be encrypted
+  bool encryption_paused = false;
   // map/node_key.h
   uint64_t trust_version = 0;       // counts the changes of node_keys and of the next four members
   bool node_keys_required = false;  // the cluster key admits nobody
@@ -181,6 +187,7 @@ struct Map : TargetTables {
   std::map<uint32_t, Clock> clocks;  // one, or none
   std::map<uint32_t, Era> eras;
   std::map<DiskId, DiskCare> disk_care;
+  std::map<DiskId, DiskEncryption> disk_encryption;
   std::map<NodeId, Maintenance> maintenance;
   std::map<VolumeId, Trashed> trash;
   std::map<SetId, Loss> losses;

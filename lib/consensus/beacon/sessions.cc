@@ -115,7 +115,7 @@ bool may_propose(ServiceId service, const map::Command& command) {
               map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra>();
   const bool server =
       command.is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote,
-                 map::SetEvict, map::TakeDiskOut, map::ColumnFilled>();
+                 map::SetEvict, map::TakeDiskOut, map::ColumnFilled, map::ReportDiskEncryption>();
   const bool client = command.is<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>();
   switch (service.kind) {
     case ServiceKind::beacon: return true;

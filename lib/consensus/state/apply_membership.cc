@@ -70,6 +70,12 @@ bool enter_disk(Draft& draft, ServiceId server, const Disk& seen, bool tested = 
       return false;
     }
   }
+  if (const auto* before = draft.find<DiskEncryption>(seen.id); another && before != nullptr) {
+    DiskEncryption unknown;
+    unknown.disk = seen.id;
+    unknown.wanted = before->wanted;
+    draft.edit<DiskEncryption>(seen.id) = unknown;
+  }
   const std::string description = known != nullptr ? known->description : seen.description;
   Disk& row = draft.edit<Disk>(seen.id);
   row = seen;
@@ -331,6 +337,7 @@ Status apply_one(Draft& draft, const ForgetDisk& command) {
                                     "be lost: bring the disk back");
   for (const SetEvent& event : events) draft.edit<DiskSet>(event.set.id) = event.set;
   draft.erase<DiskCare>(id);
+  draft.erase<DiskEncryption>(id);
   std::set<GroupId> placed = lose_columns(draft, id);
   placed.merge(groups_placed_in(draft, groups));
   for (const GroupId group : placed) place_group(draft, group);

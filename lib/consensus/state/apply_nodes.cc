@@ -164,6 +164,7 @@ Status apply_one(Draft& draft, const RemoveNode& command) {
   for (const auto& [service, row] : draft.map().services)
     if (service.node == id) services.push_back(service);
   for (const DiskId disk : disks) draft.erase<Disk>(disk), draft.erase<DiskCare>(disk);
+  for (const DiskId disk : disks) draft.erase<DiskEncryption>(disk);
   draft.erase<Maintenance>(id);
   // A revoked node stays revoked, because it may still have the cluster key.
   if (const NodeKey* const key = draft.find<NodeKey>(id); key != nullptr && !key->is_revoked) {

@@ -51,6 +51,7 @@ struct NodeConfig {
   bool direct_writes = false;                        // small writes go to all copies at once
   std::map<uint8_t, ServerConfig> servers;
   std::vector<std::string> other_addresses;  // on networks 2 to 4; empty where it has none
+  std::string disk_secret{};                 // where it comes from; empty: the default file
 };
 
 struct Config {
