@@ -98,6 +98,7 @@ void put_snapshots_of(Json& json, const map::Map& map, VolumeId volume, const Pa
   for (size_t i = first; i < end; ++i) {
     const map::Volume& row = map.volumes.at(all[i]->volume);
     json.begin_object().put("name", shown_name(map, row)).put_number("size", row.size_bytes);
+    json.put("globalId", global_id(map.cluster.id, row.id));
     json.key("creationTimestamp").number(row.created_ms / 1000);
     json.key("targetDeleteDate").number(std::max<int64_t>(all[i]->delete_at_s, 0));
     if (const auto entity = row.tags.find(care::tag::entity); entity != row.tags.end())
@@ -174,6 +175,8 @@ void volume_overview(const ContextPtr& context) {
     Json json;
     put_listed(json.begin_object(), map, VolumeFacts(map), volume);
     put_limits(json, volume.limits);
+    const bool has_trash = map.cluster.feature_level >= map::level_of_trash;
+    json.key("keepDeletedSeconds").number(has_trash ? context->keep_deleted().count() / 1000 : 0);
     if (const auto group = map.groups.find(volume.group); group != map.groups.end())
       json.put_number("replication", group->second.copies);
     put_exports(json.key("exports"), map, {volume.id}, TargetReports(map, *reports));
