@@ -27,7 +27,7 @@ tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy)
 test=(
   git clang "$sanitizers"
   bats bats-assert bats-support bats-file shellcheck systemd
-  faketime strace
+  faketime strace tcpdump acl
   openssh-client openssh-server
   fio qemu-utils libnbd-bin zstd sqlite3 fdisk procps psmisc iproute2 nftables
   confget keepalived
