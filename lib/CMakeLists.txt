@@ -82,7 +82,7 @@ sp_module(access/iscsi USES scsi)
 sp_module(access/nvmf USES target)
 sp_module(access/nfs USES target)
 
-sp_module(api USES wire LIBRARIES cpp-httplib Threads::Threads)
+sp_module(api USES wire os LIBRARIES ssl crypto cpp-httplib Threads::Threads)
 
 sp_module(health USES api disk LIBRARIES nvme Threads::Threads APART nvme_pages.cc probes_linux.cc)
 

@@ -35,7 +35,8 @@ struct ClientOptions {
   std::string token_file{};  // where the token is from, for people
   // Told the text of each answer, also of errors: for who passes answers on as they are.
   std::function<void(const std::string&)> answered{};
-  bool careful = true;  // as of Request (api.h)
+  bool careful = true;                     // as of Request (api.h)
+  std::shared_ptr<Transport> transport{};  // null: plain HTTP
 };
 
 class Client {

@@ -19,7 +19,7 @@ struct PresenceQuestion::Http {
 };
 
 PresenceQuestion::PresenceQuestion(const io::Address& address, const std::string& token,
-                                   std::chrono::milliseconds patience)
+                                   std::chrono::milliseconds patience, std::shared_ptr<Transport>)
     : http_(new Http{httplib::Client(address.host, address.port)}), token_(token) {
   http_->client.set_connection_timeout(patience);
   http_->client.set_read_timeout(patience);
@@ -36,7 +36,7 @@ Presence PresenceQuestion::ask() {
 void PresenceQuestion::stop() { http_->client.stop(); }
 
 Lookout::Lookout(std::vector<io::Address> addresses, std::string token,
-                 std::chrono::milliseconds patience)
+                 std::chrono::milliseconds patience, std::shared_ptr<Transport>)
     : addresses_(std::move(addresses)), token_(std::move(token)), patience_(patience) {}
 
 Lookout::~Lookout() {

@@ -19,13 +19,15 @@
 
 namespace sp::api {
 
+class Transport;  // client_transport.h. Null means plain HTTP.
+
 enum class Presence { there, refuses, silent };
 
 // One question. Any answer will do: it is no call, and who is not active answers it, too.
 class PresenceQuestion {
  public:
   PresenceQuestion(const io::Address& address, const std::string& token,
-                   std::chrono::milliseconds patience);
+                   std::chrono::milliseconds patience, std::shared_ptr<Transport> transport = {});
   ~PresenceQuestion();
   Presence ask();  // blocks, `patience` at the most
   void stop();     // from another thread: ask() returns soon
@@ -38,8 +40,8 @@ class PresenceQuestion {
 
 class Lookout {
  public:
-  Lookout(std::vector<io::Address> addresses, std::string token,
-          std::chrono::milliseconds patience);
+  Lookout(std::vector<io::Address> addresses, std::string token, std::chrono::milliseconds patience,
+          std::shared_ptr<Transport> transport = {});
   ~Lookout();
   Lookout(const Lookout&) = delete;
   Lookout& operator=(const Lookout&) = delete;
@@ -63,6 +65,7 @@ class Lookout {
   std::vector<io::Address> addresses_;
   std::string token_;
   std::chrono::milliseconds patience_;
+  std::shared_ptr<Transport> transport_;
   std::mutex mutex_;  // of the answers
   std::condition_variable answered_;
   std::map<size_t, Asked> asked_;

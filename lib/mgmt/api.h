@@ -14,9 +14,11 @@
 // answer.
 #pragma once
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "api/request.h"
 #include "cluster/member/member.h"
@@ -36,12 +38,15 @@ class UsageCount;
 // Where SpSeries asks. Port 0: nowhere.
 struct SeriesPlaces {
   io::Address second, minute;
+  std::function<std::string()> authorization{};  // the value of that header; null or empty: none
 };
 
 // Who may ask, and by which rules.
 struct Access {
   std::shared_ptr<Gate> gate;  // the tokens that are valid; null: ApiOptions::token alone
   std::optional<bool> careful_by_default;  // of sp.toml; nothing: as the cluster's past says
+  // What is wrong with the operator's certificates, one sentence each; may be null.
+  std::function<std::vector<std::string>()> certificate_warnings{};
 };
 
 struct ApiOptions {

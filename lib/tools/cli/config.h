@@ -66,7 +66,9 @@ struct Config {
   std::chrono::milliseconds keep_deleted = std::chrono::hours(24);
   // [api] default_rules, for requests that name none; nothing: as the cluster's past says.
   std::optional<bool> careful_by_default;
-  bool web = true;  // management services serve the page
+  bool web = true;                       // management services serve the page
+  uint16_t tls_port = 0;                 // a further port of the API, for TLS only; 0: none
+  std::string cert_file, cert_key_file;  // the operator's certificate; empty: none
   uint16_t stat_port = 9781;
   // Where the series are asked: a sample each second for 7 days, and each minute for 2 years.
   io::Address second_series{"127.0.0.1", 9782};
