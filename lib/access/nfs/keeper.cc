@@ -68,6 +68,7 @@ void Keeper::go_up() {
     case Stage::attached: return steps_->tell_ready(then(Stage::told, nullptr));
     case Stage::told:
       if (erases) return;  // until the map says that no later owner will
+      if (share_.options.contains(map::share_option::only_empty)) return;  // or refuse our mkfs
       if (content_ != Content::Kind::marked)
         return steps_->mount(then(Stage::mounted, "mount its file system"));
       busy_ = true;
@@ -110,6 +111,12 @@ void Keeper::inspected(Result<Content::Kind> kind) {
   } else if (const Status usable = check_usable(*kind); !usable.ok() && !erases) {
     hopeless_ = true;
     complain(std::string(map::hopeless_share) + usable.error().message());
+  } else if (share_.options.contains(map::share_option::only_empty) &&
+             *kind != Content::Kind::blank && *kind != Content::Kind::marked) {
+    hopeless_ = true;
+    complain(std::string(map::hopeless_share) +
+             "its volume holds a file system, and a crafted one can attack the node's kernel; give "
+             "--trust-content if you trust all who wrote to it, or --erase to destroy it");
   } else {
     content_ = *kind;
     was_blank_ = content_ == Content::Kind::blank;

@@ -15,6 +15,9 @@ constexpr char read_only[] = "read-only", no_root_squash[] = "no-root-squash",
 // the owner first marks the volume, and its AttachmentReady takes the option away. So nothing that
 // a client wrote is ever erased.
 constexpr char erase[] = "erase";
+// Nobody vouches for what the volume holds, so the share is refused unless the volume is empty.
+// This option comes and goes like `erase`.
+constexpr char only_empty[] = "only-empty";
 constexpr char file_system[] = "file-system";  // of a new one: "xfs", "ext4"; none: by its size
 constexpr char id[] = "id";                    // tells a share from earlier ones of its volume
 }  // namespace share_option

@@ -293,9 +293,11 @@ Status apply_one(Draft& draft, const AttachmentReady& command) {
   row.state = AttachmentState::ready;
   row.device = command.device;
   if (const Share* const share = draft.find<Share>(command.volume);
-      share != nullptr && share->owner == command.client &&
-      share->options.contains(share_option::erase))
-    draft.edit<Share>(command.volume).options.erase(share_option::erase);
+      share != nullptr && share->owner == command.client) {
+    for (const char* once : {share_option::erase, share_option::only_empty})
+      if (draft.find<Share>(command.volume)->options.contains(once))
+        draft.edit<Share>(command.volume).options.erase(once);
+  }
   return {};
 }
 

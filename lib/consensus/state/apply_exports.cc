@@ -278,8 +278,10 @@ Status apply_one(Draft& draft, const PutShare& command) {
   Share& row = draft.edit<Share>(given.volume);
   SP_TRY(row.clients, changed_networks(who, "", clients, {}));
   const bool may_erase = command.create || row.options.contains(share_option::erase);
+  const bool is_unchecked = command.create || row.options.contains(share_option::only_empty);
   row.options = given.options;
   if (!may_erase) row.options.erase(share_option::erase);
+  if (!is_unchecked) row.options.erase(share_option::only_empty);
   place_targets(draft);
   return {};
 }
