@@ -16,6 +16,7 @@
 #include "platform/base/client_id.h"
 #include "platform/io/linux/file_lock.h"
 #include "platform/io/linux/real_host.h"
+#include "platform/io/users_linux.h"
 
 namespace sp::meter {
 
@@ -159,7 +160,8 @@ bool is_trusted(const io::OwnedFd& socket, uid_t trusted) {
   ucred peer{};
   socklen_t size = sizeof peer;
   return getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
-         (peer.uid == 0 || peer.uid == geteuid() || peer.uid == trusted);
+         (peer.uid == 0 || peer.uid == geteuid() || peer.uid == trusted ||
+          io::is_service_user(peer.uid));
 }
 
 void receive_more(Asking& asking) {

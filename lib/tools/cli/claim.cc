@@ -21,6 +21,8 @@
 
 #include "platform/base/checksum.h"
 #include "platform/io/linux/file_lock.h"
+#include "platform/io/packet_linux.h"
+#include "platform/io/users_linux.h"
 
 namespace sp::cli {
 
@@ -73,6 +75,7 @@ std::optional<uid_t> owner_of_socket(std::string_view name) {
 
 bool may_read_key(uid_t user, const struct stat& key) {
   if (user == 0 || user == ::geteuid() || user == key.st_uid) return true;
+  if (io::is_service_user(user)) return true;
   passwd entry{}, *found = nullptr;
   char texts[16384];
   if ((key.st_mode & S_IRGRP) == 0) return false;
@@ -85,26 +88,27 @@ bool may_read_key(uid_t user, const struct stat& key) {
   return std::ranges::find(groups, key.st_gid) != groups.end();
 }
 
-bool is_strangers_socket(std::string_view name, const io::OwnedFd& key) {
+bool is_strangers_socket(std::string_view name, const std::string& key_file) {
   struct stat status {};
-  if (::fstat(key.get(), &status) != 0) return false;
+  // Without a cluster key no older program runs, so only the lock counts.
+  if (::stat(key_file.c_str(), &status) != 0) return errno == ENOENT;
   const std::optional<uid_t> owner = owner_of_socket(name);
   return owner && !may_read_key(*owner, status);
 }
 
-enum class KeyLock : uint8_t { ours, anothers, impossible };
+enum class ByteLock : uint8_t { ours, anothers, impossible };
 
 // A reader can take only shared locks. It holds the byte when nobody else has one after its own.
-KeyLock lock_byte_of(std::string_view name, const io::OwnedFd& key) {
+ByteLock lock_byte_of(std::string_view name, const io::OwnedFd& file) {
   struct flock range {};
   range.l_type = F_RDLCK;
   range.l_whence = SEEK_SET;
   range.l_start = static_cast<off_t>(crc64(as_bytes(name)) >> 2);
   range.l_len = 1;
-  if (::fcntl(key.get(), F_OFD_SETLK, &range) != 0) return KeyLock::impossible;
+  if (::fcntl(file.get(), F_OFD_SETLK, &range) != 0) return ByteLock::impossible;
   range.l_type = F_WRLCK;
-  if (::fcntl(key.get(), F_OFD_GETLK, &range) != 0) return KeyLock::impossible;
-  return range.l_type == F_UNLCK ? KeyLock::ours : KeyLock::anothers;
+  if (::fcntl(file.get(), F_OFD_GETLK, &range) != 0) return ByteLock::impossible;
+  return range.l_type == F_UNLCK ? ByteLock::ours : ByteLock::anothers;
 }
 
 Result<bool> try_claim(const std::string& key_file, std::string_view whole,
@@ -119,12 +123,18 @@ Result<bool> try_claim(const std::string& key_file, std::string_view whole,
     return Error(Code::io, fmt::format("unix socket: {}", std::strerror(errno)));
   const bool is_bound = ::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), size) == 0;
   if (!is_bound && !despite_strangers) return false;
+  if (!is_bound && !is_strangers_socket(name, key_file)) return false;
+  const io::OwnedFd claims(::open(io::run_path("claims").c_str(), O_RDONLY | O_CLOEXEC));
   const io::OwnedFd key(::open(key_file.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!is_bound && !is_strangers_socket(name, key)) return false;
-  const KeyLock lock = lock_byte_of(name, key);
-  if (lock == KeyLock::anothers || (lock == KeyLock::impossible && !is_bound)) return false;
+  bool is_locked = false;
+  for (const io::OwnedFd* file : {&claims, &key}) {
+    const ByteLock lock = lock_byte_of(name, *file);
+    if (lock == ByteLock::anothers) return false;
+    is_locked = is_locked || lock == ByteLock::ours;
+  }
+  if (!is_locked && !is_bound) return false;
   // These copies are never closed: the claim lasts as long as the process.
-  for (const int fd : {socket.get(), key.get()})
+  for (const int fd : {socket.get(), claims.get(), key.get()})
     if (fd >= 0 && ::fcntl(fd, F_DUPFD_CLOEXEC, 3) < 0)
       return Error(Code::io, fmt::format("keep a claim: {}", std::strerror(errno)));
   return true;

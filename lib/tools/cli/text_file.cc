@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "platform/io/grant_linux.h"
+
 namespace sp::cli {
 
 namespace {
@@ -63,7 +65,7 @@ std::string text_of(std::string_view bytes) {
 }
 
 Result<std::string> read_text(const std::string& path, Secrecy secrecy) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const int fd = io::open_granted(path, O_RDONLY | O_CLOEXEC);
   if (fd < 0) {
     const Code code = errno == ENOENT   ? Code::not_found
                       : errno == EACCES ? Code::not_authorised

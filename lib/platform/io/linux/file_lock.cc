@@ -13,6 +13,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "platform/io/grant_linux.h"
+
 namespace sp::io {
 
 namespace {
@@ -108,11 +110,11 @@ Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& optio
       O_CLOEXEC | O_NONBLOCK | (options.mode == OpenOptions::Mode::read_only ? O_RDONLY : O_RDWR);
   if (creating) flags |= O_CREAT | O_EXCL;
   struct stat about {};
-  const bool is_block_device =
-      !creating && stat(path.c_str(), &about) == 0 && S_ISBLK(about.st_mode);
-  if (is_block_device && options.exclusive) flags |= O_EXCL;
+  // A path that only sp-grant can follow may be a device. Linux ignores O_EXCL for other files.
+  const bool may_be_device = stat(path.c_str(), &about) != 0 || S_ISBLK(about.st_mode);
+  if (may_be_device && options.exclusive) flags |= O_EXCL;
   OpenedFile opened;
-  opened.fd = OwnedFd(::open(path.c_str(), flags, 0600));
+  opened.fd = OwnedFd(open_granted(path, flags));
   const int fd = opened.fd.get();
   if (fd < 0 && errno == EBUSY) {
     return Error(Code::refused, path + " is in use: it is mounted, or another process holds it");
