@@ -26,6 +26,10 @@
 #include "platform/base/ids.h"
 #include "platform/io/host.h"
 
+namespace sp::audit {
+class Store;
+}
+
 namespace sp::client {
 class Servers;
 }
@@ -47,6 +51,8 @@ struct Access {
   std::optional<bool> careful_by_default;  // of sp.toml; nothing: as the cluster's past says
   // What is wrong with the operator's certificates, one sentence each; may be null.
   std::function<std::vector<std::string>()> certificate_warnings{};
+  std::shared_ptr<audit::Store> audit{};        // null: changes go only to the log
+  std::shared_ptr<wire::KeyStore> node_keys{};  // null: no sealed secret can be opened
 };
 
 struct ApiOptions {

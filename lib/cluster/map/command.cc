@@ -17,13 +17,14 @@ Command::Command() : Command(InitCluster{}) {}
 #undef SP_COMMAND
 // NOLINTEND(bugprone-macro-parentheses,performance-move-const-arg)
 
-Command::Command(const Command& other) : number_(other.number_) {
+Command::Command(const Command& other) : number_(other.number_), author_(other.author_) {
   if (number_ != 0) payload_ = visit(other, []<class C>(const C& c) -> void* { return new C(c); });
 }
 
 Command::Command(Command&& other) noexcept
     : number_(std::exchange(other.number_, uint8_t{0})),
-      payload_(std::exchange(other.payload_, nullptr)) {}
+      payload_(std::exchange(other.payload_, nullptr)),
+      author_(std::move(other.author_)) {}
 
 Command& Command::operator=(const Command& other) {
   if (this != &other) *this = Command(other);
@@ -34,11 +35,16 @@ Command& Command::operator=(Command&& other) noexcept {
   Command taken(std::move(other));
   std::swap(number_, taken.number_);
   std::swap(payload_, taken.payload_);
+  std::swap(author_, taken.author_);
   return *this;
 }
 
 Command::~Command() {
   if (number_ != 0) visit(*this, [](const auto& c) { delete &c; });
+}
+
+void Command::set_author(Author author) {
+  author_ = std::make_shared<const Author>(std::move(author));
 }
 
 const void* Command::payload_of(uint8_t number) const {

@@ -5,6 +5,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -185,6 +186,10 @@ class Command {
 
   uint8_t number() const { return number_; }
 
+  // Null: none is named. Nodes below level_of_authors cannot decode a command that has one.
+  const Author* author() const { return author_.get(); }
+  void set_author(Author author);
+
   // Whether it is one of these.
   template <class... C>
   bool is() const {
@@ -209,12 +214,13 @@ class Command {
 
   uint8_t number_ = 0;       // 0: moved from
   void* payload_ = nullptr;  // owned; of the type that has this number
+  std::shared_ptr<const Author> author_;
 };
 
 // The numbers of all commands, in the order of commands.def.
 std::vector<uint8_t> command_numbers();
 
-// A version byte, the command's number, then its fields.
+// A version byte, the command's number, then its fields. An Author comes before all that.
 std::vector<std::byte> encode(const Command& command);
 std::optional<Command> decode(Bytes bytes);
 std::string_view name(const Command& command);

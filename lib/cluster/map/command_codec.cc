@@ -99,6 +99,10 @@ SP_FIELDS(MoveExport, F(volume), F(to))
 SP_FIELDS(PutShare, F(row), F(create), F(force))
 SP_FIELDS(SetReservation, F(row), F(client), F(generation))
 SP_FIELDS(ReturnHome, F(client), F(start_id))
+SP_FIELDS(NoteAuditLoss, F(row))
+SP_FIELDS(PutSecretKey, F(revision), F(row))
+SP_FIELDS(ResealSecrets, F(revision), F(rows))
+SP_FIELDS(NoteWiped, F(node), F(round))
 SP_FIELDS(SetCoding, F(group), F(data), F(after_ms), F(bytes_per_second))
 SP_FIELDS(ColumnFilled, F(band), F(revision), F(position), F(disk))
 SP_FIELDS(SetRecoveryKey, F(key), F(replace), F(now_ms))
@@ -122,6 +126,7 @@ SP_FIELDS(SetSecurity, F(node_keys_required), F(api_tls_required), F(data_encryp
 namespace {
 
 constexpr uint8_t command_format = 1;
+constexpr uint8_t authored_format = 2;  // the Author follows, and then a command of format 1
 
 struct CommandRow {
   std::string_view name;
@@ -144,6 +149,18 @@ std::optional<Command> decode_command(Bytes body) {
   C command{};
   if (!decode_into(body, command)) return std::nullopt;
   return Command(std::move(command));
+}
+
+std::optional<Command> decode_without_author(Bytes bytes) {
+  if (bytes.size() < 2 || std::to_integer<uint8_t>(bytes[0]) != command_format) return std::nullopt;
+  switch (std::to_integer<uint8_t>(bytes[1])) {
+#define SP_COMMAND(TYPE, NUMBER, LEVEL) \
+  case NUMBER:                          \
+    return decode_command<TYPE>(bytes.subspan(2));
+#include "cluster/map/commands.def"
+#undef SP_COMMAND
+    default: return std::nullopt;
+  }
 }
 
 // Limits for each GiB and guarantees came with moves.
@@ -172,6 +189,7 @@ uint32_t level_of_values(const Command& command) {
 
 std::vector<std::byte> encode(const Command& command) {
   Writer out;
+  if (command.author() != nullptr) Encoder(out.number(authored_format)).put(*command.author());
   out.number(command_format).number(command.number());
   encode_whole(out, [&command](Encoder& encoder) {
     visit(command, [&encoder](const auto& c) { encoder.put(c); });
@@ -180,15 +198,15 @@ std::vector<std::byte> encode(const Command& command) {
 }
 
 std::optional<Command> decode(Bytes bytes) {
-  if (bytes.size() < 2 || std::to_integer<uint8_t>(bytes[0]) != command_format) return std::nullopt;
-  switch (std::to_integer<uint8_t>(bytes[1])) {
-#define SP_COMMAND(TYPE, NUMBER, LEVEL) \
-  case NUMBER:                          \
-    return decode_command<TYPE>(bytes.subspan(2));
-#include "cluster/map/commands.def"
-#undef SP_COMMAND
-    default: return std::nullopt;
-  }
+  Reader in(bytes);
+  if (in.number<uint8_t>() != authored_format) return decode_without_author(bytes);
+  Author author;
+  Decoder decoder(in);
+  decoder.get(author);
+  if (decoder.failed()) return std::nullopt;
+  std::optional<Command> command = decode_without_author(in.rest());
+  if (command) command->set_author(std::move(author));
+  return command;
 }
 
 std::string_view name(const Command& command) { return command_row(command.number()).name; }

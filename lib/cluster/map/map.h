@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/map/audit.h"
 #include "cluster/map/clock.h"
 #include "cluster/map/coding.h"
 #include "cluster/map/disk_care.h"
@@ -23,6 +24,7 @@
 #include "cluster/map/move.h"
 #include "cluster/map/node_key.h"
 #include "cluster/map/removed_node.h"
+#include "cluster/map/sealing.h"
 #include "cluster/map/table.h"
 #include "cluster/map/target.h"
 #include "cluster/map/template.h"
@@ -191,6 +193,9 @@ struct Map : TargetTables {
   std::map<NodeId, Maintenance> maintenance;
   std::map<VolumeId, Trashed> trash;
   std::map<SetId, Loss> losses;
+  std::map<ServiceId, AuditLoss> audit_losses;
+  std::map<uint32_t, Sealing> sealings;  // one, or none
+  std::map<std::string, SecretKey> secret_keys;
   std::map<GroupId, Coding> codings;
   std::map<SetId, Band> bands;
   std::map<NodeId, NodeKey> node_keys;

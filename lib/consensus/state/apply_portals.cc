@@ -2,10 +2,12 @@
 #include <algorithm>
 #include <sstream>
 
+#include "cluster/map/host_secrets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/node_addresses.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/sealing.h"
 #include "consensus/state/targets.h"
 
 namespace sp::state {
@@ -13,7 +15,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr size_t group_name_bytes_max = 64, base_name_bytes_max = 160, secret_bytes_max = 255;
+constexpr size_t group_name_bytes_max = 64, base_name_bytes_max = 160;
 
 std::string in_quotes(std::string_view what, std::string_view name) {
   return std::string(what) + " '" + std::string(name.substr(0, target_name_bytes_max)) + "'";
@@ -35,32 +37,6 @@ Status check_host_name(const Draft& draft, const std::string& name) {
       return Error(Code::exists, in_quotes("host", other) + " exists already");
   if (draft.map().target_hosts.size() >= target_hosts_max)
     return Error(Code::no_space, who + ": there are 16384 hosts, which is the most; delete some");
-  return {};
-}
-
-Status check_secrets(const TargetHost& host, const HostSecret& secrets) {
-  const std::string who = in_quotes("host", host.name);
-  for (const std::string* text :
-       {&host.user, &host.target_user, &secrets.secret, &secrets.target_secret})
-    if (text->size() > secret_bytes_max ||
-        std::ranges::any_of(*text, [](unsigned char c) { return c < ' '; }))
-      return Error(Code::invalid,
-                   who + ": users and secrets are one line of at most 255 characters");
-  if (secrets.secret.empty() && !secrets.target_secret.empty())
-    return Error(Code::invalid, who + ": a secret of the target needs one of the host; give both");
-  // Else whoever can ask the target gets the answer to its challenge from it (RFC 7143, 9.2.1).
-  if (!secrets.secret.empty() && secrets.secret == secrets.target_secret)
-    return Error(Code::invalid, who + ": host and target need different secrets");
-  if (protocol_of_host(host.name) == Protocol::iscsi) {
-    if ((host.user.empty() && !secrets.secret.empty()) ||
-        (host.target_user.empty() && !secrets.target_secret.empty()))
-      return Error(Code::invalid, who + ": CHAP needs a user with each secret");
-    return {};
-  }
-  for (const std::string* secret : {&secrets.secret, &secrets.target_secret})
-    if (!secret->empty() && !secret->starts_with("DHHC-1:"))
-      return Error(Code::invalid, who + ": a secret of NVMe begins with DHHC-1:; " +
-                                      "'nvme gen-dhchap-key' makes one");
   return {};
 }
 
@@ -274,8 +250,11 @@ Status apply_one(Draft& draft, const PutTargetHost& command) {
   secrets.name = name;
   secrets.secret = command.secret.value_or(secrets.secret);
   secrets.target_secret = command.target_secret.value_or(secrets.target_secret);
-  SP_CHECK(check_secrets(host, secrets));
+  SP_CHECK(check_stored_secrets(draft, host, secrets));
   if (secrets.secret.empty()) draft.erase<HostSecret>(name);
+  if (command.secret || command.target_secret)
+    secrets_changed(draft, is_in_clear({name, command.secret.value_or(""),
+                                        command.target_secret.value_or("")}));
   return {};
 }
 
@@ -289,6 +268,7 @@ Status apply_one(Draft& draft, const DeleteTargetHost& command) {
                                       "; unexport that from it first");
   draft.erase<TargetHost>(command.name);
   draft.erase<HostSecret>(command.name);
+  secrets_changed(draft, false);
   return {};
 }
 

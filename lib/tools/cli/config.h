@@ -73,6 +73,7 @@ struct Config {
   // Where the series are asked: a sample each second for 7 days, and each minute for 2 years.
   io::Address second_series{"127.0.0.1", 9782};
   io::Address minute_series{"127.0.0.1", 9783};
+  uint64_t audit_bytes = uint64_t{1} << 30;  // of the audit log of each node
   std::map<NodeId, NodeConfig> nodes;
 };
 
