@@ -31,6 +31,8 @@ constexpr ErrorKind kinds[] = {
     {names::not_supported, Code::refused, 501, false},
     {names::in_use, Code::refused, 409, false},
     {names::other_version, Code::stale, 409, false},
+    {names::forbidden, Code::not_authorised, 403, false},
+    {names::over_quota, Code::no_space, 507, false},
 };
 
 }  // namespace

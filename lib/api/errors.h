@@ -28,7 +28,8 @@ inline constexpr std::string_view invalid_param = "invalidParam",
                                   too_large = "requestTooLarge", busy = "tooManyRequests",
                                   no_quorum = "noQuorum", try_again = "tryAgain",
                                   timeout = "timeout", in_use = "busy",
-                                  other_version = "runIfVersionIsMismatch";
+                                  other_version = "runIfVersionIsMismatch", forbidden = "forbidden",
+                                  over_quota = "insufficientResources";
 }  // namespace names
 
 // {"error":{"name","descr","transient"}}; with `active` (where the active management service

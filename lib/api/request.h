@@ -16,6 +16,10 @@ struct Request {
   // person, is refused (sp-api(7), "Two sets of rules").
   bool careful = false;
   bool by_default = false;  // it names no rules: those of the cluster decide (settings.h)
+  std::string source{};     // the IP address of the client; empty: it is on this host
+  std::string relay{};      // that of the management service which passed the request on, or empty
+  bool is_encrypted = false;   // it came by TLS, all the way
+  bool is_local_root = false;  // by the local socket, from root or the service's user
 };
 
 struct Response {

@@ -11,6 +11,7 @@
 #include "api/value.h"
 #include "cluster/map/command.h"
 #include "mgmt/api.h"
+#include "mgmt/caller.h"
 #include "mgmt/core.h"
 #include "mgmt/usage.h"
 
@@ -31,7 +32,11 @@ class Context : public std::enable_shared_from_this<Context> {
   // By name or "~GLOBALID"; errors as of find_volume and find_snapshot (api/fields.h).
   Result<const map::Volume*> volume(std::string_view name);
   Result<const map::Volume*> snapshot(std::string_view name);
+  const Caller& caller() const { return caller_; }
+  // Whether the volume or snapshot exists for the caller. volume() and snapshot() find no other.
+  bool sees(VolumeId volume) const;
   VolumeNames& volume_names() { return core_->names; }
+  const Request& request() const { return request_; }
   const Value& json() const { return json_; }
   const std::string& argument(size_t i) const { return arguments_.at(i); }
   const std::string& from() const { return request_.from; }
@@ -89,6 +94,7 @@ class Context : public std::enable_shared_from_this<Context> {
   void respond(int status, std::string body, std::string_view active = {});
   std::shared_ptr<Core> core_;
   Request request_;
+  Caller caller_;
   Callback<void(Response)> done_;
   Value json_;
   std::vector<std::string> arguments_;  // what {names} of the call's path stood for
@@ -110,6 +116,7 @@ struct Call {
   std::string_view path;  // after the prefix; "{x}" takes one part, "{x...}" the rest
   void (*run)(const ContextPtr&);
   std::string_view summary;     // one sentence, the first of the entry in sp-api(7)
+  CallRule rule{};              // who may make the call
   bool without_quorum = false;  // answered by any management service, whatever its map's age
 };
 constexpr bool even_without_quorum = true;  // for Call::without_quorum in a row

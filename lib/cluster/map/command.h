@@ -130,6 +130,7 @@ struct CreateVolume {
   Limits limits;
   std::map<std::string, std::string> tags;
   int64_t created_ms = 0;
+  std::string tenant{};
 };
 struct UpdateVolume {
   VolumeId volume = 0;

@@ -165,6 +165,7 @@ void fields(V& v, R& row) {
   v("created_ms", row.created_ms);
   fields(v, row.limits);
   v("tags", row.tags);
+  v.since(9, "tenant", row.tenant);
 }
 
 template <class V, SameRow<Attachment> R>

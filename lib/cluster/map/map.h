@@ -28,6 +28,8 @@
 #include "cluster/map/table.h"
 #include "cluster/map/target.h"
 #include "cluster/map/template.h"
+#include "cluster/map/tenant.h"
+#include "cluster/map/token.h"
 #include "cluster/map/trash.h"
 #include "cluster/map/trim.h"
 #include "platform/base/bytes.h"
@@ -136,6 +138,7 @@ struct Volume {
   int64_t created_ms = 0;
   Limits limits;
   std::map<std::string, std::string> tags;
+  std::string tenant{};  // empty: none
 };
 
 enum class Rights : uint8_t { read_only = 1, read_write = 2 };
@@ -199,6 +202,8 @@ struct Map : TargetTables {
   std::map<GroupId, Coding> codings;
   std::map<SetId, Band> bands;
   std::map<NodeId, NodeKey> node_keys;
+  std::map<uint32_t, Token> tokens;
+  std::map<std::string, Tenant> tenants;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

@@ -37,6 +37,7 @@ struct CloneVolume {
   Limits limits;
   std::map<std::string, std::string> tags;
   int64_t created_ms = 0;
+  std::string tenant{};  // empty: that of the snapshot
 };
 // The content becomes that of the snapshot, which is one of the same root. Refused while attached.
 struct RevertVolume {

@@ -88,6 +88,7 @@ class Draft {
     });
     return out;
   }
+  const RowsBefore& rows_before() const { return before_; }
   RowsBefore take_rows_before() && { return std::move(before_); }
 
  private:

@@ -268,12 +268,16 @@ void volumes_reassign_wait(const ContextPtr& context) {
 
 CallRows attachment_calls() {
   static constexpr Call rows[] = {
-      {"GET", "AttachmentsList", attachments_list, "List the attachments."},
+      {"GET", "AttachmentsList", attachments_list, "List the attachments.",
+       needs(Role::viewer, Scope::tenants_and_hosts)},
       {"GET", "SpAttachmentsList", attachments_detailed,
-       "List the attachments with their state, device, generation, target service and export."},
-      {"POST", "VolumesReassign", volumes_reassign, "Attach and detach volumes and snapshots."},
+       "List the attachments with their state, device, generation, target service and export.",
+       needs(Role::viewer, Scope::tenants_and_hosts)},
+      {"POST", "VolumesReassign", volumes_reassign, "Attach and detach volumes and snapshots.",
+       needs(Role::volumes, Scope::tenants_and_hosts)},
       {"POST", "VolumesReassignWait", volumes_reassign_wait,
-       "Like VolumesReassign, and wait for the clients."},
+       "Like VolumesReassign, and wait for the clients.",
+       needs(Role::volumes, Scope::tenants_and_hosts)},
   };
   return rows;
 }

@@ -101,12 +101,14 @@ void bucket_set(const ContextPtr& context) {
 
 CallRows bucket_calls() {
   static constexpr Call rows[] = {
-      {"GET", "KV", buckets_list, "List the buckets and their versions."},
-      {"GET", "KV/List/{bucket}", bucket_list, "List all keys and values in a bucket."},
-      {"GET", "KV/Get/{bucket}/{key...}", bucket_get, "Return one key and its value."},
-      {"POST", "KV/Create/{bucket}", bucket_create, "Create a bucket."},
-      {"POST", "KV/Delete/{bucket}", bucket_delete, "Delete a bucket."},
-      {"POST", "KV/Set/{bucket}", bucket_set, "Set keys in a bucket."},
+      {"GET", "KV", buckets_list, "List the buckets and their versions.", needs(Role::viewer)},
+      {"GET", "KV/List/{bucket}", bucket_list, "List all keys and values in a bucket.",
+       needs(Role::viewer)},
+      {"GET", "KV/Get/{bucket}/{key...}", bucket_get, "Return one key and its value.",
+       needs(Role::viewer)},
+      {"POST", "KV/Create/{bucket}", bucket_create, "Create a bucket.", needs(Role::volumes)},
+      {"POST", "KV/Delete/{bucket}", bucket_delete, "Delete a bucket.", needs(Role::volumes)},
+      {"POST", "KV/Set/{bucket}", bucket_set, "Set keys in a bucket.", needs(Role::volumes)},
   };
   return rows;
 }

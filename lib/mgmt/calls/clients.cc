@@ -71,10 +71,12 @@ void client_config_wait(const ContextPtr& context) {
 CallRows client_calls() {
   static constexpr Call rows[] = {
       {"GET", "ClientsConfigDump", clients_config_dump,
-       "Report for each client whether it has carried out all changes of its attachments."},
+       "Report for each client whether it has carried out all changes of its attachments.",
+       needs(Role::viewer)},
       {"GET", "ClientConfigWait/{client}", client_config_wait,
        "Like ClientsConfigDump for one client, but wait until that client has carried out the "
-       "changes."},
+       "changes.",
+       needs(Role::viewer, Scope::tenants_and_hosts)},
   };
   return rows;
 }

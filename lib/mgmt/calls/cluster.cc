@@ -168,17 +168,18 @@ void state_save(const ContextPtr& context) {
 CallRows cluster_calls() {
   static constexpr Call rows[] = {
       {"GET", "ServicesList", services_list,
-       "List all services, and report whether the cluster is running."},
-      {"GET", "ServersList", services_list, "The same as ServicesList."},
+       "List all services, and report whether the cluster is running.", needs(Role::viewer)},
+      {"GET", "ServersList", services_list, "The same as ServicesList.", needs(Role::viewer)},
       {"GET", "ServersListBlocked", services_list,
        "The same as ServicesList, but any management service answers, even without a quorum.",
-       even_without_quorum},
-      {"GET", "NetworkPeersList", network_peers_list, "List the nodes."},
-      {"GET", "TasksList", tasks_list, "List the recoveries in progress."},
+       needs(Role::viewer), even_without_quorum},
+      {"GET", "NetworkPeersList", network_peers_list, "List the nodes.", needs(Role::viewer)},
+      {"GET", "TasksList", tasks_list, "List the recoveries in progress.", needs(Role::viewer)},
       {"GET", "FaultSetsList", fault_sets_list,
-       "List the fault sets (failure domains) and their servers."},
+       "List the fault sets (failure domains) and their servers.", needs(Role::viewer)},
       {"GET", "SpStateSave", state_save,
-       "Return the agreed state (the configuration of the cluster), for sp-state(8)."},
+       "Return the agreed state (the configuration of the cluster), for sp-state(8).",
+       needs(Role::admin)},
   };
   return rows;
 }

@@ -53,9 +53,11 @@ void template_split(const ContextPtr& context) {
 CallRows disk_set_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpTemplatesDiskSets", disk_sets_list,
-       "Report how many disk sets each template has, and how many it is to have."},
+       "Report how many disk sets each template has, and how many it is to have.",
+       needs(Role::viewer)},
       {"POST", "SpTemplateSplit/{template}", template_split,
-       "Set the number of disk sets that a template is to have; see sp-splitting(7)."},
+       "Set the number of disk sets that a template is to have; see sp-splitting(7).",
+       needs(Role::operator_)},
   };
   return rows;
 }

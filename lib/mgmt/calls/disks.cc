@@ -279,20 +279,24 @@ void placement_group_delete(const ContextPtr& context) {
 
 CallRows disk_calls() {
   static constexpr Call rows[] = {
-      {"GET", "DisksList", disks_list, "List the disks."},
-      {"GET", "ServerDisksList/{server}", server_disks_list, "List the disks of one server."},
-      {"GET", "DiskDescribe/{disk}", disk_describe, "Describe one disk."},
+      {"GET", "DisksList", disks_list, "List the disks.", needs(Role::viewer)},
+      {"GET", "ServerDisksList/{server}", server_disks_list, "List the disks of one server.",
+       needs(Role::viewer)},
+      {"GET", "DiskDescribe/{disk}", disk_describe, "Describe one disk.", needs(Role::viewer)},
       {"GET", "ServerDiskDescribe/{server}/{disk}", server_disk_describe,
-       "The same as DiskDescribe."},
-      {"POST", "DiskSetDescription/{disk}", disk_set_description, "Set the description of a disk."},
-      {"POST", "DiskForget/{disk}", disk_forget, "Remove a disk from the cluster permanently."},
+       "The same as DiskDescribe.", needs(Role::viewer)},
+      {"POST", "DiskSetDescription/{disk}", disk_set_description, "Set the description of a disk.",
+       needs(Role::operator_)},
+      {"POST", "DiskForget/{disk}", disk_forget, "Remove a disk from the cluster permanently.",
+       needs(Role::operator_)},
       {"GET", "PlacementGroupsList", placement_groups_list,
-       "List the placement groups, which are named sets of disks."},
+       "List the placement groups, which are named sets of disks.", needs(Role::viewer)},
       {"GET", "PlacementGroupDescribe/{group}", placement_group_describe,
-       "Describe one placement group."},
+       "Describe one placement group.", needs(Role::viewer)},
       {"POST", "PlacementGroupUpdate/{group}", placement_group_update,
-       "Change a placement group, or create it if it does not exist."},
-      {"POST", "PlacementGroupDelete/{group}", placement_group_delete, "Delete a placement group."},
+       "Change a placement group, or create it if it does not exist.", needs(Role::operator_)},
+      {"POST", "PlacementGroupDelete/{group}", placement_group_delete, "Delete a placement group.",
+       needs(Role::operator_)},
   };
   return rows;
 }

@@ -122,12 +122,13 @@ void disks_draining(const ContextPtr& context) {
 CallRows drain_calls() {
   static constexpr Call rows[] = {
       {"POST", "DiskSoftEject/{disk}", disk_soft_eject,
-       "Drain a disk: move its copies to other disks."},
-      {"POST", "DiskSoftEjectPause/{disk}", disk_soft_eject_pause, "Pause the drain of a disk."},
+       "Drain a disk: move its copies to other disks.", needs(Role::operator_)},
+      {"POST", "DiskSoftEjectPause/{disk}", disk_soft_eject_pause, "Pause the drain of a disk.",
+       needs(Role::operator_)},
       {"POST", "DiskSoftEjectCancel/{disk}", disk_soft_eject_cancel,
-       "Cancel the drain of a disk, and use the disk again."},
+       "Cancel the drain of a disk, and use the disk again.", needs(Role::operator_)},
       {"GET", "SpDisksDraining", disks_draining,
-       "Report the progress of the disks that are being drained."},
+       "Report the progress of the disks that are being drained.", needs(Role::viewer)},
   };
   return rows;
 }

@@ -70,7 +70,7 @@ void template_erasure(const ContextPtr& context) {
 CallRows erasure_calls() {
   static constexpr Call rows[] = {
       {"POST", "SpTemplateErasure/{template}", template_erasure,
-       "Set the erasure coding of a template; see sp-erasure(7)."},
+       "Set the erasure coding of a template; see sp-erasure(7).", needs(Role::operator_)},
   };
   return rows;
 }

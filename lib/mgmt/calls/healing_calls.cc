@@ -72,8 +72,10 @@ void healing_set(const ContextPtr& context) {
 
 CallRows healing_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpHealing", healing_show, "Report the settings and the state of self-healing."},
-      {"POST", "SpHealingSet", healing_set, "Change the settings of self-healing."},
+      {"GET", "SpHealing", healing_show, "Report the settings and the state of self-healing.",
+       needs(Role::viewer)},
+      {"POST", "SpHealingSet", healing_set, "Change the settings of self-healing.",
+       needs(Role::operator_)},
   };
   return rows;
 }

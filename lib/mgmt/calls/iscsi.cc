@@ -174,11 +174,12 @@ void iscsi_interfaces(const ContextPtr& context) {
 CallRows iscsi_calls() {
   static constexpr Call rows[] = {
       {"GET", "iSCSIConfig", iscsi_config,
-       "Return the base name, the initiators, the portal groups and the targets."},
+       "Return the base name, the initiators, the portal groups and the targets.",
+       needs(Role::viewer)},
       {"GET", "iSCSISessionsInfo", iscsi_sessions,
-       "List the iSCSI sessions, as the services have reported them."},
+       "List the iSCSI sessions, as the services have reported them.", needs(Role::viewer)},
       {"GET", "iSCSInterfacesInfo", iscsi_interfaces,
-       "List the iSCSI services and the portals that each one holds."},
+       "List the iSCSI services and the portals that each one holds.", needs(Role::viewer)},
   };
   return rows;
 }

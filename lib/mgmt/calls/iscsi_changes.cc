@@ -253,7 +253,8 @@ void iscsi_config_change(const ContextPtr& context) {
 
 CallRows iscsi_change_calls() {
   static constexpr Call rows[] = {
-      {"POST", "iSCSIConfig", iscsi_config_change, "Change the iSCSI configuration."},
+      {"POST", "iSCSIConfig", iscsi_config_change, "Change the iSCSI configuration.",
+       needs(Role::volumes)},
   };
   return rows;
 }

@@ -290,20 +290,25 @@ void remote_bridge_remove(const ContextPtr& context) { edit_sites(context, remov
 
 CallRows location_calls() {
   static constexpr Call rows[] = {
-      {"GET", "LocationsList", locations_list, "List the locations, which are the other sites."},
-      {"POST", "LocationAdd", location_add, "Add a location."},
-      {"POST", "LocationRemove", location_remove, "Remove a location."},
+      {"GET", "LocationsList", locations_list, "List the locations, which are the other sites.",
+       needs(Role::viewer)},
+      {"POST", "LocationAdd", location_add, "Add a location.", needs(Role::admin)},
+      {"POST", "LocationRemove", location_remove, "Remove a location.", needs(Role::admin)},
       {"POST", "LocationUpdate", location_update,
-       "Accept a change of a location, but change nothing."},
-      {"POST", "LocationRename", location_rename, "Rename a location."},
-      {"GET", "ClustersList", clusters_list, "List the remote clusters that have a name."},
-      {"POST", "ClusterAdd", cluster_add, "Give a name to the single cluster of a location."},
-      {"POST", "ClusterRemove", cluster_remove, "Remove the name of a remote cluster."},
-      {"POST", "ClusterRename", cluster_rename, "Rename a remote cluster."},
+       "Accept a change of a location, but change nothing.", needs(Role::admin)},
+      {"POST", "LocationRename", location_rename, "Rename a location.", needs(Role::admin)},
+      {"GET", "ClustersList", clusters_list, "List the remote clusters that have a name.",
+       needs(Role::viewer)},
+      {"POST", "ClusterAdd", cluster_add, "Give a name to the single cluster of a location.",
+       needs(Role::admin)},
+      {"POST", "ClusterRemove", cluster_remove, "Remove the name of a remote cluster.",
+       needs(Role::admin)},
+      {"POST", "ClusterRename", cluster_rename, "Rename a remote cluster.", needs(Role::admin)},
       {"GET", "RemoteBridgesList", remote_bridges_list,
-       "List the bridges, which are the addresses of other sites."},
-      {"POST", "RemoteBridgeAdd", remote_bridge_add, "Add a bridge."},
-      {"POST", "RemoteBridgeRemove", remote_bridge_remove, "Remove a bridge and its keys."},
+       "List the bridges, which are the addresses of other sites.", needs(Role::viewer)},
+      {"POST", "RemoteBridgeAdd", remote_bridge_add, "Add a bridge.", needs(Role::admin)},
+      {"POST", "RemoteBridgeRemove", remote_bridge_remove, "Remove a bridge and its keys.",
+       needs(Role::admin)},
   };
   return rows;
 }

@@ -111,12 +111,15 @@ void volume_abandon_disk(const ContextPtr& context) {
 CallRows loss_calls() {
   static constexpr Call rows[] = {
       {"GET", "DiskLosses/{disk}", disk_losses,
-       "List the ranges of volumes and snapshots for which this disk has the only complete copy."},
+       "List the ranges of volumes and snapshots for which this disk has the only complete copy.",
+       needs(Role::viewer)},
       {"POST", "DiskIgnore/{disk}", disk_ignore,
-       "Accept the loss of all data for which this disk has the only complete copy."},
+       "Accept the loss of all data for which this disk has the only complete copy.",
+       needs(Role::admin)},
       {"POST", "VolumeAbandonDisk/{volume}", volume_abandon_disk,
        "Like DiskIgnore, but only for the volumes and snapshots that share disk sets with this "
-       "volume."},
+       "volume.",
+       needs(Role::admin)},
   };
   return rows;
 }

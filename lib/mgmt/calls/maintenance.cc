@@ -116,10 +116,14 @@ void maintenance_complete(const ContextPtr& context) {
 CallRows maintenance_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpNodeCheckStop/{node}", node_check_stop,
-       "Report whether it is safe to stop a node, and what depends on the node."},
-      {"GET", "MaintenanceList", maintenance_list, "List the nodes that are in maintenance."},
-      {"POST", "MaintenanceSet", maintenance_set, "Put a node into maintenance."},
-      {"POST", "MaintenanceComplete", maintenance_complete, "End the maintenance of a node."},
+       "Report whether it is safe to stop a node, and what depends on the node.",
+       needs(Role::viewer)},
+      {"GET", "MaintenanceList", maintenance_list, "List the nodes that are in maintenance.",
+       needs(Role::viewer)},
+      {"POST", "MaintenanceSet", maintenance_set, "Put a node into maintenance.",
+       needs(Role::operator_)},
+      {"POST", "MaintenanceComplete", maintenance_complete, "End the maintenance of a node.",
+       needs(Role::operator_)},
   };
   return rows;
 }

@@ -100,11 +100,14 @@ void volume_rebase(const ContextPtr& context) {
 
 CallRows move_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpVolumesMoving", volumes_moving, "List the moves in progress."},
-      {"POST", "SpVolumeMove/{volume}", volume_move, "Move a volume to another template."},
-      {"POST", "SpVolumeMoveCancel/{volume}", volume_move_cancel, "Cancel a move."},
+      {"GET", "SpVolumesMoving", volumes_moving, "List the moves in progress.",
+       needs(Role::viewer)},
+      {"POST", "SpVolumeMove/{volume}", volume_move, "Move a volume to another template.",
+       needs(Role::volumes)},
+      {"POST", "SpVolumeMoveCancel/{volume}", volume_move_cancel, "Cancel a move.",
+       needs(Role::volumes)},
       {"POST", "VolumeRebase/{volume}", volume_rebase,
-       "Move a volume so that it is based on another snapshot, or on none."},
+       "Move a volume so that it is based on another snapshot, or on none.", needs(Role::volumes)},
   };
   return rows;
 }

@@ -106,13 +106,13 @@ void nodes_reload(const ContextPtr& context) {
 CallRows network_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpNetworksList", networks_list,
-       "Report the state of each network between each two nodes that are up."},
+       "Report the state of each network between each two nodes that are up.", needs(Role::viewer)},
       {"GET", "SpNodeNetworks/{node}", node_networks,
-       "Like SpNetworksList, with only the ways of one node."},
+       "Like SpNetworksList, with only the ways of one node.", needs(Role::viewer)},
       {"POST", "SpNetworkDrain", network_drain,
-       "Move all traffic away from a network, or allow it there again."},
+       "Move all traffic away from a network, or allow it there again.", needs(Role::operator_)},
       {"POST", "SpNodesReload", nodes_reload,
-       "Let all beacons read the addresses in sp.toml again."},
+       "Let all beacons read the addresses in sp.toml again.", needs(Role::operator_)},
   };
   return rows;
 }

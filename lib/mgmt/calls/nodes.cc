@@ -152,13 +152,15 @@ void feature_level_raise(const ContextPtr& context) {
 
 CallRows node_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpNodesList", nodes_list, "List the nodes, including removed nodes."},
-      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster."},
-      {"POST", "SpNodeRemove/{node}", node_remove, "Remove a node permanently."},
+      {"GET", "SpNodesList", nodes_list, "List the nodes, including removed nodes.",
+       needs(Role::viewer)},
+      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster.", needs(Role::operator_)},
+      {"POST", "SpNodeRemove/{node}", node_remove, "Remove a node permanently.",
+       needs(Role::operator_)},
       {"POST", "SpNodeSetVoting/{node}", node_set_voting,
-       "Set whether a node votes in elections and counts for the quorum."},
+       "Set whether a node votes in elections and counts for the quorum.", needs(Role::operator_)},
       {"POST", "SpFeatureLevelRaise", feature_level_raise,
-       "Raise the feature level of the cluster."},
+       "Raise the feature level of the cluster.", needs(Role::admin)},
   };
   return rows;
 }

@@ -55,8 +55,9 @@ void snapshot_rebase(const ContextPtr& context) {
 CallRows otherwise_calls() {
   static constexpr Call rows[] = {
       {"POST", "VolumeAcquire/{volume}", volume_acquire,
-       "Succeed if the volume is in this cluster."},
-      {"POST", "SnapshotRebase/{snapshot}", snapshot_rebase, "Set the parent of a snapshot."},
+       "Succeed if the volume is in this cluster.", needs(Role::volumes, Scope::tenants)},
+      {"POST", "SnapshotRebase/{snapshot}", snapshot_rebase, "Set the parent of a snapshot.",
+       needs(Role::volumes)},
   };
   return rows;
 }

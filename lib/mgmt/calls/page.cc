@@ -130,7 +130,7 @@ void layout(const ContextPtr& context) {
 CallRows page_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpLayout", layout, "List the nodes with their disks, as the web page shows them.",
-       even_without_quorum},
+       needs(Role::viewer), even_without_quorum},
   };
   return rows;
 }

@@ -311,10 +311,12 @@ CallRows page_care_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpCare", care_overview,
        "Return one page of the entities (virtual machines and single volumes) that VolumeCare "
-       "protects, with the worst state first; see sp-vcctl(8)."},
+       "protects, with the worst state first; see sp-vcctl(8).",
+       needs(Role::viewer)},
       {"GET", "SpCarePoints", care_points,
-       "Return one page of the recovery points of an entity (a virtual machine or single volume)."},
-      {"POST", "SpPointHold", point_hold, "Hold a recovery point."},
+       "Return one page of the recovery points of an entity (a virtual machine or single volume).",
+       needs(Role::viewer)},
+      {"POST", "SpPointHold", point_hold, "Hold a recovery point.", needs(Role::volumes)},
   };
   return rows;
 }

@@ -276,7 +276,8 @@ void series(const ContextPtr& context) {
 
 CallRows page_series_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpSeries", series, "Return time series for a chart.", even_without_quorum},
+      {"GET", "SpSeries", series, "Return time series for a chart.",
+       needs(Role::viewer, Scope::tenants), even_without_quorum},
   };
   return rows;
 }

@@ -192,10 +192,12 @@ void volume_overview(const ContextPtr& context) {
 
 CallRows page_volume_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpVolumesPage", volumes_page, "Return one page of the volumes."},
+      {"GET", "SpVolumesPage", volumes_page, "Return one page of the volumes.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "SpVolumeOverview/{volume}", volume_overview,
        "Return the state, attachments, exports and disks of a volume, and one page of its "
-       "snapshots."},
+       "snapshots.",
+       needs(Role::viewer, Scope::tenants)},
   };
   return rows;
 }

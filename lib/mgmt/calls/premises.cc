@@ -150,8 +150,10 @@ void snapshot_redate(const ContextPtr& context) {
 
 CallRows premise_calls() {
   static constexpr Call rows[] = {
-      {"POST", "SpPurge", volumes_purge, "Delete up to 1024 volumes and snapshots."},
-      {"POST", "SpSnapshotRedate", snapshot_redate, "Set the deletion date of a snapshot."},
+      {"POST", "SpPurge", volumes_purge, "Delete up to 1024 volumes and snapshots.",
+       needs(Role::admin)},
+      {"POST", "SpSnapshotRedate", snapshot_redate, "Set the deletion date of a snapshot.",
+       needs(Role::admin)},
   };
   return rows;
 }

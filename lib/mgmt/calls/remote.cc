@@ -210,12 +210,15 @@ CallRows remote_calls() {
   static constexpr Call rows[] = {
       {"GET", "SnapshotsRemoteList", snapshots_remote_list,
        "List the backups and exported snapshots at other sites, as of the last run of "
-       "sp-replicate(8)."},
-      {"POST", "SnapshotFromRemote", snapshot_from_remote, "Fetch a snapshot from another site."},
+       "sp-replicate(8).",
+       needs(Role::viewer)},
+      {"POST", "SnapshotFromRemote", snapshot_from_remote, "Fetch a snapshot from another site.",
+       needs(Role::volumes)},
       {"POST", "VolumeFromRemote", volume_from_remote,
-       "Like SnapshotFromRemote, and create a volume from the fetched snapshot."},
+       "Like SnapshotFromRemote, and create a volume from the fetched snapshot.",
+       needs(Role::volumes)},
       {"POST", "SnapshotsRemoteUnexport", snapshots_remote_unexport,
-       "Ask other sites to delete their copies of snapshots at a given time."},
+       "Ask other sites to delete their copies of snapshots at a given time.", needs(Role::admin)},
   };
   return rows;
 }

@@ -213,11 +213,12 @@ CallRows request_calls() {
   static constexpr Call rows[] = {
       {"GET", "DiskActiveRequests/{disk}", disk_active_requests,
        "List the requests for which the disk holds the primary copy, and those that it has not "
-       "acknowledged."},
+       "acknowledged.",
+       needs(Role::viewer)},
       {"GET", "ClientActiveRequests/{client}", client_active_requests,
-       "Like DiskActiveRequests, for the requests of one client."},
+       "Like DiskActiveRequests, for the requests of one client.", needs(Role::viewer)},
       {"GET", "AllPeersActiveRequests", all_active_requests,
-       "List the requests in progress at all clients and servers."},
+       "List the requests in progress at all clients and servers.", needs(Role::viewer)},
   };
   return rows;
 }

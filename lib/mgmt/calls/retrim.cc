@@ -61,7 +61,7 @@ void disk_retrim(const ContextPtr& context) {
 CallRows retrim_calls() {
   static constexpr Call rows[] = {
       {"POST", "DiskRetrim/{disk}", disk_retrim,
-       "Make the server start to discard all free space of the disk."},
+       "Make the server start to discard all free space of the disk.", needs(Role::operator_)},
   };
   return rows;
 }

@@ -202,13 +202,15 @@ CallRows share_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpSharesList", shares_list,
        "List the shares with their node, their state and the reason why a share is not served, as "
-       "sp-share(8) shows them."},
-      {"GET", "SpShareDescribe/{share}", share_describe, "Describe one share."},
-      {"POST", "SpShareCreate", share_create, "Create a share."},
-      {"POST", "SpShareUpdate/{share}", share_update, "Change a share."},
+       "sp-share(8) shows them.",
+       needs(Role::viewer)},
+      {"GET", "SpShareDescribe/{share}", share_describe, "Describe one share.",
+       needs(Role::viewer)},
+      {"POST", "SpShareCreate", share_create, "Create a share.", needs(Role::operator_)},
+      {"POST", "SpShareUpdate/{share}", share_update, "Change a share.", needs(Role::operator_)},
       {"POST", "SpShareMove/{share}", share_move,
-       "Move a share to the node in the argument \"node\"."},
-      {"POST", "SpShareDelete/{share}", share_delete, "Delete a share."},
+       "Move a share to the node in the argument \"node\".", needs(Role::operator_)},
+      {"POST", "SpShareDelete/{share}", share_delete, "Delete a share.", needs(Role::operator_)},
   };
   return rows;
 }

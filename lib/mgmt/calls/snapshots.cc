@@ -341,16 +341,23 @@ void volume_revert(const ContextPtr& context) {
 
 CallRows snapshot_calls() {
   static constexpr Call rows[] = {
-      {"POST", "VolumeSnapshot/{volume}", volume_snapshot, "Take a snapshot of a volume."},
+      {"POST", "VolumeSnapshot/{volume}", volume_snapshot, "Take a snapshot of a volume.",
+       needs(Role::volumes, Scope::tenants)},
       {"POST", "VolumesGroupSnapshot", volumes_group_snapshot,
-       "Take snapshots of at most 256 volumes at the same moment."},
+       "Take snapshots of at most 256 volumes at the same moment.",
+       needs(Role::volumes, Scope::tenants)},
       {"POST", "VolumeFreeze/{volume}", volume_freeze,
-       "Turn a detached volume into a snapshot with the same name and id."},
-      {"POST", "SnapshotUpdate/{snapshot}", snapshot_update, "Change a snapshot."},
-      {"POST", "SnapshotDelete/{snapshot}", snapshot_delete, "Delete a snapshot."},
+       "Turn a detached volume into a snapshot with the same name and id.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "SnapshotUpdate/{snapshot}", snapshot_update, "Change a snapshot.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "SnapshotDelete/{snapshot}", snapshot_delete, "Delete a snapshot.",
+       needs(Role::volumes, Scope::tenants)},
       {"POST", "SnapshotDeleteById/{id}", snapshot_delete_by_id,
-       "Delete a snapshot by its global id, written without the tilde."},
-      {"POST", "VolumeRevert/{volume}", volume_revert, "Roll a volume back to a snapshot."},
+       "Delete a snapshot by its global id, written without the tilde.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "VolumeRevert/{volume}", volume_revert, "Roll a volume back to a snapshot.",
+       needs(Role::volumes, Scope::tenants)},
   };
   return rows;
 }

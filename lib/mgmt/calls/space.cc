@@ -101,13 +101,16 @@ void space_total(const ContextPtr& context) {
 CallRows space_calls() {
   static constexpr Call rows[] = {
       {"GET", "VolumesAndSnapshotsList", volumes_and_snapshots_list,
-       "List volumes and snapshots together, in the member \"volumes\"."},
-      {"GET", "VolumesSpace", volumes_space, "List the volumes with the space that they use."},
-      {"GET", "SnapshotsSpace", snapshots_space,
-       "List the snapshots with the space that they use."},
+       "List volumes and snapshots together, in the member \"volumes\".",
+       needs(Role::viewer, Scope::tenants)},
+      {"GET", "VolumesSpace", volumes_space, "List the volumes with the space that they use.",
+       needs(Role::viewer, Scope::tenants)},
+      {"GET", "SnapshotsSpace", snapshots_space, "List the snapshots with the space that they use.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "SpSpaceTotal", space_total,
        "Report the data in all volumes and snapshots, the data that remains from deleted ones, and "
-       "the space that all of it uses on the disks."},
+       "the space that all of it uses on the disks.",
+       needs(Role::viewer)},
   };
   return rows;
 }

@@ -295,14 +295,17 @@ void target_balance(const ContextPtr& context) {
 CallRows target_export_calls() {
   static constexpr Call rows[] = {
       {"POST", "SpTargetExport", target_export,
-       "Export volumes or snapshots, or add hosts to their exports."},
-      {"POST", "SpTargetUnexport", target_unexport, "Delete exports, or remove hosts from them."},
+       "Export volumes or snapshots, or add hosts to their exports.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "SpTargetUnexport", target_unexport, "Delete exports, or remove hosts from them.",
+       needs(Role::volumes, Scope::tenants)},
       {"POST", "SpTargetMove/{volume}", target_move,
-       "Move an export or an NFS share to another service."},
+       "Move an export or an NFS share to another service.", needs(Role::operator_)},
       {"GET", "SpTargetBalance", target_balance_plan,
-       "List the moves that would spread the exports and shares evenly over the services."},
+       "List the moves that would spread the exports and shares evenly over the services.",
+       needs(Role::viewer)},
       {"POST", "SpTargetBalance", target_balance,
-       "Carry out the moves that GET SpTargetBalance lists."},
+       "Carry out the moves that GET SpTargetBalance lists.", needs(Role::operator_)},
   };
   return rows;
 }

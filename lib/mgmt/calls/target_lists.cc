@@ -130,18 +130,23 @@ void target_base_name(const ContextPtr& context) {
 
 CallRows target_list_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpTargetGroups", target_groups, "List the target groups."},
+      {"GET", "SpTargetGroups", target_groups, "List the target groups.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "SpTargetPortals", target_portals,
        "List the portals (the addresses where hosts connect), each with the service that normally "
-       "has the address and the service that currently has it."},
-      {"GET", "SpTargetHosts", target_hosts, "List the hosts, without their secrets."},
+       "has the address and the service that currently has it.",
+       needs(Role::viewer)},
+      {"GET", "SpTargetHosts", target_hosts, "List the hosts, without their secrets.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "SpTargetExports", target_exports,
        "List the exports, each with its owner (the service to which it is assigned) and whether "
-       "the owner serves it."},
+       "the owner serves it.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "SpTargetSessions", target_sessions,
-       "List the sessions of the connected hosts, for both NVMe/TCP and iSCSI."},
+       "List the sessions of the connected hosts, for both NVMe/TCP and iSCSI.",
+       needs(Role::viewer)},
       {"GET", "SpTargetBaseName", target_base_name,
-       "Return the base name, which is the prefix of all iSCSI target names."},
+       "Return the base name, which is the prefix of all iSCSI target names.", needs(Role::viewer)},
   };
   return rows;
 }

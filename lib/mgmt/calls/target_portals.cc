@@ -158,15 +158,19 @@ void target_host_delete(const ContextPtr& context) {
 
 CallRows target_portal_calls() {
   static constexpr Call rows[] = {
-      {"POST", "SpTargetGroupAdd", target_group_add, "Create a target group."},
+      {"POST", "SpTargetGroupAdd", target_group_add, "Create a target group.",
+       needs(Role::operator_)},
       {"POST", "SpTargetGroupDelete/{group}", target_group_delete,
-       "Delete a target group and its portals."},
-      {"POST", "SpTargetPortalAdd", target_portal_add, "Add a portal to a target group."},
-      {"POST", "SpTargetPortalDelete", target_portal_delete, "Delete a portal."},
-      {"POST", "SpTargetHostAdd", target_host_add, "Add a host."},
-      {"POST", "SpTargetHostUpdate", target_host_update, "Change a host."},
-      {"POST", "SpTargetHostDelete", target_host_delete, "Delete a host."},
-      {"POST", "SpTargetBaseName", target_base_name_set, "Set the base name."},
+       "Delete a target group and its portals.", needs(Role::operator_)},
+      {"POST", "SpTargetPortalAdd", target_portal_add, "Add a portal to a target group.",
+       needs(Role::operator_)},
+      {"POST", "SpTargetPortalDelete", target_portal_delete, "Delete a portal.",
+       needs(Role::operator_)},
+      {"POST", "SpTargetHostAdd", target_host_add, "Add a host.", needs(Role::operator_)},
+      {"POST", "SpTargetHostUpdate", target_host_update, "Change a host.", needs(Role::operator_)},
+      {"POST", "SpTargetHostDelete", target_host_delete, "Delete a host.", needs(Role::operator_)},
+      {"POST", "SpTargetBaseName", target_base_name_set, "Set the base name.",
+       needs(Role::operator_)},
   };
   return rows;
 }

@@ -253,13 +253,18 @@ void template_delete(const ContextPtr& context) {
 
 CallRows template_calls() {
   static constexpr Call rows[] = {
-      {"GET", "VolumeTemplatesList", templates_list, "List the templates."},
+      {"GET", "VolumeTemplatesList", templates_list, "List the templates.",
+       needs(Role::viewer, Scope::tenants)},
       {"GET", "VolumeTemplatesStatus", templates_status,
-       "Report the volumes and the space of each template."},
-      {"GET", "VolumeTemplateDescribe/{template}", template_describe, "Describe one template."},
-      {"POST", "VolumeTemplateCreate", template_create, "Create a template."},
-      {"POST", "VolumeTemplateUpdate/{template}", template_update, "Change a template."},
-      {"POST", "VolumeTemplateDelete/{template}", template_delete, "Delete a template."},
+       "Report the volumes and the space of each template.", needs(Role::viewer, Scope::tenants)},
+      {"GET", "VolumeTemplateDescribe/{template}", template_describe, "Describe one template.",
+       needs(Role::viewer, Scope::tenants)},
+      {"POST", "VolumeTemplateCreate", template_create, "Create a template.",
+       needs(Role::operator_)},
+      {"POST", "VolumeTemplateUpdate/{template}", template_update, "Change a template.",
+       needs(Role::operator_)},
+      {"POST", "VolumeTemplateDelete/{template}", template_delete, "Delete a template.",
+       needs(Role::operator_)},
   };
   return rows;
 }

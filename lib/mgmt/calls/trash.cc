@@ -183,9 +183,11 @@ void volume_undelete(const ContextPtr& context) {
 CallRows trash_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpVolumesDeleted", volumes_deleted,
-       "List the deleted volumes and snapshots that can be restored."},
+       "List the deleted volumes and snapshots that can be restored.",
+       needs(Role::viewer, Scope::tenants)},
       {"POST", "SpVolumeUndelete/{volume}", volume_undelete,
-       "Restore a deleted volume or snapshot, by its name or global id."},
+       "Restore a deleted volume or snapshot, by its name or global id.",
+       needs(Role::volumes, Scope::tenants)},
   };
   return rows;
 }

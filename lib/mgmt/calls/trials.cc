@@ -50,15 +50,16 @@ void disk_scrub_continue(const ContextPtr& context) {
 
 CallRows trial_calls() {
   static constexpr Call rows[] = {
-      {"POST", "DiskEject/{disk}", disk_eject, "Take a disk out of use."},
+      {"POST", "DiskEject/{disk}", disk_eject, "Take a disk out of use.", needs(Role::operator_)},
       {"POST", "SpDiskRetest/{disk}", disk_retest,
-       "Test a disk that is out of use, and return it to use if it passes."},
+       "Test a disk that is out of use, and return it to use if it passes.",
+       needs(Role::operator_)},
       {"POST", "DiskScrubStart/{disk}", disk_scrub_start,
-       "Start to scrub a disk, which verifies all of its data."},
+       "Start to scrub a disk, which verifies all of its data.", needs(Role::operator_)},
       {"POST", "DiskScrubPause/{disk}", disk_scrub_pause,
-       "Pause all scrubbing of a disk until DiskScrubContinue."},
-      {"POST", "DiskScrubContinue/{disk}", disk_scrub_continue,
-       "Continue the scrubbing of a disk."},
+       "Pause all scrubbing of a disk until DiskScrubContinue.", needs(Role::operator_)},
+      {"POST", "DiskScrubContinue/{disk}", disk_scrub_continue, "Continue the scrubbing of a disk.",
+       needs(Role::operator_)},
   };
   return rows;
 }

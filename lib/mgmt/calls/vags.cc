@@ -102,12 +102,14 @@ CallRows vag_calls() {
   static constexpr Call rows[] = {
       {"GET", "VagList/{vag}", vag_list,
        "List the disk sets of a template, which are the groups of disks that hold the copies of "
-       "its data."},
-      {"POST", "VagUpdate", vag_update, "Check that a template has a given number of disk sets."},
+       "its data.",
+       needs(Role::viewer)},
+      {"POST", "VagUpdate", vag_update, "Check that a template has a given number of disk sets.",
+       needs(Role::operator_)},
       {"POST", "VolumeUpdateVag/{volume}", volume_update_vag,
-       "Move a volume to the template that the argument vagId identifies."},
+       "Move a volume to the template that the argument vagId identifies.", needs(Role::volumes)},
       {"POST", "SnapshotUpdateVag/{snapshot}", snapshot_update_vag,
-       "Check that a snapshot is in a given template."},
+       "Check that a snapshot is in a given template.", needs(Role::volumes)},
   };
   return rows;
 }

@@ -259,9 +259,12 @@ void volume_delete(const ContextPtr& context) {
 
 CallRows volume_change_calls() {
   static constexpr Call rows[] = {
-      {"POST", "VolumeCreate", volume_create, "Create a volume."},
-      {"POST", "VolumeUpdate/{volume}", volume_update, "Change a volume."},
-      {"POST", "VolumeDelete/{volume}", volume_delete, "Delete a volume."},
+      {"POST", "VolumeCreate", volume_create, "Create a volume.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "VolumeUpdate/{volume}", volume_update, "Change a volume.",
+       needs(Role::volumes, Scope::tenants)},
+      {"POST", "VolumeDelete/{volume}", volume_delete, "Delete a volume.",
+       needs(Role::volumes, Scope::tenants)},
   };
   return rows;
 }

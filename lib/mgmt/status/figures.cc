@@ -121,7 +121,8 @@ CallRows figure_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpSpaceFigures", space_figures,
        "Report the size, the stored bytes and the tags of each volume and snapshot, for "
-       "sp-stat(8)."},
+       "sp-stat(8).",
+       needs(Role::viewer)},
   };
   return rows;
 }

@@ -266,12 +266,14 @@ void status_acknowledge(const ContextPtr& context) {
 
 CallRows status_calls() {
   static constexpr Call rows[] = {
-      {"GET", "SpStatus", status_summary, "Report the health of the cluster.", even_without_quorum},
-      {"GET", "SpFigures", status_figures, "Like SpStatus, with additional figures for sp-stat(8).",
+      {"GET", "SpStatus", status_summary, "Report the health of the cluster.", needs(Role::viewer),
        even_without_quorum},
+      {"GET", "SpFigures", status_figures, "Like SpStatus, with additional figures for sp-stat(8).",
+       needs(Role::viewer), even_without_quorum},
       {"POST", "SpAcknowledge", status_acknowledge,
        "Lower the current warnings with one code, such as DISK-DOWN, to notes, which do not affect "
-       "the health of the cluster; see sp-status(8)."},
+       "the health of the cluster; see sp-status(8).",
+       needs(Role::operator_)},
   };
   return rows;
 }

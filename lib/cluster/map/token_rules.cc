@@ -1,0 +1,46 @@
+#include "cluster/map/token_rules.h"
+
+#include <iterator>
+
+#include "cluster/map/map.h"
+
+namespace sp::map {
+
+namespace {
+
+constexpr std::string_view token_role_words[] = {"host", "viewer", "volumes", "operator", "admin"};
+
+}  // namespace
+
+std::string_view role_word(TokenRole role) { return token_role_words[static_cast<size_t>(role)]; }
+
+std::optional<TokenRole> parse_token_role(std::string_view word) {
+  for (size_t i = 0; i < std::size(token_role_words); ++i)
+    if (token_role_words[i] == word) return static_cast<TokenRole>(i);
+  return std::nullopt;
+}
+
+const Token& first_token(const Map& map) {
+  static const Token untouched{.id = first_token_id,
+                               .name = std::string(first_token_name),
+                               .role = "admin",
+                               .allows_plain_http = true};
+  const auto found = map.tokens.find(first_token_id);
+  return found == map.tokens.end() ? untouched : found->second;
+}
+
+bool is_first_token_ended(const Map& map) { return first_token(map).revoked_ms != 0; }
+
+const Token* token_named(const Map& map, std::string_view name) {
+  if (name == first_token_name) return &first_token(map);
+  const Token* newest = nullptr;
+  for (const auto& [id, row] : map.tokens)
+    if (row.name == name) newest = &row;
+  return newest;
+}
+
+uint32_t next_token_id(const Map& map) {
+  return (map.tokens.empty() ? first_token_id : map.tokens.rbegin()->first) + 1;
+}
+
+}  // namespace sp::map

@@ -1,0 +1,42 @@
+// Who makes a request, and who may make a call. Plain values.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "cluster/map/token_rules.h"
+
+namespace sp::api {
+
+using Role = map::TokenRole;
+
+struct Caller {
+  uint32_t token_id = 0;  // 0: root on the local socket, or unknown
+  std::string name;       // empty: unknown
+  Role role = Role::host;
+  std::string tenant;  // empty: none
+  NodeId node = 0;     // of the role host
+
+  // It sees only a part of the cluster (scope.h).
+  bool is_confined() const { return role == Role::host || !tenant.empty(); }
+};
+
+// Which confined callers may make a call. Such a call lists only what Context::sees.
+enum class Scope : uint8_t { cluster, tenants, tenants_and_hosts };
+
+struct CallRule {
+  std::optional<Role> least_role;  // none: the row lacks its rule, and nobody may make the call
+  Scope scope = Scope::cluster;
+
+  bool allows(const Caller& caller) const {
+    if (!least_role) return false;
+    if (caller.role == Role::host) return scope == Scope::tenants_and_hosts;
+    return caller.role >= *least_role && (caller.tenant.empty() || scope != Scope::cluster);
+  }
+};
+
+constexpr CallRule needs(Role least_role, Scope scope = Scope::cluster) {
+  return {least_role, scope};
+}
+
+}  // namespace sp::api
