@@ -3,6 +3,7 @@
 //   sp-beacon [--node N] [--config PATH] [--bootstrap]
 // Exit codes: 0 ended by a signal; 5 --bootstrap where there is a cluster already; others: sp(7).
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/map/node_addresses.h"
 #include "consensus/beacon/beacon.h"
@@ -45,6 +46,11 @@ Result<std::vector<map::Node>> read_again(const std::string& path, cli::NodeConf
   return rows_of(config);
 }
 
+bool is_sticky(const std::string& directory) {
+  struct stat status {};
+  return stat(directory.c_str(), &status) == 0 && (status.st_mode & S_ISVTX) != 0;
+}
+
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
                                     bool bootstrap) {
   SP_TRY(const cli::Config config, cluster.load());
@@ -71,8 +77,13 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.state_path = node.state_dir + "/state.db";
   // It has all names and tags. SQLite gives its other files the mode of the first one.
   umask(S_IRWXG | S_IRWXO);
-  for (const char* ending : {"", "-wal", "-shm"})
-    (void)chmod((options.state_path + ending).c_str(), S_IRUSR | S_IWUSR);
+  for (const char* ending : {"", "-wal", "-shm"}) {
+    const std::string path = options.state_path + ending;
+    (void)chmod(path.c_str(), S_IRUSR | S_IWUSR);
+    // In a sticky directory, fs.protected_regular keeps even root from the files of the unit's
+    // user.
+    if (geteuid() == 0 && is_sticky(node.state_dir)) (void)!lchown(path.c_str(), 0, 0);
+  }
   options.bootstrap = bootstrap;
   SP_TRY(auto service,
          beacon::Beacon::start(daemon.host(), std::move(options),

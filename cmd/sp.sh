@@ -58,6 +58,7 @@ Services, which systemd starts:
   nvmf        Serve exported volumes over NVMe/TCP.
   iscsi       Serve exported volumes over iSCSI.
   nfs         Serve shares over NFS.
+  grant       Give the other services their files and drives.
   stat        Collect the metrics of this node.
 
 Development:

@@ -100,6 +100,7 @@ sp_module(tools/volume USES cli stream)
 sp_module(tools/admin USES cli)
 sp_module(tools/plan USES cli disk)
 sp_module(tools/drive USES cli health nvme)
+sp_module(tools/grant USES cli nvme LIBRARIES Threads::Threads)
 sp_module(tools/exports USES cli iscsi nvmf)
 sp_module(tools/offline USES volume extract rebuild nvme)
 sp_module(tools/bench USES cli vhost)
@@ -125,7 +126,7 @@ endfunction()
 # These go through lists of all volumes or objects.
 sp_optimise_less(-O1 api mgmt volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
-sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive exports offline vcctl replicate dr check stats usage compat)
+sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline vcctl replicate dr check stats usage compat)
 
 # Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
 # after it would never run.

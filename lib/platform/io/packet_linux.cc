@@ -1,7 +1,9 @@
 #include "platform/io/packet_linux.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdlib>
@@ -51,6 +53,15 @@ Result<OwnedFd> connect_for_packets(const std::string& path, std::chrono::second
   while (::connect(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
     if (errno != EINTR) return system_error(path, "connect", errno);
   return socket;
+}
+
+Result<OwnedFd> socket_from_systemd(const std::string& unit) {
+  constexpr int first_passed = 3;
+  const char* const process = std::getenv("LISTEN_PID");
+  if (process == nullptr || process != std::to_string(::getpid()) ||
+      ::fcntl(first_passed, F_SETFD, FD_CLOEXEC) != 0 || ::fcntl(first_passed, F_SETFL, 0) != 0)
+    return Error(Code::invalid, "only systemd runs this verb: run 'systemctl start " + unit + "'");
+  return OwnedFd(first_passed);
 }
 
 Status send_packet(int socket, const std::vector<std::string>& words,

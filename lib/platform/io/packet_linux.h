@@ -23,6 +23,8 @@ std::string run_path(std::string_view name);
 // Limits the time of each later call on the socket. 0 removes the limit.
 void set_packet_timeout(int socket, std::chrono::seconds timeout);
 Result<OwnedFd> connect_for_packets(const std::string& path, std::chrono::seconds timeout);
+// The socket that `unit` has passed to this process, made blocking: sd_listen_fds(3).
+Result<OwnedFd> socket_from_systemd(const std::string& unit);
 
 // A packet has at least one word, and no word contains a zero byte.
 Status send_packet(int socket, const std::vector<std::string>& words,

@@ -1,0 +1,79 @@
+#include "tools/grant/rules.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "platform/io/drive_name.h"
+
+namespace sp::grant {
+
+namespace {
+
+enum Need : uint32_t {
+  cluster_key = 1 << 0,
+  api_token = 1 << 1,
+  accepted_tokens = 1 << 2,
+  certificate = 1 << 3,
+  disks = 1 << 4,
+  ssh_key = 1 << 5,
+};
+
+struct UserNeeds {
+  const char* user;
+  uint32_t needs;
+};
+
+// Each of them may also read sp.toml.
+constexpr UserNeeds known_users[] = {
+    {"sp-beacon", cluster_key},
+    {"sp-direct", cluster_key},
+    {"sp-mgmt", cluster_key | accepted_tokens | certificate},
+    {"sp-proxy", 0},
+    {"sp-receive", cluster_key | api_token},
+    {"sp-replicate", cluster_key | api_token | ssh_key},
+    {"sp-serve", cluster_key | disks},
+    {"sp-stat", api_token | certificate},
+    {"sp-target", cluster_key},
+    {"sp-vcctl", api_token},
+    {"sp-watch", 0},
+};
+
+std::string beside(const cli::Config& config, const std::string& name) {
+  return std::filesystem::path(config.path).lexically_normal().replace_filename(name);
+}
+
+std::string file_of_disk(const std::string& disk) {
+  for (const std::string_view prefix : {std::string_view("memory:"), io::model_prefix})
+    if (disk.starts_with(prefix)) return disk.substr(prefix.size());
+  return disk;
+}
+
+}  // namespace
+
+bool is_known_user(const std::string& user) {
+  return std::ranges::any_of(known_users, [&](const UserNeeds& row) { return user == row.user; });
+}
+
+std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* node) {
+  std::vector<Rule> rules;
+  for (const UserNeeds& row : known_users) {
+    const auto allow = [&](Need need, const std::string& path, Rule::Kind kind = Rule::Kind::file) {
+      if ((row.needs & need) != 0 && !path.empty()) rules.push_back({row.user, kind, path});
+    };
+    rules.push_back({row.user, Rule::Kind::file, config.path});
+    allow(cluster_key, config.key_file);
+    allow(api_token, config.token_file, Rule::Kind::token);
+    allow(accepted_tokens, config.token_file);
+    if (!config.token_file.empty()) allow(accepted_tokens, config.token_file + ".second");
+    allow(certificate, config.cert_file);
+    allow(certificate, config.cert_key_file);
+    allow(ssh_key, beside(config, "replicate.key"));
+    if (node == nullptr) continue;
+    for (const auto& [instance, server] : node->servers)
+      for (const std::string& disk : server.disks)
+        allow(disks, file_of_disk(disk), Rule::Kind::disk);
+  }
+  return rules;
+}
+
+}  // namespace sp::grant

@@ -1,0 +1,168 @@
+#include "tools/grant/service_linux.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <climits>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include "platform/base/units.h"
+#include "platform/io/drive_name.h"
+#include "platform/io/packet_linux.h"
+#include "platform/io/users_linux.h"
+#include "storage/nvme/kernel_drive_linux.h"
+#include "tools/cli/text_file.h"
+#include "tools/grant/rules.h"
+
+namespace sp::grant {
+
+namespace {
+
+constexpr size_t requests_of_user_max = 256;
+constexpr auto request_timeout = std::chrono::seconds(10);
+constexpr int allowed_flags = O_RDWR | O_EXCL | O_NONBLOCK | O_CLOEXEC;
+
+std::vector<Rule> rules_of_host(const cli::ClusterOptions& cluster, const cli::Config& config) {
+  const auto node = cluster.own(config);
+  return rules_of(config, node.ok() ? &*node : nullptr);
+}
+
+// A server falls back to the kernel's device of a direct drive.
+bool is_about(const Rule& rule, const std::string& path) {
+  if (!rule.path.starts_with(io::direct_prefix)) return rule.path == path;
+  const auto name = io::parse_drive_name(rule.path);
+  if (!name.ok() || !path.starts_with("/dev/")) return false;
+  const auto device = nvme::block_device_of({}, *name);
+  return device.ok() && *device == path;
+}
+
+std::string granted_path(const Rule& rule, const std::string& asked) {
+  const std::string own = asked + '.' + rule.user;
+  struct stat status {};
+  return rule.kind == Rule::Kind::token && ::lstat(own.c_str(), &status) == 0 ? own : asked;
+}
+
+// The path may be in a directory that a service can write, so the link of a service is not
+// followed.
+int open_for_service(const std::string& path, int flags) {
+  struct stat link {};
+  const bool follows = ::lstat(path.c_str(), &link) == 0 && S_ISLNK(link.st_mode) &&
+                       !io::is_service_user(link.st_uid);
+  return ::open(path.c_str(),
+                flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
+}
+
+class Service {
+ public:
+  explicit Service(cli::ClusterOptions cluster) : cluster_(std::move(cluster)) {
+    // A service reports the faults of an sp.toml that has never been valid.
+    cli::Config only_path;
+    only_path.path = cli::config_path(cluster_.config);
+    rules_ = rules_of(only_path, nullptr);
+  }
+
+  // If this is true, answer() must follow.
+  bool admit(const std::string& user) {
+    const std::lock_guard guard(mutex_);
+    if (requests_[user] >= requests_of_user_max) return false;
+    ++requests_[user];
+    return true;
+  }
+
+  void answer(const std::string& user, int socket) {
+    io::set_packet_timeout(socket, request_timeout);
+    if (const auto request = io::receive_packet(socket); request.ok()) {
+      const io::OwnedFd file(open_as_asked(user, request->words));
+      if (file.get() >= 0)
+        (void)io::send_packet(socket, {"0"}, {file.get()});
+      else
+        (void)io::send_packet(socket, {std::to_string(errno)});
+    }
+    const std::lock_guard guard(mutex_);
+    --requests_[user];
+  }
+
+ private:
+  // As open(2).
+  int open_as_asked(const std::string& user, const std::vector<std::string>& words) {
+    const bool is_open = words.size() == 3 && words[0] == "open";
+    const auto number = parse_number(is_open ? words[2] : "", INT_MAX);
+    if (!number.ok() || (static_cast<int>(*number) & ~allowed_flags) != 0) {
+      errno = EINVAL;
+      return -1;
+    }
+    const auto flags = static_cast<int>(*number);
+    const std::string& path = words[1];
+    for (const Rule& rule : present_rules()) {
+      const bool is_enough = rule.kind == Rule::Kind::disk || (flags & O_RDWR) == 0;
+      if (rule.user == user && is_enough && is_about(rule, path))
+        return open_for_service(granted_path(rule, path), flags);
+    }
+    fmt::print(stderr, "refused: the user {} may not open {}; see 'sp-grant list'\n", user,
+               cli::json_quoted(path));
+    errno = EACCES;
+    return -1;
+  }
+
+  // An sp.toml that is being edited changes nothing.
+  std::vector<Rule> present_rules() {
+    const std::lock_guard guard(mutex_);
+    const std::string path = cli::config_path(cluster_.config);
+    const auto text = cli::read_text(path, cli::Secrecy::open);
+    if (!text.ok() || *text == parsed_text_) return rules_;
+    const auto config = cli::parse_config(*text, path);
+    if (!config.ok()) return rules_;
+    rules_ = rules_of_host(cluster_, *config);
+    // The host may get its name later.
+    parsed_text_ = cluster_.own(*config).ok() ? *text : "";
+    return rules_;
+  }
+
+  const cli::ClusterOptions cluster_;
+  std::mutex mutex_;  // of the members below
+  std::map<std::string, size_t> requests_;
+  std::string parsed_text_;
+  std::vector<Rule> rules_;
+};
+
+std::optional<io::HostUser> peer_of(int socket) {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return std::nullopt;
+  return io::find_user(peer.uid);
+}
+
+}  // namespace
+
+Status serve(const cli::ClusterOptions& cluster) {
+  SP_TRY(const io::OwnedFd listener, io::socket_from_systemd("sp-grant.socket"));
+  const auto service = std::make_shared<Service>(cluster);
+  while (true) {
+    io::OwnedFd socket(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
+    if (socket.get() < 0 && errno != EINTR && errno != ECONNABORTED)
+      return io::system_error("sp-grant.socket", "accept", errno);
+    const std::optional<io::HostUser> peer = peer_of(socket.get());
+    if (!peer || !is_known_user(peer->name) || !service->admit(peer->name)) continue;
+    std::thread([service, user = peer->name, socket = std::move(socket)] {
+      service->answer(user, socket.get());
+    }).detach();
+  }
+}
+
+Status print_rules(const cli::ClusterOptions& cluster, const cli::OutputOptions& output) {
+  SP_TRY(const cli::Config config, cluster.load());
+  if (cluster.node) SP_CHECK(cluster.own(config));
+  cli::Table table({{"user", "USER"}, {"access", "ACCESS"}, {"path", "PATH"}});
+  for (const Rule& rule : rules_of_host(cluster, config))
+    table.add({rule.user, std::string(rule.kind == Rule::Kind::disk ? "write" : "read"),
+               granted_path(rule, rule.path)});
+  table.print(output);
+  return {};
+}
+
+}  // namespace sp::grant
