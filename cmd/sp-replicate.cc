@@ -2,8 +2,10 @@
 //   sp-replicate key [NAME] | site list | site show SITE | site set SITE FILE | site remove SITE
 //   sp-replicate run [SITE] | status [SITE] | list SITE [ENTITY] | verify [SITE [ENTITY]]
 //   sp-replicate fetch SITE ENTITY [POINT] | expire SITE ~ID | serve SITE | authorized-keys
+//   sp-replicate receive
 // Exit codes: sp(7); of `status` 4 when a point is late, of `verify` 9 when a copy differs.
 #include "tools/cli/exit_code.h"
+#include "tools/replicate/receiver.h"
 #include "tools/replicate/verbs.h"
 
 using namespace sp;
@@ -81,9 +83,12 @@ int main(int argc, char** argv) {
         if (v.entity.starts_with('~')) return {};
         return Error(Code::invalid, "give the ~ID that 'sp-replicate list' prints");
       });
-  verb("serve", "Serve one incoming session of a site. sshd runs this verb.", station::serve)
+  verb("serve", "Serve one incoming session of a site. sshd runs this verb.",
+       station::serve_by_receiver)
       .argument("SITE", v.site, site);
   verb("authorized-keys", "Print the public keys of all sites. sshd runs this verb.",
-       station::print_authorized_keys);
+       station::print_keys_by_receiver);
+  verb("receive", "Do the work of serve and authorized-keys. systemd runs this verb.",
+       station::receive);
   return options.execute(argc, argv);
 }

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -50,7 +51,23 @@ Result<pid_t> spawn(std::vector<std::string> words, int in, int out) {
 struct SshFiles {
   OwnFd known_hosts{memfd_create("known_hosts", MFD_CLOEXEC)};
   OwnFd log{memfd_create("ssh_log", MFD_CLOEXEC)};
+  OwnFd key{memfd_create("ssh_key", MFD_CLOEXEC)};
 };
+
+// A path at which ssh can read the key. ssh cannot ask sp-grant for it.
+Result<std::string> key_for_ssh(const cli::Config& config, const OwnFd& copy) {
+  const std::string path = key_path(config);
+  if (access(path.c_str(), R_OK) == 0) return path;
+  const auto key = cli::read_text(path, cli::Secrecy::secret);
+  if (!key.ok())
+    return Error(
+        Code::not_found,
+        fmt::format("cannot read {}: 'sp-replicate key' makes it; copy it to all nodes", path));
+  if (fchmod(copy.number(), 0600) != 0 ||
+      ::write(copy.number(), key->data(), key->size()) != std::ssize(*key))
+    return Error(Code::io, fmt::format("pass the key to ssh: {}", std::strerror(errno)));
+  return fmt::format("/proc/{}/fd/{}", getpid(), copy.number());
+}
 
 // What a child says. One that has said anything has time to end by itself: the other site notes how
 // far it has come.
@@ -101,11 +118,7 @@ Result<std::vector<std::string>> ssh_command(const cli::Config& config, const ap
                                              const Dialing& dialing, const SshFiles& files) {
   const int known_hosts = files.known_hosts.number();
   SP_TRY(const api::SshAddress address, api::parse_ssh_address(site.addresses.at(dialing.way)));
-  const std::string key = key_path(config);
-  if (access(key.c_str(), R_OK) != 0)
-    return Error(
-        Code::not_found,
-        fmt::format("cannot read {}: 'sp-replicate key' makes it; copy it to all nodes", key));
+  SP_TRY(const std::string key, key_for_ssh(config, files.key));
   std::string lines;
   for (const std::string& host_key : site.host_keys)
     lines += fmt::format("{} {}\n", host_alias, host_key);

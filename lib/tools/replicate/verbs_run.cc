@@ -7,7 +7,6 @@
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/units.h"
-#include "tools/replicate/door.h"
 #include "tools/replicate/station.h"
 #include "tools/replicate/verbs.h"
 
@@ -145,7 +144,6 @@ Status run(cli::Remote& remote, const Values& v) {
 }
 
 Status serve(cli::Remote& remote, const Values& v) {
-  if (const auto ticket = ticket_of_lane()) return serve_lane(v.site, *ticket);
   SP_TRY(const cli::Config config, remote.config());
   if (!claim_place(config, "serve-" + v.site, sessions_of_site_max))
     return Error(Code::transient, fmt::format("site {} has {} sessions on this host: try again",
