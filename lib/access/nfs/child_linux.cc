@@ -113,7 +113,7 @@ void Child::reap() {
   if (WIFSIGNALED(state))
     text += " died by signal " + std::to_string(WTERMSIG(state));
   else if (WEXITSTATUS(state) == could_not_start)
-    text += " could not be started";
+    text += " could not be started" + (last_words_.empty() ? "" : ": " + last_words_);
   else
     text += " ended with " + std::to_string(WEXITSTATUS(state)) + ": " + last_words_;
   plan_.ended.call_once(Error(Code::failed, text));

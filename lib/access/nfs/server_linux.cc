@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "access/nfs/ganesha_config.h"
+#include "access/nfs/jail_linux.h"
 
 namespace sp::share {
 
@@ -29,10 +30,7 @@ Result<std::string> find_ganesha() {
 FileServer::FileServer(io::RealHost& real, const Gate& gate, Plan plan)
     : real_(real), host_(real.host()), gate_(gate), plan_(std::move(plan)), timer_(host_.reactor) {}
 
-FileServer::~FileServer() {
-  ::unlink((plan_.files + ".conf").c_str());
-  ::unlink((plan_.files + ".pid").c_str());
-}
+FileServer::~FileServer() { ::unlink((plan_.files + ".conf").c_str()); }
 
 Result<std::unique_ptr<FileServer>> FileServer::start(io::RealHost& real, const Gate& gate,
                                                       Plan plan) {
@@ -45,6 +43,7 @@ Status FileServer::launch() {
   SP_TRY(const std::string program, find_ganesha());
   const std::string& files = plan_.files;
   SP_CHECK(os::write_small_file(files + ".conf", plan_.config));
+  SP_TRY(const Jail jail, Jail::plan({program, files + ".conf", plan_.mount_point, plan_.device}));
   SP_TRY(trap_,
          ListenTrap::make(real_.watcher(), [this](int socket) { return may_listen(socket); }));
   // The epoch is the write verifier, and a part of the ids of clients. By default it is the second
@@ -55,7 +54,7 @@ Status FileServer::launch() {
                   // File handles have the file system's UUID, and blkid's cache may have that of an
                   // earlier device of the same name. On D-Bus there is one name for all ganeshas.
                   {"BLKID_FILE=/dev/null", "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/dev/null"},
-                  [this] { return trap_->set_in_child(); },
+                  [this, &jail] { return jail.enter() && trap_->set_in_child(); },
                   [this](const std::string& line) { said(line); },
                   [this](Status status) { ended(std::move(status)); }};
   SP_TRY(child_, Child::start(real_.watcher(), std::move(run)));

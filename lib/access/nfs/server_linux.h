@@ -15,9 +15,10 @@ Result<std::string> find_ganesha();
 class FileServer {
  public:
   struct Plan {
-    std::string name;    // of the share, for the log
-    std::string config;  // its text
-    std::string files;   // FILES.conf and FILES.pid are written
+    std::string name;                 // of the share, for the log
+    std::string config;               // its text
+    std::string files;                // FILES.conf is written
+    std::string mount_point, device;  // of the share
     // As of Steps::start_server. Where it is gone, they may destroy the FileServer.
     Callback<void(Status)> started;
     Callback<void(Error)> ended;

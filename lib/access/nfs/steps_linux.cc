@@ -232,10 +232,11 @@ class LinuxSteps final : public Steps {
     SP_TRY(std::string config, ganesha_config(own_.member.map().cluster.id, share, mount_point_));
     server_.reset();
     SP_TRY(server_,
-           FileServer::start(machine_.real, *gate_,
-                             {share.name, std::move(config), machine_.servers_folder + '/' + name_,
-                              [this](Status status) { done_.call_once(std::move(status)); },
-                              [this](Error why) { server_ended_.call_once(std::move(why)); }}));
+           FileServer::start(
+               machine_.real, *gate_,
+               {share.name, std::move(config), machine_.servers_folder + '/' + name_, mount_point_,
+                node_, [this](Status status) { done_.call_once(std::move(status)); },
+                [this](Error why) { server_ended_.call_once(std::move(why)); }}));
     return {};
   }
 
