@@ -47,6 +47,9 @@ int main(int argc, char** argv) {
   create.text("--erase", "VOLUME", v.erase,
               "Destroy all data on the volume and create a new file system. Repeat the name of the "
               "volume to confirm.");
+  create.flag("--trust-content", v.trust_content,
+              "Mount the file system that the volume holds. A hardened cluster and the volume of a "
+              "tenant need this.");
   create.flag("--force", v.force, "Take the volume from a client that has it attached read-write.");
   add_switches(create);
   create.check([&] { return v.check_create(); }).run([&] { return create_share(remote, v); });

@@ -121,8 +121,13 @@ Result<map::PutShare> new_share(Context& context) {
   if (!file_system.empty()) row.options[map::share_option::file_system] = file_system;
   if (fields.boolean("erase").value_or(false)) row.options[map::share_option::erase] = "yes";
   command.force = fields.boolean("force").value_or(false);
+  const bool is_trusted = fields.boolean("trustContent").value_or(false);
   SP_CHECK(fields.finish());
   SP_TRY(const map::Volume* const volume, context.volume(*volume_name));
+  // Both exist only from feature level 9 on, at which every node knows the option.
+  const bool needs_trust = context.map().cluster.node_keys_required || !volume->tenant.empty();
+  if (needs_trust && !is_trusted && !row.options.contains(map::share_option::erase))
+    row.options[map::share_option::only_empty] = "yes";
   const uint64_t least = file_system == "xfs" ? map::xfs_bytes_min : map::share_bytes_min;
   if (volume->size_bytes < least)
     return Error(Code::invalid, fmt::format("volume '{}' is too small for its file system; make it "

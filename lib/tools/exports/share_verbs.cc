@@ -97,6 +97,7 @@ int create_share(cli::Remote& remote, const ShareValues& values) {
   api::Json json = settings_of(values);
   json.put("name", values.name).put("volume", values.volume).put("address", values.address);
   if (!values.file_system.empty()) json.put("fileSystem", values.file_system);
+  if (values.trust_content) json.put_boolean("trustContent", true);
   json.put_boolean("erase", !values.erase.empty()).put_boolean("force", values.force);
   return tell_when_served(remote, values, remote.post("SpShareCreate", json.end_object().take()),
                           true);

@@ -20,7 +20,7 @@ struct ShareValues {
   std::string name, volume, address, file_system, erase;
   std::vector<std::string> clients;
   Switch read_only, no_root_squash, any_port;
-  bool force = false, no_wait = false;
+  bool force = false, no_wait = false, trust_content = false;
   std::optional<uint64_t> to;
 
   std::string call(const char* name_of_call) const;
