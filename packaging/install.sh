@@ -12,12 +12,18 @@ install -D -m 644 -t "$root/lib/sp" "$build/lib/sp/libsp-$release.so"
 for program in "$build"/bin/sp-*; do
   install -m 755 "$program" "$root/sbin/"
 done
-for unit in packaging/systemd/*.service packaging/systemd/*.timer; do
+for unit in packaging/systemd/*.{service,socket,timer}; do
   install -m 644 "$unit" "$root/lib/systemd/system/"
 done
 install -D -m 644 packaging/systemd/90-storpool.rules "$root/lib/udev/rules.d/90-storpool.rules"
 install -D -m 644 packaging/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
 install -D -m 644 packaging/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
+install -D -m 644 packaging/systemd/sp.tmpfiles "$root/lib/tmpfiles.d/sp.conf"
+# The units cannot start without their users. A package creates them when it is installed.
+if [[ $root == /usr || $root == /usr/local ]] && command -v systemd-sysusers >/dev/null; then
+  systemd-sysusers sp.conf
+  systemd-tmpfiles --create sp.conf
+fi
 # needrestart reads only /etc, which an installation into another prefix leaves as it is.
 if [ -n "${DESTDIR:-}" ] || [[ $root == /usr || $root == /usr/local ]]; then
   install -D -m 644 packaging/needrestart.conf "${DESTDIR:-}/etc/needrestart/conf.d/sp.conf"

@@ -15,7 +15,7 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
     compgen -G "${program%%/*}/usr/share/man/man[18]/${program##*/}.[18].gz" || fail "$program has no page"
     [ -f "${program%%/*}/usr/share/bash-completion/completions/${program##*/}" ] || fail "$program has no completion"
   done
-  for unit in "$SP_SOURCE"/packaging/systemd/*.service; do cmp "$unit" "sp/lib/systemd/system/${unit##*/}"; done
+  for unit in "$SP_SOURCE"/packaging/systemd/*.{service,socket}; do cmp "$unit" "sp/lib/systemd/system/${unit##*/}"; done
 }
 
 @test "nobody has the programs for clouds who has not asked for them" {

@@ -36,10 +36,10 @@ setup() {
   # Verified with programs in their place, for the time of the test seen in a copy. systemd before 254 warns of FileDescriptorStorePreserve, and does without it.
   mkdir "$BATS_TEST_TMPDIR/units"
   for unit in "$root"/lib/systemd/system/*.service; do
-    sed "s#^ExecStart=/usr/#ExecStart=$root/#; /^FileDescriptorStorePreserve=/d" "$unit" >"$BATS_TEST_TMPDIR/units/$(basename "$unit")"
+    sed "/^Exec/s#/usr/#$root/#; /^FileDescriptorStorePreserve=/d" "$unit" >"$BATS_TEST_TMPDIR/units/$(basename "$unit")"
   done
-  cp "$root"/lib/systemd/system/*.timer "$BATS_TEST_TMPDIR/units"
-  run systemd-analyze verify --man=no "$BATS_TEST_TMPDIR"/units/*.{service,timer}
+  cp "$root"/lib/systemd/system/*.{socket,timer} "$BATS_TEST_TMPDIR/units"
+  run systemd-analyze verify --man=no "$BATS_TEST_TMPDIR"/units/*.{service,socket,timer}
   assert_success
   assert_output ""
 }
@@ -49,9 +49,9 @@ compute_order() {
   local units=$BATS_TEST_TMPDIR/order unit
   mkdir -p "$units/generated"
   for unit in "$root"/lib/systemd/system/*.service; do
-    sed "s#^ExecStart=/usr/#ExecStart=$root/#; /^FileDescriptorStorePreserve=/d" "$unit" >"$units/$(basename "$unit" | sed 's/@/@1/')"
+    sed "/^Exec/s#/usr/#$root/#; /^FileDescriptorStorePreserve=/d" "$unit" >"$units/$(basename "$unit" | sed 's/@/@1/')"
   done
-  cp -r "$root"/lib/systemd/system/*.d "$units"
+  cp -r "$root"/lib/systemd/system/*.{d,socket} "$units"
   echo "$1" >"$units/fstab"
   SYSTEMD_FSTAB=$units/fstab /usr/lib/systemd/system-generators/systemd-fstab-generator "$units"/generated{,,}
   cp "$units"/generated/*.mount "$units"

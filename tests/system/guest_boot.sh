@@ -98,6 +98,7 @@ make_disk() {
   cp -a --remove-destination "$installed/." "$root/"
   rm -f "$root"/usr/sbin/sp-sim "$root/etc/machine-id" "$root/etc/hostname" "$root/etc/fstab"
   rm -rf "$root"/usr/share/doc/sp
+  systemd-sysusers --root "$root" sp.conf 2>/dev/null
   install -D "$here/guest_stages.sh" "$root/usr/local/sbin/guest_stages"
   cat >"$root/etc/systemd/system/guest-stages.service" <<'END'
 [Service]

@@ -44,6 +44,7 @@ boot() { # node
   for link in bin sbin lib lib64; do ln -s "usr/$link" "$system/$link"; done
   cp -a /etc/{passwd,group,netconfig,alternatives,ld.so.cache} "$dir/sp" "$system/etc/"
   mkdir -p "$system/var/lib/sp"
+  systemd-sysusers --root "$system" sp.conf 2>/dev/null
   printf '%032x\n' "$1" >"$system/etc/machine-id"
   (
     echo "$BASHPID" >"$groups/$1/cgroup.procs"
