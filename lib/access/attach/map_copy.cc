@@ -10,6 +10,8 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
   update.rows.cluster = map.cluster;
   if (update.is_whole) {
     update.rows.nodes = map.nodes;
+    update.rows.node_keys = map.node_keys;
+    update.rows.eras = map.eras;
     update.rows.services = map.services;
     update.rows.disks = map.disks;
     update.rows.groups = map.groups;
@@ -18,7 +20,8 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
     for (const map::Change& change : *changes) {
       if (change.table == map::Table::node || change.table == map::Table::service ||
           change.table == map::Table::disk || change.table == map::Table::group ||
-          change.table == map::Table::set)
+          change.table == map::Table::set || change.table == map::Table::node_key ||
+          change.table == map::Table::era)
         update.changes.push_back(change);
     }
   }

@@ -23,7 +23,6 @@ std::shared_ptr<Servers> make_servers(io::Host& host, const wire::ClusterKey& ke
 Servers::Servers(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self,
                  const Tuning& tuning)
     : host_(host),
-      key_(key),
       self_(self),
       tuning_(tuning),
       networks_(std::make_unique<wire::Networks>(host, key, self)),
@@ -121,8 +120,7 @@ void Servers::start(Link& link, std::unique_ptr<io::Socket> socket) {
   };
   events.garbled = [this] { meters_.count_garbled(); };
   // A detour gets no paths of its own: the connection that carries it has them.
-  link.connection = link.by ? wire::Connection::start(host_, std::move(socket), key_, self_, false,
-                                                      std::move(events))
+  link.connection = link.by ? networks_->start_single(std::move(socket), std::move(events))
                             : networks_->start(std::move(socket), false, std::move(events));
 }
 

@@ -112,7 +112,6 @@ class Servers {
   void take_detour_message(const Link& from, const wire::Message& message);
 
   io::Host& host_;
-  wire::ClusterKey key_;
   wire::Identity self_;
   Tuning tuning_;
   std::unique_ptr<wire::Networks> networks_;

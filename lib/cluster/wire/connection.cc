@@ -20,26 +20,24 @@ constexpr auto receipt_look_interval = std::chrono::seconds(1);
 std::unique_ptr<Connection> Connection::start(io::Host& host, std::unique_ptr<io::Socket> socket,
                                               const ClusterKey& key, const Identity& self,
                                               bool accepting, Events events) {
-  return std::make_unique<ConnectionImpl>(host, nullptr, std::move(socket), key, self, accepting,
-                                          std::move(events));
+  return std::make_unique<ConnectionImpl>(host, nullptr, std::move(socket),
+                                          std::make_shared<Trust>(host, key, self.service.node),
+                                          self, accepting, std::move(events));
 }
 
 ConnectionImpl::ConnectionImpl(io::Host& host, Networks* networks,
-                               std::unique_ptr<io::Socket> socket, const ClusterKey& key,
+                               std::unique_ptr<io::Socket> socket, std::shared_ptr<Trust> trust,
                                const Identity& self, bool accepting, Events events)
     : host_(host),
       networks_(networks),
+      trust_(std::move(trust)),
       self_(self),
       is_accepting_(accepting),
       anchor_(std::make_shared<Anchor>()),
       receipt_timer_(host.reactor),
       watch_timer_(host.reactor) {
   anchor_->events = std::move(events);
-  Path::Owner& owner = *this;
-  paths_.push_back(std::make_unique<Path>(host, owner, std::move(socket),
-                                          Handshake(key, self, accepting, host.random),
-                                          self.service.kind));
-  in_use_ = paths_.front().get();
+  in_use_ = &add_path(std::move(socket), false);
   in_use_->place().next_message = 0;
   first_way_.to = in_use_->socket().peer();
 }
@@ -49,6 +47,15 @@ ConnectionImpl::~ConnectionImpl() {
   if (networks_ != nullptr && !is_accepting_ && !has_delivered_)
     networks_->note_useless(first_way_.to);
   leave_networks();
+}
+
+Path& ConnectionImpl::add_path(std::unique_ptr<io::Socket> socket, bool joining) {
+  trust_->prepare_handshake();
+  const Handshake handshake(trust_->cluster_key(), self_, is_accepting_, host_.random, joining,
+                            !trust_->own_keys().empty());
+  Path::Owner& owner = *this;
+  return *paths_.emplace_back(
+      std::make_unique<Path>(host_, owner, std::move(socket), trust_, handshake, self_.service));
 }
 
 const Identity& ConnectionImpl::peer() const {

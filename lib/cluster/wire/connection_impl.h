@@ -27,7 +27,7 @@ namespace sp::wire {
 class ConnectionImpl final : public Connection, private Path::Owner, private Steered {
  public:
   ConnectionImpl(io::Host& host, Networks* networks, std::unique_ptr<io::Socket> socket,
-                 const ClusterKey& key, const Identity& self, bool accepting, Events events);
+                 std::shared_ptr<Trust> trust, const Identity& self, bool accepting, Events events);
   ~ConnectionImpl() override;
 
   void send(Message message) override;
@@ -55,6 +55,7 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
   };
 
   // connection.cc
+  Path& add_path(std::unique_ptr<io::Socket> socket, bool joining);
   void path_ready(Path& path) override;
   void path_wants_frames(Path& path) override;
   void path_received(Path& path, Message&& message, Receipt receipt) override;
@@ -99,6 +100,7 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
 
   io::Host& host_;
   Networks* const networks_;
+  const std::shared_ptr<Trust> trust_;
   const Identity self_;
   const bool is_accepting_;
   const std::shared_ptr<Anchor> anchor_;

@@ -67,11 +67,7 @@ std::vector<WayNews> ConnectionImpl::ways() const {
 
 uint32_t ConnectionImpl::open_path(std::unique_ptr<io::Socket> socket, uint8_t network) {
   if (paths_.size() >= paths_max) return 0;
-  Path::Owner& owner = *this;
-  const Handshake handshake(networks_->key_, self_, false, host_.random, true);
-  paths_.push_back(
-      std::make_unique<Path>(host_, owner, std::move(socket), handshake, self_.service.kind));
-  paths_.back()->place() = {++last_path_, network, std::nullopt};
+  add_path(std::move(socket), true).place() = {++last_path_, network, std::nullopt};
   return last_path_;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/wire/frame.h"
+#include "cluster/wire/trust.h"
 #include "platform/base/client_id.h"
 
 namespace sp::wire {
@@ -14,6 +15,13 @@ constexpr std::string_view proof_tags[] = {"sp handshake 1: connecting side",
 
 constexpr int lane_shift = 4;
 static_assert(limits::lanes_max << lane_shift == 256);
+
+constexpr uint8_t protocol_of_tls = 10;
+constexpr std::byte tls_offer{0x80};
+
+bool has_tls_offer(const Hello& hello) {
+  return hello.protocol_newest >= protocol_of_tls && (hello.nonce.back() & tls_offer) == tls_offer;
+}
 
 uint8_t lane_of(const Hello& hello) { return hello.role >> lane_shift; }
 
@@ -30,8 +38,9 @@ Identity identity_of(const Hello& hello) {
   Versions versions;
   versions.protocol_least = least_of(hello);
   versions.protocol_newest = hello.protocol_newest;
-  return {hello.cluster,  hello.incarnation, ServiceId::from_packed(hello.service),
-          hello.start_id, versions,          lane_of(hello)};
+  return {hello.cluster,       hello.incarnation, ServiceId::from_packed(hello.service),
+          hello.start_id,      versions,          lane_of(hello),
+          has_tls_offer(hello)};
 }
 
 std::string range_text(const Hello& hello) {
@@ -76,7 +85,7 @@ std::string service_text(ServiceId id) {
 }
 
 Handshake::Handshake(const ClusterKey& key, const Identity& self, bool accepting,
-                     io::Random& random, bool joining)
+                     io::Random& random, bool joining, bool offers_tls)
     : key_(key) {
   SP_ASSERT(sound_service(self.service));
   own_.protocol_newest = self.versions.protocol_newest;
@@ -88,6 +97,8 @@ Handshake::Handshake(const ClusterKey& key, const Identity& self, bool accepting
   own_.service = self.service.packed();
   own_.start_id = self.start_id;
   random.fill(own_.nonce);
+  if (own_.protocol_newest >= protocol_of_tls)
+    own_.nonce.back() = offers_tls ? own_.nonce.back() | tls_offer : own_.nonce.back() & ~tls_offer;
 }
 
 Status Handshake::take_hello(Bytes bytes) {
@@ -135,22 +146,25 @@ Status Handshake::take_hello(Bytes bytes) {
 Status Handshake::take_proof(Bytes bytes) const {
   SP_ASSERT(protocol_ != 0);
   const Digest256 expected = proof_of(static_cast<Side>(peer_.side));
-  if (equal_in_constant_time(bytes, expected)) return {};
-  return Error(Code::not_authorised,
-               "handshake: who calls itself " +
-                   service_text(ServiceId::from_packed(peer_.service)) +
-                   " does not know the cluster key; copy the key file of a node that works to the "
-                   "other one (key_file in sp.toml names it)");
+  if (!key_.is_missing && equal_in_constant_time(bytes, expected)) return {};
+  return refusal_of(Verdict::wrong_cluster_key, peer().service).with("handshake");
+}
+
+bool Handshake::uses_tls() const { return has_tls_offer(own_) && has_tls_offer(peer_); }
+
+std::vector<std::byte> Handshake::hellos() const {
+  Writer both;
+  both.raw(struct_bytes(is_accepting() ? peer_ : own_));
+  both.raw(struct_bytes(is_accepting() ? own_ : peer_));
+  return std::move(both).take();
 }
 
 Identity Handshake::peer() const { return identity_of(peer_); }
 
 Digest256 Handshake::proof_of(Side side) const {
-  const bool own_connected = own_.side != accepted;
   Writer transcript;
   transcript.text(proof_tags[side == accepted ? 1 : 0]);
-  transcript.raw(struct_bytes(own_connected ? own_ : peer_))
-      .raw(struct_bytes(own_connected ? peer_ : own_));
+  transcript.raw(hellos());
   return hmac_sha256(key_.bytes, transcript.view());
 }
 

@@ -7,6 +7,8 @@
 // nothing sent back to its sender helps; cluster, incarnation, role, service and start id are in
 // the transcript, so none of them can be changed on the way. What a Hello says is only believed
 // after its sender's proof was right.
+//
+// If both Hellos offer TLS, wire/tls_channel.h replaces the proofs.
 #pragma once
 #include <array>
 #include <cstddef>
@@ -33,7 +35,7 @@ struct Hello {
   uint32_t incarnation = 0;
   uint32_t service = 0;  // ServiceId::packed
   uint64_t start_id = 0;
-  std::array<std::byte, 32> nonce{};
+  std::array<std::byte, 32> nonce{};  // from protocol 10 on, its last bit offers TLS
 };
 static_assert(sizeof(Hello) == 64);
 static_assert(offsetof(Hello, protocol_newest) == 4 && offsetof(Hello, protocol_least) == 5);
@@ -51,7 +53,7 @@ class Handshake {
  public:
   // `joining`: the socket is a further path of a connection. Older peers refuse that.
   Handshake(const ClusterKey& key, const Identity& self, bool accepting, io::Random& random,
-            bool joining = false);
+            bool joining = false, bool offers_tls = false);
 
   Bytes hello() const { return struct_bytes(own_); }
   // Checks the peer's Hello; afterwards proof() is what to send.
@@ -67,6 +69,9 @@ class Handshake {
   bool peer_joins() const { return peer_.side == joined; }
   // After take_hello: the newest version that both speak.
   uint8_t protocol() const { return protocol_; }
+  bool uses_tls() const;
+  std::vector<std::byte> hellos() const;  // that of the connecting side first
+  bool is_accepting() const { return own_.side == accepted; }
 
  private:
   enum Side : uint8_t { connected = 1, accepted = 2, joined = 3 };

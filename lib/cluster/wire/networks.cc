@@ -74,13 +74,17 @@ class DialRace final : public io::Net::Attempt {
 }  // namespace
 
 Networks::Networks(io::Host& host, const ClusterKey& key, const Identity& self)
-    : host_(host), key_(key), self_(self), listen_again_(host.reactor) {}
+    : host_(host),
+      trust_(std::make_shared<Trust>(host, key, self.service.node)),
+      self_(self),
+      listen_again_(host.reactor) {}
 
 Networks::~Networks() { SP_ASSERT(dialled_.empty() && accepted_.empty()); }
 
 void Networks::follow(const map::Map& map) {
-  if (map.index != 0 && std::exchange(map_index_, map.index) != map.index)
-    follow(AddressBook::of(map));
+  if (map.index == 0 || std::exchange(map_index_, map.index) == map.index) return;
+  trust_->follow(map);
+  follow(AddressBook::of(map));
 }
 
 void Networks::follow(AddressBook book) {
@@ -141,7 +145,13 @@ std::unique_ptr<io::Net::Attempt> Networks::dial(Route route, io::Duration timeo
 
 std::unique_ptr<Connection> Networks::start(std::unique_ptr<io::Socket> socket, bool accepting,
                                             Connection::Events events) {
-  return std::make_unique<ConnectionImpl>(host_, this, std::move(socket), key_, self_, accepting,
+  return std::make_unique<ConnectionImpl>(host_, this, std::move(socket), trust_, self_, accepting,
+                                          std::move(events));
+}
+
+std::unique_ptr<Connection> Networks::start_single(std::unique_ptr<io::Socket> socket,
+                                                   Connection::Events events) {
+  return std::make_unique<ConnectionImpl>(host_, nullptr, std::move(socket), trust_, self_, false,
                                           std::move(events));
 }
 

@@ -15,6 +15,7 @@
 namespace sp::wire {
 
 class ConnectionImpl;
+class Trust;
 
 // To and from other nodes. Only the end that has dialled counts moves and segments.
 struct NetworkTraffic {
@@ -36,6 +37,7 @@ class Networks {
   const AddressBook& book() const { return book_; }
   const Identity& self() const { return self_; }
   const NetworkTraffic& traffic() const { return traffic_; }
+  Trust& trust() const { return *trust_; }
 
   // Listens on `address`, and with the same port on all addresses that the book has for this node.
   // `is_ahead`: the host need not have `address` yet.
@@ -53,6 +55,9 @@ class Networks {
   // connection. The new connection then closes with Code::exists, and is never ready.
   std::unique_ptr<Connection> start(std::unique_ptr<io::Socket> socket, bool accepting,
                                     Connection::Events events);
+  // A dialled connection that gets no further paths.
+  std::unique_ptr<Connection> start_single(std::unique_ptr<io::Socket> socket,
+                                           Connection::Events events);
 
  private:
   friend class ConnectionImpl;
@@ -63,7 +68,7 @@ class Networks {
   void note_useless(const io::Address& address);
 
   io::Host& host_;
-  ClusterKey key_;
+  const std::shared_ptr<Trust> trust_;
   Identity self_;
   AddressBook book_;
   uint64_t map_index_ = 0;

@@ -5,6 +5,7 @@
 
 #include "cluster/wire/ledger.h"
 #include "cluster/wire/path_messages.h"
+#include "cluster/wire/tls_channel.h"
 
 namespace sp::wire {
 
@@ -14,6 +15,8 @@ namespace {
 constexpr size_t body_inline_bytes_max = 4096;
 constexpr size_t batch_frames_max = 256;
 constexpr size_t batch_bytes_max = size_t{16} << 20;
+// Encrypted bytes should still be in the cache when the kernel copies them.
+constexpr size_t encrypted_batch_bytes_max = size_t{256} << 10;
 // If this much block data is missing, it is received straight into its Buffer.
 constexpr size_t direct_receive_bytes = size_t{16} << 10;
 constexpr size_t spare_receive_bytes = 4096;
@@ -31,17 +34,22 @@ struct Path::Memory {
   std::vector<Attached> attached;
   Buffer in = Buffer::allocate(spare_receive_bytes);
   std::optional<Message> partial;  // its block data is not complete yet
+  Buffer encrypted_in;
+  TlsSession::Records encrypted_out;
 };
 
 Path::Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
-           const Handshake& handshake, ServiceKind self)
+           std::shared_ptr<Trust> trust, const Handshake& handshake, ServiceId self)
     : host_(host),
       owner_(&owner),
       memory_(std::make_shared<Memory>()),
       socket_(std::move(socket)),
       handshake_(handshake),
+      trust_(std::move(trust)),
+      watcher_id_(trust_->watch(*this)),
       self_(self),
       timer_(host.reactor),
+      clear_text_timer_(host.reactor),
       handshake_out_(handshake.hello().begin(), handshake.hello().end()) {
   memory_->path = this;
   timer_.arm(limits::connect_timeout, [this] {
@@ -52,7 +60,10 @@ Path::Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
   receive();
 }
 
-Path::~Path() { memory_->path = nullptr; }
+Path::~Path() {
+  memory_->path = nullptr;
+  trust_->unwatch(watcher_id_);
+}
 
 void Path::say(MessageType type, std::vector<std::byte> body) {
   unsaid_.push_back({type, 0, std::move(body), {}});
@@ -94,19 +105,46 @@ void Path::add(const Message& message, Receipt receipt) {
 }
 
 bool Path::is_last_frame() const {
-  return batch_frames_ + 1 >= batch_frames_max || batch_bytes_ >= batch_bytes_max ||
+  const size_t bytes_max = tls_ && tls_->encrypts() ? encrypted_batch_bytes_max : batch_bytes_max;
+  return batch_frames_ + 1 >= batch_frames_max || batch_bytes_ >= bytes_max ||
          SP_BUGGIFY(wire_frames_one_at_a_time, host_) != 0;
+}
+
+// Returns whether the batch must be encrypted.
+bool Path::fill_batch() {
+  if (!handshake_out_.empty()) {
+    append(std::exchange(handshake_out_, {}));
+    return false;
+  }
+  const bool encrypts = tls_ && tls_->encrypts();
+  if (!unsent_keys_.empty())
+    add({MessageType::path_keys, 0, std::exchange(unsent_keys_, {}), {}}, {});
+  if (state_ < State::ready) return encrypts;
+  if (tls_ && encrypts != trust_->encrypts(self_.kind, peer_.kind)) {
+    add({MessageType::path_cipher, 0, {}, {}}, {});
+    tls_->switch_output();
+    return encrypts;
+  }
+  for (const Message& message : unsaid_) add(message, {});
+  unsaid_.clear();
+  owner_->path_wants_frames(*this);
+  return encrypts;
+}
+
+bool Path::encrypt_batch() {
+  const Status encrypted = tls_->session().encrypt(parts_, memory_->encrypted_out);
+  if (encrypted.ok()) {
+    parts_ = memory_->encrypted_out.parts;
+    return true;
+  }
+  // A damaged record ends TLS in both directions. The path then hangs until its owner has moved.
+  if (state_ != State::spoiled) timer_.arm({}, [this, why = encrypted.error()] { refuse(why); });
+  return false;
 }
 
 void Path::flush() {
   if (is_sending_) return;
-  if (!handshake_out_.empty()) {
-    append(std::exchange(handshake_out_, {}));
-  } else if (state_ >= State::ready) {
-    for (const Message& message : unsaid_) add(message, {});
-    unsaid_.clear();
-    owner_->path_wants_frames(*this);
-  }
+  const bool encrypts = fill_batch();
   if (arena_used_ == 0) return;
 
   const Bytes arena = memory_->arena;
@@ -119,6 +157,7 @@ void Path::flush() {
   }
   if (arena_used_ > at) parts_.push_back(arena.subspan(at, arena_used_ - at));
   is_sending_ = true;
+  if (encrypts && !encrypt_batch()) return;
   socket_->send(parts_, [this, memory = memory_](const Status& status) { sent(status); });
 }
 
@@ -126,17 +165,32 @@ void Path::sent(const Status& status) {
   if (!status.ok()) return owner_->path_ended(*this, Error(status.error()).with("sending"));
   is_sending_ = false;
   memory_->attached.clear();
+  memory_->encrypted_out.buffers.clear();
+  memory_->encrypted_out.parts.clear();
   arena_used_ = batch_frames_ = batch_bytes_ = 0;
   flush();
 }
 
-void Path::receive() {
+Bytes Path::unparsed() const { return memory_->in.bytes().subspan(begin_, end_ - begin_); }
+
+bool Path::receives_tls() const { return tls_ && tls_->decrypts() && !is_deaf(); }
+
+// Where the next bytes of clear text go.
+MutableBytes Path::free_space() {
   const std::optional<Message>& partial = memory_->partial;
   receives_directly_ = partial && partial->data.size() - partial_bytes_ >= direct_receive_bytes;
   if (receives_directly_) SP_ASSERT_OP(begin_, ==, end_);
   MutableBytes into = receives_directly_ ? partial->data.mutable_bytes().subspan(partial_bytes_)
                                          : memory_->in.mutable_bytes().subspan(end_);
   SP_ASSERT(!into.empty());
+  return into;
+}
+
+void Path::receive() {
+  if (receives_tls())
+    memory_->encrypted_in = tls_->input_buffer(carries_messages_ ? limits::connection_receive_bytes
+                                                                 : spare_receive_bytes);
+  MutableBytes into = receives_tls() ? memory_->encrypted_in.mutable_bytes() : free_space();
   if (const uint32_t draw = SP_BUGGIFY(wire_receives_little, host_))
     into = into.first(std::min<size_t>(into.size(), 1 + draw % 500));
   socket_->receive(into, [this, memory = memory_](const Result<size_t>& size) { received(size); });
@@ -149,70 +203,81 @@ void Path::received(const Result<size_t>& size) {
         *this, Error(Code::closed, state_ >= State::ready
                                        ? "the peer ended the connection"
                                        : "handshake: the peer refused and ended the connection"));
-  if (state_ == State::spoiled) return receive();  // only to notice the end
+  if (is_deaf()) return receive();  // only to notice the end
   bytes_in_ += *size;
-  (receives_directly_ ? partial_bytes_ : end_) += *size;
-  const std::shared_ptr<Memory> memory = memory_;  // events may destroy this
-  for (bool more = true; more && memory->path != nullptr;) {
-    if (state_ == State::ready)
-      more = memory->partial ? take_data() : take_header();
-    else
-      more = state_ == State::hello ? take_hello() : take_proof();
-  }
-  if (memory->path != nullptr) receive();
+  if (receives_tls())
+    tls_->received(*size);
+  else
+    (receives_directly_ ? partial_bytes_ : end_) += *size;
+  parse();
 }
 
-bool Path::refuse(const Error& why) {
+void Path::parse() {
+  const std::shared_ptr<Memory> memory = memory_;  // events may destroy this
+  for (bool more = true; more && memory->path != nullptr;)
+    more = take_next() || (memory->path != nullptr && take_from_tls());
+  if (memory->path == nullptr) return;
+  if (state_ == State::tls)
+    trust_->await_turn(watcher_id_);
+  else
+    receive();
+}
+
+bool Path::take_next() {
+  switch (state_) {
+    case State::hello: return take_hello();
+    case State::proof: return take_proof();
+    case State::keys:
+    case State::ready: return memory_->partial ? take_data() : take_header();
+    default: return false;
+  }
+}
+
+bool Path::take_from_tls() {
+  if (!tls_ || (state_ != State::keys && state_ != State::ready)) return false;
+  const Result<size_t> size = tls_->read(free_space());
+  if (!size.ok()) return spoil(size.error());
+  (receives_directly_ ? partial_bytes_ : end_) += *size;
+  return *size != 0;
+}
+
+void Path::log_refusal(const Error& why) {
   if (state_ == State::ready)
     host_.log.warning("connection ended", {{"peer", service_text(peer_)}, {"why", why.message()}});
   else
     host_.log.warning("connection refused",
                       {{"peer", socket_->peer().text()}, {"why", why.message()}});
+}
+
+bool Path::refuse(const Error& why) {
+  log_refusal(why);
   owner_->path_ended(*this, why);
   return false;
 }
 
 bool Path::spoil(const Error& why) {
+  if (state_ != State::ready) return refuse(why);
   state_ = State::spoiled;
   begin_ = end_ = 0;
   owner_->path_spoiled(*this, why);
   return false;
 }
 
-bool Path::take_hello() {
-  if (end_ - begin_ < sizeof(Hello)) return false;
-  const Status taken = handshake_.take_hello(memory_->in.bytes().subspan(begin_, sizeof(Hello)));
-  if (!taken.ok()) return refuse(taken.error());
-  begin_ += sizeof(Hello);
-  handshake_out_.assign(handshake_.proof().begin(), handshake_.proof().end());
-  state_ = State::proof;
-  flush();
-  return true;
-}
-
-bool Path::take_proof() {
-  if (end_ - begin_ < sizeof(Digest256)) return false;
-  const Status taken =
-      handshake_.take_proof(memory_->in.bytes().subspan(begin_, sizeof(Digest256)));
-  if (!taken.ok()) return refuse(taken.error());
-  begin_ += sizeof(Digest256);
-  peer_ = handshake_.peer().service;
-  state_ = State::ready;
-  if (!handshake_.peer_joins()) timer_.cancel();  // else the time also covers its path_join
-  want_flush();
-  owner_->path_ready(*this);
-  return true;
-}
-
 bool Path::take_header() {
-  const Bytes bytes = memory_->in.bytes().subspan(begin_, end_ - begin_);
+  const Bytes bytes = unparsed();
   if (bytes.size() < sizeof(FrameHeader)) {
     make_space(sizeof(FrameHeader));
     return false;
   }
   const auto header = parse_header(bytes, sequence_in_, handshake_.protocol());
   if (!header.ok()) return spoil(header.error());
-  if (!may_say(peer_.kind, self_, header->type))
+  const auto type = static_cast<MessageType>(header->type);
+  const bool is_of_tls =
+      tls_ && (type == MessageType::path_keys || type == MessageType::path_cipher);
+  if ((state_ == State::keys && type != MessageType::path_keys) ||
+      (is_of_tls && (header->body_bytes > path_keys_bytes_max || header->data_bytes != 0)))
+    return refuse(Error(Code::invalid, "handshake: unexpected frame"));
+  if (!may_say(peer_.kind, self_.kind, header->type))
     return refuse(Error(Code::not_authorised, "a " + std::string(role_name(peer_.kind)) +
                                                   " may not send messages of type " +
                                                   std::to_string(header->type) + " here"));
@@ -224,11 +289,12 @@ bool Path::take_header() {
   const Bytes body = bytes.subspan(sizeof(FrameHeader), header->body_bytes);
   if (!body_matches(*header, body))
     return spoil(Error(Code::invalid, "bad frame: the checksum does not match"));
-  if (sequence_in_++ == 0 && header->data_bytes == 0) timer_.cancel();
+  ++sequence_in_;
   begin_ += size;
+  if (is_of_tls) return type == MessageType::path_keys ? take_keys(body) : take_cipher_switch();
+  if (type == MessageType::path_join && header->data_bytes == 0) timer_.cancel();
 
-  Message message{
-      static_cast<MessageType>(header->type), header->request, {body.begin(), body.end()}, {}};
+  Message message{type, header->request, {body.begin(), body.end()}, {}};
   const Receipt receipt{header->taken, header->is_watched != 0};
   carries_messages_ = carries_messages_ || !is_of_path(message.type);
   if (header->data_bytes == 0) {

@@ -11,10 +11,13 @@
 
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/trust.h"
 
 namespace sp::wire {
 
-class Path {
+class TlsChannel;
+
+class Path final : private Trust::Watcher {
  public:
   class Owner {
    public:
@@ -36,8 +39,8 @@ class Path {
     std::optional<uint64_t> next_message;  // the number of the next one that arrives here
   };
 
-  Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket, const Handshake& handshake,
-       ServiceKind self);
+  Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
+       std::shared_ptr<Trust> trust, const Handshake& handshake, ServiceId self);
   ~Path();
   Path(const Path&) = delete;
   Path& operator=(const Path&) = delete;
@@ -58,22 +61,44 @@ class Path {
   bool is_last_frame() const;  // the batch is full after the next add()
 
  private:
-  enum class State : uint8_t { hello, proof, ready, spoiled };
+  // After the Hellos comes either `proof`, or `tls` and `keys`.
+  enum class State : uint8_t { hello, proof, tls, keys, refused, ready, spoiled };
   struct Memory;
 
   void flush();
+  bool fill_batch();
+  bool encrypt_batch();
   void append(Bytes bytes);
   void sent(const Status& status);
   void receive();
   void received(const Result<size_t>& size);
+  MutableBytes free_space();
+  Bytes unparsed() const;
+  void parse();
+  bool receives_tls() const;
+  bool is_deaf() const { return state_ == State::refused || state_ == State::spoiled; }
   // These return whether there may be more to take. An event is always their last step.
-  bool take_hello();
-  bool take_proof();
+  bool take_next();
+  bool take_from_tls();
   bool take_header();
   bool take_data();
   bool refuse(const Error& why);
   bool spoil(const Error& why);
   void make_space(size_t wanted);
+  void log_refusal(const Error& why);
+
+  // path_handshake.cc
+  bool take_hello();
+  bool take_proof();
+  bool take_keys(Bytes body);
+  bool take_cipher_switch();
+  bool become_ready();
+  void handshake_turn() override;
+  void trust_changed() override;
+  Verdict judge_peer() const;
+  void put_back_unparsed();
+  void follow_own_keys();
+  void watch_clear_text();
 
   io::Host& host_;
   Owner* owner_;
@@ -81,12 +106,17 @@ class Path {
   const std::shared_ptr<Memory> memory_;
   std::unique_ptr<io::Socket> socket_;
   Handshake handshake_;
-  ServiceKind self_;
+  const std::shared_ptr<Trust> trust_;
+  const uint64_t watcher_id_;
+  std::unique_ptr<TlsChannel> tls_;  // null: the ends prove the cluster key, and send clear text
+  ServiceId self_;
   ServiceId peer_;
   io::Timer timer_;
+  io::Timer clear_text_timer_;
   State state_ = State::hello;
 
   std::vector<std::byte> handshake_out_;
+  std::vector<std::byte> unsent_keys_;  // the body of path_keys
   std::vector<Message> unsaid_;
   std::vector<Bytes> parts_;
   size_t arena_used_ = 0;
