@@ -7,6 +7,7 @@
 
 #include "cluster/map/node_addresses.h"
 #include "consensus/beacon/beacon.h"
+#include "platform/os/os_linux.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/interfaces.h"
@@ -71,6 +72,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.nodes = rows_of(config);
   options.reload = [path = config.path, present = node]() mutable {
     return read_again(path, present);
+  };
+  options.run_blocking = [jobs = std::make_shared<os::BlockingJobs>(daemon.real())](
+                             std::function<Status()> work, Callback<void(Status)> done) {
+    jobs->run(std::move(work), std::move(done));
   };
   options.log_path = node.state_dir + "/beacon.log";
   options.snapshot_path = node.state_dir + "/beacon.snapshot";

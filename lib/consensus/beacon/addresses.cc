@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/wire/trust.h"
+
 namespace sp::beacon {
 
 namespace {
@@ -76,6 +78,7 @@ bool Addresses::follow(const map::Map& map) {
   wire::AddressBook book = wire::AddressBook::of(map);
   book.nodes[self_] = map::ips_of(own());
   links_.networks().follow(std::move(book));
+  links_.networks().trust().follow(map);
   return reads;
 }
 

@@ -5,6 +5,8 @@
 
 #include "cluster/map/cluster_row.h"
 #include "consensus/beacon/addresses.h"
+#include "consensus/beacon/confinement.h"
+#include "consensus/beacon/key_keeper.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
 #include "consensus/beacon/sessions.h"
@@ -137,6 +139,10 @@ class BeaconImpl final : public Beacon {
   Addresses addresses_{host_, links_, options_};
   Sessions sessions_;
   Proposals proposals_;
+  KeyKeeper keys_{host_, links_.networks().trust(), options_,
+                  [this](const map::Command& command, Sessions::Done done) {
+                    proposals_.propose(map::encode(command), false, std::move(done));
+                  }};
   std::unique_ptr<Consensus> consensus_;
   std::unique_ptr<Peers> peers_;  // these two from started() on
   std::unique_ptr<Leader> leader_part_;
@@ -192,6 +198,7 @@ void BeaconImpl::started() {
                      }});
   distributed_ = consensus_->state().map().index;
   sessions_.replaced(consensus_->state().map());
+  keys_.start();
   if (Status listening = addresses_.listen(consensus_->state().map()); !listening.ok()) {
     return fail(std::move(listening).error().with("listening for beacons and services"));
   }
@@ -216,6 +223,7 @@ void BeaconImpl::tick() {
   leader_part_->tick();
   proposals_.tick();
   sessions_.tick();
+  keys_.tick(consensus_->state().map(), sessions_.keyless(), leader_part_->in_charge());
 }
 
 // connections
@@ -254,6 +262,11 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
   if (!consensus_->running()) return;
   if (from != node_ && peers_->take(from, message)) return;
   leader_part_->heard(from);
+  // A node that has just lost its vote takes part until the group has let it go.
+  const raft::Raft& raft = consensus_->raft();
+  const raft::Member* const member = raft.config().find(from);
+  const bool is_confined = links_.is_confined(from) && (member == nullptr || !member->voter);
+  if (is_confined && !confined_may_send(message.type)) return;
   const auto malformed = [&] {
     host_.log.warning("malformed message",
                       {{"node", from}, {"type", static_cast<int>(message.type)}});
@@ -262,6 +275,7 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
     case MessageType::raft: {
       auto body = raft::Message::decode(message.body);
       if (!body.ok() || body->from != from) return malformed();
+      if (is_confined && !confined_may_send(*body, raft.term(), raft.last_index())) return;
       return consensus_->submit(raft::Receive{std::move(body).value()});
     }
     case MessageType::forward_command: {
@@ -278,6 +292,7 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
       if (!body) return malformed();
       for (const wire::NodeService& service : body->services) {
         if (service.service.node != from) return malformed();
+        if (is_confined && service.service.kind != ServiceKind::client) return malformed();
       }
       return leader_part_->lease_request(from, std::move(*body));
     }

@@ -40,6 +40,8 @@ struct Options {
   uint32_t commands_max = limits::beacon_commands_max;  // of its services, under way
   // Reads the nodes of sp.toml again, for `sp-node reload`. The port of this beacon stays.
   std::function<Result<std::vector<map::Node>>()> reload;
+  // Runs work that flushes a file on another thread, so that no heartbeat waits. Null: in place.
+  std::function<void(std::function<Status()> work, Callback<void(Status)> done)> run_blocking;
 };
 
 struct View {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/set_rules.h"
+#include "consensus/beacon/confinement.h"
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -102,6 +103,13 @@ bool Leader::fits_into_buckets(const map::Command& command) const {
 
 Leader::Verdict Leader::admit(Held& held) {
   const CommandKey key{held.forward.origin, held.forward.origin_start, held.forward.number};
+  if (held.from != options_.self) {
+    if (const Status allowed = check_origin(consensus_.state().map(), held.from, held.command);
+        !allowed.ok()) {
+      refuse(held.from, held.forward, allowed.error().code(), allowed.error().message());
+      return Verdict::refused;
+    }
+  }
   if (auto* evict = held.command.get_if<map::SetEvict>(); evict != nullptr && !evict->lost) {
     apply_connectivity_rule(*evict);
     held.forward.command = map::encode(held.command);

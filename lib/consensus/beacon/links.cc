@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "cluster/map/node_roles.h"
+#include "cluster/wire/trust.h"
+
 namespace sp::beacon {
 
 Links::Links(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self, Events events)
@@ -66,6 +69,10 @@ io::Address Links::peer(LinkId id) const {
 bool Links::is_from_elsewhere(LinkId id) const {
   const auto it = links_.find(id);
   return it != links_.end() && it->second.is_from_elsewhere;
+}
+
+bool Links::is_confined(NodeId node) const {
+  return map::is_confined(networks_.trust().list().roles_of(node));
 }
 
 bool Links::is_own(const std::string& ip) const {

@@ -34,6 +34,7 @@ class Links {
   io::Address peer(LinkId id) const;  // where the other end is; of one that is connected
   // The other end is on another host than this beacon, by its address.
   bool is_from_elsewhere(LinkId id) const;
+  bool is_confined(NodeId node) const;  // map/node_roles.h, by the newest list of trust
   size_t count() const { return links_.size(); }
 
  private:

@@ -128,9 +128,10 @@ bool Peers::take(NodeId node, const wire::Message& message) {
     case MessageType::beacon_hello:
       if (const auto hello =
               wire::decode<wire::BeaconHello>(message.body, links_.protocol(peer.link))) {
-        if (hello->removed_index != 0) options_.removed(node, hello->removed_index);
+        const bool is_believed = !links_.is_confined(node);  // both claims would stop this beacon
+        if (is_believed && hello->removed_index != 0) options_.removed(node, hello->removed_index);
         const uint32_t incarnation = options_.incarnation();
-        if (incarnation != 0 && hello->incarnation > incarnation &&
+        if (is_believed && incarnation != 0 && hello->incarnation > incarnation &&
             !SP_PLANTED_BUG(beacon_outlives_its_cluster))
           options_.outlived(node, hello->incarnation);
         peer.log_id = hello->log_id;

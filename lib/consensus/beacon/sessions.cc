@@ -110,9 +110,9 @@ bool may_propose(ServiceId service, const map::Command& command) {
   const auto* const out = command.get_if<map::TakeDiskOut>();
   const bool own_disk = out != nullptr && out->start_id != 0;
   const bool membership =
-      command
-          .is<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown, map::ServiceUp,
-              map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra>();
+      command.is<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown, map::ServiceUp,
+                 map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra,
+                 map::EnrolKey, map::FinishRotation, map::EndInvitation>();
   const bool server =
       command.is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote,
                  map::SetEvict, map::TakeDiskOut, map::ColumnFilled, map::ReportDiskEncryption>();
@@ -185,6 +185,14 @@ LinkId Sessions::link_of(ServiceId service) const {
     if (session.registration && session.identity.service == service) return id;
   }
   return 0;
+}
+
+std::string Sessions::keyless() const {
+  for (const auto& [id, session] : sessions_) {
+    if (session.registration && !session.identity.has_node_key)
+      return wire::service_text(session.identity.service);
+  }
+  return "";
 }
 
 void Sessions::tick() {

@@ -34,6 +34,7 @@ class Sessions {
   Sessions(io::Host& host, Links& links, NodeId self, Events events);
   // What this node is known to support: the least of its services; `newest` without any.
   uint32_t feature_level(uint32_t newest) const;
+  std::string keyless() const;  // a registered service that has no node key; empty: there is none
 
   // From Links.
   bool ready(LinkId id, const wire::Identity& peer);  // false: not acceptable, close it

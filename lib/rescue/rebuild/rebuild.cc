@@ -77,6 +77,7 @@ class Work {
     SP_CHECK(follow_bands());
     SP_CHECK(wake_sets());
     skip_ids();
+    forget_node_keys(voter);
     begin_era();
     if (!map_.attachments.empty())
       remark("attachments", fmt::format("{} stay as they are; sp-attach --list shows them",
@@ -348,6 +349,18 @@ class Work {
     cluster.volume_last += volumes_skipped;
     if (cluster.group_last < UINT16_MAX / 2) cluster.group_last += 1;
     cluster.generation_last += epochs_skipped;
+  }
+
+  // Nodes may have lost their keys, and the state may be older than a rotation or a revocation.
+  void forget_node_keys(NodeId voter) {
+    for (auto& [node, row] : map_.node_keys)
+      row = {.node = node, .roles = row.roles, .is_revoked = row.is_revoked};
+    map_.node_keys.erase(voter);
+    const bool were_required = std::exchange(map_.cluster.node_keys_required, false);
+    if (std::exchange(map_.cluster.api_tls_required, false) || were_required)
+      remark("node keys",
+             "the nodes enrol again with a cluster key, and plain HTTP works again: see "
+             "REBUILDING in sp-node-keys(7) before you start the beacons");
   }
 
   void begin_era() {

@@ -1,5 +1,6 @@
 // Messages that come in: from clients to the primaries, from primaries to the replicas, and answers
 // of these.
+#include "cluster/map/node_roles.h"
 #include "cluster/wire/block_messages.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -112,6 +113,13 @@ void ServerImpl::answer_retrim(const Links::Peer& from, const wire::Message& mes
 }
 
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
+  // These two look at the data of all volumes.
+  if ((message.type == MessageType::digest || message.type == MessageType::check_column) &&
+      map::is_confined(map::roles_of(context_.map(), from.identity.service.node))) {
+    host_.log.warning("a confined node may not compare copies",
+                      {{"node", from.identity.service.node}});
+    return context_.links.close(from.link);
+  }
   if (message.type == MessageType::digest) return answer_digest(from, message);
   if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);

@@ -14,7 +14,7 @@ namespace sp::cli {
 
 namespace {
 
-constexpr mode_t key_directory_mode = S_ISGID | S_IRWXU | S_IRGRP | S_IXGRP;
+constexpr mode_t key_directory_mode = S_IRWXU | S_IRGRP | S_IXGRP;
 constexpr mode_t key_file_mode = S_IRUSR | S_IWUSR | S_IRGRP;
 constexpr std::string_view key_file_format = "sp-node-key-1";
 

@@ -1,0 +1,93 @@
+#include "consensus/beacon/confinement.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/map/node_roles.h"
+#include "cluster/map/target_rules.h"
+#include "platform/base/client_id.h"
+
+namespace sp::beacon {
+
+namespace {
+
+NodeId node_of_client(ClientId client) { return service_of_client(client).node; }
+
+// The node whose own affair the command is, or 0.
+NodeId subject_of(const map::Command& command) {
+  if (const auto* const up = command.get_if<map::ServiceUp>())
+    return up->service.id.kind == ServiceKind::client && up->disks.empty() ? up->service.id.node
+                                                                           : 0;
+  if (const auto* const down = command.get_if<map::ServiceDown>()) return down->service.node;
+  if (const auto* const enrol = command.get_if<map::EnrolKey>()) return enrol->node;
+  if (const auto* const finish = command.get_if<map::FinishRotation>()) return finish->node;
+  if (const auto* const ready = command.get_if<map::AttachmentReady>())
+    return node_of_client(ready->client);
+  if (const auto* const gone = command.get_if<map::AttachmentGone>())
+    return node_of_client(gone->client);
+  if (const auto* const kept = command.get_if<map::AttachmentKept>())
+    return node_of_client(kept->client);
+  return 0;
+}
+
+// Likewise, for the commands of target services.
+NodeId target_subject_of(const map::Map& map, const map::Command& command) {
+  if (const auto* const set = command.get_if<map::SetReservation>())
+    return node_of_client(set->client);
+  if (const auto* const home = command.get_if<map::ReturnHome>())
+    return node_of_client(home->client);
+  const auto* const move = command.get_if<map::MoveExport>();
+  return move != nullptr && move->to == 0 ? node_of_client(owner_of(map, move->volume)) : 0;
+}
+
+bool only_detaches_from(NodeId node, const map::Reassign& reassign) {
+  return std::ranges::all_of(reassign.volumes, [node](const map::Reassignment& change) {
+    return !change.detach_all && change.read_write.empty() && change.read_only.empty() &&
+           std::ranges::count(change.detach, node, node_of_client) == std::ssize(change.detach);
+  });
+}
+
+}  // namespace
+
+Status check_origin(const map::Map& map, NodeId origin, const map::Command& command) {
+  const uint32_t roles = map::roles_of(map, origin);
+  if (const auto* const up = command.get_if<map::ServiceUp>()) {
+    if (const uint32_t missing = map::role_for(up->service) & ~roles; missing != 0)
+      return Error(Code::not_authorised,
+                   fmt::format("node {} lacks the role {}; see 'sp-node roles'", origin,
+                               map::role_names(missing).front()));
+  }
+  if (!map::is_confined(roles) || subject_of(command) == origin) return {};
+  if ((roles & map::node_role::target) != 0 && target_subject_of(map, command) == origin) return {};
+  const auto* const reassign = command.get_if<map::Reassign>();
+  if (reassign == nullptr)
+    return Error(Code::not_authorised,
+                 fmt::format("node {} is confined, and may not propose {}; see "
+                             "'sp-node roles'",
+                             origin, map::name(command)));
+  if (only_detaches_from(origin, *reassign)) return {};
+  return Error(
+      Code::not_authorised,
+      fmt::format("node {} is confined, so only the management service attaches volumes to "
+                  "it. Attach the volume as a device, or run this command on a storage node",
+                  origin));
+}
+
+bool confined_may_send(wire::MessageType type) {
+  using wire::MessageType;
+  return type == MessageType::raft || type == MessageType::forward_command ||
+         type == MessageType::node_lease_request || type == MessageType::node_reports_query;
+}
+
+bool confined_may_send(const raft::Message& message, raft::Term own_term,
+                       raft::Index own_last_index) {
+  using Type = raft::MessageType;
+  const bool is_answer = message.type == Type::append_answer ||
+                         message.type == Type::heartbeat_answer ||
+                         message.type == Type::snapshot_answer || message.type == Type::wrong_log;
+  // A higher term would depose the leader.
+  return is_answer && message.term <= own_term && message.index <= own_last_index;
+}
+
+}  // namespace sp::beacon
