@@ -10,6 +10,7 @@
 #include "sim/actor/caretakers.h"
 #include "sim/actor/coding_admin.h"
 #include "sim/actor/healing_admin.h"
+#include "sim/actor/key_admin.h"
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
 #include "sim/actor/split_admin.h"
@@ -90,6 +91,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.work.may_be_refused = setup.disk_slots != 0;
   setup.direct_writes = knobs[Knob::direct_writes] != 0;
   setup.networks = knobs.number(Knob::node_networks);
+  setup.node_keys = knobs[Knob::node_keys] != 0;
   setup.room_wait = milliseconds(knobs[Knob::room_wait_ms]);
   setup.volume_bytes = uint64_t{knobs.number(Knob::volume_mib)} << 20;
   // A ring does not tell a full disk or a lost block from other errors.
@@ -179,6 +181,7 @@ class Run {
         coding_(cluster_, {knobs_.number(Knob::coding), knobs_.number(Knob::coding_after_ms),
                            knobs_.number(Knob::coding_ms), knobs_[Knob::beyond] == beyond_copies}),
         splits_(cluster_, knobs_.number(Knob::splits), options.faults_for),
+        keys_(cluster_, knobs_[Knob::node_keys] == 2),
         targets_(cluster_, knobs_, plan_) {}
 
   ClusterRunResult execute() {
@@ -224,6 +227,7 @@ class Run {
     healing_.start();
     coding_.start();
     splits_.start();
+    keys_.start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
@@ -243,6 +247,7 @@ class Run {
     healing_.clear();
     coding_.clear();
     splits_.clear();
+    keys_.clear();
     // A patient caller whose request was lost waits so long before it begins to clear up.
     const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
     const bool settled = advance(
@@ -252,14 +257,14 @@ class Run {
                  calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
                  faults_.unsettled().empty() && cluster_.unsettled().empty() &&
                  cluster_.unmended().empty() && targets_.unsettled().empty() &&
-                 splits_.waits_for().empty();
+                 splits_.waits_for().empty() && keys_.waits_for().empty();
         },
         heal_limit + patience);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after " + std::to_string((heal_limit + patience).count()) +
              " s: " + faults_.unsettled() + cluster_.unsettled() + cluster_.unmended() +
-             targets_.unsettled() + splits_.waits_for() +
+             targets_.unsettled() + splits_.waits_for() + keys_.waits_for() +
              (administrators_.cleared()
                   ? ""
                   : "; an administrator waits for " + administrators_.waits_for()) +
@@ -627,6 +632,7 @@ class Run {
   HealingAdmin healing_;
   CodingAdmin coding_;
   SplitAdmin splits_;
+  KeyAdmin keys_;
   Targets targets_;
   NetworkFaults network_faults_{cluster_, options_.seed};
   StripeWatch stripe_watch_;

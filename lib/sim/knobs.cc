@@ -75,6 +75,12 @@ Knobs::Knobs(uint64_t seed, const Pins& pins) {
     if (asked_for && !pins.contains(knob)) value = 0;
     if (value != 0) targets = 0;
   }
+  // A node that joins a cluster which requires keys needs a ticket.
+  int64_t& node_keys = values_[static_cast<size_t>(Knob::node_keys)];
+  if (node_keys == 2 && (pins.contains(Knob::w_join) || pins.contains(Knob::w_leave)))
+    node_keys = 1;
+  if (node_keys == 2)
+    values_[static_cast<size_t>(Knob::w_join)] = values_[static_cast<size_t>(Knob::w_leave)] = 0;
   make_room_for_coding(pins);
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/map/node_addresses.h"
+#include "cluster/wire/memory_key_store.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "sim/workload/database_load.h"
@@ -25,7 +26,10 @@ Cluster::Cluster(uint64_t seed, ClusterSetup given)
       timeline(setup.watch ? std::optional<Timeline>(*setup.watch) : std::nullopt),
       world(seed, world_options()),
       management(world, [this](NodeId id) { return management_options(id); }) {
-  key_.bytes.fill(std::byte{7});
+  for (wire::ClusterKey& key : keys_) {
+    key.bytes.fill(std::byte{7});
+    if (this->setup.node_keys) key.node_keys = std::make_shared<wire::MemoryKeyStore>();
+  }
   management.keep_deleted(setup.keep_deleted);
   add_nodes();
 }
@@ -149,7 +153,7 @@ void Cluster::note_end(const char* what, io::SimHost& host, NodeId node, Death d
 beacon::Options Cluster::beacon_options(const Node& node) const {
   const std::string number = std::to_string(node.id);
   beacon::Options options;
-  options.key = key_;
+  options.key = keys_[node.id];
   options.self = {cluster_id, 1, {ServiceKind::beacon, node.id, 1}, node.id, node.beacon.versions};
   options.cluster_name = "simulated";
   options.nodes = rows_;
@@ -209,7 +213,7 @@ void Cluster::start_server(Node& node) {
   if (process.direct) process.direct->server_starts(*process.host);
   if (timeline) tools_->host().log.debug("server starts", {{"node", node.id}});
   member::Options member;
-  member.key = key_;
+  member.key = keys_[node.id];
   upgrade_if_needed(process.versions);
   member.self = {cluster_id,
                  1,
@@ -222,7 +226,7 @@ void Cluster::start_server(Node& node) {
   member.registration.start_id = member.self.start_id;
   member.registration.address = node.ip + ":" + std::to_string(server_port);
   server::ServerOptions server;
-  server.key = key_;
+  server.key = keys_[node.id];
   server.self = member.self;
   server.listen = {node.ip, server_port};
   server.disk_paths = process.paths;
@@ -289,7 +293,7 @@ void Cluster::start_client(ClientProcess& process, VolumeId volume, bool force) 
 client::StandaloneOptions Cluster::standalone_options(NodeId id) const {
   const Node& node = nodes.at(id - 1u);
   client::StandaloneOptions options;
-  options.key = key_;
+  options.key = keys_[node.id];
   options.cluster = cluster_id;
   options.node = id;
   options.beacons = {{node.ip, beacon_port}};

@@ -163,7 +163,7 @@ class Cluster : public ClusterProcesses {
   static constexpr ClusterId cluster_id = 0xc1d2;
   static constexpr uint16_t beacon_port = 4100;
 
-  wire::ClusterKey key_;
+  std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node
   std::vector<map::Node> rows_;  // of the sp.toml that all nodes have which were there at first
   DiskId disk_last_ = 0;
   io::SimHost* tools_ = nullptr;

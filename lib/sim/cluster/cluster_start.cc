@@ -14,7 +14,7 @@ constexpr auto format_again_after = std::chrono::milliseconds(5);
 
 member::Options Cluster::management_options(NodeId id) {
   member::Options member;
-  member.key = key_;
+  member.key = keys_[id];
   member.self = {cluster_id, 1, {ServiceKind::mgmt, id, 1}, 0};
   member.beacons = {{node(id).ip, beacon_port}};
   member.registration.address = node(id).ip + ":81";
