@@ -49,6 +49,7 @@ function(sp_test kind folder)
 endfunction()
 
 sp_test(unit platform/base USES base)
+sp_test(unit platform/crypto USES crypto)
 sp_test(unit platform/io USES io)
 sp_test(unit platform/os USES os)
 sp_test(unit cluster/map USES map APART placement_test.cc)

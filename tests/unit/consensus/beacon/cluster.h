@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cluster/member/member.h"
+#include "cluster/wire/memory_key_store.h"
 #include "consensus/beacon/beacon.h"
 #include "platform/io/sim/world.h"
 
@@ -71,9 +72,11 @@ class Cluster {
     return added;
   }
 
+  wire::ClusterKey keys_of(NodeId id) { return {key.bytes, key.is_missing, key_stores[id]}; }
+
   beacon::Options options_of(NodeId id, bool bootstrap) {
     beacon::Options options;
-    options.key = key;
+    options.key = keys_of(id);
     options.self = {
         cluster_id, 1, {ServiceKind::beacon, id, 1}, world.random().number(), versions[id]};
     options.cluster_name = "test";
@@ -139,7 +142,7 @@ class Cluster {
   void start_service(Service& s) {
     s.start_id = world.random().number();
     member::Options options;
-    options.key = key;
+    options.key = keys_of(s.id.node);
     options.self = {cluster_id, 1, s.id, s.start_id, service_versions};
     options.beacons = {{ip_of(s.id.node), 4100}};
     options.registration.address = ip_of(s.id.node) + ":" + std::to_string(4200 + s.id.instance);
@@ -221,6 +224,7 @@ class Cluster {
   static constexpr ClusterId cluster_id = 0xc1;
   io::SimWorld world;
   wire::ClusterKey key;
+  std::map<NodeId, std::shared_ptr<wire::MemoryKeyStore>> key_stores;  // null: the node has no key
   std::vector<map::Node> rows;
   uint64_t snapshot_bytes = 1u << 20;
   uint32_t entries_kept = 4096;
