@@ -2,11 +2,13 @@
 //   sp-node list | add NODE NAME ADDRESS | remove NODE NODE | voting NODE yes|no | raise-level
 //   LEVEL | check-stop NODE | maintenance NODE --for TIME | maintenance NODE --end
 //   | networks [NODE] | drain-network NETWORK [--end] | reload
+//   | keys | roles NODE ROLE... | rotate-key NODE | revoke NODE NODE | invite NODE | join FILE
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
+#include "tools/admin/key_verbs.h"
 #include "tools/admin/network_verbs.h"
 #include "tools/admin/planned_verbs.h"
 #include "tools/cli/remote.h"
@@ -61,6 +63,7 @@ int main(int argc, char** argv) {
   cli::Remote remote(options);
   cli::PlannedValues planned;
   cli::NetworkValues networks;
+  cli::KeyValues keys;
   options.verb("list", "List all nodes, including removed nodes.").run([&] {
     return remote.list("SpNodesList", cli::columns::nodes);
   });
@@ -95,5 +98,6 @@ int main(int argc, char** argv) {
   raising.run([&] { return raise_level(remote, v); });
   cli::add_planned_verbs(options, remote, planned);
   cli::add_network_verbs(options, remote, networks);
+  cli::add_key_verbs(options, remote, keys);
   return options.execute(argc, argv);
 }

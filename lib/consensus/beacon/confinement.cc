@@ -22,6 +22,8 @@ NodeId subject_of(const map::Command& command) {
   if (const auto* const down = command.get_if<map::ServiceDown>()) return down->service.node;
   if (const auto* const enrol = command.get_if<map::EnrolKey>()) return enrol->node;
   if (const auto* const finish = command.get_if<map::FinishRotation>()) return finish->node;
+  if (const auto* const wiped = command.get_if<map::NoteWiped>()) return wiped->node;
+  if (const auto* const loss = command.get_if<map::NoteAuditLoss>()) return loss->row.service.node;
   if (const auto* const ready = command.get_if<map::AttachmentReady>())
     return node_of_client(ready->client);
   if (const auto* const gone = command.get_if<map::AttachmentGone>())

@@ -14,8 +14,9 @@ namespace sp::cli {
 
 namespace {
 
-constexpr mode_t key_directory_mode = S_IRWXU | S_IRGRP | S_IXGRP;
+constexpr mode_t key_directory_mode = S_IRWXU | S_IRGRP | S_IXGRP | S_IXOTH;
 constexpr mode_t key_file_mode = S_IRUSR | S_IWUSR | S_IRGRP;
+constexpr mode_t trust_file_mode = key_file_mode | S_IROTH;  // every caller of the API needs it
 constexpr std::string_view key_file_format = "sp-node-key-1";
 
 // Root may write these files for a beacon that runs as another user.
@@ -69,10 +70,12 @@ class KeyFiles final : public wire::KeyStore {
   Status save_seeds(const std::vector<crypto::Key>& seeds) override {
     std::string text = fmt::format("{} {}\n", key_file_format, owner_text());
     for (const crypto::Key& seed : seeds) text += to_hex(seed) + "\n";
-    return replace("node.key", text);
+    return replace("node.key", text, key_file_mode);
   }
 
-  Status save_trust(const wire::TrustList& list) override { return replace("trust", list.text()); }
+  Status save_trust(const wire::TrustList& list) override {
+    return replace("trust", list.text(), trust_file_mode);
+  }
 
  private:
   std::string owner_text() const { return fmt::format("{:016x}/{}", cluster_, node_); }
@@ -88,14 +91,14 @@ class KeyFiles final : public wire::KeyStore {
     return directory;
   }
 
-  Status replace(const std::string& name, const std::string& text) const {
+  Status replace(const std::string& name, const std::string& text, mode_t mode) const {
     SP_TRY(const os::Fd directory, open_directory());
     const int at = directory.number();
     const std::string part = name + ".new", path = directory_ + "/" + name;
     (void)unlinkat(at, part.c_str(), 0);
     const os::Fd file(openat(at, part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR));
     if (!file) return os::system_error("create " + path, errno);
-    SP_CHECK(give_to_owner_of(directory, file, key_file_mode, path));
+    SP_CHECK(give_to_owner_of(directory, file, mode, path));
     errno = ENOSPC;  // the reason for a short write
     if (write(file.number(), text.data(), text.size()) != std::ssize(text) ||
         fsync(file.number()) != 0 || renameat(at, part.c_str(), at, name.c_str()) != 0 ||
