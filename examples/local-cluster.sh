@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
-#   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N]
+#   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N] [--clear-data]
 #                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--networks N] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
@@ -15,6 +15,7 @@
 # --stat   sp-stat runs on all nodes
 # --direct-writes  all nodes send small writes to all copies at once: sp.toml(5)
 # --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
+# --clear-data  volume data is not encrypted between the services: sp-node-keys(7)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N (10.99.1.N...), and has no block device service; the caller has made them, and is in one
 # watch    starts sp-stat, both series and the alarms, on loopback: sp-monitoring(7). Mail lands in D/mail/new, a file each
@@ -27,6 +28,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
+clear_data=''
 nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
@@ -54,6 +56,7 @@ while [ $# -gt 0 ]; do
     --port-base) port_base=${2:?}; shift ;;
     --devices) devices=${2:?}; shift ;;
     --witness) witness=1 ;;
+    --clear-data) clear_data=1 ;;
     --others) others=${2:?}; shift ;;
     --memory) memory=1 ;;
     --targets) with_targets=1 ;;
@@ -237,6 +240,8 @@ up() {
   start all
   await "a quorum and an active management service" sp-template list --timeout 2s
   await "all disks" disks_up "$(grep -oE '"[^"]*"' <<<"$(grep '^disks = ' "$SP_CONFIG")" | wc -l)"
+  # A release without sp-security encrypts nothing.
+  if [ -n "$clear_data" ] && [ -x "$(dirname "$(command -v sp-beacon)")/sp-security" ]; then sp-security encrypt-data no >/dev/null; fi
   if ! sp-template show demo >/dev/null 2>&1; then
     local ids
     ids=$(sp-disk list --format=tsv --no-header | cut -f1)

@@ -58,7 +58,7 @@ leader() {
 received() { at "$1" ip -s link show port | awk '/RX:/ { getline; print $1 }'; } # bytes
 
 make_network
-cluster up --nodes 3 --disks 1 --size 1536M --memory --witness --port-base 20000 >/dev/null
+cluster up --clear-data --nodes 3 --disks 1 --size 1536M --memory --witness --port-base 20000 >/dev/null
 at 4 sp-volume create bench --size 512M --template demo >/dev/null
 at 4 sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 512 >/dev/null 2>&1
 # Each place of the disks once: memory that nobody has touched yet is slow.

@@ -21,7 +21,7 @@ begin() { # servers, other nodes, networks
   local network
   make_nodes $(($1 + $2))
   for network in $(seq "$3"); do make_network "$network" "${KIND:-switched}"; done
-  cluster up --nodes "$1" --others "$2" --networks "$3" --disks 1 --size 1G --memory >/dev/null
+  cluster up --clear-data --nodes "$1" --others "$2" --networks "$3" --disks 1 --size 1G --memory >/dev/null
   sp-volume create paced --size 128M --template demo --iops 1000 >/dev/null
 }
 row() { echo "| $1 | $2 |"; }

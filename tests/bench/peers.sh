@@ -151,7 +151,7 @@ by_qemu() { # has no percentiles, and does a fixed number of operations
 # --- the run ----------------------------------------------------------------------------------------
 fill_ours() { quietly sp-bench "${our_target[@]}" --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
 start_ours() {
-  cluster up --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" ${VHOST:+--direct-writes} >>"$work/log"
+  cluster up --clear-data --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" ${VHOST:+--direct-writes} >>"$work/log"
   export SP_CONFIG=$disks/cluster/sp.toml
   quietly sp-volume create bench --size "${size}M" --template demo
   if [ -n "${VHOST:-}" ]; then

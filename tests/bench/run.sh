@@ -96,7 +96,7 @@ rows() { # title
 
 start() { # further options of local-cluster.sh up
   export SP_CONFIG=$dir/cluster/sp.toml
-  cluster up --nodes 3 --disks 1 --size "${size:-1536M}" --port-base $((20000 + RANDOM % 12000)) --devices "$dir/dev" "$@" >/dev/null
+  cluster up --clear-data --nodes 3 --disks 1 --size "${size:-1536M}" --port-base $((20000 + RANDOM % 12000)) --devices "$dir/dev" "$@" >/dev/null
   sp-volume create bench --size 768M --template demo >/dev/null
   # Everything once, in order; then so much again that each place of the disks was written.
   sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 768 >/dev/null 2>&1

@@ -11,7 +11,7 @@ trap 'cluster down >/dev/null 2>&1; rm -rf "$dir"' EXIT
 
 gib=${GIB:-6}
 # The disks are made two hours ago, so that a pass is due.
-LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=-2h FAKETIME_DONT_FAKE_MONOTONIC=1 cluster up --nodes 3 --disks 1 --size $((gib * 5 / 4 + 1))G >/dev/null
+LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=-2h FAKETIME_DONT_FAKE_MONOTONIC=1 cluster up --clear-data --nodes 3 --disks 1 --size $((gib * 5 / 4 + 1))G >/dev/null
 sp-volume create bench --size "${gib}G" --template demo >/dev/null
 sp-bench bench --yes --reads 0 --pattern sequential --block 1M --depth 4 --operations $((gib * 1024)) --ramp 0s --time 1h >/dev/null 2>&1
 cluster stop all

@@ -51,7 +51,7 @@ row "of which a volume with nearly all is deleted" sp-volume delete large --now 
 cluster down >/dev/null
 rm -rf "$work/cluster"
 
-cluster up --nodes 12 --disks 4 --size 2G >/dev/null
+cluster up --clear-data --nodes 12 --disks 4 --size 2G >/dev/null
 small
 sets=$(at_rest 12)
 row "twelve nodes, 2048 disk sets" true

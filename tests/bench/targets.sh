@@ -68,7 +68,7 @@ measure() { # name, load; of the process $pid, or none
   echo "$row"
 }
 
-"$root/examples/local-cluster.sh" up --dir "$work/cluster" --nodes 3 --disks 1 --size $((8 * size_mib))M --port-base "$port" --devices "$work/dev" >"$work/log"
+"$root/examples/local-cluster.sh" up --clear-data --dir "$work/cluster" --nodes 3 --disks 1 --size $((8 * size_mib))M --port-base "$port" --devices "$work/dev" >"$work/log"
 export SP_CONFIG=$work/cluster/sp.toml
 head -c "${size_mib}M" /dev/zero >"$work/file"
 echo "| time of one, or rate; CPU us of each | 4 KiB read, depth 1 | depth 32 | 4 KiB write, depth 1 | depth 32 | 128 KiB read, depth 8 | write |"

@@ -10,7 +10,7 @@ cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster" --port-
 trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
 
 begin_cluster() { # options of local-cluster.sh up...
-  cluster up --nodes 3 --disks 1 "$@" >/dev/null
+  cluster up --clear-data --nodes 3 --disks 1 "$@" >/dev/null
   sp-status --wait healthy --timeout 60s >/dev/null
 }
 

@@ -1,0 +1,36 @@
+# shellcheck shell=bash
+# cluster_pair.sh, to be sourced after three_servers.sh: a second cluster, with the programs of the build in $other, and a table that compares the two.
+# The clusters take TURNS (15) short turns. The table has the median of the turns' ratios, and the range of the middle half.
+# shellcheck disable=SC2154 # what three_servers.sh and the benchmark set
+with_other() {
+  local work=$work/other port=$((port + 100))
+  PATH=$other/bin:$PATH SP_CONFIG=$work/cluster/sp.toml "$@"
+}
+trap 'cluster down >/dev/null 2>&1; with_other cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
+
+prepare() { # options of local-cluster.sh up...
+  [ "${MEDIUM:-memory}" = files ] || set -- --memory "$@"
+  begin_cluster --size 1G "$@"
+  sp-volume create v --size 256M --template demo >/dev/null
+  sp-bench v --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 1024 >/dev/null
+}
+# Prints the median latency, and the CPU time of the servers and the client for each operation.
+turn() { # percent of reads, depth, block
+  sp-bench v --yes --format=tsv --ramp 100ms --time 500ms --reads "$1" --depth "$2" --block "$3" |
+    awk -F'\t' '$1 == "read" || $1 == "write" { time = $6 } $1 == "client" || $1 == "all servers" { cpu += $2 } END { print time, cpu }'
+}
+quartiles() { sort -g | awk '{ v[NR] = $1 } END { q = int((NR + 3) / 4); printf " %.2f (%.2f to %.2f) |", v[int((NR + 1) / 2)], v[q], v[NR + 1 - q] }'; }
+row() { # name, arguments of turn...
+  for _ in $(seq "${TURNS:-15}"); do echo "$(turn "${@:2}") $(with_other turn "${@:2}")"; done >"$work/turns"
+  echo "| $1 |$(awk '{ print $1 / $3 }' "$work/turns" | quartiles)$(awk '{ print $2 / $4 }' "$work/turns" | quartiles)"
+}
+compare() { # title
+  local depth
+  printf '| %s | latency | CPU |\n|---|---|---|\n' "$1"
+  for depth in 1 32; do
+    row "4 KiB read, depth $depth" 100 $depth 4k
+    row "4 KiB write, depth $depth" 0 $depth 4k
+  done
+  row "1 MiB read, depth 8" 100 8 1M
+  row "1 MiB write, depth 8" 0 8 1M
+}
