@@ -38,6 +38,8 @@ CallRows maintenance_calls();
 CallRows move_calls();
 CallRows network_calls();
 CallRows node_calls();
+CallRows node_key_calls();
+CallRows security_calls();
 CallRows otherwise_calls();
 CallRows page_calls();
 CallRows page_care_calls();
@@ -69,12 +71,12 @@ constexpr CallRows (*call_files[])() = {
     disk_set_calls,    erasure_calls,       figure_calls,      healing_calls,
     iscsi_calls,       iscsi_change_calls,  location_calls,    loss_calls,
     maintenance_calls, move_calls,          network_calls,     node_calls,
-    otherwise_calls,   page_calls,          page_care_calls,   page_series_calls,
-    page_volume_calls, premise_calls,       remote_calls,      request_calls,
-    retrim_calls,      share_calls,         snapshot_calls,    space_calls,
-    status_calls,      target_export_calls, target_list_calls, target_portal_calls,
-    template_calls,    trash_calls,         trial_calls,       vag_calls,
-    volume_calls,      volume_change_calls,
+    node_key_calls,    security_calls,      otherwise_calls,   page_calls,
+    page_care_calls,   page_series_calls,   page_volume_calls, premise_calls,
+    remote_calls,      request_calls,       retrim_calls,      share_calls,
+    snapshot_calls,    space_calls,         status_calls,      target_export_calls,
+    target_list_calls, target_portal_calls, template_calls,    trash_calls,
+    trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }

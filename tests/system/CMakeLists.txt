@@ -46,6 +46,7 @@ set_tests_properties(system_targets system_routed PROPERTIES SKIP_RETURN_CODE 77
 sp_system(iscsi_suite iscsi_suite_test)
 sp_system(iscsi_copy iscsi_copy_test)
 sp_system(plan plan_test)
+sp_system(node_keys node_keys_test)
 sp_system(usage usage_test)
 sp_system(stat stat_test)
 sp_system(watch watch_test)

@@ -1,0 +1,91 @@
+// sp-security: shows what a cluster still leaves open, and changes its security settings.
+//   sp-security [status] | check | settings | require WHAT | allow WHAT
+//   | encrypt-data yes|no | cipher NAME
+// Exit codes: check exits with 1 while a point is open; others: sp(7).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/cli/remote.h"
+
+using namespace sp;
+
+namespace {
+
+constexpr char point_columns[] = "point POINT, state STATE, risk RISK, step STEP";
+
+std::function<Status()> one_of(const std::string& word, std::vector<std::string> words) {
+  return [&word, words = std::move(words)]() -> Status {
+    if (std::ranges::count(words, word) != 0) return {};
+    return Error(Code::invalid, fmt::format("'{}' is none of: {}", word, fmt::join(words, ", ")));
+  };
+}
+
+int set(cli::Remote& remote, const char* member, bool value, const std::string& done) {
+  api::Json json;
+  return remote.change("SpSecuritySet",
+                       json.begin_object().put_boolean(member, value).end_object().take(), done);
+}
+
+int check(cli::Remote& remote) {
+  const auto answer = remote.get("SpSecurity");
+  if (!answer.ok()) return remote.failed(answer.error());
+  const api::Value& points = (*answer)["points"];
+  const auto is_open = [](const api::Value& point) {
+    return point["state"].text_or_empty() == "open";
+  };
+  const bool has_open = std::ranges::any_of(points.elements(), is_open);
+  if (has_open || remote.output.format == cli::Format::json)
+    remote.print(points, point_columns, false, is_open);
+  return has_open ? 1 : 0;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  cli::Options options("sp-security", "Show what the cluster leaves open, and harden it.");
+  cli::Remote remote(options);
+  std::string word;
+  const auto status = [&] { return remote.list_inside("SpSecurity", "points", point_columns); };
+  options.verb_optional().run(status);
+  options.verb("status", "List all points, each with the step that closes it. This is the default.")
+      .run(status);
+  options.verb("check", "Print the open points, and exit with 1 if there are any.").run([&] {
+    return check(remote);
+  });
+  options.verb("settings", "Print the settings.").run([&] {
+    return remote.show(
+        "SpSecurity",
+        "nodeKeysRequired NODE_KEYS_REQUIRED boolean, apiTlsRequired API_TLS_REQUIRED "
+        "boolean, dataEncrypted DATA_ENCRYPTED boolean, aes256 AES_256 boolean");
+  });
+  options.verb("require", "Require node keys, TLS for the API, or sealed secrets.")
+      .argument("WHAT", word, "wire, api or secrets.")
+      .check(one_of(word, {"wire", "api", "secrets"}))
+      .run([&] {
+        if (word == "wire") return set(remote, "nodeKeysRequired", true, "node keys are required");
+        if (word == "api") return set(remote, "apiTlsRequired", true, "the API requires TLS");
+        return remote.change("SpSecretsSeal", "{}", "the secrets of hosts are being sealed");
+      });
+  options.verb("allow", "Accept the cluster key, or plain HTTP, again.")
+      .argument("WHAT", word, "cluster-key or plain-http.")
+      .check(one_of(word, {"cluster-key", "plain-http"}))
+      .run([&] {
+        if (word == "cluster-key")
+          return set(remote, "nodeKeysRequired", false, "the cluster key is accepted");
+        return set(remote, "apiTlsRequired", false, "plain HTTP is accepted");
+      });
+  options.verb("encrypt-data", "Set whether volume data is encrypted on the storage network.")
+      .argument("ENCRYPT", word, "yes or no.")
+      .check(one_of(word, {"yes", "no"}))
+      .run([&] {
+        return set(remote, "dataEncrypted", word == "yes",
+                   word == "yes" ? "volume data is encrypted on the network"
+                                 : "volume data travels in clear text");
+      });
+  options.verb("cipher", "Choose the cipher of new connections between services.")
+      .argument("CIPHER", word, "aes-128 or aes-256.")
+      .check(one_of(word, {"aes-128", "aes-256"}))
+      .run([&] { return set(remote, "aes256", word == "aes-256", "new connections use " + word); });
+  return options.execute(argc, argv);
+}
