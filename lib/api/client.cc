@@ -1,7 +1,6 @@
 #include "api/client.h"
 
 #include <fmt/format.h>
-#include <httplib.h>
 
 #include <algorithm>
 #include <condition_variable>
@@ -9,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "api/client_transport.h"
 #include "api/errors.h"
 #include "api/request.h"
 
@@ -23,6 +23,7 @@ constexpr auto patience_first = 1000ms;
 constexpr auto answer_soon = 3000ms;  // else it is asked whether it is still there,
 constexpr int patience_within = 5;    // with so many times the patience
 constexpr auto waiting_told_after = 1s;
+constexpr auto trust_within = 500ms;  // the beacon may be writing a new list
 
 std::chrono::milliseconds left_until(std::chrono::steady_clock::time_point deadline) {
   const auto left = deadline - std::chrono::steady_clock::now();
@@ -32,7 +33,7 @@ std::chrono::milliseconds left_until(std::chrono::steady_clock::time_point deadl
 // Ends a request when the service that it was sent to is not there any more.
 class Watch {
  public:
-  Watch(httplib::Client& request, std::function<bool()> is_there)
+  Watch(HttpCall& request, std::function<bool()> is_there)
       : thread_([this, &request, is_there = std::move(is_there)] {
           std::unique_lock lock(mutex_);
           while (!ended_.wait_for(lock, answer_soon, [this] { return over_; })) {
@@ -70,6 +71,11 @@ struct Client::Round {
   size_t said_by = 0;
   std::map<size_t, Error> failed;  // those that did not
   Clock::duration longest{};       // that an answer took
+
+  size_t count_untrusted() const {
+    return std::ranges::count(failed, Code::not_authorised,
+                              [](const auto& one) { return one.second.code(); });
+  }
 };
 
 struct Client::Attempt {
@@ -107,7 +113,8 @@ std::optional<size_t> Client::take_present(std::vector<size_t>& order, Round& ro
     found = order.front();
   } else {
     const auto patience = std::min(round.patience, left_until(round.deadline) / 2 + 1ms);
-    lookout_ = std::make_unique<Lookout>(options_.addresses, options_.token, patience);
+    lookout_ =
+        std::make_unique<Lookout>(options_.addresses, options_.token, patience, options_.transport);
     found = lookout_->find(order);
     for (const auto& [index, presence] : lookout_->absent()) {
       absent_[index] = presence;
@@ -128,49 +135,45 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
   const bool others = options_.addresses.size() > 1;
   Attempt attempt;
   const std::chrono::milliseconds left = left_until(round.deadline);
-  httplib::Client http(address.host, address.port);
-  http.set_connection_timeout(std::min<std::chrono::milliseconds>(left, 2000ms));
-  http.set_read_timeout(left);
-  http.set_write_timeout(left);
-  http.set_tcp_nodelay(true);
-  http.set_url_encode(false);  // path_part has done it, and knows more characters
-  const httplib::Headers headers = {
-      {"Authorization", "Storpool v1:" + options_.token},
-      {rules_header, options_.careful ? careful_rules : driver_rules}};
-  const std::string path = std::string(path_prefix) + question.call;
-  const httplib::Result answer = [&] {
+  HttpCall http(options_.transport, address,
+                {.target = std::string(path_prefix) + question.call,
+                 .json = question.json,
+                 .token = options_.token,
+                 .headers = {{rules_header, options_.careful ? careful_rules : driver_rules}},
+                 .connect_within = std::min<std::chrono::milliseconds>(left, 2000ms),
+                 .silence_max = left});
+  const HttpAnswer answer = [&] {
     std::optional<Watch> watch;
     if (others)
       watch.emplace(http, [&] {
-        PresenceQuestion question(address, options_.token, patience_within * round.patience);
+        PresenceQuestion question(address, options_.token, patience_within * round.patience,
+                                  options_.transport);
         return question.ask() == Presence::there;
       });
-    return question.json ? http.Post(path, headers, *question.json, "application/json")
-                         : http.Get(path, headers);
+    return http.run();
   }();
-  if (!answer) {
-    const bool sent = answer.error() != httplib::Error::Connection &&
-                      answer.error() != httplib::Error::ConnectionTimeout;
-    attempt.kind = sent ? Attempt::Kind::lost : Attempt::Kind::not_sent;
-    attempt.presence = sent ? Presence::silent : Presence::refuses;
-    attempt.result = Error(
-        Code::unreachable,
-        fmt::format("{}: {}", name_of(index), sent ? "the answer was lost" : "cannot connect"));
+  if (!answer.ok()) {
+    using enum HttpAnswer::Outcome;
+    attempt.kind = answer.outcome == lost ? Attempt::Kind::lost : Attempt::Kind::not_sent;
+    attempt.presence =
+        answer.outcome == lost || answer.outcome == silent ? Presence::silent : Presence::refuses;
+    attempt.result = Error(answer.outcome == untrusted ? Code::not_authorised : Code::unreachable,
+                           fmt::format("{}: {}", name_of(index), answer.failure()));
     return attempt;
   }
-  auto body = parse_json(answer->body, limits::api_answer_bytes_max);
+  auto body = parse_json(answer.body, limits::api_answer_bytes_max);
   const Value* error =
       body.ok() && body->object() != nullptr && (*body)["error"].object() != nullptr
           ? &(*body)["error"]
           : nullptr;
-  if (!body.ok() || (error == nullptr && answer->status != 200)) {
+  if (!body.ok() || (error == nullptr && answer.status != 200)) {
     attempt.result =
         Error(Code::failed,
               fmt::format("{}: this is not the answer of a management service (HTTP status {})",
-                          address.text(), answer->status));
+                          address.text(), answer.status));
     return attempt;
   }
-  if (options_.answered) options_.answered(answer->body);
+  if (options_.answered) options_.answered(answer.body);
   if (error == nullptr) {
     attempt.result = body->take("data");
     return attempt;
@@ -248,6 +251,9 @@ Result<Value> Client::run(const Question& question) {
       give_notice();
       return std::move(*answer);
     }
+    if (round.count_untrusted() == options_.addresses.size() &&
+        Clock::now() - round.begun > trust_within)
+      return round.failed.begin()->second;
     // Nor is it asked again when it would be left without an answer.
     if (Clock::now() + pause + round.longest >= round.deadline) return gave_up(round);
     tell_waiting(round);
@@ -262,7 +268,7 @@ std::string Client::trouble(const Round& round) const {
   if (round.said) text = round.said->message();
   for (const auto& [index, error] : round.failed)
     text += (text.empty() ? "" : "; ") + error.message();
-  if (!round.said) text += ": start sp-mgmt on one of these nodes";
+  if (!round.said && round.count_untrusted() == 0) text += ": start sp-mgmt on one of these nodes";
   return text;
 }
 

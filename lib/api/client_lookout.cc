@@ -1,9 +1,8 @@
 #include "api/client_lookout.h"
 
-#include <httplib.h>
-
 #include <algorithm>
 
+#include "api/client_transport.h"
 #include "api/request.h"
 
 namespace sp::api {
@@ -15,29 +14,37 @@ constexpr std::chrono::milliseconds moment = 500ms;  // then the others are aske
 }
 
 struct PresenceQuestion::Http {
-  httplib::Client client;
+  HttpCall call;
 };
 
 PresenceQuestion::PresenceQuestion(const io::Address& address, const std::string& token,
-                                   std::chrono::milliseconds patience, std::shared_ptr<Transport>)
-    : http_(new Http{httplib::Client(address.host, address.port)}), token_(token) {
-  http_->client.set_connection_timeout(patience);
-  http_->client.set_read_timeout(patience);
+                                   std::chrono::milliseconds patience,
+                                   std::shared_ptr<Transport> transport)
+    : token_(token) {
+  // A call without a token would count as one with a wrong token.
+  HttpQuestion question{.target = token_.empty() ? tls_path : std::string(path_prefix),
+                        .token = token_,
+                        .connect_within = patience,
+                        .silence_max = patience};
+  http_.reset(new Http{HttpCall(std::move(transport), address, std::move(question))});
 }
 PresenceQuestion::~PresenceQuestion() = default;
 
+// An untrusted service is there too. The request that follows reports the reason.
 Presence PresenceQuestion::ask() {
-  const httplib::Headers headers = {{"Authorization", "Storpool v1:" + token_}};
-  const auto answer = http_->client.Get(std::string(path_prefix), headers);
-  if (answer) return Presence::there;
-  return answer.error() == httplib::Error::Connection ? Presence::refuses : Presence::silent;
+  const HttpAnswer answer = http_->call.run();
+  if (answer.ok() || answer.outcome == HttpAnswer::Outcome::untrusted) return Presence::there;
+  return answer.outcome == HttpAnswer::Outcome::refused ? Presence::refuses : Presence::silent;
 }
 
-void PresenceQuestion::stop() { http_->client.stop(); }
+void PresenceQuestion::stop() { http_->call.stop(); }
 
 Lookout::Lookout(std::vector<io::Address> addresses, std::string token,
-                 std::chrono::milliseconds patience, std::shared_ptr<Transport>)
-    : addresses_(std::move(addresses)), token_(std::move(token)), patience_(patience) {}
+                 std::chrono::milliseconds patience, std::shared_ptr<Transport> transport)
+    : addresses_(std::move(addresses)),
+      token_(std::move(token)),
+      patience_(patience),
+      transport_(std::move(transport)) {}
 
 Lookout::~Lookout() {
   for (auto& [index, asked] : asked_) {
@@ -49,7 +56,8 @@ Lookout::~Lookout() {
 void Lookout::ask(size_t index) {
   const std::lock_guard lock(mutex_);
   Asked& asked = asked_[index];
-  asked.question = std::make_unique<PresenceQuestion>(addresses_[index], token_, patience_);
+  asked.question =
+      std::make_unique<PresenceQuestion>(addresses_[index], token_, patience_, transport_);
   asked.thread = std::thread([this, &asked] {
     const Presence answer = asked.question->ask();
     const std::lock_guard lock(mutex_);

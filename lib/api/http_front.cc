@@ -14,6 +14,8 @@
 #include <cstring>
 #include <optional>
 
+#include "api/http_socket.h"
+
 namespace sp::api {
 
 namespace {
@@ -24,7 +26,9 @@ constexpr int connections_in_backlog = 1024;
 constexpr std::chrono::milliseconds read_silence_max = 10s, write_silence_max = 30s;
 constexpr auto body_max = 120s;  // for all of it
 constexpr auto stall_max = 2s;   // of one answer, while others wait
-constexpr size_t receive_bytes = 16u << 10;
+
+// The library has no place in a request for what its caller knows about the connection.
+thread_local const HttpVisitor* served_visitor = nullptr;
 
 // What the library reads of a connection: first what the lobby has received, then the socket.
 class VisitorStream : public httplib::Stream {
@@ -39,15 +43,14 @@ class VisitorStream : public httplib::Stream {
   ssize_t read(char* to, size_t size) override {
     if (consumed_ >= consumed_max_) return -1;
     std::string& received = visitor_.received;
-    if (offset_ == received.size()) {
+    while (offset_ == received.size()) {
       offset_ = 0;
       received.clear();
-      if (!can(POLLIN, read_silence_max) || std::chrono::steady_clock::now() > body_until_)
+      if (!can(visitor_.channel.awaited(), read_silence_max) ||
+          std::chrono::steady_clock::now() > body_until_)
         return -1;
-      received.resize(receive_bytes);
-      const ssize_t got = ::recv(visitor_.socket, received.data(), received.size(), 0);
-      received.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
-      if (got <= 0) return got;
+      const ssize_t got = visitor_.channel.receive(received);
+      if (got == 0 || (got < 0 && errno != EAGAIN)) return got;
     }
     const size_t count = std::min(size, received.size() - offset_);
     std::memcpy(to, received.data() + offset_, count);
@@ -57,12 +60,13 @@ class VisitorStream : public httplib::Stream {
   }
   ssize_t write(const char* from, size_t size) override {
     while (wait_for_room()) {
-      const ssize_t sent = ::send(visitor_.socket, from, size, MSG_NOSIGNAL);
+      const ssize_t sent = visitor_.channel.send(from, size);
       if (sent >= 0 || errno != EAGAIN) return sent;
     }
     return -1;
   }
   void get_remote_ip_and_port(std::string& ip, int& port) const override {
+    if (visitor_.peer.ss_family == AF_UNIX) return;
     char host[NI_MAXHOST], service[NI_MAXSERV];
     const auto* const address = reinterpret_cast<const sockaddr*>(&visitor_.peer);
     if (::getnameinfo(address, visitor_.peer_size, host, sizeof(host), service, sizeof(service),
@@ -161,11 +165,24 @@ uint64_t content_length(const httplib::Request& request) {
   return std::strtoull(request.get_header_value("Content-Length").c_str(), nullptr, 10);
 }
 
-Result<io::Address> HttpFront::open(const io::Address& address, const Options& options) {
-  set_keep_alive_timeout(1);
+std::string token_of(const httplib::Request& request, std::string_view scheme) {
+  const std::string header = request.get_header_value("Authorization");
+  if (::strncasecmp(header.c_str(), scheme.data(), scheme.size()) != 0) return "";
+  return header.substr(scheme.size());
+}
+
+const HttpVisitor& HttpFront::visitor() { return *served_visitor; }
+
+Result<io::Address> HttpFront::bind(const io::Address& address, bool floating) {
+  if (address.host.starts_with('/')) {
+    SP_TRY(const os::Fd socket, listen_locally(address.host));
+    svr_sock_ = ::fcntl(socket.number(), F_DUPFD_CLOEXEC, 0);
+    if (svr_sock_ < 0) return os::system_error(address.host, errno);
+    return address;
+  }
   set_tcp_nodelay(true);  // connections take it from the listening socket
   // Without the library's SO_REUSEPORT, by which two services could share a port unknowingly.
-  set_socket_options([floating = options.floating](int socket) {
+  set_socket_options([floating](int socket) {
     const int yes = 1;
     setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     if (floating) setsockopt(socket, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes);
@@ -178,12 +195,19 @@ Result<io::Address> HttpFront::open(const io::Address& address, const Options& o
   if (const int number = errno; port < 0)
     return Error(number == EADDRINUSE ? Code::exists : Code::invalid,
                  fmt::format("cannot listen on {}: {}", address.text(), std::strerror(number)));
+  return io::Address{address.host, static_cast<uint16_t>(port)};
+}
+
+Result<io::Address> HttpFront::open(const io::Address& address, const Options& options) {
+  set_keep_alive_timeout(1);
+  SP_TRY(io::Address bound, bind(address, options.floating));
   // It listens with room for 5 connections that wait to be accepted: clients beyond that lose
   // seconds to TCP's repetitions. Calling listen(2) again only changes the room.
   const int listener = svr_sock_;  // it stays there: without one, no content provider is run
   ::listen(listener, connections_in_backlog);
   ::fcntl(listener, F_SETFL, ::fcntl(listener, F_GETFL) | O_NONBLOCK);
-  lobby_ = std::make_unique<HttpLobby>(listener, options.accept_patience, options.ended);
+  lobby_ = std::make_unique<HttpLobby>(listener, options.accept_patience, options.ended,
+                                       read_silence_max, options.tls);
   for (uint32_t i = 0; i < options.threads; ++i)
     threads_.emplace_back([this, options] {
       while (auto visitor = lobby_->next()) {
@@ -191,7 +215,7 @@ Result<io::Address> HttpFront::open(const io::Address& address, const Options& o
         lobby_->back(std::move(visitor), stays);
       }
     });
-  return io::Address{address.host, static_cast<uint16_t>(port)};
+  return bound;
 }
 
 void HttpFront::close() {
@@ -216,6 +240,7 @@ bool HttpFront::process(Self& self, httplib::Stream& stream, bool is_last, bool&
 
 bool HttpFront::answer(HttpVisitor& visitor, const Options& options) {
   const std::optional<std::string> authorization = withhold_headers(visitor.received);
+  served_visitor = &visitor;
   VisitorStream stream(visitor, *lobby_);
   uint64_t head = 0, body = 0;
   bool understood = false, closes = false;

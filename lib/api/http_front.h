@@ -17,6 +17,8 @@ namespace sp::api {
 
 // The number in the request's Content-Length, or 0 without one.
 uint64_t content_length(const httplib::Request& request);
+// The token of "Authorization: Storpool v1:TOKEN". `scheme` is in small letters. Empty for others.
+std::string token_of(const httplib::Request& request, std::string_view scheme = "storpool v1:");
 
 class HttpFront : public httplib::Server {
  public:
@@ -27,15 +29,21 @@ class HttpFront : public httplib::Server {
     bool floating = false;      // the address need not be one of this host yet
     std::chrono::milliseconds accept_patience{10'000};
     HttpLobby::Ended ended;
+    HttpTls tls{};
   };
   ~HttpFront() override { close(); }
 
   // The address that it listens on; port 0 takes any free one. Code::exists: it is in use.
+  // A path as the address means a unix socket.
   Result<io::Address> open(const io::Address& address, const Options& options);
   // Waits for the handlers that run.
   void close();
 
+  // For a handler: the connection of its request.
+  static const HttpVisitor& visitor();
+
  private:
+  Result<io::Address> bind(const io::Address& address, bool floating);
   // Answers one request. False: the connection cannot be used for another one.
   bool answer(HttpVisitor& visitor, const Options& options);
   // The library's process_request(), whose arguments depend on its version. `Self` is HttpFront.

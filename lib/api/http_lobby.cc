@@ -21,7 +21,6 @@ namespace {
 constexpr auto idle_max = 1000ms;    // between requests
 constexpr auto head_max = 10'000ms;  // from a connection, or the first byte of a head, to its end
 constexpr auto pause_after_error = 50ms;
-constexpr size_t chunk_bytes = 16u << 10;
 
 // What the head of a request looks like so far.
 enum class Head { incomplete, complete, long_line, long_header, long_head };
@@ -55,14 +54,18 @@ bool is_final(int error) {
 
 }  // namespace
 
-HttpVisitor::~HttpVisitor() { ::close(socket); }
+HttpVisitor::~HttpVisitor() {
+  if (channel.is_encrypted()) channel.end_sending();
+  ::close(socket);
+}
 
 HttpLobby::HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended,
-                     std::chrono::milliseconds leaving_max)
+                     std::chrono::milliseconds leaving_max, HttpTls tls)
     : listener_(listener),
       patience_(patience),
       leaving_max_(leaving_max),
       ended_(std::move(ended)),
+      tls_(std::move(tls)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   SP_ASSERT(wake_ >= 0);
   thread_ = std::thread([this] { run(); });
@@ -118,7 +121,7 @@ void HttpLobby::back(std::unique_ptr<HttpVisitor> visitor, bool stays) {
 // The client is to read the answer before the connection is gone: closing it while something it
 // sent is unread would take the answer away from it.
 void HttpLobby::leave(HttpVisitor& visitor) {
-  ::shutdown(visitor.socket, SHUT_WR);
+  visitor.channel.end_sending();
   visitor.state = HttpVisitor::State::leaving;
   visitor.received = {};
 }
@@ -138,7 +141,8 @@ void HttpLobby::run() {
     polled.clear();
     polled.push_back({wake_, POLLIN, 0});
     polled.push_back({accepts ? listener_ : -1, POLLIN, 0});
-    for (const auto& visitor : waiting_) polled.push_back({visitor->socket, POLLIN, 0});
+    for (const auto& visitor : waiting_)
+      polled.push_back({visitor->socket, visitor->channel.awaited(), 0});
     ::poll(polled.data(), polled.size(), wait_ms());
     uint64_t count = 0;
     if (polled[0].revents != 0) (void)!::read(wake_, &count, sizeof count);
@@ -279,13 +283,23 @@ HttpLobby::Fate HttpLobby::advance(HttpVisitor& visitor, bool readable) {
 }
 
 HttpLobby::Fate HttpLobby::receive(HttpVisitor& visitor) {
-  char chunk[chunk_bytes];
-  const ssize_t got = ::recv(visitor.socket, chunk, sizeof chunk, 0);
+  if (tls_.keyring && !visitor.has_spoken) {
+    char first = 0;
+    const ssize_t seen = ::recv(visitor.socket, &first, 1, MSG_PEEK);
+    if (seen <= 0) return seen < 0 && errno == EAGAIN ? Fate::waits : Fate::gone;
+    visitor.has_spoken = true;
+    if (first == tls_first_byte)
+      visitor.channel.accept_tls(*tls_.keyring);
+    else if (tls_.refuses_clear)
+      return refuse(visitor, 400, "Bad Request", "this port accepts only TLS: use https://");
+  }
+  std::string chunk;
+  const ssize_t got = visitor.channel.receive(chunk);
   if (got < 0) return errno == EAGAIN || errno == EINTR ? Fate::waits : Fate::gone;
   if (visitor.state == HttpVisitor::State::leaving) return got == 0 ? Fate::gone : Fate::waits;
   if (got == 0 && visitor.received.empty()) return Fate::gone;
   if (got == 0) return refuse(visitor, 400, "Bad Request", "the request ends within its headers");
-  visitor.received.append(chunk, static_cast<size_t>(got));
+  visitor.received += chunk;
   return Fate::waits;
 }
 
@@ -299,7 +313,7 @@ HttpLobby::Fate HttpLobby::refuse(HttpVisitor& visitor, int status, std::string_
       "close\r\n\r\n{}",
       status, reason, body.size(), body);
   // Nothing else is on its way to the client, so there is room for these few bytes.
-  (void)!::send(visitor.socket, answer.data(), answer.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  visitor.channel.send(answer.data(), answer.size());
   leave(visitor);
   visitor.deadline = Clock::now() + leaving_max_;
   return Fate::waits;

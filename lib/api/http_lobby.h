@@ -4,6 +4,7 @@
 // a token is bounded: http_connections_max times
 // http_head_bytes_max.
 // A head that is too large, or too slow, is answered here (414, 431, 408).
+// The handshake of TLS happens here too, and counts as a part of the first head.
 //
 // Who has waited longest for its own request gives way when there are too many. Errors of accept(2)
 // do not end it, see HttpLobby::Ended. Thread rule: a thread of its own; next() and back() are for
@@ -23,6 +24,7 @@
 #include <thread>
 #include <vector>
 
+#include "api/http_channel.h"
 #include "platform/base/result.h"
 
 namespace sp::api {
@@ -40,6 +42,8 @@ struct HttpVisitor {
 
   enum class State { idle, sending_head, leaving };
   const int socket;
+  Channel channel{socket};
+  bool has_spoken = false;  // its first byte has decided between TLS and clear text
   // From accept(2), because getpeername(2) fails after the client has reset the connection.
   sockaddr_storage peer{};
   socklen_t peer_size = sizeof(peer);
@@ -47,6 +51,11 @@ struct HttpVisitor {
   size_t searched = 0;   // of it, without an end of the head
   State state = State::idle;
   std::chrono::steady_clock::time_point since, deadline;
+};
+
+struct HttpTls {
+  std::shared_ptr<Keyring> keyring;  // null: only clear text
+  bool refuses_clear = false;
 };
 
 class HttpLobby {
@@ -58,7 +67,7 @@ class HttpLobby {
   // Takes over `listener`. A connection is closed at the latest `leaving_max` after its last
   // answer, even if the client still sends.
   HttpLobby(int listener, std::chrono::milliseconds patience, Ended ended,
-            std::chrono::milliseconds leaving_max = std::chrono::seconds(10));
+            std::chrono::milliseconds leaving_max = std::chrono::seconds(10), HttpTls tls = {});
   ~HttpLobby();  // after all threads that serve have ended
   HttpLobby(const HttpLobby&) = delete;
   HttpLobby& operator=(const HttpLobby&) = delete;
@@ -92,6 +101,7 @@ class HttpLobby {
   int listener_;
   const std::chrono::milliseconds patience_, leaving_max_;
   Ended ended_;
+  const HttpTls tls_;
   int wake_;                                           // an eventfd
   std::vector<std::unique_ptr<HttpVisitor>> waiting_;  // of the lobby's thread, as what follows
   Clock::time_point accept_after_;                     // a pause after an error

@@ -1,0 +1,38 @@
+// ClientConnection: one connection of an HttpCall. cpp-httplib writes the request and parses the
+// answer, and a Channel carries the bytes.
+// Thread rule: one thread at a time, which blocks. Any thread may call interrupt().
+#pragma once
+#include <atomic>
+
+#include "api/client_transport.h"
+#include "api/http_channel.h"
+#include "platform/os/os_linux.h"
+
+namespace sp::api {
+
+// The value of the header Authorization for a password (RFC 7617).
+std::string basic_authorization(const std::string& user, const std::string& password);
+
+class ClientConnection {
+ public:
+  explicit ClientConnection(os::Fd socket)
+      : socket_(std::move(socket)), channel_(socket_.number()) {}
+
+  // Outcome::answered means success.
+  HttpAnswer::Outcome await_connection(std::chrono::milliseconds patience);
+  HttpAnswer::Outcome shake_hands(const Identity* own, std::chrono::milliseconds patience);
+  HttpAnswer ask(const io::Address& address, const HttpQuestion& question);
+  void interrupt();
+
+  // The peer has not closed it, and is not about to.
+  bool is_reusable() const;
+  const Channel& channel() const { return channel_; }
+
+ private:
+  const os::Fd socket_;
+  Channel channel_;
+  std::chrono::steady_clock::time_point reusable_until_{};
+  std::atomic<bool> is_interrupted_ = false;
+};
+
+}  // namespace sp::api

@@ -1,0 +1,121 @@
+#include "api/client_transport.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/client_connection.h"
+#include "api/http_socket.h"
+#include "api/value.h"
+
+namespace sp::api {
+
+std::string HttpAnswer::failure() const {
+  switch (outcome) {
+    case Outcome::answered: return fmt::format("HTTP status {}", status);
+    case Outcome::refused: return "cannot connect";
+    case Outcome::silent: return "does not answer";
+    case Outcome::untrusted: return why;
+    case Outcome::lost: return "the answer was lost";
+  }
+  SP_UNREACHABLE();
+}
+
+std::shared_ptr<ClientConnection> Transport::take_idle(const io::Address& address) {
+  const std::lock_guard lock(mutex_);
+  auto connection = std::exchange(idle_[address.text()], nullptr);
+  return connection && connection->is_reusable() ? connection : nullptr;
+}
+
+void Transport::keep_idle(const io::Address& address,
+                          std::shared_ptr<ClientConnection> connection) {
+  const std::lock_guard lock(mutex_);
+  idle_[address.text()] = std::move(connection);
+}
+
+void HttpCall::stop() {
+  const std::lock_guard lock(mutex_);
+  is_stopped_ = true;
+  if (connection_) connection_->interrupt();
+}
+
+// False: the call was stopped.
+bool HttpCall::use(std::shared_ptr<ClientConnection> connection) {
+  const std::lock_guard lock(mutex_);
+  connection_ = std::move(connection);
+  return !is_stopped_;
+}
+
+HttpAnswer HttpCall::connect() {
+  HttpAnswer answer{HttpAnswer::Outcome::refused};
+  for (const io::Address& address : resolve(address_)) {
+    auto socket = begin_connection(address);
+    if (!socket.ok()) continue;
+    if (!use(std::make_shared<ClientConnection>(std::move(*socket))))
+      return {HttpAnswer::Outcome::silent};
+    answer.outcome = connection_->await_connection(question_.connect_within);
+    if (answer.ok()) break;
+  }
+  return answer;
+}
+
+HttpAnswer HttpCall::connect_tls() {
+  if (auto idle = transport_->take_idle(address_); idle && use(idle)) return {};
+  if (HttpAnswer connected = connect(); !connected.ok()) return connected;
+  const auto own = transport_->keyring_->identity();
+  const auto outcome = connection_->shake_hands(own.get(), question_.silence_max);
+  if (outcome != HttpAnswer::Outcome::untrusted) return {outcome};
+  return {.outcome = outcome,
+          .why = fmt::format("the TLS handshake failed: {} (see sp-tls(7))", openssl_reason())};
+}
+
+HttpAnswer HttpCall::distrust(const std::string& reason) const {
+  const std::string trouble = transport_->keyring_->trouble();
+  return {.outcome = HttpAnswer::Outcome::untrusted,
+          .why = fmt::format("{}{}. Run 'sp-cert trust' on a node, and save its output as the file "
+                             "'trust' beside sp.toml (see sp-tls(7))",
+                             reason, trouble.empty() ? "" : " (" + trouble + ")")};
+}
+
+HttpAnswer HttpCall::ask_in_clear(const HttpQuestion& question) {
+  if (HttpAnswer connected = connect(); !connected.ok()) return connected;
+  return connection_->ask(address_, question);
+}
+
+HttpAnswer HttpCall::ask_by_tls() {
+  const auto trust = transport_->keyring_->trust();
+  if (std::ranges::all_of(trust->nodes, [](const auto& row) { return row.second.keys.empty(); }))
+    return distrust("TLS is required, and this host does not have the keys of the nodes");
+  if (HttpAnswer connected = connect_tls(); !connected.ok()) return connected;
+  const std::shared_ptr<ClientConnection> connection = connection_;
+  const x509_st* const certificate = connection->channel().peer_certificate();
+  const auto node = certificate != nullptr ? vouching_node(*certificate, transport_->peers_, *trust)
+                                           : std::nullopt;
+  if (!node)
+    return distrust(
+        "no trusted node vouches for its certificate: its node is revoked, or the trust list of "
+        "this host is old");
+  HttpAnswer answer = connection->ask(address_, question_);
+  answer.node = *node;
+  if (question_.wants_authority) answer.authority = pem_of(*connection->channel().peer_authority());
+  if (use(nullptr) && connection->is_reusable()) transport_->keep_idle(address_, connection);
+  return answer;
+}
+
+HttpAnswer HttpCall::run() {
+  if (!transport_ || address_.host.starts_with('/')) return ask_in_clear(question_);
+  HttpAnswer by_tls = ask_by_tls();
+  if (by_tls.outcome != HttpAnswer::Outcome::untrusted ||
+      transport_->clear_ == Transport::Clear::never ||
+      transport_->keyring_->trust()->api_tls_required)
+    return by_tls;
+  if (question_.token.empty()) return ask_in_clear(question_);
+  HttpAnswer policy = ask_in_clear({.target = tls_path, .silence_max = question_.silence_max});
+  if (policy.outcome == HttpAnswer::Outcome::lost) return {HttpAnswer::Outcome::silent};
+  if (!policy.ok()) return policy;
+  const auto said = parse_json(policy.body);
+  if (said.ok() && (*said)["required"].boolean_or_false()) return by_tls;
+  return ask_in_clear(question_);
+}
+
+}  // namespace sp::api

@@ -1,0 +1,100 @@
+// Transport: how this process reaches the services of the cluster, and HttpCall: one request.
+//
+// A call uses TLS if the trust list has keys, and sends nothing before a trusted node has vouched
+// for the peer. If that fails, it uses clear text, unless the list requires TLS. The list may be
+// old or missing. So before a token travels in clear text, the peer is asked whether its cluster
+// requires TLS.
+// Thread rule: threads may share a Transport. See HttpCall for its rule.
+#pragma once
+#include <chrono>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/http_keyring.h"
+#include "platform/io/net.h"
+
+namespace sp::api {
+
+// A management service answers these without a token (sp-tls(7)).
+inline constexpr char tls_path[] = "/tls", trust_path[] = "/tls/trust";
+// "yes" or "no": whether an inactive service passes the request on, whatever its rules are.
+inline constexpr char forward_header[] = "Sp-Forward";
+
+struct HttpQuestion {
+  std::string target;                 // path and query, encoded
+  std::optional<std::string> json{};  // of a POST
+  std::string token{};
+  std::map<std::string, std::string> headers{};
+  std::chrono::milliseconds connect_within{2000};
+  std::chrono::milliseconds silence_max{2000};
+  bool wants_authority = false;
+};
+
+struct HttpAnswer {
+  // Only with `answered` and `lost` can the peer have seen the request.
+  enum class Outcome { answered, refused, silent, untrusted, lost };
+  Outcome outcome = Outcome::answered;
+  int status = 0;
+  std::string body{};
+  std::string why{};        // with `untrusted`: the reason, and what to do
+  NodeId node = 0;          // that vouches for the peer; 0 in clear text
+  std::string authority{};  // of the peer, in PEM
+
+  bool ok() const { return outcome == Outcome::answered; }
+  std::string failure() const;  // for people, unless ok()
+};
+
+class ClientConnection;
+
+class Transport {
+ public:
+  enum class Clear { until_required, never };
+  // `peers`: the purpose of the services that are called.
+  Transport(std::shared_ptr<Keyring> keyring, Purpose peers, Clear clear = Clear::until_required)
+      : keyring_(std::move(keyring)), peers_(peers), clear_(clear) {}
+
+ private:
+  friend class HttpCall;
+  // An encrypted connection is used again for a moment, which saves a handshake.
+  std::shared_ptr<ClientConnection> take_idle(const io::Address& address);
+  void keep_idle(const io::Address& address, std::shared_ptr<ClientConnection> connection);
+
+  const std::shared_ptr<Keyring> keyring_;
+  const Purpose peers_;
+  const Clear clear_;
+  std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<ClientConnection>> idle_;  // by address
+};
+
+class HttpCall {
+ public:
+  // `transport`: null for plain HTTP. A unix socket is always plain.
+  HttpCall(std::shared_ptr<Transport> transport, io::Address address, HttpQuestion question)
+      : transport_(std::move(transport)),
+        address_(std::move(address)),
+        question_(std::move(question)) {}
+
+  HttpAnswer run();  // blocks
+  void stop();       // from any thread, also before run(): run() returns soon
+
+ private:
+  bool use(std::shared_ptr<ClientConnection> connection);
+  HttpAnswer connect();
+  HttpAnswer connect_tls();
+  HttpAnswer ask_in_clear(const HttpQuestion& question);
+  HttpAnswer ask_by_tls();
+  HttpAnswer distrust(const std::string& reason) const;
+
+  const std::shared_ptr<Transport> transport_;
+  const io::Address address_;
+  const HttpQuestion question_;
+  std::mutex mutex_;  // for changes of the next two, and for stop()
+  std::shared_ptr<ClientConnection> connection_;
+  bool is_stopped_ = false;
+};
+
+}  // namespace sp::api
