@@ -12,9 +12,11 @@
 #include "platform/base/buffer_source.h"
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/active_mgmt.h"
+#include "tools/cli/api_access.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
+#include "tools/https/certificate_keeper_linux.h"
 
 using namespace sp;
 
@@ -107,7 +109,27 @@ struct Running {
   std::unique_ptr<api::HttpServer> http;  // destroyed first: it hands requests to the service
   std::unique_ptr<api::HttpServer> floating;
   std::unique_ptr<api::OtherAddresses> others;
+  std::vector<std::unique_ptr<api::HttpServer>> extras;
 };
+
+// The local socket and tls_port. The service runs without them if it cannot have them.
+std::vector<io::Address> extra_addresses(const cli::Config& config, const cli::NodeConfig& node) {
+  std::vector<io::Address> addresses;
+  if (config.tls_port != 0) {
+    addresses = cli::addresses_of(node, config.tls_port);
+    if (!config.floating_address.empty())
+      addresses.push_back({config.floating_address, config.tls_port});
+  }
+  addresses.push_back({cli::local_socket_path(config, node)});
+  return addresses;
+}
+
+api::SeriesPlaces series_places(const cli::Config& config) {
+  return {config.second_series, config.minute_series, [config] {
+            const auto authorization = cli::series_authorization(config);
+            return authorization.ok() ? *authorization : "";
+          }};
+}
 
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster) {
   SP_TRY(const cli::Config config, cluster.load());
@@ -122,10 +144,12 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   const io::Address address{node.address, node.api_port};
   SP_TRY(member::Options options,
          cli::member_options(daemon.host(), config, node, ServiceKind::mgmt, 1, address));
+  const auto keyring = cli::node_keyring(config, node, api::Purpose::api);
+  const auto certificates = std::make_shared<https::CertificateKeeper>(config, node.id, keyring);
+  api::Access access{running->keeper->gate(), config.careful_by_default};
+  access.certificate_warnings = [certificates] { return certificates->warnings(); };
   running->service = std::make_unique<api::MgmtService>(
-      daemon.host(), options, "", config.keep_deleted,
-      api::SeriesPlaces{config.second_series, config.minute_series},
-      api::Access{running->keeper->gate(), config.careful_by_default});
+      daemon.host(), options, "", config.keep_deleted, series_places(config), access);
   running->mover = std::make_unique<replicate::Mover>(
       daemon.host(), *running->service, options,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
@@ -140,6 +164,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   // A service that nobody can ask must not stay the active one.
   api::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
                         .gate = running->keeper->gate()};
+  http.tls.keyring = keyring;
+  http.tls_state = [certificates] { return certificates->state_json(); };
   if (config.web) http.page = api::installed_page();
   http.floating = !node.other_addresses.empty();  // the first network may be down
   SP_TRY(running->http, api::HttpServer::start(address, post, handle, http));
@@ -152,6 +178,14 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   if (!config.floating_address.empty()) {
     SP_TRY(running->floating,
            api::HttpServer::start({config.floating_address, config.api_port}, post, handle, http));
+  }
+  for (const io::Address& extra : extra_addresses(config, node)) {
+    http.tls.refuses_clear = extra.port != 0;
+    if (auto server = api::HttpServer::start(extra, post, handle, http); server.ok())
+      running->extras.push_back(std::move(*server));
+    else
+      daemon.host().log.warning("the API is not served at this address",
+                                {{"address", extra.text()}, {"why", server.error().message()}});
   }
   daemon.show(config.cluster_id, options.self.service, running->service.get());
   daemon.ready("answers on " + address.text());

@@ -30,6 +30,7 @@ int main(int argc, char** argv) {
   const auto show = [&] {
     if (!options.chosen().empty()) top.choice.view = options.chosen();
     top.choice.rows_max = rows.value_or(top.choice.rows_max);
+    top.node = static_cast<NodeId>(cluster.node.value_or(0));
     const auto config = cluster.load();
     const Status status = config.ok() ? stats::show_top(*config, top) : config.error();
     return status.ok() ? int{cli::exit_done} : cli::fail("sp-top", status.error());

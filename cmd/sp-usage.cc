@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/options.h"
 #include "tools/usage/print.h"
@@ -35,7 +36,8 @@ Status print_report(const Values& v, usage::By by) {
   if (v.csv && v.output.format != cli::Format::table)
     return Error(Code::invalid, "--csv contradicts --json and --format");
   SP_TRY(const auto config, v.cluster.load());
-  const usage::Store store(config.minute_series, config.cluster_name, v.timeout);
+  SP_TRY(const auto authorization, cli::series_authorization(config));
+  const usage::Store store(config.minute_series, config.cluster_name, v.timeout, authorization);
   SP_TRY(const auto report, usage::make_report(store, config.cluster_name, v.period, {by, v.tag}));
   const auto text =
       v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);

@@ -37,6 +37,7 @@ Nodes and disks:
   balance     Move data from the fullest disks to the emptiest disks.
   scrub       Verify the data on disks, and repair damage.
   compare     Verify that all copies of the data are equal.
+  cert        Show the TLS certificates, and export what clients need.
   kv          Read and write the key-value store of the cluster.
 
 Backup and disaster recovery:
@@ -55,6 +56,7 @@ Services, which systemd starts:
   serve       Store the data on the disks of this node.
   block       Provide the block devices of this node.
   mgmt        Serve the control API and the web page.
+  api-proxy   Pass the plain HTTP of drivers on to the control API by TLS.
   nvmf        Serve exported volumes over NVMe/TCP.
   iscsi       Serve exported volumes over iSCSI.
   nfs         Serve shares over NFS.

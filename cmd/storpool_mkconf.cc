@@ -1,5 +1,5 @@
 // storpool_mkconf: makes storpool.conf(5) of sp.toml(5).
-//   storpool_mkconf [--config PATH] [--overwrite | --print]
+//   storpool_mkconf [--config PATH] [--proxy] [--overwrite | --print]
 // Exit codes: 5 somebody else has written the file; others: sp(7).
 #include <cstdio>
 
@@ -11,9 +11,14 @@ using namespace sp;
 
 namespace {
 
-Status make(const std::string& config_option, bool print, bool overwrite) {
-  SP_TRY(const cli::Config config, cli::load_config(cli::config_path(config_option)));
+Status make(const std::string& config_option, bool print, bool overwrite, bool proxy) {
+  SP_TRY(cli::Config config, cli::load_config(cli::config_path(config_option)));
   SP_TRY(const std::string token, cli::load_token(config));
+  if (proxy) {
+    // Like the floating address, that of sp-api-proxy is the same on every host.
+    config.floating_address = "127.0.0.1";
+    config.api_port = 81;
+  }
   SP_TRY(const std::string text, compat::conf_of(config, token, compat::host_name()));
   if (!print) SP_CHECK(compat::write_conf(compat::conf_path(), text, overwrite));
   std::fputs((print ? text : compat::conf_path() + " written\n").c_str(), stdout);
@@ -25,13 +30,14 @@ Status make(const std::string& config_option, bool print, bool overwrite) {
 int main(int argc, char** argv) {
   cli::Options options("storpool_mkconf", "Make storpool.conf of sp.toml.");
   std::string config;
-  bool print = false, overwrite = false;
+  bool print = false, overwrite = false, proxy = false;
   options.text("--config", "PATH", config,
                "The cluster's configuration (else $SP_CONFIG, else /etc/sp/sp.toml).");
   options.flag("--overwrite", overwrite, "Replace a file that somebody else has written, too.");
   options.flag("--print", print, "Print it, with the token, and write nothing.");
+  options.flag("--proxy", proxy, "Give the address of sp-api-proxy, 127.0.0.1:81.");
   options.run([&] {
-    const Status made = make(config, print, overwrite);
+    const Status made = make(config, print, overwrite, proxy);
     return made.ok() ? int{cli::exit_done} : cli::fail("storpool_mkconf", made.error());
   });
   return options.execute(argc, argv);

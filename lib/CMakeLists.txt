@@ -111,6 +111,7 @@ sp_module(tools/check USES dr)
 sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/usage USES cli LIBRARIES cpp-httplib)
 sp_module(tools/compat USES cli)
+sp_module(tools/https USES cli LIBRARIES cpp-httplib Threads::Threads)
 
 sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
 
@@ -126,11 +127,11 @@ endfunction()
 # These go through lists of all volumes or objects.
 sp_optimise_less(-O1 api mgmt volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
-sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline vcctl replicate dr check stats usage compat)
+sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline vcctl replicate dr check stats usage compat https)
 
 # Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
 # after it would never run.
-set(catching api mgmt health cli check stats usage)
+set(catching https api mgmt health cli check stats usage)
 foreach(name ${modules})
   if(NOT name IN_LIST catching)
     target_compile_options(sp_${name}_objects PRIVATE -fno-exceptions)

@@ -14,7 +14,11 @@ class SeriesFetch {
       : core_(core), number_(number), done_(std::move(done)), deadline_(core.host.reactor) {}
 
   void start(const io::Address& address, const std::string& target) {
-    lent_->request = fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n\r\n", target, address.text());
+    lent_->request = fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n", target, address.text());
+    const auto& authorization = core_.options.series.authorization;
+    if (const std::string value = authorization ? authorization() : ""; !value.empty())
+      lent_->request += fmt::format("Authorization: {}\r\n", value);
+    lent_->request += "\r\n";
     deadline_.arm(series_patience, [this] {
       end(Error(Code::timed_out, fmt::format("no answer within {} s", series_patience.count())));
     });
@@ -44,6 +48,9 @@ class SeriesFetch {
       const size_t head = answer_.find("\r\n\r\n");
       if (!answer_.starts_with("HTTP/1.") || head == std::string::npos)
         return end(Error(Code::invalid, "the answer is not HTTP"));
+      if (answer_.compare(8, 4, " 401") == 0)
+        return end(
+            Error(Code::refused, "they need the password of series.password: see sp-watch(8)"));
       end(answer_.substr(head + 4));
     });
   }

@@ -1,14 +1,11 @@
 #include "mgmt/http/relay.h"
 
 #include <fmt/format.h>
-#include <httplib.h>
 
-#include <future>
 #include <thread>
 
 #include "api/client_lookout.h"
 #include "api/errors.h"
-#include "api/value.h"
 #include "platform/base/limits.h"
 
 namespace sp::api {
@@ -19,26 +16,21 @@ using namespace std::chrono_literals;
 
 constexpr auto successor_within = 10s;
 constexpr auto relay_tick = 100ms;
-constexpr auto connected_within = 2s;
 constexpr auto network_found_within = 500ms;
-// A host that stands still takes connections and never answers: so it is asked whether it is there.
-constexpr auto presence_interval = 3s, present_within = 5s;
-// The active service gives up before that.
-constexpr auto relayed_within = limits::api_wait_max + 3 * limits::api_confirm_timeout;
 
 Response relay_error(std::string_view name, const std::string& description) {
   const ErrorKind& kind = *error_kind(name);
   return {kind.http_status, error_body(kind, description)};
 }
 
-bool says_not_active(const httplib::Response& answer) {
-  if (answer.status == 200) return false;
-  const auto body = parse_json(answer.body);
-  return body.ok() && (*body)["error"]["name"].text_or_empty() == names::not_active;
+const char* first_hop_of(const Request& request) {
+  if (request.is_local_root) return hop_of_root;
+  return request.is_encrypted ? hop_by_tls : hop_in_clear;
 }
 
 // The address of the active service on a network that works.
-std::string reachable_address(const Response& refusal, const std::string& token) {
+std::string reachable_address(const Response& refusal,
+                              const std::shared_ptr<Transport>& transport) {
   if (refusal.active_elsewhere.empty()) return refusal.active;
   std::vector<std::string> texts{refusal.active};
   texts.insert(texts.end(), refusal.active_elsewhere.begin(), refusal.active_elsewhere.end());
@@ -50,7 +42,7 @@ std::string reachable_address(const Response& refusal, const std::string& token)
     order.push_back(addresses.size());
     addresses.push_back(*address);
   }
-  const auto found = Lookout(addresses, token, network_found_within).find(order);
+  const auto found = Lookout(addresses, "", network_found_within, transport).find(order);
   return found ? addresses[*found].text() : refusal.active;
 }
 
@@ -66,7 +58,7 @@ Response Relay::pass_on(const Request& request, const std::string& target, Respo
   const auto until = std::chrono::steady_clock::now() + successor_within;
   Response answer = std::move(refusal);
   while (!answer.active.empty() && !stopping_) {
-    if (auto theirs = send(request, target, reachable_address(answer, request.token))) {
+    if (auto theirs = send(request, target, answer)) {
       answer = std::move(*theirs);
       break;
     }
@@ -79,37 +71,26 @@ Response Relay::pass_on(const Request& request, const std::string& target, Respo
 }
 
 std::optional<Response> Relay::send(const Request& request, const std::string& target,
-                                    const std::string& address) const {
+                                    const Response& refusal) const {
+  const std::string address = reachable_address(refusal, transport_);
   const auto active = io::Address::parse(address);
   if (!active.ok()) return std::nullopt;
-  httplib::Client http(active->host, active->port);
-  http.set_connection_timeout(connected_within);
-  http.set_read_timeout(relayed_within);
-  http.set_tcp_nodelay(true);
-  http.set_url_encode(false);
-  const httplib::Headers headers = {{"Authorization", "Storpool v1:" + request.token},
-                                    {rules_header, driver_rules},
-                                    {passed_on_header, request.from}};
+  HttpQuestion question{.target = target, .token = request.token};
+  question.headers = {
+      {rules_header, request.careful || refusal.careful ? careful_rules : driver_rules},
+      {passed_on_header, request.from},
+      {first_hop_header, first_hop_of(request)}};
   const bool changes = request.method == "POST";
-  auto coming = std::async(std::launch::async, [&] {
-    return changes ? http.Post(target, headers, request.json, "application/json")
-                   : http.Get(target, headers);
-  });
-  auto ask_at = std::chrono::steady_clock::now() + presence_interval;
-  bool given_up = false;
-  while (coming.wait_for(relay_tick) != std::future_status::ready) {
-    if (!given_up && !stopping_ && std::chrono::steady_clock::now() >= ask_at) {
-      given_up = PresenceQuestion(*active, request.token, present_within).ask() != Presence::there;
-      ask_at = std::chrono::steady_clock::now() + presence_interval;
-    }
-    if (given_up || stopping_) http.stop();
-  }
-  httplib::Result answer = coming.get();
-  if (answer && says_not_active(*answer)) return std::nullopt;
-  if (answer) return Response{answer->status, std::move(answer->body)};
-  const bool sent = answer.error() != httplib::Error::Connection &&
-                    answer.error() != httplib::Error::ConnectionTimeout;
-  if (!sent || !changes) return std::nullopt;
+  if (changes) question.json = request.json;
+  HttpAnswer answer = forward(transport_, *active, std::move(question), stopping_);
+  const std::string error = error_name_in(answer);
+  if (error == names::not_active) return std::nullopt;
+  if (error == names::not_authorised && request.is_local_root)
+    return relay_error(error, fmt::format("the active management service, {}, does not know the "
+                                          "key of this node: run the command there, or use a token",
+                                          address));
+  if (answer.ok()) return Response{answer.status, std::move(answer.body)};
+  if (answer.outcome != HttpAnswer::Outcome::lost || !changes) return std::nullopt;
   return relay_error(names::timeout,
                      fmt::format("the answer of the active management service, {}, was lost: the "
                                  "change may have been made; look before you repeat it",

@@ -12,16 +12,17 @@
 #include <optional>
 #include <string>
 
+#include "api/client_forward.h"
 #include "mgmt/api.h"
 
 namespace sp::api {
 
-inline constexpr char passed_on_header[] = "Sp-Passed-On-For";  // the address of the client
-
 class Relay {
  public:
-  // `stopping` ends what is on its way.
-  explicit Relay(const std::atomic<bool>& stopping) : stopping_(stopping) {}
+  // `stopping` ends what is on its way. `keyring`: null for plain HTTP.
+  Relay(const std::atomic<bool>& stopping, const std::shared_ptr<Keyring>& keyring)
+      : stopping_(stopping),
+        transport_(keyring ? std::make_shared<Transport>(keyring, Purpose::api) : nullptr) {}
 
   // `target`: path and query as they came. `refusal`: the `notActive` of this service. While
   // another service takes over, this one is asked again by `ask_here`, for some seconds.
@@ -31,9 +32,10 @@ class Relay {
  private:
   // Nothing: it has done nothing there.
   std::optional<Response> send(const Request& request, const std::string& target,
-                               const std::string& address) const;
+                               const Response& refusal) const;
 
   const std::atomic<bool>& stopping_;
+  const std::shared_ptr<Transport> transport_;
   std::atomic<uint32_t> on_their_way_ = 0;
 };
 

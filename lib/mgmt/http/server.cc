@@ -13,6 +13,7 @@
 #include "api/errors.h"
 #include "api/http_front.h"
 #include "mgmt/gate.h"
+#include "mgmt/http/origin.h"
 #include "mgmt/http/relay.h"
 #include "mgmt/token.h"
 #include "platform/base/limits.h"
@@ -34,16 +35,6 @@ struct Exchange {
   std::condition_variable answered;
   std::optional<Response> response;
 };
-
-// "Storpool v1:TOKEN"; empty when it is something else.
-std::string token_of(const std::string& header) {
-  constexpr std::string_view scheme = "storpool v1:";
-  if (header.size() < scheme.size()) return "";
-  for (size_t i = 0; i < scheme.size(); ++i) {
-    if (std::tolower(static_cast<unsigned char>(header[i])) != scheme[i]) return "";
-  }
-  return header.substr(scheme.size());
-}
 
 // The commands of the first release do not have the header.
 bool is_careful(const httplib::Request& request) {
@@ -86,7 +77,8 @@ class LibraryServer : public HttpServer {
     server_.set_payload_max_length(limits::api_json_bytes_max);
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
-          if (serve_page(request, response)) return Handled::Handled;
+          if (serve_page(request, response) || serve_tls(request, response))
+            return Handled::Handled;
           return refuse_unread(request, response);
         });
     server_.Get(".*", [this](const httplib::Request& request, httplib::Response& response) {
@@ -130,7 +122,9 @@ class LibraryServer : public HttpServer {
                                               .body_bytes_max = 2 * limits::api_json_bytes_max,
                                               .floating = options_.floating,
                                               .accept_patience = options_.accept_patience,
-                                              .ended = ended});
+                                              .ended = ended,
+                                              .tls = options_.tls});
+    if (!bound.ok() && address.host.starts_with('/')) return bound.error();
     if (!bound.ok())
       return Error(Code::exists, fmt::format("cannot listen on {}: is it in use, or not an "
                                              "address of this host? Ports below 1024 need root",
@@ -154,12 +148,26 @@ class LibraryServer : public HttpServer {
     return true;
   }
 
+  // What a client must know before it sends a token. None of it is secret.
+  bool serve_tls(const httplib::Request& request, httplib::Response& response) const {
+    if (!options_.tls_state || request.method != "GET") return false;
+    if (request.path == tls_path)
+      response.set_content(options_.tls_state(), "application/json");
+    else if (request.path == trust_path && HttpFront::visitor().channel.is_encrypted())
+      response.set_content(options_.tls.keyring->trust()->text(), "text/plain");
+    else
+      return false;
+    response.status = 200;
+    return true;
+  }
+
   // What is refused before the body is read: the library would read all of it first.
   Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {
     const std::string coding = request.get_header_value("Transfer-Encoding");
-    const std::string token = token_of(request.get_header_value("Authorization"));
-    if (options_.gate ? !options_.gate->admit(token, request.remote_addr)
-                      : !options_.token.empty() && !same_secret(token, options_.token))
+    const Request asked = origin_of(request, options_.tls.keyring.get());
+    if (!asked.is_local_root &&
+        (options_.gate ? !options_.gate->admit(asked.token, asked.source)
+                       : !options_.token.empty() && !same_secret(asked.token, options_.token)))
       put(refusal(names::not_authorised, std::string(no_valid_token)), response);
     else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")
       put(refusal(names::wrong_method, "calls are made by GET and POST"), response);
@@ -189,17 +197,20 @@ class LibraryServer : public HttpServer {
   }
 
   // Careful clients know all addresses, and find the active service themselves.
+  static bool wants_relay(const httplib::Request& request, const Request& asked,
+                          const Response& refusal) {
+    if (request.has_header(passed_on_header)) return false;
+    if (request.has_header(forward_header)) return request.get_header_value(forward_header) != "no";
+    return asked.is_local_root || (!asked.careful && !refusal.careful);
+  }
+
   void serve(const httplib::Request& request, std::string json, httplib::Response& response) {
-    Request asked{request.method,      request.path,
-                  std::move(json),     token_of(request.get_header_value("Authorization")),
-                  request.remote_addr, is_careful(request)};
+    Request asked = origin_of(request, options_.tls.keyring.get());
+    asked.json = std::move(json);
+    asked.careful = is_careful(request);
     asked.by_default = !asked.careful && !request.has_header(rules_header);
-    const bool passed_on = request.has_header(passed_on_header);
-    if (passed_on)
-      asked.from = fmt::format(
-          "{} by way of {}", request.get_header_value(passed_on_header).substr(0, 64), asked.from);
     Response answer = ask_here(asked);
-    if (!answer.active.empty() && !asked.careful && !answer.careful && !passed_on)
+    if (!answer.active.empty() && wants_relay(request, asked, answer))
       answer =
           relay_.pass_on(asked, request.target, std::move(answer), [&] { return ask_here(asked); });
     put(std::move(answer), response);
@@ -245,8 +256,8 @@ class LibraryServer : public HttpServer {
   std::weak_ptr<Handle> weak_handle_ =
       handle_;  // for other threads: handle_ itself belongs to the reactor's
   std::atomic<bool> stopping_ = false;
-  Relay relay_{stopping_};
   const HttpOptions options_;
+  Relay relay_{stopping_, options_.tls.keyring};
   HttpFront server_;
   io::Address address_;
 };

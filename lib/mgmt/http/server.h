@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 
+#include "api/http_lobby.h"
 #include "mgmt/api.h"
 #include "mgmt/http/page.h"
 #include "platform/io/net.h"
@@ -30,6 +31,8 @@ struct HttpOptions {
   bool floating = false;  // the address need not be one of this host yet: IP_FREEBIND of ip(7)
   std::optional<PagePlaces> page{};  // its files need no token; nothing: they are not served
   std::shared_ptr<Gate> gate{};      // in the place of `token`
+  HttpTls tls{};
+  std::function<std::string()> tls_state{};  // the answer to tls_path; called on any thread
 };
 
 class HttpServer {
@@ -40,6 +43,7 @@ class HttpServer {
   using Handle = std::function<void(Request, Callback<void(Response)>)>;
 
   // Code::exists when the address is in use. Port 0: any free port, see address().
+  // A path means a unix socket, on which root needs no token.
   static Result<std::unique_ptr<HttpServer>> start(const io::Address& address, Post post,
                                                    Handle handle, HttpOptions options = {});
   virtual ~HttpServer() = default;

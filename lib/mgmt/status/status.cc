@@ -213,6 +213,9 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);
   }
+  if (const auto& warnings = context->core().options.access.certificate_warnings) {
+    for (std::string& text : warnings()) findings.warn(FindingCode::certificate, std::move(text));
+  }
   return findings;
 }
 

@@ -60,7 +60,7 @@ bool write_all(int fd, const std::string& text) {
 
 // HTTP/1.0, so that the answer has no chunks and ends with the connection.
 Result<std::string> http_get(const std::string& address, const std::string& path,
-                             std::chrono::milliseconds timeout) {
+                             std::chrono::milliseconds timeout, const std::string& authorization) {
   const size_t colon = address.rfind(':');
   std::string host = address.substr(0, colon);
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
@@ -73,7 +73,10 @@ Result<std::string> http_get(const std::string& address, const std::string& path
   const timeval patience{timeout.count() / 1000, timeout.count() % 1000 * 1000 + 1};
   for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
     ::setsockopt(socket.fd(), SOL_SOCKET, option, &patience, sizeof patience);
-  const std::string request = fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n\r\n", path, address);
+  const std::string header =
+      authorization.empty() ? "" : "Authorization: " + authorization + "\r\n";
+  const std::string request =
+      fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n{}\r\n", path, address, header);
   if (::connect(socket.fd(), peer->ai_addr, peer->ai_addrlen) != 0 ||
       ::send(socket.fd(), request.data(), request.size(), MSG_NOSIGNAL) < 0)
     return system_failure(address);

@@ -9,6 +9,7 @@
 #include "tools/check/delivery.h"
 #include "tools/check/judge.h"
 #include "tools/check/outside.h"
+#include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
 
 namespace sp::check {
@@ -51,9 +52,18 @@ Result<Verdict> ask_cluster(cli::Remote& remote, const Values& v) {
   return v.verb == "node" ? judge_node(hardware, number) : judge_disk(hardware, number);
 }
 
+Result<std::string> ask_part(const cli::Remote& remote, const std::string& address,
+                             const std::string& path) {
+  std::string authorization;
+  if (const auto config = remote.config(); config.ok()) {
+    SP_TRY(authorization, cli::series_authorization(*config));
+  }
+  return http_get(address, path, remote.timeout, authorization);
+}
+
 // One that runs, and cannot read the series, raises no alarm either.
-Status ask_vmalert(const std::string& address, std::chrono::milliseconds timeout) {
-  SP_TRY(const std::string text, http_get(address, "/api/v1/rules", timeout));
+Status ask_vmalert(const std::string& address, const cli::Remote& remote) {
+  SP_TRY(const std::string text, ask_part(remote, address, "/api/v1/rules"));
   SP_TRY(const api::Value answer, api::parse_json(text, text.size()));
   const auto& groups = answer["data"]["groups"].elements();
   if (groups.empty()) return Error(Code::failed, address + " has no rules");
@@ -64,9 +74,9 @@ Status ask_vmalert(const std::string& address, std::chrono::milliseconds timeout
   return {};
 }
 
-Status ask_alertmanager(const Values& v, std::chrono::milliseconds timeout, Verdict& verdict) {
-  SP_CHECK(http_get(v.alertmanager, "/-/healthy", timeout));
-  SP_TRY(const std::string metrics, http_get(v.alertmanager, "/metrics", timeout));
+Status ask_alertmanager(const Values& v, const cli::Remote& remote, Verdict& verdict) {
+  SP_CHECK(ask_part(remote, v.alertmanager, "/-/healthy"));
+  SP_TRY(const std::string metrics, ask_part(remote, v.alertmanager, "/metrics"));
   // Without a baseline it is judged by the counters alone. mail_change() tells of a bad folder.
   const std::string path = v.state + ".delivery";
   const auto baseline = v.state.empty() ? Result(std::string()) : read_state(path);
@@ -85,13 +95,13 @@ Verdict ask_monitor(cli::Remote& remote, const Values& v) {
     verdict.add(Level::call, "NO-QUORUM", "the cluster has no quorum: see 'sp-status'");
   if (!v.vmalert.empty()) {
     verdict.well += ", vmalert works";
-    if (const Status status = ask_vmalert(v.vmalert, remote.timeout); !status.ok())
+    if (const Status status = ask_vmalert(v.vmalert, remote); !status.ok())
       verdict.add(Level::critical, "vmalert",
                   "no alarm is raised: vmalert: " + status.error().message());
   }
   if (!v.alertmanager.empty()) {
     verdict.well += ", Alertmanager answers";
-    if (const Status answer = ask_alertmanager(v, remote.timeout, verdict); !answer.ok())
+    if (const Status answer = ask_alertmanager(v, remote, verdict); !answer.ok())
       verdict.add(Level::critical, "Alertmanager",
                   "no alarm is delivered: Alertmanager: " + answer.error().message());
   }

@@ -2,15 +2,16 @@
 
 #include <fmt/format.h>
 
-#include "api/client.h"
+#include "tools/cli/api_access.h"
 
 namespace sp::cli {
 
 Status check_active_mgmt(const ClusterOptions& cluster) {
   SP_TRY(const Config config, cluster.load());
   SP_TRY(const NodeConfig node, cluster.own(config));
-  SP_TRY(std::string token, load_token(config));
-  api::Client own({addresses_of(node, node.api_port), std::move(token), std::chrono::seconds(1)});
+  SP_TRY(api::ClientOptions options, own_api_options(config, node));
+  options.timeout = std::chrono::seconds(1);
+  api::Client own(std::move(options));
   SP_TRY(const api::Value services, own.get("ServersListBlocked"));
   if (services["clusterStatus"].text_or_empty() == "down")
     return Error(Code::unreachable, fmt::format("node {} sees no quorum", node.id));

@@ -86,6 +86,10 @@ std::string show_config(const Config& config) {
   if (config.careful_by_default)
     out +=
         fmt::format("default_rules = \"{}\"\n", *config.careful_by_default ? "careful" : "driver");
+  if (config.tls_port != 0) out += fmt::format("tls_port = {}\n", config.tls_port);
+  if (!config.cert_file.empty())
+    out += fmt::format("cert_file = {}\ncert_key_file = {}\n", toml_string(config.cert_file),
+                       toml_string(config.cert_key_file));
   if (!config.floating_address.empty())
     out += fmt::format("floating_address = {}\n", toml_string(config.floating_address));
   out += fmt::format(

@@ -197,6 +197,11 @@ void read_api(Faults& faults, const toml::table& table, Config& config) {
   section.text("token_file", config.token_file);
   section.port("port", config.api_port);
   section.boolean("web", config.web);
+  section.port("tls_port", config.tls_port);
+  section.text("cert_file", config.cert_file);
+  section.text("cert_key_file", config.cert_key_file);
+  if (config.cert_file.empty() != config.cert_key_file.empty())
+    faults.add(table, "api.cert_file and api.cert_key_file must be set together");
   if (section.text("floating_address", config.floating_address) &&
       !is_ip_address(config.floating_address))
     section.wrong(*table.get("floating_address"), "floating_address",
@@ -563,6 +568,10 @@ void check_whole(Faults& faults, const Config& config) {
       faults.add(fmt::format("node.{}.name is the name of another node too: {}", id, node.name));
     claim(node, node.beacon_port, fmt::format("node.{} (beacon)", id));
     if (node.mgmt) claim(node, node.api_port, fmt::format("node.{} (mgmt)", id));
+    if (node.mgmt && config.tls_port == node.api_port)
+      faults.add(fmt::format(
+          "api.tls_port is the API port of node.{}, which accepts TLS anyway: remove tls_port",
+          id));
     for (const auto& [instance, server] : node.servers) {
       claim(node, server.port, fmt::format("node.{}.server.{}", id, instance));
       for (const auto& disk : server.disks) {

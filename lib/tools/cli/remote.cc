@@ -8,6 +8,7 @@
 #include <ctime>
 
 #include "platform/base/units.h"
+#include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/progress.h"
 
@@ -180,14 +181,9 @@ int Remote::failed(const Error& error) const { return fail(options_.program(), e
 Result<api::Client*> Remote::client() {
   if (!client_) {
     SP_TRY(const Config config, cluster_.load());
-    SP_TRY(std::string token, load_token(config));
-    api::ClientOptions options{mgmt_addresses(config), std::move(token), timeout};
-    for (const auto& [id, node] : config.nodes) {
-      if (node.mgmt)
-        options.names.insert(options.names.end(), addresses_of(node, node.api_port).size(),
-                             fmt::format("node {}", id));
-    }
-    options.token_file = config.token_file;
+    SP_TRY(api::ClientOptions options,
+           api_options(config, static_cast<NodeId>(cluster_.node.value_or(0))));
+    options.timeout = timeout;
     options.notice = [program = options_.program()](const std::string& text) {
       clear_progress();
       std::fputs(fmt::format("{}: {}\n", program, text).c_str(), stderr);

@@ -2,10 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "api/errors.h"
 #include "platform/base/units.h"
+#include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/remote.h"
 #include "tools/compat/conf_files.h"
@@ -16,6 +18,18 @@ namespace sp::compat {
 namespace {
 
 constexpr std::chrono::seconds patience{30}, patience_of_batch{300};
+
+// TLS, if sp.toml has the address and this user can read a trust list. Otherwise these programs
+// are drivers like any other, and storpool.conf may name sp-api-proxy or another cluster.
+std::shared_ptr<api::Transport> transport_to(const io::Address& address) {
+  const auto config = cli::load_config(cli::config_path(""));
+  if (!config.ok()) return nullptr;
+  std::vector<io::Address> known = cli::mgmt_addresses(*config);
+  known.push_back({config->floating_address, config->api_port});
+  const auto trust = cli::host_trust(*config);
+  if (std::ranges::count(known, address) == 0 || !trust.ok() || trust->cluster == 0) return nullptr;
+  return cli::api_transport(*config);
+}
 
 // One command's way to the API. It keeps the last answer, which programs get as it came.
 class Session {
@@ -41,6 +55,7 @@ class Session {
     options.timeout = options_.timeout.count() > 0
                           ? options_.timeout
                           : waits + (options_.batch ? patience_of_batch : patience);
+    options.transport = transport_to(options.addresses.front());
     options.careful = false;  // drivers call these programs
     options.answered = [this](const std::string& text) { answer_ = text; };
     api::Client client(std::move(options));

@@ -12,6 +12,7 @@
 #include "backup/sites/server.h"
 #include "backup/stream/fd_stream_linux.h"
 #include "platform/io/linux/real_host.h"
+#include "tools/cli/api_access.h"
 #include "tools/cli/claim.h"
 #include "tools/cli/identity.h"
 #include "tools/cli/node_keys.h"
@@ -112,7 +113,8 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
       *station->real_, api::ClientOptions{.addresses = cli::mgmt_addresses(config),
                                           .token = std::move(token),
                                           .timeout = remote.timeout,
-                                          .token_file = config.token_file});
+                                          .token_file = config.token_file,
+                                          .transport = cli::api_transport(config, node.id)});
   const auto call = [api = station->api_.get()](const auto& path, const auto& json, auto answered) {
     api->call(path, json, std::move(answered));
   };

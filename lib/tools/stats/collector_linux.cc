@@ -10,6 +10,7 @@
 #include "cluster/meter/names.h"
 #include "cluster/meter/outlet_linux.h"
 #include "health/sheet_file_linux.h"
+#include "tools/cli/api_access.h"
 #include "tools/stats/parts.h"
 
 namespace sp::stats {
@@ -33,12 +34,11 @@ uid_t owner_of(const std::string& path) {
 
 class NodeCollector final : public Collector {
  public:
-  NodeCollector(cli::Remote& remote, const cli::Config& config, const cli::NodeConfig& node,
-                std::string token)
+  NodeCollector(cli::Remote& remote, const cli::Config& config, const cli::NodeConfig& node)
       : remote_(remote),
         cluster_(config.cluster_id),
         node_(node),
-        token_(std::move(token)),
+        config_(config),
         trusted_(owner_of(config.key_file)),
         labels_(Labels().with("cluster", config.cluster_name)) {
     expected_[{ServiceKind::beacon, node.id, 1}];
@@ -147,8 +147,10 @@ class NodeCollector final : public Collector {
       SP_TRY(const check::CareFacts facts, check::look_at_care(remote_));
       return care_samples(labels_, facts);
     }
-    api::Client own({cli::addresses_of(node_, node_.api_port), token_,
-                     part == Part::cluster ? cluster_age_max / 2 : slow_call_patience});
+    // The token file is read each time, because the token may have been replaced.
+    SP_TRY(api::ClientOptions options, cli::own_api_options(config_, node_));
+    options.timeout = part == Part::cluster ? cluster_age_max / 2 : slow_call_patience;
+    api::Client own(std::move(options));
     if (part == Part::space) {
       SP_TRY(const api::Value space, own.get("SpSpaceFigures"));
       SP_TRY(const api::Value templates, own.get("VolumeTemplatesStatus"));
@@ -191,7 +193,7 @@ class NodeCollector final : public Collector {
   cli::Remote& remote_;
   const ClusterId cluster_;
   const cli::NodeConfig node_;
-  const std::string token_;
+  const cli::Config config_;
   const uid_t trusted_;
   const Labels labels_;
   milliseconds slow_age_max_ = std::chrono::minutes(10);
@@ -208,12 +210,8 @@ class NodeCollector final : public Collector {
 Result<std::unique_ptr<Collector>> Collector::make(cli::Remote& remote) {
   SP_TRY(const cli::Config config, remote.config());
   SP_TRY(const cli::NodeConfig node, remote.own(config));
-  std::string token;
-  if (node.mgmt) {
-    SP_TRY(token, cli::load_token(config));
-  }
-  return std::unique_ptr<Collector>(
-      std::make_unique<NodeCollector>(remote, config, node, std::move(token)));
+  if (node.mgmt) SP_CHECK(cli::checked(cli::own_api_options(config, node)));
+  return std::unique_ptr<Collector>(std::make_unique<NodeCollector>(remote, config, node));
 }
 
 }  // namespace sp::stats

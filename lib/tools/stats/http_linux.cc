@@ -16,7 +16,8 @@ constexpr uint32_t http_threads = 16;
 
 class LibraryEndpoint final : public Endpoint {
  public:
-  explicit LibraryEndpoint(Scrape scrape) : scrape_(std::move(scrape)) {
+  LibraryEndpoint(Scrape scrape, std::shared_ptr<Doorman> doorman)
+      : scrape_(std::move(scrape)), doorman_(std::move(doorman)) {
     // Before the library reads a body, which nothing here has.
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
@@ -31,7 +32,8 @@ class LibraryEndpoint final : public Endpoint {
     const auto bound = server_.open(address, {.threads = http_threads,
                                               .keeps_alive = false,
                                               .floating = is_ahead,
-                                              .ended = std::move(ended)});
+                                              .ended = std::move(ended),
+                                              .tls = {doorman_ ? doorman_->keyring() : nullptr}});
     if (bound.ok()) return {};
     return Error(bound.error().code(),
                  bound.error().message() + "; see stat_port in sp.toml(5), and --listen");
@@ -55,6 +57,13 @@ class LibraryEndpoint final : public Endpoint {
     };
     if (request.method != "GET" && request.method != "HEAD") return refuse(405, "ask by GET");
     if (request.path != "/metrics") return refuse(404, "sp-stat answers at /metrics");
+    if (doorman_) {
+      std::string token = api::token_of(request, "bearer ");
+      if (token.empty()) token = api::token_of(request);
+      const auto verdict =
+          doorman_->judge(api::HttpFront::visitor().channel, token, request.remote_addr);
+      if (verdict.status != 200) return refuse(verdict.status, verdict.why);
+    }
     const auto parts = Parts::parse(request.get_param_value("parts"));
     if (!parts.ok()) return refuse(400, parts.error().message());
     if (request.get_header_value("Accept").find("application/openmetrics-text") ==
@@ -66,17 +75,21 @@ class LibraryEndpoint final : public Endpoint {
   }
 
   const Scrape scrape_;
+  const std::shared_ptr<Doorman> doorman_;
   api::HttpFront server_;
 };
 
-Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::seconds patience) {
-  httplib::Client client(address.host, address.port);
-  client.set_connection_timeout(patience.count());
-  client.set_read_timeout(patience.count());
-  client.set_write_timeout(patience.count());
-  const httplib::Result answer = client.Get("/metrics?parts=local");
-  if (!answer) return Error(Code::unreachable, "no answer at " + address.text());
-  auto samples = parse_exposition(answer->body);
+Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::seconds patience,
+                                       const std::shared_ptr<api::Transport>& transport) {
+  const api::HttpQuestion question{
+      .target = "/metrics?parts=local", .connect_within = patience, .silence_max = patience};
+  const api::HttpAnswer answer = api::HttpCall(transport, address, question).run();
+  if (!answer.why.empty()) return Error(Code::not_authorised, answer.why);
+  if (!answer.ok()) return Error(Code::unreachable, "no answer at " + address.text());
+  if (answer.status == 403 || (answer.status == 401 && answer.node != 0))
+    return Error(Code::not_authorised,
+                 "its metrics need the key of a node: run this on a node, as root");
+  auto samples = parse_exposition(answer.body);
   if (samples.ok()) return samples;
   return Error(Code::unreachable, "what answers at " + address.text() + " is no sp-stat");
 }
@@ -104,18 +117,20 @@ std::vector<io::Address> stat_addresses(const cli::Config& config) {
 }
 
 Result<std::unique_ptr<Endpoint>> Endpoint::start(const io::Address& address, Scrape scrape,
-                                                  std::function<void(Error)> ended, bool is_ahead) {
-  auto endpoint = std::make_unique<LibraryEndpoint>(std::move(scrape));
+                                                  std::function<void(Error)> ended, bool is_ahead,
+                                                  std::shared_ptr<Doorman> doorman) {
+  auto endpoint = std::make_unique<LibraryEndpoint>(std::move(scrape), std::move(doorman));
   SP_CHECK(endpoint->listen(address, std::move(ended), is_ahead));
   return std::unique_ptr<Endpoint>(std::move(endpoint));
 }
 
-std::vector<Result<std::vector<Sample>>> scrape_all(const std::vector<io::Address>& addresses,
-                                                    std::chrono::seconds patience) {
+std::vector<Result<std::vector<Sample>>> scrape_all(
+    const std::vector<io::Address>& addresses, std::chrono::seconds patience,
+    const std::shared_ptr<api::Transport>& transport) {
   std::vector<std::future<Result<std::vector<Sample>>>> asked;
   asked.reserve(addresses.size());
   for (const io::Address& address : addresses)
-    asked.push_back(std::async(std::launch::async, scrape_one, address, patience));
+    asked.push_back(std::async(std::launch::async, scrape_one, address, patience, transport));
   std::vector<Result<std::vector<Sample>>> answers;
   answers.reserve(asked.size());
   for (auto& one : asked) answers.push_back(one.get());

@@ -1,4 +1,4 @@
-// /metrics over HTTP, answered and asked. Nothing here needs a token, and nothing is changed.
+// /metrics over HTTP, answered and asked. Nothing is changed. A Doorman says who may ask.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -8,6 +8,7 @@
 
 #include "platform/io/net.h"
 #include "tools/cli/config.h"
+#include "tools/stats/doorman_linux.h"
 #include "tools/stats/exposition.h"
 
 namespace sp::stats {
@@ -18,17 +19,19 @@ class Endpoint {
   using Scrape = std::function<std::string(Parts, Dialect)>;
   virtual ~Endpoint() = default;
   // `ended`: on another thread, when nobody can connect any more.
-  // `is_ahead`: the host need not have the address yet.
+  // `is_ahead`: the host need not have the address yet. `doorman`: null for plain HTTP only.
   static Result<std::unique_ptr<Endpoint>> start(const io::Address& address, Scrape scrape,
                                                  std::function<void(Error)> ended,
-                                                 bool is_ahead = false);
+                                                 bool is_ahead = false,
+                                                 std::shared_ptr<Doorman> doorman = {});
 };
 
 // The address of each node's sp-stat. Of several, one that answers now, or else the first.
 std::vector<io::Address> stat_addresses(const cli::Config& config);
 
 // The part local of each, asked at once.
-std::vector<Result<std::vector<Sample>>> scrape_all(const std::vector<io::Address>& addresses,
-                                                    std::chrono::seconds patience);
+std::vector<Result<std::vector<Sample>>> scrape_all(
+    const std::vector<io::Address>& addresses, std::chrono::seconds patience,
+    const std::shared_ptr<api::Transport>& transport = {});
 
 }  // namespace sp::stats

@@ -21,6 +21,7 @@ Status print_targets(const cli::Config& config);
 
 // verbs_top_linux.cc
 struct TopOptions {
+  NodeId node = 0;  // of --node
   TopChoice choice;
   std::chrono::milliseconds interval{1000};
   std::optional<uint64_t> count;  // of tables; none: until a signal

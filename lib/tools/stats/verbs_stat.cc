@@ -30,10 +30,11 @@ Result<std::shared_ptr<void>> start_service(cli::Daemon& daemon, cli::Remote& re
     daemon.real().post_from_other_thread(
         [&daemon, why = std::make_shared<Error>(std::move(why))] { daemon.finish(*why); });
   };
+  const auto doorman = std::make_shared<Doorman>(config, node);
   for (const io::Address& address : addresses) {
     SP_TRY(auto endpoint,
            Endpoint::start(address, std::bind_front(&Collector::scrape, service->collector.get()),
-                           ended, addresses.size() > 1));
+                           ended, addresses.size() > 1, doorman));
     service->endpoints.push_back(std::move(endpoint));
   }
   daemon.ready("answers on " + addresses.front().text());

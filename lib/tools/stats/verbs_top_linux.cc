@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <csignal>
 #include <thread>
 
 #include "tools/stats/http_linux.h"
@@ -18,12 +17,9 @@ struct Round {
   std::vector<Result<std::vector<Sample>>> nodes;
 };
 
-Round ask_nodes(const cli::Config& config) {
-  // A node that hangs up does not end the command; the end of a pipe does.
-  const auto before = std::signal(SIGPIPE, SIG_IGN);
+Round ask_nodes(const cli::Config& config, const std::shared_ptr<api::Transport>& transport) {
   const std::vector<io::Address> addresses = stat_addresses(config);
-  Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience)};
-  std::signal(SIGPIPE, before);
+  Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience, transport)};
   auto answer = round.nodes.begin();
   for (const auto& [id, node] : config.nodes) {
     Result<std::vector<Sample>>& samples = *answer++;
@@ -65,11 +61,12 @@ Status show_top(const cli::Config& config, TopOptions options) {
   const bool redraws =
       !options.batch && options.output.format == cli::Format::table && isatty(STDOUT_FILENO) != 0;
   if (!redraws && !options.batch && !options.count) options.count = 1;
-  Round before = ask_nodes(config);
+  const auto transport = cli::metrics_transport(config, options.node);
+  Round before = ask_nodes(config, transport);
   bool has_answers = false;
   for (uint64_t shown = 0; shown < options.count.value_or(UINT64_MAX); ++shown) {
     std::this_thread::sleep_until(before.begun + options.interval);
-    Round after = ask_nodes(config);
+    Round after = ask_nodes(config, transport);
     has_answers = show_between(before, after, options, redraws);
     if (std::ferror(stdout) != 0) return Error(Code::io, "cannot write to standard output");
     before = std::move(after);

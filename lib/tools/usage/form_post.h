@@ -16,6 +16,6 @@ using Form = std::vector<std::pair<std::string, std::string>>;
 // Code::unreachable when nobody answers, or the answer stands still for `patience` or breaks off;
 // Code::failed with the server's words for a status other than 200.
 Result<std::string> post_form(const io::Address& server, const std::string& path, const Form& form,
-                              std::chrono::milliseconds patience);
+                              std::chrono::milliseconds patience, const std::string& authorization);
 
 }  // namespace sp::usage

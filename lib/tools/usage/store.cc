@@ -135,7 +135,7 @@ Result<std::string> Store::ask(const char* path, const std::vector<std::string>&
 }
 
 Result<std::string> Store::post(const char* path, const Form& form) const {
-  auto answer = post_form(server_, path, form, patience_);
+  auto answer = post_form(server_, path, form, patience_, authorization_);
   if (answer.ok()) return answer;
   return Error(answer.error().code(),
                fmt::format("the series at {}: {}\nRun this on a server that keeps them; sp-watch "

@@ -41,8 +41,12 @@ std::string equals(std::string_view label, std::string_view value);
 
 class Store {
  public:
-  Store(io::Address server, const std::string& cluster, std::chrono::milliseconds patience)
-      : server_(std::move(server)), cluster_(equals("cluster", cluster)), patience_(patience) {}
+  Store(io::Address server, const std::string& cluster, std::chrono::milliseconds patience,
+        std::string authorization = "")
+      : server_(std::move(server)),
+        cluster_(equals("cluster", cluster)),
+        patience_(patience),
+        authorization_(std::move(authorization)) {}
 
   // A selector is what stands between the braces. Series that match any of them are meant.
   // The labels of each series that may have samples in these minutes.
@@ -61,6 +65,7 @@ class Store {
   io::Address server_;
   std::string cluster_;
   std::chrono::milliseconds patience_;
+  std::string authorization_;  // the value of that header, or empty
 };
 
 }  // namespace sp::usage

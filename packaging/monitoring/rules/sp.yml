@@ -744,6 +744,16 @@ groups:
           when: 'A function of the cluster is waiting, because some nodes run an older version.'
           fix: 'sp-status'
           see: 'UPGRADE'
+      - alert: CertificateTrouble
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="CERTIFICATE", severity="warning"}[30s])) > 0
+        for: 10m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a certificate of the API expires soon, or cannot be loaded'
+          when: 'The certificate of cert_file expires within 30 days, or a management service cannot use its files.'
+          fix: 'sp-cert list'
+          see: 'CERTIFICATE'
       - alert: SnapshotsNearLimit
         expr: |
           max by (cluster) (100 * last_over_time(sp_layers[30s]) / last_over_time(sp_layers_limit[30s])) >= 80

@@ -1,0 +1,57 @@
+#include "mgmt/http/origin.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "api/client_forward.h"
+#include "api/http_front.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr size_t stated_address_bytes_max = 64;
+constexpr char local_socket_name[] = "local socket";
+
+bool is_root_or_self(int socket) {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  return ::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
+         (peer.uid == 0 || peer.uid == ::geteuid());
+}
+
+}  // namespace
+
+Request origin_of(const httplib::Request& request, Keyring* keyring) {
+  const HttpVisitor& visitor = HttpFront::visitor();
+  Request asked{.method = request.method, .path = request.path, .token = token_of(request)};
+  if (visitor.peer.ss_family == AF_UNIX) {
+    asked.from = local_socket_name;
+    asked.is_encrypted = true;  // it has crossed no network
+    asked.is_local_root = asked.token.empty() && is_root_or_self(visitor.socket);
+    return asked;
+  }
+  asked.from = asked.source = request.remote_addr;
+  if (!request.has_header(passed_on_header)) {
+    asked.is_encrypted = visitor.channel.is_encrypted();
+    return asked;
+  }
+  const std::string stated =
+      request.get_header_value(passed_on_header).substr(0, stated_address_bytes_max);
+  asked.from = fmt::format("{} by way of {}", stated, request.remote_addr);
+  const x509_st* const certificate = visitor.channel.peer_certificate();
+  if (certificate == nullptr) return asked;
+  const auto trust = keyring->trust();
+  const bool is_relay = vouching_node(*certificate, Purpose::api, *trust).has_value();
+  const bool checks_token =
+      asked.path == who_am_i_path && vouching_node(*certificate, Purpose::metrics, *trust);
+  if (!is_relay && !checks_token) return asked;
+  const std::string hop = request.get_header_value(first_hop_header);
+  asked.relay = request.remote_addr;
+  asked.source = is_relay && stated == local_socket_name ? "" : stated;
+  asked.is_local_root = is_relay && hop == hop_of_root;
+  asked.is_encrypted = asked.is_local_root || hop == hop_by_tls;
+  return asked;
+}
+
+}  // namespace sp::api
