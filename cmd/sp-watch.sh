@@ -27,6 +27,8 @@ Options:
   --slack-url-file FILE       Send alarms to the Slack or Mattermost webhook whose URL is in this file.
   --watchdog-url URL          Call this URL every minute while alarms work.
   --no-delivery               Remove all destinations for alarms.
+  --password                  Protect the time series and the alarm services with a password.
+  --no-password               Remove that password.
   --stat-only                 Start only sp-stat. Use this where another node stores the time series.
   --json                      Print the status as JSON.
   --version                   Print the version and exit.
@@ -41,10 +43,11 @@ share=${here%/*}/packaging/monitoring
 export SP_CONFIG=${SP_CONFIG:-/etc/sp/sp.toml}
 etc=$(dirname "$(realpath -m "$SP_CONFIG")")/watch
 data=$(realpath -m "${SP_WATCH_DIR:-/var/lib/sp-watch}")
+password_file=${etc%/*}/series.password
 keepers=(sp-series@second.service sp-series@minute.service sp-series-targets.timer sp-series-merge.timer
   sp-alertmanager.service sp-vmalert.service sp-check.timer)
 
-# Sets cluster, and the addresses second, minute, vmalert and alertmanager.
+# Sets cluster, password, and the addresses second, minute, vmalert and alertmanager.
 read_config() {
   local shown
   shown=$(sp-status --show-config) || exit
@@ -52,6 +55,7 @@ read_config() {
   second=$(sed -nE 's/^second_series = "(.*)"$/\1/p' <<<"$shown")
   minute=$(sed -nE 's/^minute_series = "(.*)"$/\1/p' <<<"$shown")
   vmalert=127.0.0.1:$((${minute##*:} + 1)) alertmanager=127.0.0.1:$((${minute##*:} + 2))
+  [ "$protect" = no ] || read_password
 }
 
 need() { # program:package...
@@ -68,6 +72,28 @@ need_systemd() {
 }
 get() { curl --globoff --fail --silent --max-time 5 "$@"; }
 
+# Sets password. It is empty if the series and the alarm services have none.
+read_password() {
+  password=''
+  [ -e "$password_file" ] || return 0
+  [ -r "$password_file" ] || fail 8 "cannot read $password_file: run it as root"
+  password=$(head -c 4096 <"$password_file" | tr '\0' ' ' | LC_ALL=C sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g; /^$/d')
+  [[ $password =~ ^[A-Za-z0-9._+/=-]{8,64}$ ]] ||
+    fail 2 "$password_file must hold one line of 8 to 64 letters, digits or ._+/=- in UTF-8"
+}
+# Asks the series or an alarm service. The password stays out of the command line.
+get_part() { get --config <([ -z "$password" ] || echo "user = \"sp:$password\"") "$@"; }
+
+# Asks the sp-stat of a node in the way that the series do.
+get_stat() { # node, address
+  local tls=$data/targets/tls path='metrics?parts=cluster'
+  if [ -e "$tls/node-$1.pem" ] && [ -r "$tls/client.pem" ]; then
+    get --cacert "$tls/node-$1.pem" --cert "$tls/client.pem" --connect-to "::$2" "https://node.sp.invalid/$path"
+  else
+    get "http://$2/$path"
+  fi
+}
+
 # Puts standard input in place of a file, whole or not at all.
 store() { # path
   local new
@@ -78,17 +104,52 @@ store() { # path
 }
 
 # --- run ---------------------------------------------------------------------------------------------
+# Gives the password to options of VictoriaMetrics through the environment, which only root can read.
+export_password() { # prefix of the options...
+  local option
+  [ -n "$password" ] || return 0
+  for option in "$@"; do export "SP_VM_${option}_username=sp" "SP_VM_${option}_password=$password"; done
+}
+
+# Alertmanager takes only a hash of bcrypt, which crypt(3) computes.
+write_alertmanager_users() { # path
+  local hash salt
+  salt=$(od -An -N11 -tx1 /dev/urandom | tr -d ' \n')
+  hash=$(printf %s "$password" | perl -e 'print crypt(<STDIN>, q($2b$10$) . shift)' "$salt")
+  [ "${#hash}" -eq 60 ] || fail 1 "crypt(3) of this host cannot compute bcrypt"
+  mkdir -p "${1%/*}"
+  (umask 077 && echo "basic_auth_users: {sp: '$hash'}" >"$1")
+}
+
 run_series() { # name, address, retention, argument...
   local secret
   # Nobody knows this key, so that no call deletes what bills are made of.
   secret=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
   export SP_TARGETS=${data//\'/\'\'}/targets SP_VM_deleteAuthKey=$secret SP_VM_snapshotAuthKey=${SP_SNAPSHOT_KEY:-$secret}
+  export_password httpAuth
   # The file system may hold the state of the beacon too: the series stop before it is full.
   exec victoria-metrics -httpListenAddr="$2" -enableTCP6 -storageDataPath="$data/$1" -retentionPeriod="$3" \
     -promscrape.config="$share/series/$1.yml" -promscrape.fileSDCheckInterval=5s -promscrape.maxScrapeSize=512MiB \
     -promscrape.suppressScrapeErrorsDelay=10m -search.latencyOffset=2s -search.maxUniqueTimeseries=3000000 \
     -search.maxSeries=3000000 -storage.minFreeDiskSpaceBytes=1GiB -memory.allowedBytes=1GiB -loggerLevel=WARN \
     -envflag.enable -envflag.prefix=SP_VM_ "${@:4}"
+}
+
+# The certificates, and the jobs that use them. The series read the authorities again only if the
+# name of their file changes.
+write_tls_jobs() {
+  local tls=$data/targets/tls complaint authorities name part
+  # Exit code 2: this host is no node.
+  complaint=$(umask 022 && sp-cert scraper "$tls" 2>&1) || [ $? -eq 2 ] || say "$complaint"
+  authorities=$(cat "$tls"/node-*.pem 2>/dev/null) || return 0
+  name=authorities-$(sha256sum <<<"$authorities" | cut -c1-16).pem
+  store "$tls/$name" <<<"$authorities"
+  if [ "$(id -u)" -eq 0 ] && [ -z "${SP_WATCH_DIR:-}" ]; then chown -hR sp-watch: "$tls"; fi
+  for part in second minute; do
+    sed "s/@AUTHORITIES@/$name/" "$share/series/$part-tls.yml" | store "$data/targets/$part-tls.yml"
+    get_part "http://${!part}/-/reload" >/dev/null || true
+  done
+  find "$tls" -name 'authorities-*' ! -name "$name" -delete
 }
 
 # The lists of what is scraped. After a failure the old ones stay. A node exporter that has answered
@@ -99,7 +160,10 @@ write_targets() {
   (umask 022 && mkdir -p "$folder")
   all=$(sp-stat targets) || exit
   jq -e 'length > 0' <<<"$all" >/dev/null || fail 1 "sp-stat targets names no node"
-  store "$folder/sp.json" <<<"$all"
+  write_tls_jobs
+  jq --arg files "$(ls "$folder/tls" 2>/dev/null)" \
+    'map(.labels.__meta_sp_tls = if "node-\(.labels.node).pem" | inside($files) then "yes" else "no" end)' <<<"$all" |
+    store "$folder/sp.json"
   exporters=$(jq --arg port "${SP_NODE_EXPORTER_PORT:-9100}" 'map(.targets |= map(sub("[0-9]+$"; $port)))' <<<"$all")
   known=$(jq -r '.[].targets[]' "$folder/node.json" 2>/dev/null || true)
   found=$(
@@ -118,12 +182,17 @@ run() { # part, argument...
     second) run_series second "$second" 7d "${@:2}" ;;
     minute) run_series minute "$minute" 2y "${@:2}" ;;
     vmalert)
+      export_password httpAuth {datasource,remoteWrite,remoteRead,notifier}_basicAuth
       exec vmalert -httpListenAddr="$vmalert" -enableTCP6 -rule="$share/rules/sp.yml" -datasource.url="http://$second" \
         -remoteWrite.url="http://$second" -remoteRead.url="http://$second" -notifier.url="http://$alertmanager" \
-        -rule.resendDelay=1m -datasource.queryStep=10s -loggerLevel=WARN "${@:2}"
+        -rule.resendDelay=1m -datasource.queryStep=10s -loggerLevel=WARN -envflag.enable -envflag.prefix=SP_VM_ "${@:2}"
       ;;
     alertmanager)
       [[ $* == *--cluster.listen-address* ]] || set -- "$@" --cluster.listen-address=
+      if [ -n "$password" ]; then
+        write_alertmanager_users "$data/alertmanager/web.yml"
+        set -- "$@" --web.config.file="$data/alertmanager/web.yml"
+      fi
       exec prometheus-alertmanager --web.listen-address="$alertmanager" --config.file="$etc/alertmanager.yml" \
         --storage.path="$data/alertmanager" "${@:2}"
       ;;
@@ -134,7 +203,7 @@ run() { # part, argument...
       ;;
     targets) write_targets ;;
     # What is older than the retention is hidden at once, and leaves the disk at a merge.
-    merge) get "http://$second/internal/force_merge" || fail 7 "the series at $second do not answer: see sp-watch status" ;;
+    merge) get_part "http://$second/internal/force_merge" || fail 7 "the series at $second do not answer: see sp-watch status" ;;
     *) fail 2 "there is no part '$1'. Try: sp-watch --help" ;;
   esac
 }
@@ -204,17 +273,31 @@ configure() {
   store "$etc/check.env" <<<"SP_CHECK_MAIL=\"${mail[0]:-root}\""
 }
 
+# A password that exists stays. sp-mgmt reads it for the graphs of the page.
+configure_password() {
+  [ -n "$protect" ] || return 0
+  [ -w "${password_file%/*}" ] || fail 8 "cannot write to $password_file: run it as root"
+  if [ "$protect" = no ]; then
+    rm -f "$password_file"
+  else
+    [ -e "$password_file" ] || (umask 077 && od -An -N16 -tx1 /dev/urandom | tr -d ' ' >"$password_file")
+    if [ "$(id -u)" -eq 0 ] && getent passwd sp-watch sp-mgmt >/dev/null; then chown sp-watch:sp-mgmt "$password_file"; fi
+    chmod 440 "$password_file"
+  fi
+  read_password
+}
+
 # --- status, enable, disable ---------------------------------------------------------------------------
 # Lines of part, address, and yes or no.
 look() {
   local part path address node
   for part in second:health minute:health vmalert:health alertmanager:-/ready; do
     path=${part#*:} part=${part%:*}
-    printf '%s\t%s\t%s\n' "$part" "${!part}" "$(get "http://${!part}/$path" >/dev/null && echo yes || echo no)"
+    printf '%s\t%s\t%s\n' "$part" "${!part}" "$(get_part "http://${!part}/$path" >/dev/null && echo yes || echo no)"
   done
   {
     while read -r node address; do
-      printf 'stat-%s\t%s\t%s\n' "$node" "$address" "$(get "http://$address/metrics?parts=cluster" >/dev/null && echo yes || echo no)" &
+      printf 'stat-%s\t%s\t%s\n' "$node" "$address" "$(get_stat "$node" "$address" >/dev/null && echo yes || echo no)" &
     done < <(jq -r '.[] | "\(.labels.node) \(.targets[0])"' "$data/targets/sp.json" 2>/dev/null)
     wait
   } | sort -V
@@ -239,7 +322,7 @@ status() {
 
 # Alertmanager's attempts by this way so far: those that were delivered, and those that failed.
 attempts() { # email|slack
-  get "http://$alertmanager/metrics" | awk -v way="{integration=\"$1\"" '
+  get_part "http://$alertmanager/metrics" | awk -v way="{integration=\"$1\"" '
     index($0, "alertmanager_notification_requests_total" way) == 1 { all += $NF }
     index($0, "alertmanager_notification_requests_failed_total" way) == 1 { failed += $NF }
     END { printf "%d %d\n", all - failed, failed }'
@@ -255,7 +338,7 @@ trial() {
   for way in $ways; do before[$way]=$(attempts "${way/mail/email}") || fail 7 "$silent"; done
   jq -n --arg cluster "$cluster" --arg trial "$$-$RANDOM" '[{labels: {alertname: "Trial", severity: "info", $cluster, $trial},
     annotations: {summary: "a trial of sp-watch: alarms reach you", fix: "nothing"}, endsAt: (now + 60 | todate)}]' |
-    get -H 'Content-Type: application/json' --data-binary @- "http://$alertmanager/api/v2/alerts" >/dev/null || fail 7 "$silent"
+    get_part -H 'Content-Type: application/json' --data-binary @- "http://$alertmanager/api/v2/alerts" >/dev/null || fail 7 "$silent"
   for way in $ways; do
     while :; do
       now=$(attempts "${way/mail/email}") || fail 7 "$silent"
@@ -277,10 +360,12 @@ enable() {
   if [ -n "$stat_only" ]; then exec systemctl enable --quiet --now sp-stat.service; fi
   systemd-sysusers sp.conf
   configure
+  configure_password
   systemctl enable --quiet --now sp-stat.service
   write_targets
   systemctl enable --quiet --now "${keepers[@]}"
   systemctl restart sp-alertmanager.service
+  [ -z "$protect" ] || systemctl restart sp-series@{second,minute}.service sp-vmalert.service
   local end=$((SECONDS + 60))
   while [[ $(look | grep -v ^stat-) == *$'\tno'* ]]; do
     [ "$SECONDS" -lt "$end" ] || { status || true; fail 6 "not all parts answer: see journalctl -u 'sp-series*' -u sp-vmalert -u sp-alertmanager"; }
@@ -295,7 +380,7 @@ enable() {
   [ -z "$smtp$slack_file" ] || trial
 }
 
-verb='' mail=() smtp='' from='' slack_file='' slack_url='' watchdog='' forget='' stat_only='' json=''
+verb='' mail=() smtp='' from='' slack_file='' slack_url='' watchdog='' forget='' stat_only='' json='' protect=''
 if [ "${1:-}" = run ]; then
   [ $# -ge 2 ] || fail 2 "name the part. Try: sp-watch --help"
   run "${@:2}"
@@ -319,6 +404,8 @@ while [ $# -gt 0 ]; do
       shift
       ;;
     --no-delivery) forget=1 ;;
+    --password) protect=yes ;;
+    --no-password) protect=no ;;
     --stat-only) stat_only=1 ;;
     --json) json=1 ;;
     -*) fail 2 "there is no option $1. Try: sp-watch --help" ;;
@@ -330,9 +417,11 @@ check_delivery
 [ -z "$stat_only" ] || [ "$verb" = enable ] || fail 2 "--stat-only belongs to enable"
 [ -z "$smtp$slack_file$watchdog$forget" ] || [[ -z $stat_only && $verb =~ ^(enable|configure)$ ]] ||
   fail 2 "places for alarms belong to enable and configure, without --stat-only"
+[ -z "$protect" ] || [[ -z $stat_only && $verb =~ ^(enable|configure)$ ]] ||
+  fail 2 "--password and --no-password belong to enable and configure, without --stat-only"
 case $verb in
   enable) enable ;;
-  configure) need_all; read_config; configure ;;
+  configure) need_all; read_config; configure; configure_password ;;
   disable) need_systemd; systemctl disable --quiet --now "${keepers[@]}" sp-stat.service ;;
   status) need curl:curl jq:jq; read_config; status ;;
   trial) need curl:curl jq:jq; read_config; trial ;;

@@ -1,6 +1,6 @@
 # Completion of sp-watch for bash.
 _sp_watch() { # command, word, the word before
-  local words='--from --help --json --mail --no-delivery --slack-url-file --smtp --stat-only --version --watchdog-url'
+  local words='--from --help --json --mail --no-delivery --no-password --password --slack-url-file --smtp --stat-only --version --watchdog-url'
   case $3 in
     --slack-url-file) mapfile -t COMPREPLY < <(compgen -f -- "$2"); return ;;
     --from | --mail | --smtp | --watchdog-url) words= ;;
