@@ -24,6 +24,7 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 "$here/memory_soak.sh"
 "$here/erasure_full.sh"
 "$here/growth_test.sh"
+"$here/https_watch_test.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
