@@ -269,7 +269,8 @@ struct HandPath final : Path::Owner {
     self.start_id = start_id;
     const auto attempt = host.net.connect({ip_of(3, 0), PathRig::port}, 1s, [&](auto socket) {
       path.emplace(host, *this, std::move(socket).value(),
-                   Handshake({}, self, false, host.random, number > 1), self.service.kind);
+                   std::make_shared<Trust>(host, ClusterKey(), self.service.node),
+                   Handshake({}, self, false, host.random, number > 1), self.service);
       path->say(
           MessageType::path_join,
           encode(PathJoin{(first == nullptr ? this : first)->path->handshake().connection_number(),

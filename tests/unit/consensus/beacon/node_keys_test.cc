@@ -1,3 +1,4 @@
+#include "cluster/map/target_rules.h"
 #include "cluster/wire/beacon_messages.h"
 #include "consensus/beacon/confinement.h"
 #include "consensus/beacon/links.h"
@@ -211,8 +212,11 @@ TEST_CASE("a confined node proposes nothing in the name of another node") {
     for (const map::Command& command : commands)
       CHECK(beacon::check_origin(map, 4, command).ok() == (node == 4));
   }
-  CHECK_FALSE(beacon::check_origin(
-                  map, 4, map::ServiceUp{{.id = {ServiceKind::client, 4, 60}, .address = "iscsi"}})
-                  .ok());
+  CHECK_FALSE(
+      beacon::check_origin(map, 4,
+                           map::ServiceUp{{.id = {ServiceKind::client, 4,
+                                                  map::target_instance(map::Protocol::iscsi, 1)},
+                                           .address = "iscsi"}})
+          .ok());
   CHECK_FALSE(beacon::check_origin(map, 4, map::SetNodeRoles{4, map::node_role::all}).ok());
 }
