@@ -1,5 +1,6 @@
 #include "cluster/map/token_rules.h"
 
+#include <algorithm>
 #include <iterator>
 
 #include "cluster/map/map.h"
@@ -20,19 +21,19 @@ std::optional<TokenRole> parse_token_role(std::string_view word) {
   return std::nullopt;
 }
 
-const Token& first_token(const Map& map) {
+const Token& first_token(const std::map<uint32_t, Token>& tokens) {
   static const Token untouched{.id = first_token_id,
                                .name = std::string(first_token_name),
                                .role = "admin",
                                .allows_plain_http = true};
-  const auto found = map.tokens.find(first_token_id);
-  return found == map.tokens.end() ? untouched : found->second;
+  const auto found = tokens.find(first_token_id);
+  return found == tokens.end() ? untouched : found->second;
 }
 
-bool is_first_token_ended(const Map& map) { return first_token(map).revoked_ms != 0; }
+bool is_first_token_ended(const Map& map) { return first_token(map.tokens).revoked_ms != 0; }
 
 const Token* token_named(const Map& map, std::string_view name) {
-  if (name == first_token_name) return &first_token(map);
+  if (name == first_token_name) return &first_token(map.tokens);
   const Token* newest = nullptr;
   for (const auto& [id, row] : map.tokens)
     if (row.name == name) newest = &row;
@@ -41,6 +42,26 @@ const Token* token_named(const Map& map, std::string_view name) {
 
 uint32_t next_token_id(const Map& map) {
   return (map.tokens.empty() ? first_token_id : map.tokens.rbegin()->first) + 1;
+}
+
+void update_token(Token& row, const UpdateToken& update) {
+  if (update.expires_ms) row.expires_ms = *update.expires_ms;
+  if (update.networks) row.networks = *update.networks;
+  if (update.allows_plain_http) row.allows_plain_http = *update.allows_plain_http;
+  if (update.rules) row.rules = *update.rules;
+  if (update.volumes) row.volumes = *update.volumes;
+  if (update.resume) row.is_suspended = false;
+  if (update.end_old) row.old_until_ms = 0;
+}
+
+void note_use(Token& row, const NoteTokenUse::Use& use) {
+  if (use.id != row.id) return;
+  if (use.digest == row.digest && use.used_ms > row.used_ms) {
+    row.used_ms = use.used_ms;
+    row.used_from = use.from;
+  } else if (!use.digest.empty() && use.digest == row.old_digest) {
+    row.old_used_ms = std::max(row.old_used_ms, use.used_ms);
+  }
 }
 
 }  // namespace sp::map

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/command_visit.h"
+#include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
 
 namespace sp::state {
@@ -18,7 +19,9 @@ Status apply(Draft& draft, const map::Command& command) {
                                     std::to_string(level) +
                                     ": upgrade all nodes, then 'sp-node raise-level'");
   SP_CHECK(check_not_in_trash(draft, command));
-  return map::visit(command, [&draft](const auto& c) { return apply_one(draft, c); });
+  const auto apply_it = [&draft](const auto& c) { return apply_one(draft, c); };
+  SP_CHECK(map::visit(command, apply_it));
+  return check_tenant_quotas(draft, command);
 }
 
 Status check_name(std::string_view what, std::string_view name, NameStyle style) {

@@ -6,6 +6,7 @@
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
+#include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
 
 namespace sp::state {
@@ -98,6 +99,7 @@ void rename_template(Draft& draft, const std::string& from, const std::string& t
   Template row = *draft.find<Template>(from);
   row.name = to;
   draft.erase<Template>(from);
+  rename_template_of_tenants(draft, from, to);
   draft.edit<AllocationGroup>(row.group).template_name = to;
   draft.edit<Template>(to) = std::move(row);
   std::vector<VolumeId> users;

@@ -134,6 +134,7 @@ Status apply_one(Draft& draft, const MoveVolume& command) {
   }
   const VolumeId copy = draft.map().cluster.volume_last;
   draft.edit<Volume>(copy).limits = command.pace;
+  draft.edit<Volume>(copy).tenant.clear();  // the tenant neither sees it nor pays for it
   Move& move = draft.edit<Move>(volume.id);
   move.volume = volume.id;
   move.copy = copy;
@@ -162,6 +163,7 @@ Status apply_one(Draft& draft, const BeginPass& command) {
   VolumeId cut = 0;
   SP_CHECK(add_to_cut(draft, volume, {volume.id, "", {}, 0}, command.begun_ms, cut));
   draft.edit<Volume>(cut).limits = {};  // the copying has a pace of its own
+  draft.edit<Volume>(cut).tenant.clear();
   Move& move = draft.edit<Move>(volume.id);
   move.phase = MovePhase::settling;
   move.cut = move.next = cut;

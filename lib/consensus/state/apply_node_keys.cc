@@ -5,6 +5,7 @@
 
 #include "cluster/map/node_roles.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/tenants.h"
 
 namespace sp::state {
 namespace {
@@ -124,6 +125,7 @@ Status apply_one(Draft& draft, const map::RevokeKey& command) {
   put_key_row(
       draft,
       {.node = row.node, .roles = row.roles, .is_revoked = true, .changed_ms = command.now_ms});
+  revoke_tokens_of_node(draft, row.node);
   // Without a quorum nobody could invite the node again.
   uint32_t voters = 0, left = 0;
   for (const auto& [id, node] : draft.map().nodes) {

@@ -6,6 +6,7 @@
 #include "cluster/map/node_addresses.h"
 #include "cluster/map/node_roles.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/tenants.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -166,6 +167,8 @@ Status apply_one(Draft& draft, const RemoveNode& command) {
   for (const DiskId disk : disks) draft.erase<Disk>(disk), draft.erase<DiskCare>(disk);
   for (const DiskId disk : disks) draft.erase<DiskEncryption>(disk);
   draft.erase<Maintenance>(id);
+  drop_node_of_tenants(draft, id);
+  revoke_tokens_of_node(draft, id);
   // A revoked node stays revoked, because it may still have the cluster key.
   if (const NodeKey* const key = draft.find<NodeKey>(id); key != nullptr && !key->is_revoked) {
     draft.erase<NodeKey>(id);

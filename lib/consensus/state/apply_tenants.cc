@@ -1,14 +1,16 @@
 // Tenants (map/tenant.h).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/tenants.h"
 
 namespace sp::state {
 namespace {
 
 using namespace sp::map;
-
-Error no_tenant(const std::string& name) {
-  return {Code::not_found, "tenant '" + name + "' does not exist; 'sp-tenant list' shows them"};
-}
 
 // If one prefix began with another, two tenants could find out each other's names.
 Status check_prefix(const Draft& draft, const Tenant& row) {
@@ -24,6 +26,23 @@ Status check_prefix(const Draft& draft, const Tenant& row) {
 }
 
 }  // namespace
+
+Error no_tenant(const std::string& name) {
+  return {Code::not_found, "tenant '" + name + "' does not exist; 'sp-tenant list' shows them"};
+}
+
+void rename_template_of_tenants(Draft& draft, const std::string& from, const std::string& to) {
+  for (const auto& [name, row] : draft.map().tenants) {
+    std::vector<std::string> templates = listed_words(row.templates);
+    std::ranges::replace(templates, from, to);
+    draft.edit<Tenant>(name).templates = fmt::format("{}", fmt::join(templates, " "));
+  }
+}
+
+void drop_node_of_tenants(Draft& draft, NodeId node) {
+  for (const auto& [name, row] : draft.map().tenants)
+    std::erase(draft.edit<Tenant>(name).nodes, node);
+}
 
 Status apply_one(Draft& draft, const PutTenant& command) {
   const std::string& name = command.row.name;
@@ -64,11 +83,17 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
     return no_tenant(command.tenant);
   if (move_that_needs(draft.map(), volume->id) != nullptr)
     return check_not_moving(draft, volume_text(draft, *volume), volume->id);
-  const std::string before = std::exchange(draft.edit<Volume>(volume->id).tenant, command.tenant);
+  std::vector<VolumeId> family{volume->id};
   for (const auto& [id, lineage] : draft.map().lineages) {
-    if (!lineage.frozen || lineage.source != command.volume) continue;
-    if (draft.find<Volume>(id)->tenant == before) draft.edit<Volume>(id).tenant = command.tenant;
+    if (!lineage.frozen || lineage.source != volume->id) continue;
+    const Move* const move = move_that_needs(draft.map(), id);
+    const bool is_temporary = move != nullptr && move->parent != id;
+    if (!is_temporary && draft.find<Volume>(id)->tenant == volume->tenant) family.push_back(id);
   }
+  // The hosts of the former tenant must not read what the next one writes.
+  if (!volume->tenant.empty() && !command.tenant.empty() && volume->tenant != command.tenant)
+    SP_CHECK(check_detached(draft, volume_text(draft, *volume), volume->id));
+  for (const VolumeId id : family) draft.edit<Volume>(id).tenant = command.tenant;
   return {};
 }
 

@@ -3,6 +3,7 @@
 
 #include "cluster/map/token_rules.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/tenants.h"
 
 namespace sp::state {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 using namespace sp::map;
 
 void add_first_token(Draft& draft) {
-  const Token first = first_token(draft.map());
+  const Token first = first_token(draft.map().tokens);
   draft.edit<Token>(first_token_id) = first;
 }
 
@@ -82,13 +83,7 @@ Status apply_one(Draft& draft, const CreateToken& command) {
 
 Status apply_one(Draft& draft, const UpdateToken& command) {
   SP_TRY(Token* const row, token_to_change(draft, command.id));
-  if (command.expires_ms) row->expires_ms = *command.expires_ms;
-  if (command.networks) row->networks = *command.networks;
-  if (command.allows_plain_http) row->allows_plain_http = *command.allows_plain_http;
-  if (command.rules) row->rules = *command.rules;
-  if (command.volumes) row->volumes = *command.volumes;
-  if (command.resume) row->is_suspended = false;
-  if (command.end_old) row->old_until_ms = 0;
+  update_token(*row, command);
   return check_token(draft, *row);
 }
 
@@ -117,15 +112,17 @@ Status apply_one(Draft& draft, const RevokeToken& command) {
 Status apply_one(Draft& draft, const NoteTokenUse& command) {
   for (const NoteTokenUse::Use& use : command.uses) {
     if (draft.find<Token>(use.id) == nullptr) continue;
-    Token& row = draft.edit<Token>(use.id);
-    if (use.digest == row.digest && use.used_ms > row.used_ms) {
-      row.used_ms = use.used_ms;
-      row.used_from = use.from;
-    } else if (!use.digest.empty() && use.digest == row.old_digest) {
-      row.old_used_ms = std::max(row.old_used_ms, use.used_ms);
-    }
+    note_use(draft.edit<Token>(use.id), use);
   }
   return {};
+}
+
+void revoke_tokens_of_node(Draft& draft, NodeId node) {
+  const auto& clocks = draft.map().clocks;
+  const int64_t now_ms = clocks.empty() ? 0 : clocks.begin()->second.known_ms;
+  for (const auto& [id, row] : draft.map().tokens)
+    if (row.node == node && row.revoked_ms == 0)
+      draft.edit<Token>(id).revoked_ms = std::max<int64_t>(now_ms, 1);
 }
 
 }  // namespace sp::state

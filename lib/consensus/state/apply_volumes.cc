@@ -83,6 +83,7 @@ Status apply_one(Draft& draft, const CreateVolume& command) {
   row.template_name = used->name;
   row.group = used->group;
   row.created_ms = command.created_ms;
+  row.tenant = command.tenant;
   row.limits = wanted_limits(draft, command.limits, used->limits);
   for (const auto& [key, value] : command.tags)
     if (!value.empty()) row.tags.emplace(key, value);

@@ -34,6 +34,8 @@ inline Map full_map() {
   map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
   map.codings[1] = {1, 2, 50, 4096, 70, 13};
   map.bands[{1, 1}] = {{1, 1}, 71, {10, 0, 12, 13}, {10, 11, 12, 0}};
+  map.tokens[2] = {.id = 2, .name = "a", .role = "host", .node = 1, .volumes = {3}, .digest = "d"};
+  map.tenants["t"] = {"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
@@ -136,7 +138,33 @@ inline std::vector<Command> samples() {
           SetHealing{true, 2, 3, false},
           HealDisks{{1, 2}, true, 3},
           SplitSets{1, 2, 3},
-          WantSets{1, 2}};
+          WantSets{1, 2},
+          CreateToken{{2,
+                       "a",
+                       "host",
+                       "t",
+                       3,
+                       {4},
+                       "d",
+                       "o",
+                       5,
+                       6,
+                       7,
+                       8,
+                       true,
+                       "::/0",
+                       true,
+                       "driver",
+                       9,
+                       10,
+                       "::1"}},
+          UpdateToken{2, 3, "::/0", true, "careful", std::vector<VolumeId>{4}, true, true},
+          RotateToken{2, "d", 3},
+          RevokeToken{2, 3, true},
+          NoteTokenUse{{{2, "d", 3, "::1"}}},
+          PutTenant{{"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true}, false},
+          DeleteTenant{"t"},
+          SetVolumeTenant{1, "t"}};
 }
 
 }  // namespace sp::map

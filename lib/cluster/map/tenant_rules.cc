@@ -1,0 +1,56 @@
+#include "cluster/map/tenant_rules.h"
+
+#include <algorithm>
+
+namespace sp::map {
+
+namespace {
+
+// It becomes a volume again if its cut fails.
+bool is_being_frozen(const Map& map, VolumeId id) {
+  const auto cut = map.cuts.find(id);
+  return cut != map.cuts.end() && cut->second.volumes == cut->second.snapshots;
+}
+
+}  // namespace
+
+std::vector<std::string> listed_words(std::string_view list) {
+  std::vector<std::string> words;
+  while (!list.empty()) {
+    const size_t end = std::min(list.find(' '), list.size());
+    if (end != 0) words.emplace_back(list.substr(0, end));
+    list.remove_prefix(std::min(end + 1, list.size()));
+  }
+  return words;
+}
+
+bool may_use_template(const Tenant& tenant, const std::string& name) {
+  return tenant.templates.empty() || std::ranges::count(listed_words(tenant.templates), name) > 0;
+}
+
+bool is_work_volume(const Volume& volume) {
+  return volume.tags.contains("sp-receive") || volume.tags.contains("sp-test");
+}
+
+bool is_backup(const Volume& snapshot) {
+  return snapshot.tags.contains("vc-slot") || snapshot.tags.contains("sp-origin");
+}
+
+void TenantUsage::add(const Map& map, const Volume& volume) {
+  if (is_in_trash(map, volume.id) || is_work_volume(volume)) return;
+  if (is_snapshot(map, volume.id)) {
+    if (!is_backup(volume)) ++snapshots;
+    if (!is_being_frozen(map, volume.id)) return;
+  }
+  ++volumes;
+  bytes = std::min(bytes + volume.size_bytes, no_quota);
+}
+
+TenantUsage usage_of_tenant(const Map& map, const std::string& tenant) {
+  TenantUsage usage;
+  for (const auto& [id, volume] : map.volumes)
+    if (volume.tenant == tenant) usage.add(map, volume);
+  return usage;
+}
+
+}  // namespace sp::map
