@@ -30,7 +30,7 @@ class GateKeeper {
 
   // A faulty second token does not keep the service from starting.
   Status start() {
-    SP_TRY(const std::string first, cli::load_token(config_));
+    SP_TRY(const std::string first, first_token());
     const auto second = cli::load_second_token(config_);
     gate_->set_tokens(first, second.ok() ? *second : "");
     look();
@@ -42,10 +42,18 @@ class GateKeeper {
   static constexpr auto interval = std::chrono::milliseconds(250);
   static constexpr int looks_until_taken = 4;
 
+  // Without the file, the tokens of the map and the local socket remain. A file that vanishes while
+  // the service runs is taken for an accident.
+  Result<std::string> first_token() const {
+    auto token = cli::load_token(config_);
+    const bool is_missing = !token.ok() && token.error().code() == Code::not_found;
+    return is_missing && !gate_->holds_first() ? std::string() : token;
+  }
+
   // What the files say counts once it has lasted: they are exchanged in several steps.
   Status read_tokens() {
     const int looks = std::exchange(looks_, 0);
-    SP_TRY(const std::string first, cli::load_token(config_));
+    SP_TRY(const std::string first, first_token());
     SP_TRY(const std::string second, cli::load_second_token(config_));
     const std::string read = first + " " + second;
     looks_ = std::exchange(read_, read) == read ? std::min(looks + 1, looks_until_taken) : 0;

@@ -187,7 +187,10 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
 Error Client::read_error(size_t index, const Value& error) const {
   const ErrorKind* kind = error_kind(error["name"].text_or_empty());
   const Code code = kind != nullptr ? kind->code : Code::failed;
-  if (code == Code::not_authorised && !options_.token_file.empty())
+  // The service names a token that it knows, and says what is wrong with it.
+  const bool is_unknown = kind != nullptr && kind->name == names::not_authorised &&
+                          !error["descr"].text_or_empty().starts_with("token '");
+  if (is_unknown && !options_.token_file.empty() && !options_.token.starts_with("sp_"))
     return {code, fmt::format("{} does not know the token in {}: that file has to be the same on "
                               "all nodes, and sp-mgmt reads it when it starts",
                               name_of(index), options_.token_file)};

@@ -22,17 +22,16 @@ struct Caller {
 };
 
 // Which confined callers may make a call. Such a call lists only what Context::sees.
-enum class Scope : uint8_t { cluster, tenants, tenants_and_hosts };
+enum class Scope : uint8_t {
+  cluster,  // none
+  tenants,
+  tenants_and_hosts,
+  platforms,  // hosts, and tenants that may attach volumes to nodes
+};
 
 struct CallRule {
   std::optional<Role> least_role;  // none: the row lacks its rule, and nobody may make the call
   Scope scope = Scope::cluster;
-
-  bool allows(const Caller& caller) const {
-    if (!least_role) return false;
-    if (caller.role == Role::host) return scope == Scope::tenants_and_hosts;
-    return caller.role >= *least_role && (caller.tenant.empty() || scope != Scope::cluster);
-  }
 };
 
 constexpr CallRule needs(Role least_role, Scope scope = Scope::cluster) {

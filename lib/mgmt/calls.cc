@@ -11,6 +11,8 @@
 #include "mgmt/jobs/expiry.h"
 #include "mgmt/jobs/healer.h"
 #include "mgmt/jobs/splitter.h"
+#include "mgmt/jobs/token_keeper.h"
+#include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
 #include "mgmt/token.h"
@@ -57,6 +59,8 @@ CallRows target_export_calls();
 CallRows target_list_calls();
 CallRows target_portal_calls();
 CallRows template_calls();
+CallRows tenant_calls();
+CallRows token_calls();
 CallRows trash_calls();
 CallRows trial_calls();
 CallRows vag_calls();
@@ -77,6 +81,7 @@ constexpr CallRows (*call_files[])() = {
     snapshot_calls,    space_calls,         status_calls,      target_export_calls,
     target_list_calls, target_portal_calls, template_calls,    trash_calls,
     trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
+    tenant_calls,      token_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -115,6 +120,17 @@ bool matches(std::string_view pattern, std::string_view path, std::vector<std::s
   }
 }
 
+// The gate may have admitted the request long ago, before a slow body.
+Admission admission_by_map(const Core& core, const Request& request) {
+  const map::Map& map = core.member.map();
+  const auto& gate = core.options.access.gate;
+  const bool is_of_file = gate ? gate->which(request.token) != Gate::Token::wrong
+                               : same_secret(request.token, core.options.token);
+  const bool is_current = map.index != 0 && core.host.clock.now() < core.member.lease_until();
+  return judge_token({map.tokens, map.cluster.api_tls_required, core.time_ms(), is_current},
+                     request, is_of_file);
+}
+
 class ApiOverMember : public Api {
  public:
   ApiOverMember(io::Host& host, member::Member& member, ApiOptions options)
@@ -122,7 +138,8 @@ class ApiOverMember : public Api {
         healer_(core_),
         expiry_(core_),
         emptier_(core_),
-        splitter_(core_) {}
+        splitter_(core_),
+        token_keeper_(core_) {}
   ~ApiOverMember() override {
     audit_unanswered();
     core_->closed = true;
@@ -140,6 +157,7 @@ class ApiOverMember : public Api {
   }
   void follow_names(const std::vector<map::Change>& changes) override {
     core_->names.follow(core_->member.map(), changes);
+    token_keeper_.follow(changes);
   }
   void map_changed() override {
     core_->look_at_waits();
@@ -195,6 +213,7 @@ class ApiOverMember : public Api {
   Expiry expiry_;
   Emptier emptier_;
   Splitter splitter_;
+  TokenKeeper token_keeper_;
 };
 
 }  // namespace
@@ -216,9 +235,10 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   const bool crowded = core->in_flight >= limits::api_requests_in_flight_max;
   const auto context = std::make_shared<Context>(core, std::move(request), std::move(done));
   const Request& asked = context->request_;
-  const bool admitted = access.gate ? access.gate->which(asked.token) != Gate::Token::wrong
-                                    : same_secret(asked.token, core->options.token);
-  if (!admitted) return context->fail(names::not_authorised, no_valid_token);
+  const Admission admission = admission_by_map(*core, asked);
+  context->caller_ = admission.caller;
+  if (!admission.error.empty()) return context->fail(admission.error, admission.why);
+  if (admission.rules == driver_rules && asked.by_default) context->request_.careful = false;
   if (crowded)
     return context->fail(names::busy, fmt::format("{} requests are in progress: try again",
                                                   limits::api_requests_in_flight_max));
@@ -272,6 +292,9 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
     if (!json.ok()) return context->fail(json.error());
     context->json_ = std::move(json).value();
   }
+  if (refuse_call(*context, *found)) return;
+  // Only here, so that a service that is not active still passes on the requests of such a token.
+  if (admission.rules == careful_rules) context->request_.careful = true;
   found->run(context);
 }
 

@@ -8,7 +8,9 @@
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/calls.h"
+#include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
+#include "mgmt/scope.h"
 #include "mgmt/trash_watch.h"
 #include "platform/base/planted.h"
 
@@ -18,6 +20,17 @@ namespace {
 
 constexpr auto moment_max = std::chrono::seconds(5);
 constexpr auto moment_pause = std::chrono::milliseconds(100);
+
+// Whatever the caller does not see, the error is that of a cluster without volumes.
+Result<const map::Volume*> find_seen(Context& context, decltype(&find_volume) find,
+                                     std::string_view name) {
+  auto found = find(context.map(), context.volume_names(), name);
+  if (found.ok() && context.sees((*found)->id)) return found;
+  map::Map empty;
+  empty.cluster.id = context.map().cluster.id;
+  VolumeNames no_names;
+  return find(empty, no_names, name);
+}
 
 }  // namespace
 
@@ -56,10 +69,14 @@ int64_t Core::time_ms() const {
   return std::max(host.clock.wall_ms(), agreed.empty() ? 0 : agreed.begin()->second.known_ms);
 }
 
+bool Context::sees(VolumeId volume) const { return is_seen_by(map(), caller_, volume); }
+
 Result<const map::Volume*> Context::volume(std::string_view name) {
+  if (caller_.is_confined()) return find_seen(*this, find_volume, name);
   return find_volume(map(), core_->names, name);
 }
 Result<const map::Volume*> Context::snapshot(std::string_view name) {
+  if (caller_.is_confined()) return find_seen(*this, find_snapshot, name);
   auto found = find_snapshot(map(), core_->names, name);
   if (found.ok() || !name.starts_with('~') || found.error().code() != Code::not_found) return found;
   // A snapshot has one id at all sites.
@@ -183,6 +200,7 @@ struct Context::Proposal {
 
 void Context::command_or(const map::Command& command, std::function<void(uint64_t)> then,
                          std::function<bool(const Error&)> copes) {
+  if (refuse_command(*this, command)) return;
   propose(command,
           std::make_shared<Proposal>(Proposal{
               careful() ? std::nullopt : std::optional(command), std::move(then), std::move(copes),
@@ -207,7 +225,7 @@ void Context::propose(const map::Command& command, const std::shared_ptr<Proposa
     self->has_changed_ = true;
     if (const std::string gone = proposal->trash.gone(self->map()); !gone.empty()) {
       self->host().log.info(gone, {{"from", self->from()}});
-      self->note(gone);
+      if (!self->caller_.is_confined()) self->note(gone);
     }
     proposal->then(*result);
   });
@@ -227,6 +245,8 @@ void Context::fail_command(const Error& error) {
                 "was refused: nothing was changed");
   if (error.code() == Code::stale && !stale_name_.empty())
     return fail(stale_name_, error.message());
+  if (error.code() == Code::no_space && !caller_.tenant.empty() && !careful())
+    return fail(names::over_quota, error.message());
   fail(error);
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/errors.h"
 #include "mgmt/token.h"
 
 namespace sp::api {
@@ -21,17 +22,81 @@ Gate::Token Gate::which(std::string_view token) const {
   return is_first ? Token::first : is_second ? Token::second : Token::wrong;
 }
 
-bool Gate::admit(std::string_view token, const std::string& from) {
-  const Token found = which(token);
-  if (found == Token::first) return true;
+bool Gate::holds_first() const {
   const std::lock_guard lock(mutex_);
-  Tallies& tallies = found == Token::wrong ? wrong_ : by_second_;
+  return !first_.empty() && !id_of_token(first_);
+}
+
+void Gate::set_rows(const std::map<uint32_t, map::Token>& tokens) {
+  const std::lock_guard lock(mutex_);
+  tokens_ = tokens;
+  std::erase_if(uses_, [&](const auto& entry) {
+    const auto& [digest, use] = entry;
+    const auto row = tokens.find(use.id);
+    if (row == tokens.end()) return use.id != map::first_token_id;
+    return digest != row->second.digest && digest != row->second.old_digest;
+  });
+}
+
+void Gate::set_facts(bool tls_required, int64_t now_ms, bool is_current) {
+  const std::lock_guard lock(mutex_);
+  tls_required_ = tls_required;
+  now_ms_ = now_ms;
+  is_current_ = is_current;
+}
+
+void Gate::count(Tallies& tallies, const std::string& from) {
   const bool has_place = tallies.size() < addresses_max || tallies.contains(from);
   ++tallies[has_place ? from : "other addresses"].requests;
-  return found == Token::second;
+}
+
+bool Gate::is_slowed(const std::string& source) const {
+  const auto found = guessers_.find(source);
+  return found != guessers_.end() && found->second.digests.size() == guesses_max &&
+         now_ - found->second.guessed < std::chrono::seconds(1);
+}
+
+void Gate::note_guess(const Request& request) {
+  if (guessers_.size() == guessers_max && !guessers_.contains(request.source)) return;
+  Guesser& guesser = guessers_[request.source];
+  if (guesser.digests.size() < guesses_max) guesser.digests.insert(digest_of_token(request.token));
+  guesser.guessed = now_;
+}
+
+Admission Gate::admit(const Request& request) {
+  const Token of_file = which(request.token);
+  const std::lock_guard lock(mutex_);
+  Admission admission =
+      judge_token({tokens_, tls_required_, now_ms_, is_current_}, request, of_file != Token::wrong);
+  const uint32_t id = admission.caller.token_id;
+  const bool is_wrong = admission.error == names::not_authorised && id == 0;
+  if (is_wrong) count(wrong_, request.source);
+  // A right guess gets the same answer as a wrong one.
+  if ((is_wrong || id == map::first_token_id) && is_slowed(request.source))
+    return {names::busy, "this address has sent many wrong tokens: try again in a second"};
+  if (is_wrong) note_guess(request);
+  if (id == 0) return admission;
+  if (!admission.error.empty()) {
+    count(refused_, request.source);
+    return admission;
+  }
+  if (of_file == Token::second) count(by_second_, request.source);
+  uses_[admission.digest] = {id, admission.digest, now_ms_, request.source};
+  return admission;
+}
+
+Gate::Uses Gate::uses() const {
+  const std::lock_guard lock(mutex_);
+  return uses_;
 }
 
 void Gate::report(Log& log, io::Instant now) {
+  {
+    const std::lock_guard lock(mutex_);
+    now_ = now;
+    std::erase_if(guessers_,
+                  [now](const auto& row) { return now - row.second.guessed >= quiet_time; });
+  }
   const auto take_due = [this, now](Tallies& tallies) {
     const std::lock_guard lock(mutex_);
     std::vector<std::pair<std::string, uint64_t>> due;
@@ -52,6 +117,8 @@ void Gate::report(Log& log, io::Instant now) {
   };
   for (const auto& [from, requests] : take_due(wrong_))
     log.warning("wrong token", {{"from", from}, {"requests", requests}});
+  for (const auto& [from, requests] : take_due(refused_))
+    log.warning("known token refused", {{"from", from}, {"requests", requests}});
   for (const auto& [from, requests] : take_due(by_second_))
     log.info("second token used", {{"from", from}, {"requests", requests}});
 }

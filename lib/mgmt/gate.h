@@ -1,17 +1,24 @@
-// Gate: the tokens that are valid, and a count of the requests that had a wrong one.
+// Gate: checks the token of a request before its body is read. It has the tokens of the files, and
+// a copy of the tokens of the map (jobs/token_keeper.h). It remembers when each was last used.
 //
-// A second token is valid beside the first while tokens are changed. Wrong tokens, and uses of the
-// second one, are logged by address: the first at once, the rest as one count a minute. Of more
+// A second token is valid beside the first while the files are changed. Refused tokens, and uses of
+// the second one, are logged by address: the first at once, the rest as one count a minute. Of more
 // than addresses_max addresses only the sum is kept, so strangers cannot flood the log or memory.
-// Thread rule: any thread; the threads of HTTP ask it before they read a body.
+//
+// An address that has tried guesses_max different wrong tokens gets one verdict a second, until it
+// has sent no wrong token for a minute. A program that repeats one outdated token slows nobody.
+// Valid tokens of the map always pass, since they cannot be guessed.
+// Thread rule: any thread.
 #pragma once
 #include <cstdint>
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
+#include "mgmt/admission.h"
 #include "platform/base/log.h"
 #include "platform/io/clock.h"
 
@@ -20,15 +27,25 @@ namespace sp::api {
 class Gate {
  public:
   static constexpr size_t addresses_max = 16;
+  static constexpr size_t guesses_max = 10, guessers_max = 4096;
   static constexpr auto quiet_time = std::chrono::minutes(1);
   enum class Token : uint8_t { wrong, first, second };
+  using Uses = std::map<std::string, map::NoteTokenUse::Use>;  // by digest
 
-  // `second`: empty for none. True: they differ from those before.
+  // The content of the files. `second`: empty for none. True: they differ from those before.
   bool set_tokens(std::string first, std::string second);
   Token which(std::string_view token) const;
-  // Whether it is valid; counts the request for report().
-  bool admit(std::string_view token, const std::string& from);
-  // Writes the lines that are due. To be called several times a second.
+  // Whether token_file holds the token `first`, and not a token of the map.
+  bool holds_first() const;
+
+  void set_rows(const std::map<uint32_t, map::Token>& tokens);
+  void set_facts(bool tls_required, int64_t now_ms, bool is_current);  // see TokenFacts
+
+  // Counts the request for report() and uses().
+  Admission admit(const Request& request);
+  Uses uses() const;
+  // Writes the lines that are due, and tells the gate the time. To be called several times a
+  // second.
   void report(Log& log, io::Instant now);
 
  private:
@@ -37,10 +54,24 @@ class Gate {
     std::optional<io::Instant> logged;
   };
   using Tallies = std::map<std::string, Tally>;  // by address
+  struct Guesser {
+    std::set<std::string> digests;  // at most guesses_max
+    io::Instant guessed;
+  };
+
+  static void count(Tallies& tallies, const std::string& from);
+  bool is_slowed(const std::string& source) const;
+  void note_guess(const Request& request);
 
   mutable std::mutex mutex_;
   std::string first_, second_;
-  Tallies wrong_, by_second_;
+  std::map<uint32_t, map::Token> tokens_;
+  bool tls_required_ = false, is_current_ = false;
+  int64_t now_ms_ = 0;
+  io::Instant now_;
+  Uses uses_;
+  std::map<std::string, Guesser> guessers_;  // by address
+  Tallies wrong_, refused_, by_second_;
 };
 
 }  // namespace sp::api

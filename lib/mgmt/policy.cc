@@ -2,11 +2,12 @@
 
 #include <fmt/format.h>
 
+#include "cluster/map/tenant_rules.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
 
-Policy::Policy(Fields& fields) {
+Policy::Policy(Fields& fields, const map::Tenant* of_tenant) : tenant(of_tenant) {
   template_name = fields.name("template", NameKind::template_);
   place_all = fields.name("placeAll", NameKind::placement_group);
   place_tail = fields.name("placeTail", NameKind::placement_group);
@@ -23,6 +24,10 @@ bool Policy::agrees(const map::Template& row) const {
          (!copies || *copies == row.copies);
 }
 
+bool Policy::allows(const std::string& name) const {
+  return tenant == nullptr || map::may_use_template(*tenant, name);
+}
+
 bool Policy::empty() const {
   return !template_name && !place_all && !place_tail && !place_head && !copies;
 }
@@ -30,7 +35,7 @@ bool Policy::empty() const {
 const map::Template* choose_template(Fields& fields, const map::Map& map, const Policy& policy) {
   if (policy.template_name) {
     const auto at = map.templates.find(*policy.template_name);
-    if (at == map.templates.end())
+    if (at == map.templates.end() || !policy.allows(at->first))
       fields.missing(fmt::format("template '{}' does not exist", *policy.template_name));
     else if (!policy.agrees(at->second))
       fields.fault(fmt::format(
@@ -45,7 +50,7 @@ const map::Template* choose_template(Fields& fields, const map::Map& map, const 
     return nullptr;
   }
   for (const auto& [name, row] : map.templates) {
-    if (policy.agrees(row)) return &row;
+    if (policy.agrees(row) && policy.allows(name)) return &row;
   }
   fields.fault(
       "no template has this placement and replication: create one, or name one in 'template'");

@@ -12,8 +12,10 @@ namespace sp::api {
 struct Policy {
   std::optional<std::string> template_name, place_all, place_tail, place_head;
   std::optional<uint64_t> copies;
+  const map::Tenant* tenant;  // only its templates exist; null: all do
 
-  explicit Policy(Fields& fields);
+  explicit Policy(Fields& fields, const map::Tenant* of_tenant = nullptr);
+  bool allows(const std::string& name) const;
   bool agrees(const map::Template& row) const;
   bool empty() const;
 };

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
+#include "mgmt/permits.h"
 
 namespace sp::api {
 
@@ -75,6 +76,7 @@ void agree(const ContextPtr& context, const map::Command& command, std::function
 
 void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
               std::function<void()> then) {
+  if (refuse_reassignment(*context, wish)) return;
   // The state refuses these too, but not by the name that drivers know.
   for (const map::Reassignment& change : wish.volumes) {
     const bool takes =

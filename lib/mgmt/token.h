@@ -16,6 +16,6 @@ inline bool same_secret(std::string_view a, std::string_view b) {
 
 inline constexpr std::string_view no_valid_token =
     "the request carries no valid token: send the header 'Authorization: Storpool v1:TOKEN'; "
-    "commands take it from the token_file of sp.toml, which is the same on all nodes";
+    "commands take it from the token_file of sp.toml";
 
 }  // namespace sp::api

@@ -21,6 +21,6 @@ void say_deleted(Context& context, const std::string& name, bool kept);  // in t
 constexpr uint64_t delete_date_s_max = 1ull << 40;
 
 // By the name that it had, or "~GLOBALID". Code::refused when several had it.
-Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view name, Kind kind);
+Result<const map::Trashed*> find_deleted(const Context& context, std::string_view name, Kind kind);
 
 }  // namespace sp::api

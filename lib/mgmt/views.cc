@@ -9,6 +9,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/striping.h"
 #include "mgmt/band_state.h"
+#include "mgmt/scope.h"
 #include "mgmt/snapshot_names.h"
 #include "mgmt/target_views.h"
 #include "platform/base/limits.h"
@@ -154,10 +155,18 @@ uint64_t objects_on(const map::Map& map, const map::Volume& volume, uint64_t set
   return distance < objects ? (objects - distance - 1) / modulus + 1 : 0;
 }
 
-Parents::Parents(const map::Map& map) : map_(map) {
+bool Parents::is_seen(VolumeId volume) const {
+  return viewer_ == nullptr || is_seen_by(map_, *viewer_, volume);
+}
+
+bool Parents::is_held(VolumeId volume) const {
+  return viewer_ == nullptr || is_held_by(map_, *viewer_, volume);
+}
+
+Parents::Parents(const map::Map& map, const Caller* viewer) : map_(map), viewer_(viewer) {
   for (const auto& [id, lineage] : map.lineages) {
     const auto volume = map.volumes.find(id);
-    if (lineage.frozen && is_shown(map, id) && volume != map.volumes.end())
+    if (lineage.frozen && is_shown(map, id) && volume != map.volumes.end() && is_seen(id))
       snapshots_[lineage.layer] = &volume->second;
   }
 }
@@ -202,9 +211,16 @@ uint64_t freed_without(const Usage& usage, VolumeId volume) {
 
 namespace {
 
+std::string name_or_id(const map::Map& map, const Parents& parents, VolumeId id) {
+  const auto row = map.volumes.find(id);
+  if (row != map.volumes.end() && parents.is_seen(id)) return shown_name(map, row->second);
+  return "~" + global_id(map.cluster.id, id);
+}
+
 // Why a snapshot could not be deleted now, or, when it is bound, is not.
-std::string kept_by(const map::Map& map, const map::Lineage& snapshot) {
-  const auto name_of = [&](VolumeId id) { return shown_name(map, map.volumes.at(id)); };
+std::string kept_by(const map::Map& map, const Parents& parents, const map::Lineage& snapshot) {
+  if (!parents.is_held(snapshot.volume)) return "";
+  const auto name_of = [&](VolumeId id) { return name_or_id(map, parents, id); };
   if (const std::string how = exported_text(map, snapshot.volume); !how.empty())
     return "it is " + how;
   const auto attached = map.attachments.lower_bound({snapshot.volume, 0});
@@ -219,17 +235,16 @@ std::string kept_by(const map::Map& map, const map::Lineage& snapshot) {
 }
 
 // What SnapshotSummary has more than VolumeSummary.
-void put_snapshot(Json& json, const map::Map& map, const map::Volume& snapshot) {
+void put_snapshot(Json& json, const map::Map& map, const Parents& parents,
+                  const map::Volume& snapshot) {
   const map::Lineage& lineage = map.lineages.at(snapshot.id);
-  const auto source = map.volumes.find(lineage.source);
   json.put_boolean("snapshot", true).put_boolean("autoName", is_made_name(snapshot.name));
-  json.put("onVolume", source == map.volumes.end() ? "~" + global_id(map.cluster.id, lineage.source)
-                                                   : shown_name(map, source->second));
+  json.put("onVolume", name_or_id(map, parents, lineage.source));
   if (lineage.delete_at_s > 0)
     json.put_number("targetDeleteDate", static_cast<uint64_t>(lineage.delete_at_s));
   json.put_boolean("bound", lineage.delete_at_s == map::with_last_child);
   json.put("backupOfGlobalId", global_id_of(identity_of(map, snapshot)));
-  json.put("keptBy", kept_by(map, lineage));
+  json.put("keptBy", kept_by(map, parents, lineage));
   json.put_boolean("transient", map::move_that_needs(map, snapshot.id) != nullptr);
   for (const char* never : {"deleted", "recoveringFromRemote"}) json.put_boolean(never, false);
 }
@@ -257,7 +272,8 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   json.end_object();
   json.put("templateName", volume.template_name).put_number("visibleVolumeId", volume.id);
   json.put_number("vagId", volume.group);
-  if (map::is_snapshot(map, volume.id)) put_snapshot(json, map, volume);
+  if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
+  if (map::is_snapshot(map, volume.id)) put_snapshot(json, map, parents, volume);
 }
 
 }  // namespace sp::api

@@ -14,6 +14,8 @@
 
 namespace sp::api {
 
+struct Caller;
+
 // The number by which clients know a server: node + 1000 * (instance - 1).
 uint32_t server_number(ServiceId id);
 
@@ -70,12 +72,16 @@ std::string rebase_tag(const map::Map& map, VolumeId snapshot);
 // The snapshots that volumes and snapshots stand on, looked up once for all that an answer shows.
 class Parents {
  public:
-  explicit Parents(const map::Map& map);
+  // `viewer`: who is told; null: somebody who sees everything. It outlives this object.
+  explicit Parents(const map::Map& map, const Caller* viewer = nullptr);
+  bool is_seen(VolumeId volume) const;
+  bool is_held(VolumeId volume) const;  // both as in mgmt/scope.h
   // The nearest one that there is, by the name that clients use; empty: none.
   std::string of(VolumeId volume) const;
 
  private:
   const map::Map& map_;
+  const Caller* viewer_;
   std::map<VolumeId, const map::Volume*> snapshots_;  // by layer
 };
 

@@ -58,6 +58,19 @@ void request(api::test::Bench& bench, std::string_view input) {
   require(success || !(*value)["error"]["name"].text_or_empty().empty());
 }
 
+// The first command about tokens or tenants raises the feature level.
+void use_rules_of_tokens(api::test::FakeMember& member) {
+  member.other_rules =
+      [&member, others = member.other_rules](const map::Command& command) -> std::optional<Status> {
+    using namespace map;
+    if (!command.is<CreateToken, UpdateToken, RotateToken, RevokeToken, PutTenant, DeleteTenant,
+                    SetVolumeTenant>())
+      return others(command);
+    member.row.cluster.feature_level = level_of_tokens;
+    return api::test::apply_really(member.row, command);
+  };
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -65,6 +78,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   api::test::Bench bench;
   bench.member.row.cluster.feature_level = map::level_of_trash;
   api::test::use_rules_of_targets(bench.member);
+  use_rules_of_tokens(bench.member);
   for (const auto protocol : {map::Protocol::iscsi, map::Protocol::nfs})
     for (const NodeId node : {1, 2}) api::test::start_target(bench.member.row, protocol, node);
   for (const auto& [id, service] : bench.member.row.services)

@@ -9,6 +9,7 @@
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/reassign.h"
+#include "mgmt/scope.h"
 #include "mgmt/target_views.h"
 #include "mgmt/views.h"
 #include "platform/base/client_id.h"
@@ -202,6 +203,7 @@ void attachments_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
   for (const auto& [key, row] : context->map().attachments) {
+    if (!is_held_by(context->map(), context->caller(), row.volume)) continue;
     json.begin_object();
     put_attachment(json, context->map(), row);
     json.end_object();
@@ -215,9 +217,10 @@ void attachments_detailed(const ContextPtr& context) {
   const map::Map& map = context->map();
   Json json;
   json.begin_array();
-  for (const auto& [key, row] : map.attachments) put_detailed(json, map, row);
+  for (const auto& [key, row] : map.attachments)
+    if (is_held_by(map, context->caller(), row.volume)) put_detailed(json, map, row);
   const auto put_unserved = [&](VolumeId volume, bool read_only) {
-    if (map::owner_of(map, volume) == 0)
+    if (map::owner_of(map, volume) == 0 && is_held_by(map, context->caller(), volume))
       put_detailed(json, map,
                    {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
   };

@@ -76,7 +76,7 @@ CallRows client_calls() {
       {"GET", "ClientConfigWait/{client}", client_config_wait,
        "Like ClientsConfigDump for one client, but wait until that client has carried out the "
        "changes.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
+       needs(Role::viewer, Scope::platforms)},
   };
   return rows;
 }

@@ -168,7 +168,8 @@ void state_save(const ContextPtr& context) {
 CallRows cluster_calls() {
   static constexpr Call rows[] = {
       {"GET", "ServicesList", services_list,
-       "List all services, and report whether the cluster is running.", needs(Role::viewer)},
+       "List all services, and report whether the cluster is running.",
+       needs(Role::viewer, Scope::platforms)},
       {"GET", "ServersList", services_list, "The same as ServicesList.", needs(Role::viewer)},
       {"GET", "ServersListBlocked", services_list,
        "The same as ServicesList, but any management service answers, even without a quorum.",

@@ -279,7 +279,7 @@ void placement_group_delete(const ContextPtr& context) {
 
 CallRows disk_calls() {
   static constexpr Call rows[] = {
-      {"GET", "DisksList", disks_list, "List the disks.", needs(Role::viewer)},
+      {"GET", "DisksList", disks_list, "List the disks.", needs(Role::viewer, Scope::platforms)},
       {"GET", "ServerDisksList/{server}", server_disks_list, "List the disks of one server.",
        needs(Role::viewer)},
       {"GET", "DiskDescribe/{disk}", disk_describe, "Describe one disk.", needs(Role::viewer)},

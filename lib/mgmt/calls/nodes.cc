@@ -154,11 +154,11 @@ CallRows node_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpNodesList", nodes_list, "List the nodes, including removed nodes.",
        needs(Role::viewer)},
-      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster.", needs(Role::operator_)},
+      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster.", needs(Role::admin)},
       {"POST", "SpNodeRemove/{node}", node_remove, "Remove a node permanently.",
-       needs(Role::operator_)},
+       needs(Role::admin)},
       {"POST", "SpNodeSetVoting/{node}", node_set_voting,
-       "Set whether a node votes in elections and counts for the quorum.", needs(Role::operator_)},
+       "Set whether a node votes in elections and counts for the quorum.", needs(Role::admin)},
       {"POST", "SpFeatureLevelRaise", feature_level_raise,
        "Raise the feature level of the cluster.", needs(Role::admin)},
   };

@@ -262,6 +262,9 @@ void draw_slowest(const ContextPtr& context, const CurveWish& wish) {
 }
 
 void series(const ContextPtr& context) {
+  if (context->caller().is_confined() &&
+      !context->json()["what"].text_or_empty().starts_with("volume."))
+    return context->fail(names::forbidden, "a tenant gets only the series of its own volumes");
   const auto wish = read_curve_wish(*context);
   if (!wish.ok()) return context->fail(wish.error());
   if (wish->address.port == 0)

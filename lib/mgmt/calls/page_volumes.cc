@@ -57,6 +57,7 @@ void put_listed(Json& json, const map::Map& map, const VolumeFacts& facts,
                 const map::Volume& volume) {
   json.put("name", shown_name(map, volume)).put("globalId", global_id(map.cluster.id, volume.id));
   json.put_number("size", volume.size_bytes).put("templateName", volume.template_name);
+  json.put("tenant", volume.tenant);
   json.key("creationTimestamp").number(volume.created_ms / 1000);
   json.put("state", volume_states[facts.state(volume)]).key("tags").begin_object();
   for (const auto& [name, value] : volume.tags) json.put(name, value);
@@ -71,7 +72,7 @@ void put_listed(Json& json, const map::Map& map, const VolumeFacts& facts,
 }
 
 std::string searched_text(const map::Map& map, const ListedVolume& row) {
-  std::string text = row.name + ' ' + row.volume->template_name;
+  std::string text = row.name + ' ' + row.volume->template_name + ' ' + row.volume->tenant;
   text += " ~" + global_id(map.cluster.id, row.volume->id);
   for (const auto& [name, value] : row.volume->tags) text.append(" " + name).append("=" + value);
   return text;
@@ -86,11 +87,13 @@ uint64_t rank_by(const std::string& sort, const VolumeFacts& facts, const map::V
   return rows.empty() ? UINT64_MAX : service_of_client(rows[0]->client).node;
 }
 
-void put_snapshots_of(Json& json, const map::Map& map, VolumeId volume, const Paging& paging) {
+void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const Paging& paging) {
+  const map::Map& map = context.map();
   std::vector<const map::Lineage*> all;
   for (auto at = map.lineages.rbegin(); at != map.lineages.rend(); ++at)
     if (at->second.frozen && at->second.source == volume && map.volumes.contains(at->first) &&
-        is_shown(map, at->first) && paging.matches(map.volumes.at(at->first).name))
+        is_shown(map, at->first) && context.sees(at->first) &&
+        paging.matches(map.volumes.at(at->first).name))
       all.push_back(&at->second);
   const auto [first, end] = paging.range(all.size());
   json.key("snapshots").begin_object().put_number("total", all.size()).put_number("offset", first);
@@ -134,7 +137,7 @@ void volumes_page(const ContextPtr& context) {
   std::vector<ListedVolume> rows;
   size_t all = 0;
   for (const auto& [id, volume] : map.volumes) {
-    if (map::is_snapshot(map, id) || !is_shown(map, id)) continue;
+    if (map::is_snapshot(map, id) || !is_shown(map, id) || !context->sees(id)) continue;
     ++all;
     ListedVolume row{&volume, shown_name(map, volume)};
     if (!paging.wants_all() && !paging.matches(searched_text(map, row))) continue;
@@ -182,8 +185,8 @@ void volume_overview(const ContextPtr& context) {
     put_exports(json.key("exports"), map, {volume.id}, TargetReports(map, *reports));
     if (const auto share = map.shares.find(volume.id); share != map.shares.end())
       json.put("share", share->second.name);
-    put_snapshots_of(json, map, volume.id, paging);
-    put_places_of(json, map, volume);
+    put_snapshots_of(json, *context, volume.id, paging);
+    if (!context->caller().is_confined()) put_places_of(json, map, volume);
     context->reply(json.end_object().take());
   });
 }

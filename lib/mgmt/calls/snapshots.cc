@@ -11,6 +11,7 @@
 #include "mgmt/in_use.h"
 #include "mgmt/moving.h"
 #include "mgmt/policy.h"
+#include "mgmt/scope.h"
 #include "mgmt/snapshot_names.h"
 #include "mgmt/take_snapshots.h"
 #include "mgmt/trash.h"
@@ -43,6 +44,13 @@ std::optional<int64_t> read_delete_at(Fields& fields, Context& context) {
   if (date) return static_cast<int64_t>(*date);
   if (after) return *after == 0 ? 0 : (now_ms + 999) / 1000 + static_cast<int64_t>(*after);
   return std::nullopt;
+}
+
+// A snapshot whose date has come is deleted permanently. So for data that exists, an early date
+// would be a way around the trash.
+int64_t permitted_date(Context& context, int64_t delete_at_s) {
+  if (context.caller().role == Role::admin || delete_at_s <= 0) return delete_at_s;
+  return std::max(delete_at_s, (context.time_ms() + context.keep_deleted().count()) / 1000);
 }
 
 // The name that the request has for a snapshot, or one that is made.
@@ -145,8 +153,13 @@ Result<Change> read_change(Context& context, const map::Volume& snapshot) {
   change.update.rename = fields.name("rename", NameKind::snapshot);
   change.update.tags = fields.tags("tags");
   change.delete_at_s = read_delete_at(fields, context);
+  if (change.delete_at_s && *change.delete_at_s < permitted_date(context, *change.delete_at_s)) {
+    change.delete_at_s = permitted_date(context, *change.delete_at_s);
+    context.note("the snapshot stays for as long as the trash would keep it");
+  }
   const std::string before = template_of_clones(snapshot);
-  if (const auto* const row = wanted_template(fields, map, Policy(fields), before);
+  if (const auto* const row =
+          wanted_template(fields, map, Policy(fields, tenant_of(map, context.caller())), before);
       row != nullptr && row->name != before)
     change.update.tags[std::string(template_tag)] =
         row->name == snapshot.template_name ? "" : row->name;
@@ -167,7 +180,7 @@ Result<map::FreezeVolume> read_freeze(Context& context) {
   map::FreezeVolume command;
   command.volume = volume->id;
   command.opened_ms = context.time_ms();
-  command.delete_at_s = read_delete_at(fields, context).value_or(0);
+  command.delete_at_s = permitted_date(context, read_delete_at(fields, context).value_or(0));
   if (command.delete_at_s == map::with_last_child)
     fields.fault("bind: nothing stands on the volume yet; do that with SnapshotUpdate");
   SP_CHECK(fields.finish());

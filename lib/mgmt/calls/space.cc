@@ -19,12 +19,13 @@ void reply_space(const ContextPtr& context, bool of_snapshots) {
   context->count_usage([context, of_snapshots](const Usage& usage) {
     if (!is_whole(context, usage)) return;
     const map::Map& map = context->map();
-    const Parents parents(map);
+    const Parents parents(map, &context->caller());
     const Holdings holdings(map, usage);
     Json json;
     json.begin_array();
     for (const auto& [id, volume] : map.volumes) {
-      if (!is_shown(map, id) || map::is_snapshot(map, id) != of_snapshots) continue;
+      if (!is_shown(map, id) || !context->sees(id) || map::is_snapshot(map, id) != of_snapshots)
+        continue;
       json.begin_object();
       put_volume(json, map, parents, volume);
       json.put_number("spaceUsed", freed_without(usage, id))
@@ -70,12 +71,12 @@ void snapshots_space(const ContextPtr& context) { reply_space(context, true); }
 void volumes_and_snapshots_list(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
-    const Parents parents(map);
+    const Parents parents(map, &context->caller());
     const Holdings holdings(map, usage);
     Json json;
     json.begin_object().key("volumes").begin_array();
     for (const auto& [id, volume] : map.volumes) {
-      if (!is_shown(map, id)) continue;
+      if (!is_shown(map, id) || !context->sees(id)) continue;
       json.begin_object();
       put_volume(json, map, parents, volume);
       if (!map::is_snapshot(map, id)) json.put_boolean("snapshot", false);

@@ -8,6 +8,7 @@
 #include "api/findings.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/scope.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -36,11 +37,13 @@ Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
   SP_CHECK(fields.finish());
   for (const std::string& name : names) {
     SP_TRY(const map::Volume* volume, volume_or_snapshot(context, name));
+    if (!is_held_by(context.map(), context.caller(), volume->id))
+      return Error(Code::refused, fmt::format("'{}' is an image: create a volume from it", name));
     if (std::ranges::count(wish.volumes, volume->id) == 0) wish.volumes.push_back(volume->id);
   }
   for (const std::string& name : hosts) {
     const map::TargetHost* const host = find_host(context.map(), name);
-    if (host == nullptr)
+    if (host == nullptr || !sees_target_host(context.map(), context.caller(), *host))
       return Error(Code::not_found,
                    fmt::format("host '{}' is not known; 'sp-target add-host' makes it known",
                                name.substr(0, map::target_name_bytes_max)));
@@ -183,7 +186,9 @@ void run_and_show(const ContextPtr& context, Steps steps, const std::vector<Volu
     Json json;
     json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
     put_exports(json.key("exports"), map, volumes, reports);
-    put_troubles(json, map, volumes, reports);
+    // They may name any volume.
+    put_troubles(json, map, context->caller().is_confined() ? std::vector<VolumeId>() : volumes,
+                 reports);
     if (!moves.empty()) json.key("moves").raw(moves);
     context->reply(json.end_object().take());
   });

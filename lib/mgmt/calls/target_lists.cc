@@ -5,6 +5,7 @@
 #include "api/fields.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/scope.h"
 #include "mgmt/target_views.h"
 
 namespace sp::api {
@@ -39,7 +40,8 @@ void put_session(Json& json, const map::Map& map, ClientId service,
 void target_groups(const ContextPtr& context) {
   const map::Map& map = context->map();
   std::map<std::string, uint64_t> exports;
-  for (const auto& [volume, row] : map.exports) ++exports[row.group];
+  for (const auto& [volume, row] : map.exports)
+    if (is_held_by(map, context->caller(), volume)) ++exports[row.group];
   Json json;
   json.begin_array();
   for (const auto& [name, group] : map.target_groups) {
@@ -77,10 +79,12 @@ void target_hosts(const ContextPtr& context) {
   const map::Map& map = context->map();
   std::map<uint32_t, uint64_t> exports;
   for (const auto& [volume, row] : map.exports)
-    for (const uint32_t number : row.hosts) ++exports[number];
+    for (const uint32_t number : row.hosts)
+      if (is_held_by(map, context->caller(), volume)) ++exports[number];
   Json json;
   json.begin_array();
   for (const auto& [name, row] : map.target_hosts) {
+    if (!sees_target_host(map, context->caller(), row)) continue;
     json.begin_object().put("name", name);
     json.put("protocol", map::name_of(map::protocol_of_host(name))).key("networks").begin_array();
     std::istringstream words(row.networks);
@@ -100,7 +104,8 @@ void target_exports(const ContextPtr& context) {
     if (!reports.ok()) return context->fail(reports.error());
     const map::Map& map = context->map();
     std::vector<VolumeId> volumes;
-    for (const auto& [volume, row] : map.exports) volumes.push_back(volume);
+    for (const auto& [volume, row] : map.exports)
+      if (is_held_by(map, context->caller(), volume)) volumes.push_back(volume);
     Json json;
     put_exports(json, map, volumes, TargetReports(map, *reports));
     context->reply(json.take());

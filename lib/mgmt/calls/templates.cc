@@ -8,6 +8,7 @@
 #include "mgmt/erasure.h"
 #include "mgmt/policy.h"
 #include "mgmt/room.h"
+#include "mgmt/scope.h"
 #include "mgmt/space_check.h"
 #include "mgmt/views.h"
 
@@ -17,7 +18,9 @@ namespace {
 
 const map::Template* template_argument(Context& context) {
   const auto at = context.map().templates.find(context.argument(0));
-  if (at != context.map().templates.end()) return &at->second;
+  if (at != context.map().templates.end() &&
+      sees_template(context.map(), context.caller(), at->first))
+    return &at->second;
   context.fail(names::does_not_exist,
                fmt::format("template '{}' does not exist", context.argument(0).substr(0, 200)));
   return nullptr;
@@ -80,15 +83,17 @@ Room space_of(const map::Map& map, std::string_view group, const DiskUsage& usag
   return space;
 }
 
-void put_status(Json& json, const map::Map& map, const map::Template& row, const DiskUsage& usage,
-                const Usage& stored, const Codings& codings) {
+void put_status(Json& json, const Context& context, const map::Template& row,
+                const DiskUsage& usage, const Usage& stored, const Codings& codings) {
+  const map::Map& map = context.map();
   const std::pair<const char*, std::string_view> places[] = {
       {"PlaceAll", row.place_all},
       {"PlaceHead", policy_group(row.place_head, row)},
       {"PlaceTail", policy_group(row.place_tail, row)}};
   uint64_t volumes = 0, snapshots = 0, size = 0;
   for (const auto& [id, volume] : map.volumes) {
-    if (volume.template_name != row.name || map::is_in_trash(map, id)) continue;
+    if (volume.template_name != row.name || map::is_in_trash(map, id) || !context.sees(id))
+      continue;
     ++(map::is_snapshot(map, id) ? snapshots : volumes);
     if (!map::is_snapshot(map, id)) size += volume.size_bytes;
   }
@@ -152,7 +157,9 @@ SpaceCheck check_of_placing(const std::string& name, map::Template row, bool for
 void templates_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
-  for (const auto& [name, row] : context->map().templates) put_template(json, context->map(), row);
+  for (const auto& [name, row] : context->map().templates)
+    if (sees_template(context->map(), context->caller(), name))
+      put_template(json, context->map(), row);
   json.end_array();
   context->reply(json.take());
 }
@@ -166,7 +173,8 @@ void templates_status(const ContextPtr& context) {
       Json json;
       json.begin_array();
       for (const auto& [name, row] : context->map().templates)
-        put_status(json, context->map(), row, usage, stored, codings);
+        if (sees_template(context->map(), context->caller(), name))
+          put_status(json, *context, row, usage, stored, codings);
       json.end_array();
       context->reply(json.take());
     });
@@ -256,7 +264,7 @@ CallRows template_calls() {
       {"GET", "VolumeTemplatesList", templates_list, "List the templates.",
        needs(Role::viewer, Scope::tenants)},
       {"GET", "VolumeTemplatesStatus", templates_status,
-       "Report the volumes and the space of each template.", needs(Role::viewer, Scope::tenants)},
+       "Report the volumes and the space of each template.", needs(Role::viewer, Scope::platforms)},
       {"GET", "VolumeTemplateDescribe/{template}", template_describe, "Describe one template.",
        needs(Role::viewer, Scope::tenants)},
       {"POST", "VolumeTemplateCreate", template_create, "Create a template.",

@@ -7,6 +7,7 @@
 #include "mgmt/holdings.h"
 #include "mgmt/in_use.h"
 #include "mgmt/moving.h"
+#include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/trash.h"
 #include "mgmt/views.h"
@@ -33,6 +34,7 @@ void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const
   json.put("globalId", global_id(map.cluster.id, row.volume));
   json.put_boolean("snapshot", map::is_snapshot(map, row.volume));
   json.put_number("size", volume.size_bytes).put("templateName", volume.template_name);
+  if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
   json.put_number("deletedTimestamp", seconds(row.deleted_ms));
   if (row.due_ms != 0) json.put_number("keptUntil", seconds(row.due_ms));
   if (usage.missing.empty())
@@ -47,7 +49,7 @@ void undelete(const ContextPtr& context) {
   Fields fields(context->json());
   const auto snapshot = fields.boolean("snapshot");
   const Kind kind = !snapshot ? Kind::any : *snapshot ? Kind::snapshot : Kind::volume;
-  const auto found = find_deleted(context->map(), context->argument(0), kind);
+  const auto found = find_deleted(*context, context->argument(0), kind);
   const bool is_one = found.ok() && map::is_snapshot(context->map(), (*found)->volume);
   const auto name = fields.name("name", is_one ? NameKind::snapshot : NameKind::volume);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
@@ -120,7 +122,7 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   const std::string on_attached =
       fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
   const auto trashed = at_once && !found.ok()
-                           ? find_deleted(context->map(), name, kind)
+                           ? find_deleted(*context, name, kind)
                            : Result<const map::Trashed*>(static_cast<const map::Trashed*>(nullptr));
   if (!trashed.ok() && trashed.error().code() == Code::refused)
     return context->fail(trashed.error());
@@ -128,6 +130,7 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (!found.ok()) return purge_deleted(context, **trashed);
   const VolumeId id = (*found)->id;
+  if (refuse_command(*context, deletion_of(*context, id, at_once))) return;
   const bool detaches = on_attached.starts_with("detach") && user_of(context->map(), id) != nullptr;
   if (!detaches) return delete_volume(context, id, at_once);
   map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};
@@ -135,7 +138,8 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   reassign(context, detach, [context, id, at_once] { delete_volume(context, id, at_once); });
 }
 
-Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view name, Kind kind) {
+Result<const map::Trashed*> find_deleted(const Context& context, std::string_view name, Kind kind) {
+  const map::Map& map = context.map();
   const map::Trashed* found = nullptr;
   std::string ids;
   size_t count = 0;
@@ -144,6 +148,7 @@ Result<const map::Trashed*> find_deleted(const map::Map& map, std::string_view n
     const bool snapshot = map::is_snapshot(map, id);
     if (kind != Kind::any && snapshot != (kind == Kind::snapshot)) continue;
     if (own != name && (row.name != name || name.empty())) continue;
+    if (!context.sees(id)) continue;
     found = &row;
     if (++count <= 8) ids += (ids.empty() ? "" : ", ") + own;
     if (count == 9) ids += " and more";
@@ -168,7 +173,8 @@ void volumes_deleted(const ContextPtr& context) {
     const Holdings holdings(map, usage);
     Json json;
     json.begin_array();
-    for (const auto& [id, row] : map.trash) put_deleted(json, map, row, usage, holdings);
+    for (const auto& [id, row] : map.trash)
+      if (context->sees(id)) put_deleted(json, map, row, usage, holdings);
     json.end_array();
     context->reply(json.take());
   });

@@ -6,7 +6,9 @@
 #include "api/fields.h"
 #include "mgmt/calls.h"
 #include "mgmt/moving.h"
+#include "mgmt/permits.h"
 #include "mgmt/policy.h"
+#include "mgmt/scope.h"
 #include "mgmt/snapshot_names.h"
 #include "mgmt/space_check.h"
 #include "mgmt/take_snapshots.h"
@@ -21,14 +23,18 @@ constexpr int64_t base_snapshot_kept_ms = 600'000;  // the one that VolumeCreate
 
 // What VolumeCreate asks for, whatever the volume is made of.
 struct Wish {
-  std::string name, parent, base_on;
+  std::string name, parent, base_on, tenant;
   Policy policy;
   LimitsWish limits;
   std::optional<uint64_t> size;
   std::map<std::string, std::string> tags;
   bool force = false;
 
-  explicit Wish(Fields& fields) : policy(fields), limits(fields) {
+  Wish(Fields& fields, const Context& context)
+      : policy(fields, tenant_of(context.map(), context.caller())), limits(fields) {
+    tenant = fields.text("tenant").value_or(context.caller().tenant);
+    if (!tenant.empty() && !context.map().tenants.contains(tenant))
+      fields.missing(fmt::format("tenant '{}' does not exist", tenant.substr(0, 200)));
     name = fields.name_or_none("name", NameKind::volume).value_or("");
     parent = fields.text("parent").value_or("");
     base_on = fields.text("baseOn").value_or("");
@@ -50,6 +56,7 @@ const map::Volume* created(const map::Map& map, const Create& create) {
     const auto lineage = map.lineages.find(volume.id);
     const VolumeId source = lineage == map.lineages.end() ? 0 : lineage->second.source;
     if (volume.name == create.name && source == source_of(create) &&
+        (create.tenant.empty() || volume.tenant == create.tenant) &&
         !map::is_snapshot(map, volume.id) &&
         (!create.name.empty() || volume.created_ms == create.created_ms))
       return &volume;
@@ -96,6 +103,8 @@ std::string home_of_clone(Fields& fields, const map::Map& map, const Wish& wish,
                           const map::Volume& source, const std::string& inherited) {
   const map::Template* const wanted = wanted_template(fields, map, wish.policy, inherited);
   std::string home = wanted == nullptr ? inherited : wanted->name;
+  if (!wish.policy.allows(home))
+    fields.fault(fmt::format("template: the tenant may not use '{}'; name another", home));
   if (home == source.template_name) return home;
   if (!map.templates.contains(home))
     fields.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
@@ -108,7 +117,7 @@ std::string home_of_clone(Fields& fields, const map::Map& map, const Wish& wish,
 }
 
 void create_empty(Context& context, Fields& fields, const Wish& wish) {
-  map::CreateVolume create{.name = wish.name, .tags = wish.tags};
+  map::CreateVolume create{.name = wish.name, .tags = wish.tags, .tenant = wish.tenant};
   if (const auto* row = choose_template(fields, context.map(), wish.policy)) {
     create.template_name = row->name;
     create.size_bytes = wish.size.value_or(row->size_bytes);
@@ -141,7 +150,16 @@ map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
           .name = wish.name,
           .size_bytes = wish.size.value_or(0),
           .limits = wish.limits.on(source.limits),
-          .tags = wish.tags};
+          .tags = wish.tags,
+          .tenant = wish.tenant};
+}
+
+// A tenant that may not set limits gets those of the template that it chooses.
+void impose_limits(const Context& context, const map::Volume& source, const std::string& home,
+                   map::CloneVolume& clone) {
+  const bool is_alike = source.tenant == clone.tenant && source.template_name == home;
+  if (!is_alike && !may_set_limits(context.map(), context.caller()))
+    clone.limits = context.map().templates.at(home).limits;
 }
 
 // A clone for another template is a copy of all that `source` holds.
@@ -155,10 +173,11 @@ void when_clone_fits(Context& context, const map::Volume& source, const std::str
 void create_of_snapshot(Context& context, Fields& fields, const Wish& wish) {
   const auto found = context.snapshot(wish.parent);
   if (!found.ok()) return context.fail(found.error());
-  const map::CloneVolume clone = clone_of(fields, context.map(), wish, **found);
+  map::CloneVolume clone = clone_of(fields, context.map(), wish, **found);
   const std::string home =
       home_of_clone(fields, context.map(), wish, **found, template_of_clones(**found));
   if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
+  impose_limits(context, **found, home, clone);
   when_clone_fits(
       context, **found, home, wish.force,
       [self = context.shared_from_this(), clone, home] { make_volume(*self, clone, "", home); });
@@ -173,6 +192,8 @@ void create_of_volume(Context& context, Fields& fields, const Wish& wish) {
   map::CloneVolume clone = clone_of(fields, map, wish, **found);
   const std::string home = home_of_clone(fields, map, wish, **found, destination_of(map, **found));
   if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
+  impose_limits(context, **found, home, clone);
+  if (refuse_command(context, clone)) return;
   if (!wish.name.empty() && context.volume_names().find(map, wish.name) != nullptr)
     return context.fail(names::exists, fmt::format("volume '{}' exists already", wish.name));
   map::OpenCut open;
@@ -207,7 +228,7 @@ void update_and_move(const ContextPtr& context, const map::UpdateVolume& update,
 void volume_create(const ContextPtr& context) {
   context->in_turn([context] {
     Fields fields(context->json());
-    const Wish wish(fields);
+    const Wish wish(fields, *context);
     if (!wish.base_on.empty()) return create_of_volume(*context, fields, wish);
     if (!wish.parent.empty()) return create_of_snapshot(*context, fields, wish);
     create_empty(*context, fields, wish);
@@ -229,7 +250,9 @@ void volume_update(const ContextPtr& context) {
       update.rename = fields.name("rename", NameKind::volume);
     const std::string& bound_for =
         context->careful() ? volume.template_name : destination_of(context->map(), volume);
-    const auto* const target = wanted_template(fields, context->map(), Policy(fields), bound_for);
+    const auto* const target =
+        wanted_template(fields, context->map(),
+                        Policy(fields, tenant_of(context->map(), context->caller())), bound_for);
     update.size_bytes = fields.size("size");
     update.shrink_ok = fields.boolean("shrinkOk").value_or(false);
     if (const auto add = fields.size("sizeAdd")) {
@@ -244,8 +267,15 @@ void volume_update(const ContextPtr& context) {
     update.tags = fields.tags("tags");
     const bool force = read_force(fields);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    if (target != nullptr && target->name != bound_for)
+    if (target != nullptr && target->name != bound_for) {
+      // It would have the limits of one template on the disks of another.
+      if (!may_set_limits(context->map(), context->caller()) && target->limits != volume.limits)
+        return context->fail(names::forbidden,
+                             fmt::format("template '{}' has other I/O limits, and the tenant may "
+                                         "not set limits: clone the volume into that template",
+                                         target->name));
       return update_and_move(context, update, target->name, force);
+    }
     if (update.size_bytes || update.limits) return context->command_and_confirm(update);
     context->command(update, [context](uint64_t) { context->reply_ok(); });
   });

@@ -49,10 +49,10 @@ void reply_list(const ContextPtr& context, const std::function<bool(const map::V
   const bool is_short = members == care::row_members();
   Json json(is_short ? std::vector<std::string>() : members);
   std::optional<Parents> parents;
-  if (!is_short) parents.emplace(map);
+  if (!is_short) parents.emplace(map, &context->caller());
   json.begin_array();
   for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !chosen(volume)) continue;
+    if (!is_shown(map, id) || !context->sees(id) || !chosen(volume)) continue;
     json.begin_object();
     is_short ? put_short_row(json, map, volume) : put_volume(json, map, *parents, volume);
     json.end_object();
@@ -66,7 +66,7 @@ void reply_one(const ContextPtr& context, Find find) {
   if (volume == nullptr) return;
   Json json;
   json.begin_array().begin_object();
-  put_volume(json, context->map(), Parents(context->map()), *volume);
+  put_volume(json, context->map(), Parents(context->map(), &context->caller()), *volume);
   json.end_object().end_array();
   context->reply(json.take());
 }
@@ -107,13 +107,13 @@ void reply_status(const ContextPtr& context, const Usage* usage) {
   const map::Map& map = context->map();
   const SetStates states(map);
   const DrainedSets draining = draining_sets(map);
-  const Parents parents(map);
+  const Parents parents(map, &context->caller());
   std::optional<Holdings> holdings;
   if (usage != nullptr) holdings.emplace(map, *usage);
   Json json;
   json.begin_object();
   for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id)) continue;
+    if (!is_shown(map, id) || !context->sees(id)) continue;
     const auto summary = states.of(volume);
     json.key(shown_name(map, volume)).begin_object();
     put_volume(json, map, parents, volume);
@@ -159,7 +159,7 @@ void describe(const ContextPtr& context, Find find) {
   }
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map), *volume);
+  put_volume(json, map, Parents(map, &context->caller()), *volume);
   json.key("objects").begin_array();
   for (uint64_t i = 0; i < objects; ++i) {
     const auto set = map.sets.find(map::set_of(map, *volume, static_cast<uint32_t>(i)));
@@ -197,7 +197,7 @@ void get_info(const ContextPtr& context, Find find) {
   });
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map), *volume);
+  put_volume(json, map, Parents(map, &context->caller()), *volume);
   json.put_number("disksCount", by_disk.size());
   json.key("objectsPerChain").begin_array();
   for (const auto& [disks, objects] : acting) put_chain(json, disks, objects);

@@ -161,14 +161,20 @@ class LibraryServer : public HttpServer {
     return true;
   }
 
+  Admission admit(const Request& asked) const {
+    if (options_.gate) return options_.gate->admit(asked);
+    if (asked.is_local_root || options_.token.empty() || same_secret(asked.token, options_.token))
+      return {};
+    return {names::not_authorised, std::string(no_valid_token)};
+  }
+
   // What is refused before the body is read: the library would read all of it first.
   Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {
     const std::string coding = request.get_header_value("Transfer-Encoding");
     const Request asked = origin_of(request, options_.tls.keyring.get());
-    if (!asked.is_local_root &&
-        (options_.gate ? !options_.gate->admit(asked.token, asked.source)
-                       : !options_.token.empty() && !same_secret(asked.token, options_.token)))
-      put(refusal(names::not_authorised, std::string(no_valid_token)), response);
+    const Admission admission = admit(asked);
+    if (!admission.error.empty())
+      put(refusal(admission.error, admission.why), response);
     else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")
       put(refusal(names::wrong_method, "calls are made by GET and POST"), response);
     else if (request.method == "POST" && request.is_multipart_form_data())

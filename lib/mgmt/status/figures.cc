@@ -103,6 +103,7 @@ void space_figures(const ContextPtr& context) {
       if (!is_shown(map, id)) continue;
       json.begin_object().put("id", global_id(map.cluster.id, id));
       json.put("name", shown_name(map, volume)).put("template", volume.template_name);
+      if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
       if (map::is_snapshot(map, id))
         json.put("of", global_id(map.cluster.id, map.lineages.at(id).source));
       json.put_number("size", volume.size_bytes);

@@ -39,6 +39,8 @@ void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t 
                Findings& findings);
 // status/split_warnings.cc
 void split_warnings(const map::Map& map, const Reports& reports, Findings& findings);
+// status/token_warnings.cc
+void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings);
 // status/figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 

@@ -209,6 +209,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     healing_warnings(map, context->core().healing, context->host().clock.now(), now_ms, findings);
     node_warnings(map, known, context->member().time(), findings);
     split_warnings(map, known, findings);
+    token_warnings(map, context->time_ms(), findings);
     state_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);

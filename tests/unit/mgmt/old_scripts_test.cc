@@ -196,18 +196,21 @@ TEST_CASE("two tokens are valid at a time, and wrong ones cannot flood the log")
   Gate gate;
   LogLines lines;
   const io::Instant start;
+  const auto admits = [&](const std::string& token, const std::string& source) {
+    return gate.admit({.token = token, .source = source}).error.empty();
+  };
   gate.set_tokens("first-token", "second-token");
-  CHECK(gate.admit("first-token", "10.0.0.1"));
-  CHECK(gate.admit("second-token", "10.0.0.2"));
-  CHECK_FALSE(gate.admit("", "10.0.0.3"));
+  CHECK(admits("first-token", "10.0.0.1"));
+  CHECK(admits("second-token", "10.0.0.2"));
+  CHECK_FALSE(admits("", "10.0.0.3"));
   gate.report(lines.log, start);
   CHECK(lines.all == std::vector<std::string>{"mgmt: wrong token from=10.0.0.3 requests=1",
                                               "mgmt: second token used from=10.0.0.2 requests=1"});
   gate.set_tokens("second-token", "");
-  CHECK_FALSE(gate.admit("first-token", "10.0.0.3"));
-  CHECK_FALSE(gate.admit("", "10.0.0.3"));
+  CHECK_FALSE(admits("first-token", "10.0.0.3"));
+  CHECK_FALSE(admits("", "10.0.0.3"));
   for (int i = 0; i < 1000; ++i) {
-    gate.admit("guess", fmt::format("10.1.{}.{}", i / 250, i % 250));
+    admits("guess", fmt::format("10.1.{}.{}", i / 250, i % 250));
     gate.report(lines.log, start + io::Duration(i * 50ms));
   }
   CHECK_EQ(lines.all.size(), 2 + Gate::addresses_max);

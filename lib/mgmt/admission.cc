@@ -1,0 +1,107 @@
+#include "mgmt/admission.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "api/errors.h"
+#include "cluster/map/network.h"
+#include "cluster/map/tenant_rules.h"
+#include "mgmt/token.h"
+#include "platform/base/units.h"
+#include "platform/crypto/keys.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr std::string_view token_mark = "sp_";
+constexpr size_t token_secret_bytes = 20;
+
+bool may_come_in_clear(const TokenFacts& facts, const map::Token& row, const std::string& source) {
+  if (source.empty()) return true;
+  if (facts.tls_required) return row.allows_plain_http && row.id != map::first_token_id;
+  return row.allows_plain_http || is_in_networks("127.0.0.0/8 ::1/128", source);
+}
+
+// Of a token whose secret is right. Empty: nothing is wrong.
+std::string objection_to(const TokenFacts& facts, const map::Token& row, const Request& request,
+                         bool is_old) {
+  if (row.revoked_ms != 0) return "is revoked";
+  if (row.is_suspended)
+    return "is suspended, because the state of the cluster was rebuilt: see 'sp-token resume'";
+  if (!row.is_valid_at(facts.now_ms)) return "has expired";
+  if (is_old && facts.now_ms >= row.old_until_ms) return "was rotated: use its new secret";
+  if (!is_in_networks(row.networks, request.source))
+    return fmt::format("may not be used from {}", request.source);
+  if (!request.is_encrypted && !may_come_in_clear(facts, row, request.source))
+    return "came by plain HTTP, which it may not: use HTTPS or sp-api-proxy(8). Others may have "
+           "read the token, so replace it";
+  return "";
+}
+
+Admission admission_of(const TokenFacts& facts, const map::Token& row, const Request& request,
+                       const std::string& digest) {
+  const Role role = map::parse_token_role(row.role).value_or(Role::host);
+  Admission admission{.caller = {row.id, row.name, role, row.tenant, row.node},
+                      .rules = row.rules,
+                      .digest = digest};
+  const std::string objection = objection_to(facts, row, request, digest != row.digest);
+  if (objection.empty()) return admission;
+  admission.error = names::not_authorised;
+  admission.why = fmt::format("token '{}' {}", row.name, objection);
+  return admission;
+}
+
+}  // namespace
+
+std::string draw_token(uint32_t id, io::Random& random) {
+  std::array<std::byte, token_secret_bytes> secret{};
+  random.fill(secret);
+  return fmt::format("{}{}_{}", token_mark, id, to_hex(secret));
+}
+
+std::optional<uint32_t> id_of_token(std::string_view token) {
+  if (!token.starts_with(token_mark)) return std::nullopt;
+  token.remove_prefix(token_mark.size());
+  const size_t end = token.find('_');
+  if (end == std::string_view::npos || token.size() != end + 1 + 2 * token_secret_bytes)
+    return std::nullopt;
+  const auto id = parse_number(token.substr(0, end), UINT32_MAX);
+  if (!id.ok()) return std::nullopt;
+  return static_cast<uint32_t>(*id);
+}
+
+std::string digest_of_token(std::string_view token) {
+  return to_hex(crypto::sha256(as_bytes(token)));
+}
+
+bool is_in_networks(std::string_view networks, const std::string& source) {
+  if (networks.empty()) return true;
+  const auto address = map::Network::parse(source.empty() ? "127.0.0.1" : source);
+  return address && std::ranges::any_of(map::listed_words(networks), [&](const std::string& text) {
+           const auto network = map::Network::parse(text);
+           return network && network->contains(*address);
+         });
+}
+
+Admission judge_token(const TokenFacts& facts, const Request& request, bool is_of_file) {
+  if (request.is_local_root && request.token.empty())
+    return {.caller = {.name = std::string(map::local_caller_name), .role = Role::admin}};
+  const auto id = id_of_token(request.token);
+  if (!id && is_of_file) return admission_of(facts, map::first_token(facts.tokens), request, "");
+  if (const auto found = facts.tokens.find(id.value_or(0)); found != facts.tokens.end()) {
+    const map::Token& row = found->second;
+    const std::string digest = digest_of_token(request.token);
+    if (same_secret(digest, row.digest) || same_secret(digest, row.old_digest))
+      return admission_of(facts, row, request, digest);
+  }
+  if (id && !facts.is_current)
+    return {names::no_quorum,
+            "this management service cannot check the token: the beacons have no "
+            "quorum, or cannot be reached"};
+  return {names::not_authorised, std::string(no_valid_token)};
+}
+
+}  // namespace sp::api

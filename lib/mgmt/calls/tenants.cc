@@ -1,0 +1,210 @@
+// Calls about tenants.
+#include "mgmt/calls/tenants.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "api/fields.h"
+#include "mgmt/calls.h"
+#include "mgmt/target_steps.h"
+#include "mgmt/target_views.h"
+
+namespace sp::api {
+
+void put_quota(Json& json, const map::Tenant& tenant, const map::TenantUsage& usage) {
+  const auto put_bound = [&json](std::string_view key, uint64_t bound) {
+    bound == map::no_quota ? json.key(key).null() : json.put_number(key, bound);
+  };
+  json.key("quota").begin_object();
+  put_bound("bytes", tenant.bytes_max);
+  put_bound("volumes", tenant.volumes_max);
+  put_bound("snapshots", tenant.snapshots_max);
+  json.end_object().key("usage").begin_object().put_number("bytes", usage.bytes);
+  json.put_number("volumes", usage.volumes).put_number("snapshots", usage.snapshots).end_object();
+}
+
+void put_volume_names(Json& json, const map::Map& map, const std::vector<VolumeId>& volumes) {
+  json.begin_array();
+  for (const VolumeId id : volumes)
+    if (map.volumes.contains(id) && is_shown(map, id))
+      json.text(shown_name(map, map.volumes.at(id)));
+  json.end_array();
+}
+
+namespace {
+
+constexpr size_t tenant_templates_max = 64, tenant_list_max = 4096;
+
+void put_tenant(Json& json, const Context& context, const map::Tenant& row,
+                const map::TenantUsage& usage) {
+  json.begin_object().put("name", row.name).put("prefix", row.prefix);
+  put_quota(json, row, usage);
+  if (row.templates.empty()) {
+    json.put("templates", "all");
+  } else {
+    json.key("templates").begin_array();
+    for (const std::string& name : map::listed_words(row.templates)) json.text(name);
+    json.end_array();
+  }
+  row.uses_all_nodes ? json.put("nodes", "all") : json.put_numbers("nodes", row.nodes);
+  json.key("hosts").begin_array();
+  for (const auto& [name, host] : context.map().target_hosts)
+    if (std::ranges::binary_search(row.hosts, host.number)) json.text(name);
+  std::vector<VolumeId> images = row.images;
+  std::erase_if(images, [&](VolumeId id) { return !context.sees(id); });
+  put_volume_names(json.end_array().key("images"), context.map(), images);
+  json.put_boolean("maySetLimits", row.may_set_limits).end_object();
+}
+
+void tenants_list(const ContextPtr& context) {
+  const map::Map& map = context->map();
+  std::map<std::string, map::TenantUsage> usage;
+  for (const auto& [id, volume] : map.volumes)
+    if (!volume.tenant.empty()) usage[volume.tenant].add(map, volume);
+  const std::string& own = context->caller().tenant;
+  Json json;
+  json.begin_array();
+  for (const auto& [name, row] : map.tenants)
+    if (own.empty() || name == own) put_tenant(json, *context, row, usage[name]);
+  context->reply(json.end_array().take());
+}
+
+bool is_word(Fields& fields, std::string_view key, std::string_view word) {
+  const Value* const value = fields.find(key);
+  return value != nullptr && value->text_or_empty() == word;
+}
+
+uint64_t read_quota(Fields& fields, std::string_view key, uint64_t before) {
+  if (is_word(fields, key, "-")) return map::no_quota;
+  return fields.number(key, 0, map::no_quota).value_or(before);
+}
+
+std::string read_templates(Fields& fields, const map::Map& map) {
+  if (is_word(fields, "templates", "all")) return "";
+  const std::vector<std::string> names = fields.texts("templates", tenant_templates_max);
+  if (names.empty()) fields.fault("templates: name at least one, or say \"all\"");
+  for (const std::string& name : names)
+    if (!map.templates.contains(name))
+      fields.missing(fmt::format("template '{}' does not exist", name.substr(0, 200)));
+  return fmt::format("{}", fmt::join(names, " "));
+}
+
+std::vector<NodeId> read_tenant_nodes(Fields& fields, const map::Map& map) {
+  auto nodes = fields.ids("nodes", limits::nodes_max).value_or(std::vector<NodeId>());
+  for (const NodeId node : nodes)
+    if (!map.nodes.contains(node)) fields.missing(fmt::format("node {} does not exist", node));
+  return nodes;
+}
+
+std::vector<uint32_t> read_tenant_hosts(Fields& fields, const map::Map& map) {
+  std::set<uint32_t> numbers;
+  for (const std::string& name : fields.texts("hosts", tenant_list_max)) {
+    if (const map::TargetHost* const host = find_host(map, name))
+      numbers.insert(host->number);
+    else
+      fields.missing(fmt::format("host '{}' is not known; 'sp-target add-host' makes it known",
+                                 name.substr(0, map::target_name_bytes_max)));
+  }
+  return {numbers.begin(), numbers.end()};
+}
+
+std::vector<VolumeId> read_images(Fields& fields, Context& context) {
+  std::set<VolumeId> images;
+  for (const std::string& name : fields.texts("images", tenant_list_max)) {
+    const auto found = context.snapshot(name);
+    if (!found.ok())
+      fields.missing(found.error().message());
+    else if (!(*found)->tenant.empty())
+      fields.fault(
+          fmt::format("snapshot '{}' is of tenant '{}', and an image has no tenant: use "
+                      "'sp-tenant release' first",
+                      name, (*found)->tenant));
+    else
+      images.insert((*found)->id);
+  }
+  return {images.begin(), images.end()};
+}
+
+void propose_tenant(const ContextPtr& context, Fields& fields, map::PutTenant put) {
+  const map::Map& map = context->map();
+  map::Tenant& row = put.row;
+  row.prefix = fields.text("prefix").value_or(row.prefix).substr(0, limits::name_bytes_max);
+  row.bytes_max = read_quota(fields, "maxBytes", row.bytes_max);
+  row.volumes_max = read_quota(fields, "maxVolumes", row.volumes_max);
+  row.snapshots_max = read_quota(fields, "maxSnapshots", row.snapshots_max);
+  row.may_set_limits = fields.boolean("maySetLimits").value_or(row.may_set_limits);
+  if (fields.has("templates")) row.templates = read_templates(fields, map);
+  if (fields.has("hosts")) row.hosts = read_tenant_hosts(fields, map);
+  if (fields.has("images")) row.images = read_images(fields, *context);
+  if (fields.has("nodes")) {
+    row.uses_all_nodes = is_word(fields, "nodes", "all");
+    row.nodes = row.uses_all_nodes ? std::vector<NodeId>() : read_tenant_nodes(fields, map);
+  }
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const map::TenantUsage usage = map::usage_of_tenant(map, row.name);
+  if (usage.bytes > row.bytes_max || usage.volumes > row.volumes_max ||
+      usage.snapshots > row.snapshots_max)
+    context->note("the tenant is above its quota: it keeps what it has, and cannot grow");
+  context->command(put, [context](uint64_t) { context->reply_ok(); });
+}
+
+void tenant_create(const ContextPtr& context) {
+  Fields fields(context->json());
+  fields.require("name");
+  const std::string name = fields.text("name").value_or("").substr(0, limits::name_bytes_max);
+  propose_tenant(context, fields, {{.name = name}, true});
+}
+
+const map::Tenant* tenant_argument(Context& context) {
+  const auto found = context.map().tenants.find(context.argument(0));
+  if (found != context.map().tenants.end()) return &found->second;
+  context.fail(names::does_not_exist,
+               fmt::format("tenant '{}' does not exist", context.argument(0).substr(0, 200)));
+  return nullptr;
+}
+
+void tenant_update(const ContextPtr& context) {
+  context->in_turn([context] {
+    Fields fields(context->json());
+    if (const map::Tenant* const row = tenant_argument(*context))
+      propose_tenant(context, fields, {*row, false});
+  });
+}
+
+void tenant_delete(const ContextPtr& context) {
+  Fields fields(context->json());
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  if (const map::Tenant* const row = tenant_argument(*context))
+    context->command(map::DeleteTenant{row->name}, [context](uint64_t) { context->reply_ok(); });
+}
+
+void volume_set_tenant(const ContextPtr& context) {
+  Fields fields(context->json());
+  fields.require("tenant");
+  const std::string tenant = fields.text("tenant").value_or("").substr(0, limits::name_bytes_max);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const auto volume = volume_or_snapshot(*context, context->argument(0));
+  if (!volume.ok()) return context->fail(volume.error());
+  context->command(map::SetVolumeTenant{(*volume)->id, tenant},
+                   [context](uint64_t) { context->reply_ok(); });
+}
+
+}  // namespace
+
+CallRows tenant_calls() {
+  static constexpr Call rows[] = {
+      {"GET", "SpTenantsList", tenants_list, "List the tenants with their quotas and usage.",
+       needs(Role::viewer, Scope::tenants)},
+      {"POST", "SpTenantCreate", tenant_create, "Create a tenant.", needs(Role::admin)},
+      {"POST", "SpTenantUpdate/{tenant}", tenant_update, "Change a tenant.", needs(Role::admin)},
+      {"POST", "SpTenantDelete/{tenant}", tenant_delete,
+       "Delete a tenant that has no volumes, snapshots or tokens.", needs(Role::admin)},
+      {"POST", "SpVolumeSetTenant/{volume}", volume_set_tenant,
+       "Set the tenant of a snapshot, or of a volume and its snapshots.", needs(Role::admin)},
+  };
+  return rows;
+}
+
+}  // namespace sp::api

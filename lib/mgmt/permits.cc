@@ -1,0 +1,261 @@
+// The functions named `why_not` return the reason for a refusal, or an empty text.
+#include "mgmt/permits.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "backup/volumecare/point.h"
+#include "backup/volumecare/policy.h"
+#include "cluster/map/tenant_rules.h"
+#include "mgmt/scope.h"
+#include "mgmt/settings.h"
+#include "mgmt/snapshot_names.h"
+
+namespace sp::api {
+
+namespace {
+
+// Every node holds all tags in its memory.
+constexpr size_t tenant_tags_max = 64;
+
+bool forbid(Context& context, const std::string& why) {
+  if (why.empty()) return false;
+  context.fail(names::forbidden, fmt::format("token '{}' {}", context.caller().name, why));
+  return true;
+}
+
+// Sites, plans, VolumeCare and the API keep their settings in these.
+bool is_system_bucket(std::string_view name) {
+  return name.starts_with("sp-") || name.starts_with("vc-") || name.starts_with("site-") ||
+         name == "sites" || name == "dr" || name == care::config_bucket;
+}
+
+bool is_system_tag(std::string_view key) {
+  return key != care::tag::policy &&
+         (key.starts_with("sp-") || key.starts_with("vc-") || key == "copy-of");
+}
+
+std::string why_not_by_rule(const Caller& caller, const Call& call) {
+  const std::string_view name = call.path.substr(0, call.path.find("/{"));
+  const Role needed = call.rule.least_role.value_or(Role::admin);
+  if (caller.role < needed)
+    return fmt::format("has the role {}, and {} needs the role {}", map::role_word(caller.role),
+                       name, map::role_word(needed));
+  return fmt::format("is of tenant '{}', which may not call {}", caller.tenant, name);
+}
+
+std::string why_not_members(Context& context, const Call& call) {
+  const Caller& caller = context.caller();
+  const Value& json = context.json();
+  if (json["now"].boolean_or_false())
+    return "may not delete permanently, which needs the role admin: leave out 'now'";
+  if (!json["tenant"].is_null() && json["tenant"].text_or_empty() != caller.tenant)
+    return "may not choose a tenant, which needs the role admin";
+  if (call.path.starts_with("KV/") && is_system_bucket(context.argument(0)))
+    return "may not change this bucket of the system, which needs the role admin";
+  if (caller.tenant.empty()) return "";
+  if (call.path.starts_with("Volume") && json["force"].boolean_or_false())
+    return "may not skip the check for free space: leave out 'force'";
+  for (const char* limit : {"iops", "bw", "limitType", "guaranteedIops"})
+    if (!json[limit].is_null() && !may_set_limits(context.map(), caller))
+      return fmt::format("may not set I/O limits: leave out '{}'", limit);
+  return "";
+}
+
+// The commands of one tenant.
+class TenantPermits {
+ public:
+  explicit TenantPermits(const Context& context) : map_(context.map()), caller_(context.caller()) {}
+
+  std::string why_not(const map::Command& command) const {
+    using namespace map;
+    if (const auto* c = command.get_if<CreateVolume>()) return why_not_create(*c);
+    if (const auto* c = command.get_if<CloneVolume>()) return why_not_create(*c);
+    if (const auto* c = command.get_if<UpdateVolume>()) return why_not_update(*c);
+    if (const auto* c = command.get_if<OpenCut>()) return why_not_cut(*c);
+    if (const auto* c = command.get_if<RestoreVolume>()) return why_not_restore(*c);
+    if (const auto* c = command.get_if<UpdateSnapshot>()) return why_not_change(c->snapshot);
+    if (const auto* c = command.get_if<TrashVolume>()) return why_not_change(c->volume);
+    if (const auto* c = command.get_if<DeleteVolume>()) return why_not_change(c->volume);
+    if (const auto* c = command.get_if<FreezeVolume>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<RevertVolume>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<RevertAcross>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<MoveVolume>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<CancelMove>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<DeleteExport>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<PutExport>())
+      return c->open.value_or(false) ? "may not export to all hosts: name the hosts"
+                                     : why_not_use(c->volume);
+    return "may not make this change";
+  }
+
+ private:
+  // The state has the right answer for a volume that was deleted meanwhile.
+  std::string why_not_use(VolumeId id) const {
+    if (!map_.volumes.contains(id) || is_given_to(map_, caller_, id)) return "";
+    return "may only create volumes from an image";
+  }
+
+  std::string why_not_change(VolumeId id) const {
+    if (map::is_snapshot(map_, id)) {
+      const map::Volume& row = map_.volumes.at(id);
+      if (map::is_backup(row) || row.tags.contains(care::tag::hold))
+        return "may not change or delete a recovery point";
+    }
+    return why_not_use(id);
+  }
+
+  // The answer does not depend on whether the name is taken.
+  std::string why_not_name(const std::string& name) const {
+    if (name.empty()) return "";
+    const std::string& prefix = tenant_of(map_, caller_)->prefix;
+    if (!name.starts_with(prefix)) return fmt::format("must begin each name with '{}'", prefix);
+    const auto is_of_other = [&](const auto& row) {
+      return row.first != caller_.tenant && !row.second.prefix.empty() &&
+             name.starts_with(row.second.prefix);
+    };
+    if (name.find("@vc-") != std::string::npos || std::ranges::any_of(map_.tenants, is_of_other))
+      return "may not use this name, which is reserved: choose another";
+    return "";
+  }
+
+  static std::string why_not_tags(const Pairs& changes, const Pairs& before) {
+    size_t count = before.size();
+    for (const auto& [key, value] : changes) {
+      const auto old = before.find(key);
+      if (value == (old == before.end() ? "" : old->second)) continue;
+      if (is_system_tag(key)) return fmt::format("may not change the tag '{}' of the system", key);
+      if (old == before.end() && ++count > tenant_tags_max)
+        return fmt::format("may give a volume at most {} tags", tenant_tags_max);
+    }
+    return "";
+  }
+
+  // VolumeCare groups volumes into virtual machines by their tags. A foreign volume with another
+  // policy in the group would stop the recovery points of the virtual machine.
+  std::string why_not_join(const Pairs& changes, const Pairs& before) const {
+    const Pairs& settings = pairs_of(map_, care::config_bucket);
+    const auto text = settings.find(care::config_key);
+    if (changes.empty() || text == settings.end()) return "";
+    const auto config = care::parse_config(text->second, "config");
+    if (!config.ok()) return "";
+    const auto entity_with = [&](const Pairs& tags) {
+      return care::entity_of({.tags = {tags.begin(), tags.end()}}, config->groups);
+    };
+    Pairs after = changes;
+    after.insert(before.begin(), before.end());
+    const std::string entity = entity_with(after);
+    if (!care::is_machine(entity) || entity == entity_with(before)) return "";
+    const std::string key = entity.substr(0, entity.find('='));
+    for (const auto& [id, other] : map_.volumes) {
+      const auto tag = other.tags.find(key);
+      if (tag == other.tags.end() || tag->second != after[key]) continue;
+      if (other.tenant != caller_.tenant && is_shown(map_, id) && !map::is_snapshot(map_, id) &&
+          entity_with(other.tags) == entity)
+        return fmt::format("may not use {}, which is reserved: choose another value", entity);
+    }
+    return "";
+  }
+
+  static std::string first_of(std::initializer_list<std::string> reasons) {
+    for (const std::string& why : reasons)
+      if (!why.empty()) return why;
+    return "";
+  }
+
+  template <class Create>
+  std::string why_not_create(const Create& create) const {
+    if (create.tenant != caller_.tenant) return "may create volumes only for its tenant";
+    return first_of(
+        {why_not_name(create.name), why_not_tags(create.tags, {}), why_not_join(create.tags, {})});
+  }
+
+  std::string why_not_update(const map::UpdateVolume& update) const {
+    const auto found = map_.volumes.find(update.volume);
+    if (found == map_.volumes.end()) return "";
+    const map::Volume& row = found->second;
+    const bool renames = update.rename && *update.rename != row.name;
+    return first_of({why_not_change(row.id), renames ? why_not_name(*update.rename) : "",
+                     why_not_tags(update.tags, row.tags), why_not_join(update.tags, row.tags)});
+  }
+
+  std::string why_not_restore(const map::RestoreVolume& restore) const {
+    const auto row = map_.volumes.find(restore.volume);
+    if (row == map_.volumes.end()) return "";
+    return first_of({why_not_change(restore.volume), why_not_name(restore.name),
+                     why_not_join(row->second.tags, {})});
+  }
+
+  // The name that the API gives a snapshot begins like its volume, which may lack the prefix.
+  bool is_named_after_volume(const map::OpenCut::Item& item) const {
+    const auto row = map_.volumes.find(item.volume);
+    if (row == map_.volumes.end() || !is_made_name(item.name)) return false;
+    std::string stem = shown_name(map_, row->second);
+    if (stem.starts_with('~') || stem.starts_with('#')) stem.erase(0, 1);
+    return item.name.substr(0, item.name.rfind('@')) == stem;
+  }
+
+  std::string why_not_cut(const map::OpenCut& cut) const {
+    for (const map::OpenCut::Item& item : cut.items) {
+      std::string why = first_of({why_not_use(item.volume), why_not_tags(item.tags, {}),
+                                  is_named_after_volume(item) ? "" : why_not_name(item.name)});
+      if (!why.empty()) return why;
+    }
+    return "";
+  }
+
+  const map::Map& map_;
+  const Caller& caller_;
+};
+
+std::string why_not_reassign(const map::Map& map, const Caller& caller,
+                             const map::Reassignment& change, bool is_forced) {
+  if (!is_held_by(map, caller, change.volume)) return "may only create volumes from an image";
+  std::vector<ClientId> clients = change.read_write;
+  clients.insert(clients.end(), change.read_only.begin(), change.read_only.end());
+  if (caller.role == Role::host) {
+    // Not even what the node has: that request could overtake the one that takes the volume away.
+    if (!clients.empty() && !is_given_to(map, caller, change.volume))
+      return "may not attach this volume: attach it with a token of the role volumes";
+    if (change.detach_all || (is_forced && !clients.empty()))
+      return "may not take a volume from other nodes";
+    clients.insert(clients.end(), change.detach.begin(), change.detach.end());
+  }
+  for (const ClientId client : clients)
+    if (!may_attach_at(map, caller, client)) return fmt::format("may not use client {}", client);
+  return "";
+}
+
+}  // namespace
+
+bool refuse_call(Context& context, const Call& call) {
+  const Caller& caller = context.caller();
+  if (!may_call(context.map(), caller, call.rule))
+    return forbid(context, why_not_by_rule(caller, call));
+  if (caller.role == Role::admin || call.method != "POST") return false;
+  return forbid(context, why_not_members(context, call));
+}
+
+bool refuse_command(Context& context, const map::Command& command) {
+  using namespace map;
+  const Caller& caller = context.caller();
+  // Drivers export by iSCSIConfig, which also has these.
+  if (caller.role < Role::operator_ &&
+      command.is<NameTargets, AddTargetGroup, DeleteTargetGroup, AddPortal, DeletePortal>())
+    return forbid(context, "may not change groups and portals, which needs the role operator");
+  // refuse_reassignment() has judged these.
+  if (!caller.is_confined() || command.is<Reassign, ReassignBeside, OfferDetach>()) return false;
+  if (caller.role == Role::host) return forbid(context, "may only attach and detach");
+  return forbid(context, TenantPermits(context).why_not(command));
+}
+
+bool refuse_reassignment(Context& context, const map::ReassignBeside& wish) {
+  return std::ranges::any_of(wish.volumes, [&](const map::Reassignment& change) {
+    return forbid(context, why_not_reassign(context.map(), context.caller(), change,
+                                            wish.forced.contains(change.volume)));
+  });
+}
+
+}  // namespace sp::api

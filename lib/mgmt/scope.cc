@@ -1,0 +1,79 @@
+#include "mgmt/scope.h"
+
+#include <algorithm>
+
+#include "cluster/map/tenant_rules.h"
+#include "platform/base/client_id.h"
+
+namespace sp::api {
+
+const map::Tenant* tenant_of(const map::Map& map, const Caller& caller) {
+  static const map::Tenant deleted;
+  if (caller.tenant.empty()) return nullptr;
+  const auto found = map.tenants.find(caller.tenant);
+  return found == map.tenants.end() ? &deleted : &found->second;
+}
+
+bool is_given_to(const map::Map& map, const Caller& caller, VolumeId volume) {
+  if (!caller.is_confined()) return true;
+  const auto row = map.volumes.find(volume);
+  if (row == map.volumes.end()) return false;
+  if (!caller.tenant.empty() && row->second.tenant == caller.tenant)
+    return !map::is_work_volume(row->second);
+  const auto token = map.tokens.find(caller.token_id);
+  return token != map.tokens.end() && std::ranges::binary_search(token->second.volumes, volume);
+}
+
+bool is_held_by(const map::Map& map, const Caller& caller, VolumeId volume) {
+  if (is_given_to(map, caller, volume)) return true;
+  if (caller.role != Role::host) return false;
+  for (auto at = map.attachments.lower_bound({volume, 0});
+       at != map.attachments.end() && at->first.first == volume; ++at) {
+    if (service_of_client(at->second.client).node == caller.node) return true;
+  }
+  return false;
+}
+
+bool is_seen_by(const map::Map& map, const Caller& caller, VolumeId volume) {
+  if (is_held_by(map, caller, volume)) return true;
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  if (tenant == nullptr || !std::ranges::binary_search(tenant->images, volume)) return false;
+  const auto image = map.volumes.find(volume);
+  return image != map.volumes.end() && image->second.tenant.empty() &&
+         !map::is_in_trash(map, volume);
+}
+
+bool sees_template(const map::Map& map, const Caller& caller, const std::string& name) {
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  return tenant == nullptr || map::may_use_template(*tenant, name);
+}
+
+bool sees_target_host(const map::Map& map, const Caller& caller, const map::TargetHost& host) {
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  return tenant == nullptr || std::ranges::count(tenant->hosts, host.number) > 0;
+}
+
+bool may_attach_at(const map::Map& map, const Caller& caller, ClientId client) {
+  const NodeId node = service_of_client(client).node;
+  if (caller.role == Role::host) return node == caller.node;
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  return tenant == nullptr || tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;
+}
+
+bool may_set_limits(const map::Map& map, const Caller& caller) {
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  return caller.role >= Role::volumes && (tenant == nullptr || tenant->may_set_limits);
+}
+
+bool may_call(const map::Map& map, const Caller& caller, const CallRule& rule) {
+  if (!rule.least_role) return false;
+  if (caller.role == Role::host)
+    return rule.scope == Scope::tenants_and_hosts || rule.scope == Scope::platforms;
+  if (caller.role < *rule.least_role) return false;
+  const map::Tenant* const tenant = tenant_of(map, caller);
+  if (tenant == nullptr) return true;
+  if (rule.scope == Scope::platforms) return tenant->uses_all_nodes || !tenant->nodes.empty();
+  return rule.scope != Scope::cluster;
+}
+
+}  // namespace sp::api

@@ -1,0 +1,39 @@
+// Findings about tokens that programs still need.
+#include <fmt/format.h>
+
+#include "api/findings.h"
+#include "mgmt/status/parts.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr int64_t token_notice_ms = int64_t{7} * 86'400'000;
+
+// Tokens that are created for a few days are meant to expire.
+bool expires_in_use(const map::Token& row, int64_t now_ms) {
+  return row.expires_ms - row.created_ms > 2 * token_notice_ms && row.is_valid_at(now_ms) &&
+         row.expires_ms - now_ms < token_notice_ms && now_ms - row.used_ms < token_notice_ms;
+}
+
+}  // namespace
+
+void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings) {
+  std::vector<std::string> expiring, suspended;
+  for (const auto& [id, row] : map.tokens) {
+    if (row.is_suspended && row.revoked_ms == 0) suspended.push_back(row.name);
+    if (expires_in_use(row, now_ms)) expiring.push_back(row.name);
+  }
+  if (!expiring.empty())
+    findings.warn(
+        FindingCode::token_ends,
+        fmt::format("tokens that are in use expire within 7 days: {}; extend or replace them",
+                    some_of(expiring)));
+  if (!suspended.empty())
+    findings.warn(
+        FindingCode::token_ends,
+        fmt::format("tokens are suspended since the state was rebuilt: {}; resume or revoke them",
+                    some_of(suspended)));
+}
+
+}  // namespace sp::api

@@ -1,0 +1,108 @@
+// Quotas, and how a tenant follows its volumes.
+#include "token_bench.h"
+
+namespace sp::api::test {
+
+TEST_CASE("no way of growing passes a quota") {
+  TokenBench bench;
+  const std::string acme =
+      bench.tenant("acme", ",'maxBytes':12288,'maxVolumes':2,'maxSnapshots':1");
+  const auto is_over = [&](const std::string& line, const std::string& json = "") {
+    return bench.outcome(acme, "POST " + line, json) == "insufficientResources";
+  };
+  bench.done(acme, "POST VolumeCreate", "{'name':'big','template':'t','size':8192}");
+  bench.done(acme, "POST VolumeSnapshot/big", "{'name':'shot'}");
+  CHECK(is_over("VolumeCreate", "{'parent':'shot'}"));
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  CHECK(is_over("VolumeUpdate/a", "{'sizeAdd':4096}"));
+  CHECK(is_over("VolumeSnapshot/a"));
+  CHECK(is_over("VolumeFreeze/a"));
+  // As a client would propose it, or a management service with an old map.
+  const VolumeId id = bench.row("a").id;
+  CHECK(bench.try_to_agree(map::UpdateVolume{.volume = id, .size_bytes = 8192}).error().code() ==
+        Code::no_space);
+  CHECK(bench.try_to_agree(map::RevertAcross{id, bench.row("shot").id}).error().code() ==
+        Code::no_space);
+  CHECK_FALSE(bench.try_to_agree(map::UpdateVolume{.volume = id, .tags = {{"sp-test", "1"}}}).ok());
+
+  bench.done(acme, "POST VolumeDelete/big");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("b"));
+  CHECK(is_over("VolumeCreate", TokenBench::volume("c")));
+  CHECK(bench.said.starts_with("tenant 'acme' would have 3 volumes, and its quota is 2"));
+  CHECK(is_over("SpVolumeUndelete/big"));
+  bench.done(bench.first, "POST VolumeCreate", TokenBench::volume("gift"));
+  CHECK(bench.outcome(bench.first, "POST SpVolumeSetTenant/gift", "{'tenant':'acme'}") ==
+        "noSpace");
+
+  bench.done(bench.first, "POST SpTenantUpdate/acme", "{'maxBytes':0}");
+  bench.done(acme, "POST VolumeUpdate/a", "{'rename':'renamed'}");
+  CHECK(to_json(bench.done(acme, "GET SpWhoAmI")["usage"]) ==
+        R"({"bytes":8192,"volumes":2,"snapshots":1})");
+}
+
+TEST_CASE("a full quota stops neither recovery points nor moves") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", ",'maxVolumes':1,'maxSnapshots':0");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(bench.first, "POST VolumeSnapshot/a", "{'name':'point','tags':{'vc-slot':'1'}}");
+  CHECK(bench.outcome(acme, "POST SnapshotDelete/point") == "forbidden");
+  CHECK(bench.outcome(acme, "POST VolumeSnapshot/a", "{'tags':{'vc-slot':'2'}}") == "forbidden");
+  bench.done(acme, "POST VolumeRevert/a", "{'toSnapshot':'point'}");
+  const VolumeId id = bench.row("a").id;
+  bench.agree(map::MoveVolume{.volume = id, .parent = bench.row("point").id});
+  bench.agree(map::BeginPass{id, bench.member.row.moves.at(id).copy});
+  CHECK(bench.done(acme, "GET VolumesList").elements().size() == 1);
+}
+
+TEST_CASE("a tenant follows snapshots, clones and the trash, and not its name") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", ",'prefix':'acme-'");
+  bench.done(bench.first, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(bench.first, "POST VolumeSnapshot/a", "{'name':'shot'}");
+  bench.done(bench.first, "POST SpVolumeSetTenant/a", "{'tenant':'acme'}");
+  bench.done(bench.first, "POST VolumeCreate", "{'name':'clone','parent':'shot'}");
+  const std::string made = bench.done(acme, "POST VolumeSnapshot/a")["autoName"].text_or_empty();
+  bench.done(acme, "POST VolumeDelete/clone");
+  bench.done(acme, "POST SpVolumeUndelete/clone");
+  bench.done(acme, "POST VolumeDelete/clone");
+  bench.done(acme, "POST VolumeDelete/a");
+  bench.done(acme, "POST SnapshotDelete/" + made);
+  CHECK(bench.outcome(bench.first, "POST SpTenantDelete/acme") == "operationRefused");
+  bench.done(acme, "POST SnapshotDelete/shot");
+  CHECK(bench.done(acme, "GET SpVolumesDeleted").elements().size() == 4);
+  CHECK(bench.outcome(bench.first, "POST SpTenantDelete/acme") == "operationRefused");
+  bench.done(bench.first, "POST SpTokenRevoke/acme");
+  bench.done(bench.first, "POST SpTenantDelete/acme");
+  CHECK(bench.done(bench.tenant("acme"), "GET SpVolumesDeleted").elements().empty());
+  CHECK(bench.outcome(acme, "GET VolumesList") == "notAuthorized");
+}
+
+TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
+  TokenBench bench;
+  bench.done(bench.first, "POST VolumeCreate", TokenBench::volume("base", ",'tags':{'vmid':'7'}"));
+  bench.done(bench.first, "POST VolumeSnapshot/base", "{'name':'image'}");
+  bench.done(bench.first, "POST VolumeTemplateUpdate/t", "{'iops':100}");
+  bench.agree(map::CreateBucket{"volumecare"});
+  bench.agree(map::SetBucket{"volumecare", {}, {{"config", "\n"}}});
+  const std::string acme =
+      bench.tenant("acme", ",'prefix':'acme-','nodes':[2],'templates':['t'],'images':['image']");
+  const std::string other = bench.tenant("other");
+  bench.done(acme, "POST VolumeCreate", "{'name':'acme-a','parent':'image','tags':{'vmid':'8'}}");
+  CHECK(bench.row("acme-a").limits.iops == 100);
+  for (const char* json : {"{'rename':'base'}", "{'iops':'-'}", "{'force':true}",
+                           "{'tags':{'vc-id':'x'}}", "{'tags':{'vmid':'7'}}"})
+    CHECK_MESSAGE(bench.outcome(acme, "POST VolumeUpdate/acme-a", json) == "forbidden", json);
+  CHECK(bench.outcome(other, "POST VolumeCreate", TokenBench::volume("acme-a")) == "forbidden");
+  CHECK(bench.outcome(other, "GET DisksList") == "forbidden");
+  CHECK(bench.outcome(bench.first, "POST SpTenantUpdate/other", "{'prefix':'ac'}") ==
+        "operationRefused");
+  CHECK(bench.outcome(acme, "POST VolumesReassign", "[{'volume':'acme-a','rw':[1]}]") ==
+        "forbidden");
+  bench.done(acme, "POST VolumesReassign", "[{'volume':'acme-a','rw':[2]}]");
+  CHECK(bench.outcome(bench.first, "POST SpVolumeSetTenant/acme-a", "{'tenant':'other'}") ==
+        "operationRefused");
+  bench.done(bench.first, "POST VolumeTemplateUpdate/t", "{'rename':'fast'}");
+  bench.done(acme, "GET VolumeTemplateDescribe/fast");
+}
+
+}  // namespace sp::api::test
