@@ -78,6 +78,7 @@ class Work {
     SP_CHECK(wake_sets());
     skip_ids();
     forget_node_keys(voter);
+    suspend_tokens();
     begin_era();
     if (!map_.attachments.empty())
       remark("attachments", fmt::format("{} stay as they are; sp-attach --list shows them",
@@ -361,6 +362,23 @@ class Work {
       remark("node keys",
              "the nodes enrol again with a cluster key, and plain HTTP works again: see "
              "REBUILDING in sp-node-keys(7) before you start the beacons");
+  }
+
+  // The state may be from before a revocation or a rotation.
+  void suspend_tokens() {
+    size_t count = 0;
+    for (auto& [id, token] : map_.tokens) {
+      if (id == map::first_token_id || token.revoked_ms != 0) continue;
+      token.is_suspended = true;
+      ++count;
+    }
+    if (count == 0) return;
+    remark(
+        "tokens",
+        fmt::format(
+            "{} are suspended, because this state may lack a revocation. As root on a management "
+            "node, set SP_TOKEN_FILE=none, check 'sp-token list', and run 'sp-token resume'",
+            count));
   }
 
   void begin_era() {

@@ -62,6 +62,18 @@ bool says(const Rebuilt& rebuilt, const std::string& subject, const std::string&
 
 }  // namespace
 
+TEST_CASE("a token that was revoked after the state was saved does not come back") {
+  Founded world;
+  map::Map old = world.map();
+  old.tokens[1] = {.id = 1, .name = "first"};
+  old.tokens[2] = {.id = 2, .name = "stolen"};
+  const auto result = rebuilt(both(disk_of(old, 10), saved(old)));
+  REQUIRE(result.ok());
+  CHECK(result->plan.evidence.state->tokens.at(1).is_valid_at(1));
+  CHECK_FALSE(result->plan.evidence.state->tokens.at(2).is_valid_at(1));
+  CHECK(says(*result, "tokens", "sp-token resume"));
+}
+
 TEST_CASE("the newest state goes on in a life of its own, above all that a disk may know") {
   Founded world;
   const map::Map old = world.map();
