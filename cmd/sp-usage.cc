@@ -1,5 +1,5 @@
 // sp-usage: space and operations of a day or a month, from the series of minutes.
-//   sp-usage [volumes | tag KEY | templates] [--day DAY | --month MONTH] [--csv | --json]
+//   sp-usage [volumes | tenants | tag KEY | templates] [--day DAY | --month MONTH] [--csv | --json]
 // Exit codes: sp(7).
 #include <cstdio>
 #include <ctime>
@@ -7,6 +7,7 @@
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/options.h"
+#include "tools/cli/tenant_tag.h"
 #include "tools/usage/print.h"
 
 using namespace sp;
@@ -71,9 +72,13 @@ int main(int argc, char** argv) {
   };
   options.verb("volumes", "Print one row for each volume, including its snapshots (default).")
       .run(report(usage::By::volume));
-  options.verb("tag", "Print one row for each value of a tag, such as tenant.")
+  options.verb("tag", "Print one row for each value of a tag, such as project.")
       .argument("KEY", v.tag, "Name of the tag.")
       .run(report(usage::By::tag));
+  options.verb("tenants", "Print one row for each tenant.").run([&] {
+    v.tag = cli::tenant_tag;
+    return report(usage::By::tag)();
+  });
   options.verb("templates", "Print one row for each template.")
       .run(report(usage::By::template_name));
   options.verb_optional().run(report(usage::By::volume));

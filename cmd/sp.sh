@@ -38,6 +38,8 @@ Nodes and disks:
   scrub       Verify the data on disks, and repair damage.
   compare     Verify that all copies of the data are equal.
   cert        Show the TLS certificates, and export what clients need.
+  tenant      Manage tenants and their quotas.
+  token       Manage the tokens of the control API.
   kv          Read and write the key-value store of the cluster.
 
 Backup and disaster recovery:

@@ -11,9 +11,16 @@ using namespace sp;
 
 namespace {
 
+Result<std::string> token_for_drivers(const cli::Config& config) {
+  cli::Config of_drivers = config;
+  of_drivers.token_file += ".drivers";
+  auto token = cli::load_token(of_drivers);
+  return !token.ok() && token.error().code() == Code::not_found ? cli::load_token(config) : token;
+}
+
 Status make(const std::string& config_option, bool print, bool overwrite, bool proxy) {
   SP_TRY(cli::Config config, cli::load_config(cli::config_path(config_option)));
-  SP_TRY(const std::string token, cli::load_token(config));
+  SP_TRY(const std::string token, token_for_drivers(config));
   if (proxy) {
     // Like the floating address, that of sp-api-proxy is the same on every host.
     config.floating_address = "127.0.0.1";

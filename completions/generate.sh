@@ -49,7 +49,7 @@ _sp_names() { # command, verb
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
-    sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;
+    sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
 }
 

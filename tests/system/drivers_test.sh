@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # drivers_test.sh: curl sends what the drivers of clouds send, to one address: that of a management service that is not the active one. A machine moves between
 # two hosts and writes at both, while the active service is killed; what is open stays attached; a volume without a name changes its template, goes back to a
-# snapshot of before, and is deleted while it moves; a volume and its snapshot go to a host by iSCSI. Needs root and a FUSE device.
+# snapshot of before, and is deleted while it moves; a volume and its snapshot go to a host by iSCSI. The drivers have a token of the role volumes.
+# Needs root and a FUSE device.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh sets and reads
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -10,7 +11,8 @@ looks=1200
 
 cluster up --nodes 3 --disks 1 --size 256M --targets >/dev/null
 sp-status --wait healthy --timeout 60s >/dev/null
-token=$(cat "$dir/cluster/token")
+admin=$(cat "$dir/cluster/token")
+token=$(sp-token create cloud --role volumes --plain-http yes)
 node=1
 send() { # CALL [curl's arguments]
   curl -sS --noproxy '*' -H "Authorization: Storpool v1:$token" "${@:2}" "http://127.0.0.$node:$((port + 1))/ctrl/1.0/$1"
@@ -80,7 +82,7 @@ holds_all "$there" "the machine has lost writes on its way"
 # Another template, and back to a snapshot of before.
 shot="~$(data "VolumeSnapshot/$disk" '{"name":""}' .snapshotGlobalId)"
 dd if=/dev/urandom of="$there" bs=4096 count=8 oflag=direct conv=notrunc,nocreat status=none
-change VolumeTemplateCreate '{"name":"two","placeAll":"demo","replication":"2","diskSets":4}'
+token=$admin change VolumeTemplateCreate '{"name":"two","placeAll":"demo","replication":"2","diskSets":4}'
 change "VolumeUpdate/$disk" '{"template":"two"}'
 arrived() { [ "$(data "Volume/$1" '' '.[0].templateName')" = two ] && [ "$(data SpVolumesMoving '' length)" = 0 ]; }
 wait_for 'arrived "$disk"'
@@ -116,9 +118,9 @@ target_of() { data iSCSIConfig '' ".iscsi.targets[] | select(.volume == \"$1\") 
 at_host() { # TARGET [qemu-io's arguments]
   timeout 60 qemu-io --image-opts "driver=iscsi,transport=tcp,portal=$portal,target=$1,lun=0,initiator-name=$host" "${@:2}" >>"$dir/host.log" 2>&1
 }
-iscsi '{"createPortalGroup":{"name":"san"}}'
+token=$admin iscsi '{"createPortalGroup":{"name":"san"}}'
 for controller in 1 2; do
-  iscsi "{\"createPortal\":{\"portalGroup\":\"san\",\"controller\":$controller,\"ip\":\"127.0.0.$controller\",\"port\":$((port + 60))}}"
+  token=$admin iscsi "{\"createPortal\":{\"portalGroup\":\"san\",\"controller\":$controller,\"ip\":\"127.0.0.$controller\",\"port\":$((port + 60))}}"
 done
 wait_for '[ "$(data ServicesList "" "[.iscsiTargets[] | select(.status == \"running\")] | length")" = 3 ]'
 portal=$(data iSCSIConfig '' '.iscsi.portalGroups[].portals[0] | "\(.ip):\(.port)"')
@@ -142,7 +144,7 @@ change SnapshotDelete/os--snapshot-1 '{}'
 
 # The token is changed while the services run, and the log tells who has done what.
 takes() { [[ $(token=$1 send VolumesList) == *'"data"'* ]]; }
-old=$token
+old=$admin
 (umask 077 && echo the-new-token >"$dir/cluster/token.second")
 wait_for 'takes the-new-token'
 takes "$old" || fail "the first token is not valid beside the second"
@@ -151,5 +153,5 @@ wait_for '! takes "$old"'
 takes the-new-token || fail "the new token is not valid alone"
 wait_for 'grep -q "wrong token from=127" "$dir"/cluster/log/mgmt*.log'
 grep -q 'change from=.*call=VolumeDelete/os--volume-1 outcome=ok' "$dir"/cluster/log/mgmt*.log || fail "a deletion is not logged"
-if grep -qE "the-new-token|$old" "$dir"/cluster/log/mgmt*.log; then fail "a token is in the log"; fi
+if grep -qE "the-new-token|$old|$token" "$dir"/cluster/log/mgmt*.log; then fail "a token is in the log"; fi
 echo "drivers_test: ok"

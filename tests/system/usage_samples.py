@@ -51,7 +51,7 @@ put("up", {minute: 1 for minute in SEEN} | {3 * DAY: 0}, node="1")
 put("up", {minute: int(minute not in silent) for minute in SEEN}, 45, node="2")
 told("sp_part_age_seconds", SEEN, 3, part="space")
 
-volume("steady", SEEN, size=10, stored=2, tags={"tenant": "acme"})
+volume("steady", SEEN, size=10, stored=2, tags={"tenant": "acme", "(tenant)": "owner"})
 writes("steady", {minute: (0, minute * 10) for minute in SEEN})
 volume("snap", TWO[:360], size=10, name="steady@a", kind="snapshot", parent="steady")
 volume("steady", TWO, size=99, stored=99, cluster="another")

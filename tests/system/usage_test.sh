@@ -66,6 +66,8 @@ holds 'row(.id == "gone") | .volume == "gone@last" and .snapshots_gib_hours == 2
 holds 'row(.id == "frozen") | .provisioned_gib_hours == 6 and .stored_gib_hours == 6 and .snapshots_gib_hours == 18'
 holds 'row(.id == "blink") | .volume == null and .write_ops == 9'
 
+exits 0 sp-usage tenants --day "$month-02" --json
+holds 'row(.tenant == "owner") | .volumes == 1 and .provisioned_gib_hours == 240 and .write_ops == 14400'
 exits 0 sp-usage tag tenant --day "$month-02" --json
 holds 'row(.value == "acme") | .volumes == 2 and .provisioned_gib_hours == 240 + 24 and .provisioned_peak_bytes == (14 | gib) and .write_ops == 14400 + 360 and .snapshots_gib_hours == 6'
 holds 'row(.value == "zeta") | .provisioned_gib_hours == 144 and .write_ops == 1080'

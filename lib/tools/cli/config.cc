@@ -213,6 +213,14 @@ Result<std::string> token_in(const std::string& path) {
 }  // namespace
 
 Result<std::string> load_token(const Config& config) {
+  if (const char* const path = std::getenv("SP_TOKEN_FILE")) {
+    // Only Code::not_found lets a command use the local socket, with all rights.
+    if (path == std::string_view("none"))
+      return Error(Code::not_found,
+                   "SP_TOKEN_FILE=none works only for root on a node where sp-mgmt runs");
+    auto token = token_in(path);
+    return token.ok() ? token : Error(Code::invalid, "SP_TOKEN_FILE: " + token.error().message());
+  }
   if (config.token_file.empty())
     return Error(Code::invalid,
                  fmt::format("{} names no API token: set token_file in [api]", config.path));

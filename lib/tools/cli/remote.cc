@@ -331,12 +331,13 @@ int Remote::change_text(const std::string& call, const char* member, const std::
   return change(call, json.begin_object().put(member, value).end_object().take(), done);
 }
 
-// An older management service does not know of another way.
+// An older management service does not know of another way. Lower roles may use only the trash.
 Status Remote::remove_leftover(const std::string& volume) {
   const std::string call = "VolumeDelete/" + api::path_part(volume);
   const auto gone = post(call, for_good);
   if (gone.ok()) return {};
-  if (gone.error().code() != Code::invalid) return gone.error();
+  if (gone.error().code() != Code::invalid && gone.error().code() != Code::not_authorised)
+    return gone.error();
   const auto again = post(call, "");
   return again.ok() ? Status() : Status(again.error());
 }

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/estate.h"
+#include "tools/cli/tenant_tag.h"
 #include "tools/stats/parts.h"
 
 namespace sp::stats {
@@ -109,6 +110,8 @@ void add_space(Samples& out, const Labels& labels, const api::Value& volume) {
   out.add(Metric::volume_provisioned_bytes, own, volume["size"].integer_or_zero());
   if (const int64_t* const stored = volume["stored"].integer())
     out.add(Metric::volume_stored_bytes, own, *stored);
+  if (const std::string* const tenant = volume["tenant"].text())
+    out.add(Metric::volume_tag, id.with("tag", cli::tenant_tag).with("value", *tenant), 1);
   for (const auto& [key, value] : volume["tags"].members())
     if (!is_snapshot || !is_tag_of_points(key))
       out.add(Metric::volume_tag, id.with("tag", key).with("value", value.text_or_empty()), 1);

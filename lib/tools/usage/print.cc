@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "platform/base/units.h"
+#include "tools/cli/tenant_tag.h"
 
 namespace sp::usage {
 
@@ -53,7 +54,9 @@ Fields fields_of(const Report& report, const Row& row) {
     text("id", "ID", row.id);
     text("template", "", row.template_name);
   } else {
-    if (report.grouping.by == By::tag) {
+    if (report.grouping.tag == cli::tenant_tag) {
+      text("tenant", "TENANT", row.name);
+    } else if (report.grouping.by == By::tag) {
       text("value", "TAG", row.name);
       text("tag", "", report.grouping.tag);
     } else {

@@ -209,6 +209,14 @@ TEST_CASE("figures of the cluster name the node that is meant, and its fault set
   CHECK_EQ(values_of(samples, "sp_recovery_objects_left"), Numbers{5});
 }
 
+TEST_CASE("the tenant of a volume is told apart from a tag that a client has set") {
+  const auto space =
+      json_of(R"({"volumes":[{"id":"a.b.1","tenant":"acme","tags":{"tenant":"x"}}]})");
+  const Samples samples = space_samples(berlin, space, json_of(some_templates));
+  CHECK_EQ(values_of(samples, "sp_volume_tag", {{"tag", "(tenant)"}, {"value", "acme"}}),
+           Numbers{1});
+}
+
 TEST_CASE("space that could not be counted is left out, and is not 0") {
   const Samples whole = space_samples(berlin, json_of(some_space), json_of(some_templates));
   CHECK_EQ(values_of(whole, "sp_volume_stored_bytes"), Numbers{4, 0});

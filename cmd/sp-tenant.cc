@@ -1,0 +1,68 @@
+// sp-tenant: the owners of volumes, and their quotas.
+//   sp-tenant list [NAME] | volumes NAME | create NAME | update NAME | delete NAME NAME
+//   | assign NAME VOLUME... | release VOLUME...
+// Exit codes: sp(7).
+#include "tools/admin/tenant_verbs.h"
+
+using namespace sp;
+
+namespace {
+
+cli::Options& with_settings(cli::Options& verb, cli::TenantValues& v) {
+  verb.text("--max-size", "SIZE", v.max_size,
+            "Quota for the sum of the sizes of its volumes, or 'none' (default).");
+  verb.text("--max-volumes", "N", v.max_volumes,
+            "Quota for the number of volumes, or 'none' (default).");
+  verb.text("--max-snapshots", "N", v.max_snapshots,
+            "Quota for the number of snapshots, or 'none' (default).");
+  verb.text("--prefix", "TEXT", v.prefix,
+            "The text that its names must begin with, or 'none' (default).");
+  verb.text("--templates", "LIST", v.templates,
+            "The templates that it may use, or 'all' (default).");
+  verb.text("--nodes", "LIST", v.nodes,
+            "The nodes where it may attach volumes, 'all', or 'none' (default).");
+  verb.text("--hosts", "LIST", v.hosts,
+            "The NVMe/TCP and iSCSI hosts that it may export to, or 'none' (default).");
+  verb.text("--images", "LIST", v.images,
+            "Snapshots without a tenant that it may clone, or 'none' (default).");
+  return verb.choice("--set-limits", {"yes", "no"}, v.set_limits,
+                     "Whether it may set the I/O limits of its volumes (default no).");
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  cli::TenantValues v;
+  cli::Options options("sp-tenant", "List, create, change and delete tenants and their quotas.");
+  cli::Remote remote(options);
+  const auto verb = [&](const char* name, const char* help) -> cli::Options& {
+    return options.verb(name, help)
+        .argument("NAME", v.name, "Name of the tenant.")
+        .check([&]() -> Status {
+          if (v.name.empty()) return Error(Code::invalid, "NAME must not be empty");
+          return {};
+        });
+  };
+  options.verb("list", "List the tenants with their usage and quotas.")
+      .optional_argument("NAME", v.name, "Name of the tenant.")
+      .run([&] { return cli::list_tenants(remote, v); });
+  verb("volumes", "List the volumes and snapshots of a tenant.").run([&] {
+    return cli::list_tenant_volumes(remote, v);
+  });
+  with_settings(verb("create", "Create a tenant."), v).run([&] {
+    return cli::create_tenant(remote, v);
+  });
+  with_settings(verb("update", "Change a tenant."), v).run([&] {
+    return cli::update_tenant(remote, v);
+  });
+  auto& deleting = verb("delete", "Delete a tenant that has no volumes, snapshots or tokens.");
+  v.confirmation.add(deleting, v.name);
+  deleting.run([&] { return cli::delete_tenant(remote, v); });
+  verb("assign", "Give volumes, with their snapshots, to a tenant.")
+      .arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
+      .run([&] { return cli::assign_volumes(remote, v); });
+  options.verb("release", "Take volumes, with their snapshots, from their tenant.")
+      .arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
+      .run([&] { return cli::assign_volumes(remote, v); });
+  return options.execute(argc, argv);
+}

@@ -1,0 +1,15 @@
+// Lists on the command line, such as "--nodes 1,2", as members of a request and as cells of a
+// table.
+#pragma once
+#include <string>
+
+#include "api/value.h"
+
+namespace sp::cli {
+
+// Nothing for an empty text. "none" is the empty list.
+void put_comma_list(api::Json& json, const char* key, const std::string& text);
+// Of a list, or of a word that stands for one. "-" for an empty list.
+std::string comma_list_text(const api::Value& value);
+
+}  // namespace sp::cli

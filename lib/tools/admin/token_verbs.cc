@@ -1,0 +1,166 @@
+#include "tools/admin/token_verbs.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "platform/base/units.h"
+#include "platform/os/os_linux.h"
+#include "tools/admin/listed_values.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/whole_file.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr char token_columns[] =
+    "name NAME, role ROLE, tenant TENANT, node HOST, state STATE, expires EXPIRES time, "
+    "lastUsed LAST_USED time, lastFrom FROM, plainHttp PLAIN_HTTP boolean";
+constexpr char token_details[] =
+    ", networks NETWORKS numbers, rules RULES, volumes VOLUMES numbers, created CREATED time, "
+    "oldValidUntil OLD_UNTIL time, oldLastUsed OLD_USED time";
+
+void put_token_settings(api::Json& json, const TokenValues& values) {
+  if (!values.expires.empty()) json.put_number("expiresIn", *parse_expiry(values.expires));
+  if (!values.plain_http.empty()) json.put_boolean("plainHttp", values.plain_http == "yes");
+  if (!values.rules.empty()) json.put("rules", values.rules);
+  put_comma_list(json, "networks", values.networks);
+  put_comma_list(json, "volumes", values.volumes);
+}
+
+// It gets the owner and the mode of the file that it replaces, so the same programs can read it.
+Result<os::Fd> open_token_file(const std::string& path, const std::string& replaced) {
+  os::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return os::system_error("create " + replaced, errno);
+  struct stat old {};
+  if (stat(replaced.c_str(), &old) != 0) return file;
+  if (fchown(file.number(), old.st_uid, old.st_gid) != 0 ||
+      fchmod(file.number(), old.st_mode & 0660) != 0)
+    return os::system_error("keep the owner and mode of " + replaced, errno);
+  return file;
+}
+
+// The file is opened first, because the cluster tells a secret only once.
+Status save_secret(Remote& remote, const std::string& call, const std::string& json,
+                   const std::string& path, const std::string& replaced) {
+  SP_TRY(const os::Fd file, open_token_file(path, replaced));
+  SP_TRY(const api::Value answer, remote.post(call, json));
+  const std::string line = answer["token"].text_or_empty() + "\n";
+  if (::write(file.number(), line.data(), line.size()) != std::ssize(line) ||
+      fsync(file.number()) != 0)
+    return os::system_error("the new secret is lost, so replace the token: write " + replaced,
+                            errno);
+  return {};
+}
+
+int ask_for_secret(Remote& remote, const TokenValues& values, const std::string& call,
+                   const std::string& json) {
+  if (values.output.empty() || values.output == "-") {
+    const auto answer = remote.post(call, json);
+    return remote.told(answer, answer.ok() ? (*answer)["token"].text_or_empty() : "");
+  }
+  const auto file = replicate::WholeFile::of(values.output, values.overwrite);
+  if (!file.ok()) return remote.failed(file.error());
+  const Status saved = save_secret(remote, call, json, file->path(), values.output);
+  const Status named = file->end(saved.ok());
+  if (!saved.ok()) return remote.failed(saved.error());
+  if (!named.ok()) return remote.failed(named.error());
+  api::Json told;
+  told.begin_object().put_boolean("ok", true).put("name", values.name).put("file", values.output);
+  return remote.told(api::parse_json(told.end_object().take()),
+                     fmt::format("token {} written to {}", values.name, values.output));
+}
+
+// The newest one of this name.
+Result<api::Value> find_token(Remote& remote, const std::string& name) {
+  SP_TRY(const api::Value all, remote.get("SpTokensList"));
+  const auto found =
+      std::find_if(all.elements().rbegin(), all.elements().rend(),
+                   [&](const auto& row) { return row["name"].text_or_empty() == name; });
+  if (found != all.elements().rend()) return *found;
+  return Error(Code::not_found, "no token has this name; 'sp-token list' shows the names");
+}
+
+}  // namespace
+
+Result<uint64_t> parse_expiry(const std::string& text) {
+  if (text == "never") return uint64_t{0};
+  const auto duration = parse_duration(text);
+  if (!duration.ok() || *duration < std::chrono::seconds(1))
+    return Error(Code::invalid, "--expires: give a duration of at least 1s, like 90d, or 'never'");
+  return static_cast<uint64_t>(std::chrono::ceil<std::chrono::seconds>(*duration).count());
+}
+
+int list_tokens(Remote& remote, const TokenValues& values) {
+  if (values.name.empty())
+    return remote.list("SpTokensList", token_columns, [&](const api::Value& row) {
+      return values.all || row["state"].text_or_empty() != "revoked";
+    });
+  const auto row = find_token(remote, values.name);
+  if (!row.ok()) return remote.failed(row.error());
+  return remote.print(*row, (std::string(token_columns) + token_details).c_str(), true);
+}
+
+int show_own_token(Remote& remote) {
+  return remote.show(
+      "SpWhoAmI",
+      "name NAME, role ROLE, tenant TENANT, node HOST, expires EXPIRES time, rules RULES");
+}
+
+int create_token(Remote& remote, const TokenValues& values) {
+  api::Json json;
+  json.begin_object().put("name", values.name).put("role", values.role);
+  if (!values.tenant.empty()) json.put("tenant", values.tenant);
+  if (values.host) json.put_number("node", *values.host);
+  put_token_settings(json, values);
+  return ask_for_secret(remote, values, "SpTokenCreate", json.end_object().take());
+}
+
+int update_token(Remote& remote, const TokenValues& values) {
+  api::Json json;
+  put_token_settings(json.begin_object().put_boolean("force", values.force), values);
+  return remote.change("SpTokenUpdate/" + api::path_part(values.name), json.end_object().take(),
+                       fmt::format("token {} updated", values.name));
+}
+
+int rotate_token(Remote& remote, const TokenValues& values) {
+  api::Json json;
+  json.begin_object().key("grace").number(
+      std::chrono::ceil<std::chrono::seconds>(values.grace).count());
+  return ask_for_secret(remote, values, "SpTokenRotate/" + api::path_part(values.name),
+                        json.end_object().take());
+}
+
+int revoke_token(Remote& remote, const TokenValues& values) {
+  const std::string done =
+      fmt::format("{}token {} revoked", values.old ? "old secret of " : "", values.name);
+  if (values.confirmation.dry_run)
+    return remote.told(find_token(remote, values.name), "would do: " + done);
+  api::Json json;
+  json.begin_object().put_boolean("old", values.old).put_boolean("force", values.force);
+  return remote.change("SpTokenRevoke/" + api::path_part(values.name), json.end_object().take(),
+                       done);
+}
+
+int resume_tokens(Remote& remote, const TokenValues& values) {
+  std::vector<std::string> names = values.names;
+  if (values.all) {
+    const auto all = remote.get("SpTokensList");
+    if (!all.ok()) return remote.failed(all.error());
+    for (const api::Value& row : all->elements())
+      if (row["state"].text_or_empty() == "suspended") names.push_back(row["name"].text_or_empty());
+  }
+  for (const std::string& name : names) {
+    const int code = remote.change("SpTokenUpdate/" + api::path_part(name), R"({"resume":true})",
+                                   fmt::format("token {} resumed", name));
+    if (code != exit_done) return code;
+  }
+  return exit_done;
+}
+
+}  // namespace sp::cli

@@ -1,0 +1,33 @@
+// The verbs of sp-token(8). Each returns the exit code.
+#pragma once
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/cli/remote.h"
+
+namespace sp::cli {
+
+// An empty text is an option that was not given.
+struct TokenValues {
+  std::string name, role, tenant, volumes, expires, networks, plain_http, rules, output;
+  std::vector<std::string> names;
+  std::optional<uint64_t> host;
+  std::chrono::milliseconds grace = std::chrono::hours(24);
+  bool all = false, old = false, force = false, overwrite = false;
+  Confirmation confirmation;
+};
+
+// Seconds, of a duration. 0 for "never".
+Result<uint64_t> parse_expiry(const std::string& text);
+
+int list_tokens(Remote& remote, const TokenValues& values);
+int show_own_token(Remote& remote);
+int create_token(Remote& remote, const TokenValues& values);
+int update_token(Remote& remote, const TokenValues& values);
+int rotate_token(Remote& remote, const TokenValues& values);
+int revoke_token(Remote& remote, const TokenValues& values);
+int resume_tokens(Remote& remote, const TokenValues& values);
+
+}  // namespace sp::cli
