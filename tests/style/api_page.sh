@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # api_page.sh [--write]: prints man/sp-api.7 with the summaries that the rows of the calls in lib/mgmt have, or writes that page.
-# In the section CALLS, each entry begins with the summary of its row. The rest of the entry, and its place, are written by hand.
+# In the section CALLS, each entry begins with the summary and the role of its row. The rest of the entry, and its place, are written by hand.
 # Exit 1 if a row has no entry, or an entry has no row. tests/cli/generated.bats compares the output with the page.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -10,7 +10,7 @@ page=man/sp-api.7
 text=$(awk -v page="$page" '
   function fault(message) { print "api_page.sh: " message >"/dev/stderr"; failed = 1 }
 
-  # {"METHOD", "PATH", handler, "summary"[, even_without_quorum]}, where the summary may be several literals.
+  # {"METHOD", "PATH", handler, "summary", needs(...)[, even_without_quorum]}, where the summary may be several literals.
   function read_row(row,  part, count, call, i) {
     gsub(/\\"/, "\001", row)
     count = split(row, part, "\"")
@@ -21,6 +21,11 @@ text=$(awk -v page="$page" '
     for (i = 6; i < count; i += 2) summary[call] = summary[call] part[i]
     gsub(/\001/, "\"", summary[call])
     without_quorum[call] = part[count] ~ /even_without_quorum/
+    if (!match(part[count], /Role::[a-z]+/)) return fault(call " has no rule: add needs(Role::...) to its row")
+    rule[call] = substr(part[count], RSTART + 6, RLENGTH - 6)
+    if (part[count] ~ /Scope::tenants_and_hosts/) rule[call] = rule[call] "; also tenants and hosts"
+    else if (part[count] ~ /Scope::tenants/) rule[call] = rule[call] "; also tenants"
+    else if (part[count] ~ /Scope::platforms/) rule[call] = rule[call] "; also hosts, and tenants with nodes"
   }
 
   # A name such as sp-stat(8) becomes a reference.
@@ -50,6 +55,7 @@ text=$(awk -v page="$page" '
     said = summary[call]
     print ".\\\" The next sentence is generated from " file[call] "."
     print_summary(summary[call])
+    print "Role: " rule[call] "."
   }
 
   FILENAME != page {
@@ -63,6 +69,7 @@ text=$(awk -v page="$page" '
   }
   /^\.\\" The next sentence is generated from / { in_old_summary = 1; next }
   in_old_summary { in_old_summary = !/\.$/; next }
+  /^Role: / { next }
   /^\.(Sh|Ss|It GET|It POST) / { end_entry() }
   { print; said = said " " $0 }
   /^\.It (GET|POST) Pa / { begin_entry($2 " " $4) }

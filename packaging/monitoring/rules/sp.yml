@@ -615,6 +615,16 @@ groups:
           when: 'Disks have been down for the delay of healing and their data cannot be rebuilt on other disks, or a healed disk is back and its share does not fit.'
           fix: 'sp-disk healing'
           see: 'HEALING'
+      - alert: TokenEnds
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="TOKEN-ENDS", severity="warning"}[30s])) > 0
+        for: 30m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'an API token expires soon, or is suspended'
+          when: 'A token that is in use expires within 7 days, or a rebuild of the state has suspended tokens.'
+          fix: 'sp-token list'
+          see: 'TOKEN-ENDS'
       - alert: ScrubLate
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="SCRUB-LATE", severity="warning"}[30s])) > 0
