@@ -21,6 +21,18 @@ namespace {
 constexpr auto moment_max = std::chrono::seconds(5);
 constexpr auto moment_pause = std::chrono::milliseconds(100);
 
+// One tenant or hypervisor may hold a third of the waits, and all of them together two thirds.
+bool has_used_its_waits(const Core& core, const Caller& caller) {
+  if (!caller.is_confined()) return false;
+  size_t own = 0, confined = 0;
+  for (const Core::Wait& wait : core.waits) {
+    const Caller& other = wait.context->caller();
+    if (other.is_confined()) ++confined;
+    if (other.tenant == caller.tenant && other.node == caller.node) ++own;
+  }
+  return own >= limits::api_waits_max / 3 || confined >= limits::api_waits_max * 2 / 3;
+}
+
 // Whatever the caller does not see, the error is that of a cluster without volumes.
 Result<const map::Volume*> find_seen(Context& context, decltype(&find_volume) find,
                                      std::string_view name) {
@@ -214,7 +226,7 @@ void Context::propose(const map::Command& command, const std::shared_ptr<Proposa
     if (self->core_->closed) return;
     const bool for_a_moment = !result.ok() && result.error().code() == Code::transient;
     if (for_a_moment && proposal->again && self->host().clock.now() < proposal->until &&
-        self->active() && !self->waits_full())
+        self->active() && !self->waits_full() && !has_used_its_waits(*self->core_, self->caller_))
       return self->wait([] { return false; }, moment_pause,
                         [self, proposal](bool) { self->propose(*proposal->again, proposal); });
     self->end_turn();
@@ -272,8 +284,8 @@ void Context::command_and_confirm(const map::Command& command_in) {
 }
 
 bool Context::may_wait() {
-  if (!waits_full()) return true;
-  fail(names::busy, fmt::format("{} requests wait already: try again", limits::api_waits_max));
+  if (!waits_full() && !has_used_its_waits(*core_, caller_)) return true;
+  fail(names::busy, fmt::format("{} requests wait already: try again", core_->waits.size()));
   return false;
 }
 
@@ -281,10 +293,10 @@ void Context::wait(std::function<bool()> over, io::Duration timeout,
                    std::function<void(bool)> then) {
   if (over()) return then(true);
   if (timeout <= io::Duration::zero()) return then(false);
-  if (waits_full()) {
+  if (waits_full() || has_used_its_waits(*core_, caller_)) {
     return fail(names::timeout,
                 fmt::format("the change is agreed, but {} requests wait already for what follows",
-                            limits::api_waits_max));
+                            core_->waits.size()));
   }
   after_wait_ = std::move(then);
   Core::Wait wait{shared_from_this(), std::move(over),

@@ -184,6 +184,10 @@ class TenantPermits {
   std::string why_not_restore(const map::RestoreVolume& restore) const {
     const auto row = map_.volumes.find(restore.volume);
     if (row == map_.volumes.end()) return "";
+    // The deletion may have stopped a clone on its way from the template of its image.
+    if (!map::is_snapshot(map_, row->first) &&
+        !sees_template(map_, caller_, row->second.template_name))
+      return "may not use the template of this volume: ask an administrator to restore it";
     return first_of({why_not_change(restore.volume), why_not_name(restore.name),
                      why_not_join(row->second.tags, {})});
   }

@@ -18,6 +18,8 @@ using namespace sp::map;
 
 // Of more than this the oldest go.
 constexpr size_t trash_max = 1u << 14;
+// What one tenant may keep in a trash that is half full.
+constexpr size_t trash_share_of_tenant = 1024;
 // Layers of deleted snapshots make a chain longer for as long as they are kept.
 constexpr size_t trashed_snapshots_per_volume_max = 64;
 
@@ -34,9 +36,21 @@ VolumeId oldest(const Draft& draft, const Chosen& chosen) {
   return first == nullptr ? 0 : first->volume;
 }
 
+// A tenant that deletes many volumes must not push those of others out.
+void keep_to_share(Draft& draft, const std::string& tenant) {
+  const auto& trash = draft.map().trash;
+  if (tenant.empty() || trash.size() < trash_max / 2) return;
+  const auto is_own = [&](VolumeId id) { return draft.find<Volume>(id)->tenant == tenant; };
+  const auto count =
+      std::ranges::count_if(trash, [&](const auto& row) { return is_own(row.first); });
+  if (static_cast<size_t>(count) >= trash_share_of_tenant)
+    drop_volume_rows(draft, oldest(draft, is_own));
+}
+
 // Room for one more.
 void keep_trash_small(Draft& draft, VolumeId newcomer) {
   const auto& trash = draft.map().trash;
+  keep_to_share(draft, draft.find<Volume>(newcomer)->tenant);
   if (trash.size() >= trash_max) drop_oldest_trashed(draft);
   if (!is_snapshot(draft.map(), newcomer)) return;
   const VolumeId source = draft.find<Lineage>(newcomer)->source;

@@ -1,4 +1,5 @@
 // Quotas, and how a tenant follows its volumes.
+#include "target_rules.h"
 #include "token_bench.h"
 
 namespace sp::api::test {
@@ -103,6 +104,32 @@ TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
         "operationRefused");
   bench.done(bench.first, "POST VolumeTemplateUpdate/t", "{'rename':'fast'}");
   bench.done(acme, "GET VolumeTemplateDescribe/fast");
+}
+
+TEST_CASE("one tenant cannot take all places for requests that wait") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", ",'nodes':'all'");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumesReassign", "[{'volume':'a','rw':[2]}]");
+  for (size_t i = 0; i < limits::api_waits_max; ++i)
+    bench.api->handle(TokenBench::request_of(acme, "GET ClientConfigWait/2"),
+                      [](const Response&) {});
+  CHECK(bench.outcome(acme, "GET ClientConfigWait/3") == "tooManyRequests");
+  CHECK(bench.outcome(bench.tenant("other", ",'nodes':'all'"), "GET ClientConfigWait/3") == "ok");
+}
+
+TEST_CASE("a tenant that floods the trash pushes out its own volumes") {
+  TokenBench bench;
+  bench.done(bench.tenant("acme"), "POST VolumeCreate", TokenBench::volume("a"));
+  map::Map map = bench.member.row;
+  constexpr VolumeId of_other = 100, end = of_other + 16384;
+  for (VolumeId id = of_other; id < end; ++id) {
+    map.volumes[id] = {.id = id, .tenant = id == of_other ? "" : "acme"};
+    map.trash[id] = {id, "", id, 0};
+  }
+  REQUIRE(apply_really(map, map::TrashVolume{bench.row("a").id, end, 0}).ok());
+  CHECK(map.trash.contains(of_other));
+  CHECK_FALSE(map.trash.contains(of_other + 1));
 }
 
 }  // namespace sp::api::test
