@@ -17,6 +17,7 @@ export const firstCommands = {
   'NETWORK-FLAPS': 'sp-node networks',
   'NETWORK-DAMAGE': 'sp-node networks',
   'NETWORK-SETUP': 'sp-node networks',
+  'AUDIT-LOST': 'sp-audit verify',
   'MAINTENANCE': 'sp-node list',
   'UPGRADE': 'sp-node list',
   'CERTIFICATE': 'sp-cert list',
@@ -45,6 +46,7 @@ export const firstCommands = {
   'PLACEMENT': 'sp-placement list',
   'SETS-FEW': 'sp-template sets',
   'REQUESTS-WAIT': 'sp-status',
+  'TOKEN-ENDS': 'sp-token list',
   'BANDS-DOWN': 'sp-disk list',
   'COLUMNS-MISSING': 'sp-disk list',
   'COLUMNS-CROWDED': 'sp-template status',
@@ -54,4 +56,5 @@ export const firstCommands = {
   'PORTAL-DOWN': 'sp-target portals',
   'TARGET-ALONE': 'sp-target portals',
   'TARGET-TROUBLE': 'sp-target exports',
+  'SECRET-LOCKED': 'sp-target secrets',
 };
