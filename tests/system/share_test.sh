@@ -58,7 +58,14 @@ share move home >/dev/null
 is_same_but_restarted "a move"
 
 wait_for 'ganesha=$(ganesha_of "$(field home node)")'
-kill -9 "${ganesha:?}"
+# It sees its share, and nothing else of the node.
+jail=/proc/${ganesha:?}/root
+compgen -G "$jail$dir/cluster/state*/nfs/mounts/*/sp-share/files/kept" >/dev/null || fail "ganesha does not see its share"
+for path in "$SP_CONFIG" /etc/shadow /proc/1 /sys /run; do [ ! -e "$jail$path" ] || fail "ganesha sees $path"; done
+capabilities=0x$(awk '$1 == "CapEff:" { print $2 }' "/proc/$ganesha/status")
+[ $((capabilities >> 21 & 1)) = 0 ] || fail "ganesha has CAP_SYS_ADMIN"
+! grep "ganesha says.*Could not create" "$dir"/cluster/log/nfs*.log || fail "ganesha misses something in its sandbox"
+kill -9 "$ganesha"
 is_same_but_restarted "the death of ganesha"
 
 at 4 sp-volume resize home 640M >/dev/null

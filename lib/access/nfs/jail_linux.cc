@@ -128,6 +128,14 @@ void Jail::add_mount(const std::string& path) {
   });
 }
 
+void Jail::add_scratch(const std::string& path) {
+  add_directory(path);
+  add("mount " + path, [inside = root_ + path] {
+    return ::mount("tmpfs", inside.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m") ==
+           0;
+  });
+}
+
 Result<Jail> Jail::plan(const Plan& plan) {
   Jail jail;
   // Any directory would do: the mount on it exists only in the new namespace.
@@ -142,6 +150,9 @@ Result<Jail> Jail::plan(const Plan& plan) {
            ::chdir(root.c_str()) == 0;
   });
   jail.add_directory("/empty");
+  // ganesha tests in /tmp whether the kernel has the locks that it wants.
+  jail.add_scratch("/tmp");
+  jail.add_directory("/var/run/ganesha");
   bool has_program = false;
   for (const std::string directory : program_directories) {
     jail.add_programs(directory);
@@ -162,11 +173,7 @@ Result<Jail> Jail::plan(const Plan& plan) {
     return ::symlink("self/mounts", "proc/mounts") == 0 &&
            ::symlink("../proc/self/mounts", "etc/mtab") == 0;
   });
-  jail.add_directory(own);
-  jail.add("mount " + own, [inside = root + own] {
-    return ::mount("tmpfs", inside.c_str(), "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC,
-                   "mode=700,size=1m") == 0;
-  });
+  jail.add_scratch(own);
   jail.add_copy(plan.config_file);
   jail.add_mount(plan.mount_point);
 

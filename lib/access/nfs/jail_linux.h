@@ -40,6 +40,7 @@ class Jail {
   void add_copy(const std::string& path);
   Status add_device(const std::string& path);
   void add_programs(const std::string& path);
+  void add_scratch(const std::string& path);
   void add_mount(const std::string& path);
 
   std::string root_;  // where the new root is built
