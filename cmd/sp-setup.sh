@@ -14,15 +14,20 @@ Options:
   -h,--help                   Print this help and exit.
   --direct                    Access NVMe drives directly, without the kernel driver. See sp-direct(7).
   --dry-run                   Check all servers, print sp.toml, and change nothing.
+  --encrypt                   Encrypt the disks. Needs --recovery-key.
+  --hardened                  Require node keys and TLS, and leave no shared key or token.
   --json                      Print the final status of the cluster as JSON.
+  --recovery-key FILE         The recovery key, from 'sp-encrypt new-recovery-key'.
   --version                   Print the version and exit.
 END
 }
 say() { echo "sp-setup: $*" >&2; }
 fail() { say "$2"; exit "$1"; }
 
-direct='' dry_run='' format=table words=()
-for word in "$@"; do
+direct='' dry_run='' encrypt='' hardened='' recovery_key='' format=table words=()
+while [ $# -gt 0 ]; do
+  word=$1
+  shift
   # A list of servers may come from a file of Windows, with its byte order mark and line ends.
   [ "$word" != $'\r' ] || continue
   word=${word//$'\r'/} word=${word#$'\xef\xbb\xbf'}
@@ -31,12 +36,23 @@ for word in "$@"; do
     --version) exec sp-status --version ;;
     --direct) direct=1 ;;
     --dry-run) dry_run=1 ;;
+    --encrypt) encrypt=1 ;;
+    --hardened) hardened=1 ;;
+    --recovery-key=*) recovery_key=${word#*=} ;;
+    --recovery-key)
+      [ $# -gt 0 ] || fail 2 "--recovery-key needs a file. Try: sp-setup --help"
+      recovery_key=${1%$'\r'}
+      shift
+      ;;
     --json) format=json ;;
     -*) fail 2 "there is no option $word. Try: sp-setup --help" ;;
     *) words+=("$word") ;;
   esac
 done
 [ "${#words[@]}" -ge 2 ] || fail 2 "name the cluster and its servers, as in: sp-setup berlin 10.0.0.1,/dev/sdb 10.0.0.2,/dev/sdb 10.0.0.3,/dev/sdb"
+[ -z "$encrypt" ] || [ -n "$recovery_key" ] ||
+  fail 2 "--encrypt needs --recovery-key FILE. Run '(umask 077; sp-encrypt new-recovery-key >FILE)', and keep a copy of FILE outside the cluster"
+[ -z "$recovery_key" ] || [ -n "$encrypt" ] || fail 2 "--recovery-key needs --encrypt"
 cluster=${words[0]} nodes=$((${#words[@]} - 1))
 plain='^[A-Za-z0-9][A-Za-z0-9_.-]*$'
 [[ $cluster =~ $plain && ! $cluster =~ ^[0-9.]+$ ]] || fail 2 "'$cluster' is no name of a cluster: that comes first, in letters, digits, '_', '-' and '.'"
@@ -55,7 +71,17 @@ for ((node = 1; node <= nodes; node++)); do
 done
 [ "$holders" -gt 0 ] || fail 2 "no server has a disk: write ADDRESS,DISK; sp-disk-init --list shows them"
 [ -n "$own" ] || fail 2 "this host has none of the addresses: run it on one of the servers"
+# An odd number of nodes votes, five at the most; the first three run management.
+voters=$((nodes < 5 ? nodes - (nodes + 1) % 2 : 5))
+is_hypervisor() { [ "$1" -gt 3 ] && [ "$1" -gt "$voters" ] && [ -z "${drives[$1]}" ]; }
+[ -z "$hardened" ] || ! is_hypervisor "$own" ||
+  fail 2 "this host only uses volumes, so it may not manage a hardened cluster: run it on ${address[1]}"
 [ "$(id -u)" -eq 0 ] || fail 8 "run it as root"
+encryption=()
+if [ -n "$encrypt" ]; then
+  public_key=$(sp-encrypt public-key --recovery-key "$recovery_key")
+  encryption=(--encrypt --recovery-public-key "$public_key")
+fi
 
 stage=$(mktemp -d)
 ssh=(ssh -l root -o ConnectTimeout=10 -o ControlMaster=auto -o ControlPersist=30 -o "ControlPath=$stage/%C")
@@ -72,9 +98,8 @@ on() { # node, command...
 has() { on "$1" sh -c 'if [ -e "$1" ]; then echo yes; fi' sh "$2" </dev/null || fail 7 "${address[$1]} does not answer"; }
 random_hex() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
 
-# An odd number of nodes votes, five at the most; the first three run management.
 write_config() {
-  local node voters=$((nodes < 5 ? nodes - (nodes + 1) % 2 : 5))
+  local node
   printf '[cluster]\nname = "%s"\nid = "%s"\nkey_file = "/etc/sp/key"\n\n[api]\ntoken_file = "/etc/sp/token"\n' "$cluster" "$id"
   for ((node = 1; node <= nodes; node++)); do
     printf '\n[node.%d]\nname = "%s"\naddress = "%s"\n' "$node" "${name[node]}" "${address[node]}"
@@ -218,7 +243,49 @@ check_disk() {
     *) fail "$code" "${name[$1]}: $3 cannot become a disk, and nothing was changed" ;;
   esac
 }
-make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "${@:3}" >/dev/null </dev/null; }
+make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "${encryption[@]}" "${@:3}" >/dev/null </dev/null; }
+
+# This node comes first: a second run takes id, key and token from it.
+own_first() { echo "$own"; seq "$nodes" | grep -vx "$own" || true; }
+has_named_token() { on "$1" grep -qs '^sp_' "$2" </dev/null; } # node, file
+give_token() { # node, file, name, options of sp-token create...
+  local token
+  ! has_named_token "$1" "$2" || return 0
+  # An earlier run may have stopped before it stored the token.
+  token=$(sp-token rotate "$3" --grace 0s 2>/dev/null) || token=$(sp-token create "${@:3}")
+  printf '%s\n' "$token" | on "$1" sh -ec 'umask 077; cat >"$1.new"; test -s "$1.new"; sync "$1.new"; mv "$1.new" "$1"; sync /etc/sp' sh "$2"
+}
+# For a step that is refused until all nodes have enrolled their keys.
+insist() { # command...
+  local said end=$((SECONDS + 120))
+  until said=$("$@" 2>&1); do
+    [ "$SECONDS" -lt "$end" ] || fail 6 "the cluster runs, but is not hardened yet: $said. See 'sp-security', then run this again"
+    sleep 0.5
+  done
+}
+is_closed() { # point of sp-security(8)
+  sp-security --format=tsv | awk -F'\t' -v point="$1" '$1 == point { print $3; closed = ($2 != "open") } END { exit !closed }'
+}
+harden() {
+  local node
+  say "requires node keys, TLS and sealed secrets"
+  insist sp-security require wire
+  insist sp-security require api
+  for node in $(own_first); do
+    if is_hypervisor "$node"; then
+      sp-node roles "$node" client >&2
+      give_token "$node" /etc/sp/token "node-$node" --role host --host "$node"
+    else
+      give_token "$node" /etc/sp/token "node-$node" --role admin
+    fi
+    is_hypervisor "$node" || give_token "$node" /etc/sp/token.sp-stat "metrics-$node" --role viewer
+    on "$node" rm -f /etc/sp/key </dev/null
+    on "$node" systemctl try-restart sp-stat </dev/null
+  done
+  is_closed first-token >/dev/null || sp-token revoke first --yes >&2
+  insist sp-security require secrets
+  insist is_closed secrets
+}
 
 for ((node = 1; node <= nodes; node++)); do
   name[node]=$(on "$node" uname -n </dev/null) || fail 7 "cannot log in to ${address[node]} as root with ssh"
@@ -241,15 +308,21 @@ sp-status --config "$stage/sp.toml" --show-config >/dev/null
 (umask 077 && random_hex 32 >"$stage/key" && random_hex 16 >"$stage/token")
 for file in key token; do [ ! -e "/etc/sp/$file" ] || cp "/etc/sp/$file" "$stage/$file"; done
 
+# In a hardened cluster the nodes share only sp.toml.
+secrets=(key token)
+! has_named_token "$own" /etc/sp/token || secrets=()
+
 serves=() begun=''
 for ((node = 1; node <= nodes; node++)); do
-  for file in sp.toml key token; do
+  for file in sp.toml "${secrets[@]}"; do
     there=$(has "$node" "/etc/sp/$file")
     [ -z "$there" ] || on "$node" cmp -s - "/etc/sp/$file" <"$stage/$file" ||
       fail 5 "${name[node]} has an /etc/sp/$file of another cluster, or of other servers; nothing was changed. sp-install(7) says how a cluster grows"
   done
   agrees=$(has "$node" /var/lib/sp/beacon.log) configured=$(has "$node" /etc/sp/sp.toml)
   [ -z "$agrees" ] || [ -n "$configured" ] || fail 5 "${name[node]} has the state of a cluster in /var/lib/sp; nothing was changed. See sp-recovery(7)"
+  [ -n "$agrees" ] || [ "${#secrets[@]}" -gt 0 ] ||
+    fail 5 "${name[node]} has not joined this hardened cluster; nothing was changed. See MORE NODES in sp-install(7)"
   begun+=$agrees
   serves[node]=$([ -z "$agrees" ] || has "$node" /etc/systemd/system/multi-user.target.wants/sp-serve@1.service)
   each_disk check_disk "$node"
@@ -259,12 +332,12 @@ if [ -n "$dry_run" ]; then
   exit 0
 fi
 
-# This node first: a second run takes id and key from it.
-for node in "$own" $(seq "$nodes" | grep -vx "$own" || true); do
+for node in $(own_first); do
   say "${name[node]}: configuration${disks[node]:+, }${disks[node]}"
   on "$node" mkdir -p /etc/sp </dev/null
-  tar -C "$stage" -c key token sp.toml | on "$node" tar -C /etc/sp -xm --skip-old-files
-  on "$node" sync /etc/sp /etc/sp/{key,token,sp.toml} </dev/null
+  tar -C "$stage" -c "${secrets[@]}" sp.toml | on "$node" tar -C /etc/sp -xm --skip-old-files
+  on "$node" sync /etc/sp /etc/sp/sp.toml "${secrets[@]/#//etc/sp/}" </dev/null
+  [ -z "$encrypt" ] || [ -z "${disks[node]}" ] || on "$node" sp-encrypt new-secret >&2 </dev/null
   each_disk make_disk "$node"
   on "$node" sh -c 'udevadm settle 2>/dev/null || true' </dev/null # for the names of new partitions
 done
@@ -297,4 +370,10 @@ if ! sp-template show default >/dev/null 2>&1; then
   sp-placement add all "${ids[@]}" >&2
   sp-template create default --place-all all --copies $((holders < 3 ? holders : 3)) >&2
 fi
+if [ -n "$encrypt" ]; then
+  sp-encrypt set-recovery-key --public-key "$public_key" >&2
+  sp-encrypt start --all >&2
+  say "keep $recovery_key outside the cluster, and delete it from this host"
+fi
+[ -z "$hardened" ] || harden
 sp-status --wait healthy --timeout 2m --format "$format"

@@ -1,2 +1,2 @@
 # Completion of sp-setup for bash.
-complete -W '--direct --dry-run --help --json --version' sp-setup
+complete -o default -W '--direct --dry-run --encrypt --hardened --help --json --recovery-key --version' sp-setup

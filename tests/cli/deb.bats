@@ -49,7 +49,8 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
 }
 
 @test "sp-setup refuses a wrong line before it asks any server" {
-  for line in "" berlin "127.0.0.1,/dev/a 127.0.0.2,/dev/a" "berlin 127.0.0.1" "berlin localhost,/dev/a" "berlin 127.0.0.1,a" 'berlin 127.0.0.1,/a;b' "-x"; do
+  for line in "" berlin "127.0.0.1,/dev/a 127.0.0.2,/dev/a" "berlin 127.0.0.1" "berlin localhost,/dev/a" "berlin 127.0.0.1,a" 'berlin 127.0.0.1,/a;b' "-x" \
+    "--encrypt berlin 127.0.0.1,/dev/a" "--recovery-key k berlin 127.0.0.1,/dev/a" "berlin 127.0.0.1,/dev/a --recovery-key"; do
     # shellcheck disable=SC2086
     run sp/usr/sbin/sp-setup $line
     assert_failure 2
