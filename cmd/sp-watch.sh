@@ -362,7 +362,8 @@ enable() {
   configure
   configure_password
   systemctl enable --quiet --now sp-stat.service
-  write_targets
+  # Not as root: the directory of the lists belongs to the user sp-watch.
+  systemctl start sp-series-targets.service || fail 1 "cannot list the nodes: see journalctl -u sp-series-targets"
   systemctl enable --quiet --now "${keepers[@]}"
   systemctl restart sp-alertmanager.service
   [ -z "$protect" ] || systemctl restart sp-series@{second,minute}.service sp-vmalert.service

@@ -16,6 +16,7 @@ enum Need : uint32_t {
   certificate = 1 << 3,
   disks = 1 << 4,
   ssh_key = 1 << 5,
+  series_password = 1 << 6,
 };
 
 struct UserNeeds {
@@ -23,23 +24,23 @@ struct UserNeeds {
   uint32_t needs;
 };
 
-// Each of them may also read sp.toml.
+// Each of them may also read sp.toml and the public keys of the nodes.
 constexpr UserNeeds known_users[] = {
     {"sp-beacon", cluster_key},
     {"sp-direct", cluster_key},
-    {"sp-mgmt", cluster_key | accepted_tokens | certificate},
+    {"sp-mgmt", cluster_key | accepted_tokens | certificate | series_password},
     {"sp-proxy", 0},
     {"sp-receive", cluster_key | api_token},
     {"sp-replicate", cluster_key | api_token | ssh_key},
     {"sp-serve", cluster_key | disks},
-    {"sp-stat", api_token | certificate},
+    {"sp-stat", api_token},
     {"sp-target", cluster_key},
     {"sp-vcctl", api_token},
     {"sp-watch", 0},
 };
 
-std::string beside(const cli::Config& config, const std::string& name) {
-  return std::filesystem::path(config.path).lexically_normal().replace_filename(name);
+std::string beside(const std::filesystem::path& file, const std::string& name) {
+  return file.lexically_normal().replace_filename(name);
 }
 
 std::string file_of_disk(const std::string& disk) {
@@ -55,19 +56,24 @@ bool is_known_user(const std::string& user) {
 }
 
 std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* node) {
+  std::error_code failure;
+  std::filesystem::path real_path = std::filesystem::weakly_canonical(config.path, failure);
+  if (failure) real_path = config.path;
   std::vector<Rule> rules;
   for (const UserNeeds& row : known_users) {
     const auto allow = [&](Need need, const std::string& path, Rule::Kind kind = Rule::Kind::file) {
       if ((row.needs & need) != 0 && !path.empty()) rules.push_back({row.user, kind, path});
     };
     rules.push_back({row.user, Rule::Kind::file, config.path});
+    rules.push_back({row.user, Rule::Kind::file, beside(real_path, "trust")});
     allow(cluster_key, config.key_file);
     allow(api_token, config.token_file, Rule::Kind::token);
     allow(accepted_tokens, config.token_file);
     if (!config.token_file.empty()) allow(accepted_tokens, config.token_file + ".second");
     allow(certificate, config.cert_file);
     allow(certificate, config.cert_key_file);
-    allow(ssh_key, beside(config, "replicate.key"));
+    allow(series_password, beside(real_path, "series.password"));
+    allow(ssh_key, beside(config.path, "replicate.key"));
     if (node == nullptr) continue;
     for (const auto& [instance, server] : node->servers)
       for (const std::string& disk : server.disks)

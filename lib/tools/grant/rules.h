@@ -1,4 +1,4 @@
-// Which user of a service may open which of root's files (sp-grant(8)). Pure.
+// Which user of a service may open which of root's files (sp-grant(8)). Thread rule: any thread.
 #pragma once
 #include <string>
 #include <vector>
