@@ -3,6 +3,7 @@
 # mounted volume, over an upgrade under that mount, to a removal that keeps the data. lintian judges the packages first.
 #   install_test.sh [FOLDER of the packages]     without it they are made of $BUILD
 # Needs root, and apt's sources. SP_TEST_DEBIAN=FOLDER keeps the fresh system for the next run.
+# install_users.sh has the steps about service users, hardening and sites. SP_TEST_OLD_PACKAGE=FILE adds an upgrade from that package of 0.1.0.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 fail() { echo "install_test: $*" >&2; exit 1; }
@@ -17,17 +18,14 @@ groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-install-$$
 # shellcheck source=tests/system/network.sh
 . "$root/tests/system/network.sh"
 : "${net:?}"
-hosts=([1]=alpha beta gamma) machines=() drives=()
+hosts=([1]=alpha beta gamma delta) machines=() drives=()
 
 step() { echo "== $* ($SECONDS s)"; }
 wait_for() { local end=$((SECONDS + 120)); until eval "$1"; do [ "$SECONDS" -lt "$end" ] || fail "never true: $1"; sleep 0.2; done; }
 init_of() { pgrep -P "${machines[$1]}" -x systemd; }
 on() { nsenter --all --root --wd -t "$(init_of "$1")" env -i HOME=/root PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive bash -c "cd && $2" </dev/null; }
 
-cleanup() {
-  status=$?
-  set +e
-  for node in "${!machines[@]}"; do [ "$status" -eq 0 ] || on "$node" "journalctl --no-pager -u 'sp-*' | grep -v 'set activated' | tail -n 20" >&2; done
+remove_systems() {
   # The host that has the volume goes first, and in order: its devices are the kernel's.
   for node in "${!machines[@]}"; do
     on "$node" 'umount /srv/web1; systemctl stop sp-block; timeout 30 sp-block --release' >/dev/null 2>&1
@@ -38,6 +36,14 @@ cleanup() {
   for drive in "${drives[@]}"; do losetup -d "$drive"; done
   find "$groups" -depth -type d -delete 2>/dev/null
   umount "$dir"/root? 2>/dev/null
+  rm -rf --one-file-system "$dir"/{upper,work,drive}?
+  machines=() drives=()
+}
+cleanup() {
+  status=$?
+  set +e
+  for node in "${!machines[@]}"; do [ "$status" -eq 0 ] || on "$node" "journalctl --no-pager -u 'sp-*' | grep -v 'set activated' | tail -n 20" >&2; done
+  remove_systems
   rm -rf --one-file-system "$dir"
   exit "$status"
 }
@@ -101,6 +107,15 @@ replay() { # section
 }
 services_of() { on "$1" 'systemctl show --value -p MainPID sp-beacon sp-serve@1 sp-mgmt sp-block' | xargs; }
 data_are_there() { on 1 'dd if=/srv/web1/file iflag=direct bs=1M status=none | cmp - file' || fail "the file is not as it was written"; }
+fresh_systems() { # node...
+  remove_systems || true
+  make_network
+  for node in "$@"; do boot "$node"; done
+  cp -p "$dir/id" "$dir/root1/root/.ssh/id_ed25519"
+  on 1 "ssh-keyscan ${*/#/10.0.0.} >.ssh/known_hosts 2>/dev/null"
+}
+# shellcheck source=tests/system/install_users.sh
+. "$root/tests/system/install_users.sh"
 
 step "packages"
 mkdir "$dir/packages"
@@ -109,11 +124,8 @@ lintian --allow-root --fail-on error "$dir"/packages/*.deb
 
 step "three fresh systems"
 make_debian
-make_network
 ssh-keygen -q -t ed25519 -N '' -f "$dir/id"
-for node in 1 2 3; do boot "$node"; done
-cp -p "$dir/id" "$dir/root1/root/.ssh/id_ed25519"
-on 1 'ssh-keyscan 10.0.0.2 10.0.0.3 >.ssh/known_hosts 2>/dev/null'
+fresh_systems 1 2 3
 cp "$dir"/packages/sp_*.deb "$dir/root1/root/"
 
 step "installation"
@@ -122,6 +134,7 @@ replay INSTALLATION
 on 1 'head -c 8M /dev/urandom >file && cp file /srv/web1/ && sync -f /srv/web1 && findmnt /srv/web1 && sp-status'
 data_are_there
 on 2 'sp-volume show web1 --json' | jq -e '[.] | flatten | .[0].replication == 3' >/dev/null
+have_their_users 1
 
 step "sp-setup again changes nothing, and another cluster is refused"
 on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1 --json 2>/dev/null' | jq -e . >/dev/null
@@ -154,7 +167,7 @@ wait_for "on 2 'systemctl -q is-active sp-block'"
 before=$(services_of 2)
 
 step "the user that other sites log in as"
-on 2 'chgrp sp-repl /etc/sp/{key,token} && chmod g+r /etc/sp/{key,token} && cp /usr/share/sp/sshd-sp-repl.conf /etc/ssh/sshd_config.d/ && systemctl reload ssh'
+on 2 'cp /usr/share/sp/sshd-sp-repl.conf /etc/ssh/sshd_config.d/ && systemctl reload ssh'
 on 2 "printf '[site:rome]\nid = 5a.b\nkey = $(cut -d' ' -f1,2 "$dir/id.pub")\n' | sp-replicate site set rome -"
 wait_for "on 1 'ssh -v -o BatchMode=yes sp-repl@10.0.0.2 touch /tmp/shell; true' 2>&1 | grep '^Authenticated' >/dev/null"
 on 2 '[ ! -e /tmp/shell ]'
@@ -186,4 +199,8 @@ on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1'
 on 3 'systemctl stop sp-serve@1'
 if [ -z "$before" ] || [ "$(uuid)" != "$before" ]; then fail "the disk is another one"; fi
 data_are_there
+
+test_hardened
+test_other_paths_and_sites
+[ -z "${SP_TEST_OLD_PACKAGE:-}" ] || test_upgrade_from "$SP_TEST_OLD_PACKAGE"
 echo "install_test: passed in $SECONDS s"

@@ -76,6 +76,26 @@ TEST_CASE_FIXTURE(ShareBench, "leave to erase ends before a share is served, and
   CHECK_REFUSED(refusal("SpShareUpdate/home", "{'erase':true}"), "invalidParam", "erase");
 }
 
+TEST_CASE_FIXTURE(ShareBench, "content needs trust only for tenants and in a hardened cluster") {
+  const auto must_be_empty = [&](const std::string& more) {
+    create(more);
+    const map::Share before = row();
+    become_ready();
+    REQUIRE(apply_really(member.row, map::PutShare{before, false}).ok());
+    CHECK_FALSE(row().options.contains(map::share_option::only_empty));
+    return before.options.contains(map::share_option::only_empty);
+  };
+  SUBCASE("by default") { CHECK_FALSE(must_be_empty("")); }
+  SUBCASE("of a tenant") {
+    member.row.volumes.at(beta).tenant = "acme";
+    CHECK(must_be_empty(""));
+  }
+  member.row.cluster.node_keys_required = true;
+  SUBCASE("hardened") { CHECK(must_be_empty("")); }
+  SUBCASE("trusted") { CHECK_FALSE(must_be_empty(",'trustContent':true")); }
+  SUBCASE("erased") { CHECK_FALSE(must_be_empty(",'erase':true")); }
+}
+
 TEST_CASE_FIXTURE(ShareBench, "what cannot be a share is refused with what to do") {
   const std::pair<const char*, const char*> faults[] = {
       {"'address':'host','clients':['::/0']", "address: write"},

@@ -77,6 +77,8 @@ class FakeSteps final : public Steps {
   void tell_ready(Done done) override {
     step("tell", std::move(done), [this] {
       if (s_.row.options.erase(map::share_option::erase) > 0) CHECK(s_.content == Kind::marked);
+      if (s_.row.options.erase(map::share_option::only_empty) > 0)
+        CHECK(s_.content == Kind::marked);
     });
   }
   void format(const map::Share&, bool wipe, Done done) override {

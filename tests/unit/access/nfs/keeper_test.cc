@@ -43,6 +43,20 @@ TEST_CASE("what a volume holds is served or left alone, unless it is to be erase
     }
 }
 
+TEST_CASE("the kernel never sees a file system that nobody vouches for") {
+  for (const Kind kind : {Kind::blank, Kind::marked, Kind::xfs, Kind::ext4}) {
+    Scene scene;
+    scene.content = kind;
+    scene.row.options[map::share_option::only_empty] = "yes";
+    scene.start();
+    scene.run(20s);
+    const bool is_empty = kind == Kind::blank || kind == Kind::marked;
+    CHECK_EQ(scene.keeper->serving(), is_empty);
+    CHECK_EQ(scene.count("attach"), is_empty ? 1 : 0);
+    CHECK_EQ(scene.keeper->trouble().find("--trust-content") == std::string::npos, is_empty);
+  }
+}
+
 TEST_CASE("a step that fails is tried again, and the third failure hands the share on") {
   for (const std::string step :
        {"inspect", "mark", "attach", "format", "mount", "address", "server"})

@@ -11,6 +11,8 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <set>
 
 #include "platform/base/client_id.h"
@@ -114,4 +116,20 @@ TEST_CASE("only a user who may read the key keeps a service from its number" *
   const SocketHolder reader(stranger, name_of(62));
   CHECK_FALSE(claim_client_instance(config, 9, 62).ok());
   unlink(config.key_file.c_str());
+}
+
+TEST_CASE("without a cluster key, only the lock in the run directory is a claim") {
+  std::string directory = "/tmp/sp-run-" + std::string(6, 'X');
+  REQUIRE(mkdtemp(directory.data()) != nullptr);
+  setenv("SP_RUN_DIR", directory.c_str(), 1);
+  Config config = config_of_test();
+  config.key_file = directory + "/deleted";
+  const SocketHolder other(geteuid(), fmt::format("sp-client-{:x}-8-60", config.cluster_id));
+  REQUIRE(other.holds);
+  CHECK_FALSE(claim_client_instance(config, 8, 60).ok());
+  std::ofstream(directory + "/claims").close();
+  CHECK(claim_client_instance(config, 8, 60).ok());
+  CHECK_FALSE(claim_client_instance(config, 8, 60).ok());
+  unsetenv("SP_RUN_DIR");
+  std::filesystem::remove_all(directory);
 }

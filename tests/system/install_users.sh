@@ -1,0 +1,159 @@
+# shellcheck shell=bash
+# The steps of install_test.sh that show sp-users(7) and the options of sp-setup(8) under systemd. To be sourced.
+# shellcheck disable=SC2016,SC2154 # `on` expands its words; what install_test.sh sets
+
+install_on() { # package, node...
+  local node
+  for node in "${@:2}"; do
+    cp "$1" "$dir/root$node/root/sp_test.deb"
+    on "$node" 'apt-get install -y --no-install-recommends ./sp_test.deb acl curl' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
+  done
+}
+user_of() { on "$1" "awk '/^Uid:/ { print \$2 }' /proc/\$(systemctl show --value -p MainPID $2)/status | xargs id -nu"; } # node, unit
+is_healthy() { on "$1" 'sp-status --wait healthy --timeout 2m' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"; }
+mount_a_volume() {
+  on 1 'set -e
+    sp-volume create web1 --size 256M --template default
+    sp-attach web1
+    mkfs.ext4 -q /dev/storpool/web1
+    mount --mkdir -o _netdev /dev/storpool/web1 /srv/web1
+    yes a-marked-block | head -c 4M >file
+    cp file /srv/web1/
+    sync -f /srv/web1'
+}
+have_their_users() { # node
+  local unit
+  for unit in sp-beacon sp-serve@1 sp-mgmt sp-stat; do
+    [ "$(user_of "$1" "$unit")" = "${unit%@*}" ] || fail "$unit does not run as its user"
+  done
+  [ "$(on "$1" 'stat -c %U:%a /etc/sp/token')" = root:600 ] || fail "the token has changed hands"
+  wait_for "on $1 'sp-stat print --parts local' | grep -c '^sp_service_up.* 1\$' | grep -qx 4"
+  # A container may lack the capability for oom_score_adj.
+  ! on "$1" 'journalctl -u "sp-*" | grep -v oom_score_adj | grep -E "refused: the user|Permission denied|Read-only file"' || fail "a service was denied something"
+}
+
+test_hardened() {
+  step "a hardened cluster with encrypted disks"
+  fresh_systems 1 2 3 4
+  install_on "$dir"/packages/sp_*.deb 1 2 3 4
+  replay HARDENING
+  mount_a_volume
+  ! grep -aq a-marked-block "${drives[1]}" || fail "the drive has the data in clear text"
+  on 1 "$(lines_of HARDENING | grep -o 'sp-setup.*')"
+  on 2 '[ ! -e /etc/sp/key ] && systemctl restart sp-beacon sp-serve@1 sp-mgmt sp-block sp-stat'
+  on 2 'sp-node rotate-key --all && sp-audit --volume web1 | grep node-1 && sp-audit verify'
+  is_healthy 2
+  have_their_users 2
+  data_are_there
+  on 2 'systemctl start sp-api-proxy sp-series-targets'
+  on 2 'sed "s/^/Authorization: Storpool v1:/" /etc/sp/token | curl -fsS -H @- http://127.0.0.1:81/ctrl/1.0/VolumesList | grep -q web1'
+
+  step "a hypervisor joins it with a ticket"
+  for node in 1 2 3; do on "$node" 'printf "[node.4]\nname = \"delta\"\naddress = \"10.0.0.4\"\nvoting = false\n" >>/etc/sp/sp.toml'; done
+  on 1 'set -eo pipefail
+    ssh 10.0.0.4 "mkdir /etc/sp; cat >/etc/sp/sp.toml" </etc/sp/sp.toml
+    sp-node add 4
+    sp-node invite 4 --roles client | ssh 10.0.0.4 sp-node join -
+    sp-token create node-4 --role host --host 4 | ssh 10.0.0.4 "umask 077; cat >/etc/sp/token"'
+  on 4 'systemctl start sp-beacon sp-block sp-stat'
+  wait_for "on 1 'sp-node keys' | grep 'delta *enrolled *client'"
+
+  step "sp-setup --hardened confines a hypervisor"
+  fresh_systems 1 2 3 4
+  install_on "$dir"/packages/sp_*.deb 1 2 3 4
+  on 1 'sp-setup --hardened berlin 10.0.0.{1,2,3},/dev/nvme1n1 10.0.0.4'
+  [ "$(on 1 'sp-security check --format=tsv --no-header | cut -f1')" = disks ] || fail "$(on 1 sp-security)"
+  on 4 'sp-volume create mine --size 1G --template default; [ $? -eq 8 ]'
+}
+
+has_disks_up() { [ "$(on 1 'sp-disk list --format=tsv --no-header' | awk -F'\t' '$3 == -1' | wc -l)" = "$1" ]; }
+# Runs on a node of berlin. A short line needs no second connection, so this opens one itself: sp-site-protocol(7).
+open_a_lane() {
+  local call=(timeout 60 ssh -i /etc/sp/replicate.key sp-repl@10.0.0.2) hello size welcome
+  printf -v hello '{"verb":"hello","protocol":1,"lanes":true,"from":"%s","to":"%s"}' \
+    "$(sp-replicate key | sed -n 's/^id = //p')" "$(sp-replicate site show rome | sed -n 's/^id = //p')"
+  coproc session { "${call[@]}" false; }
+  printf 'call 00000001 %08x\n%s' "${#hello}" "$hello" >&"${session[1]}"
+  read -r _ _ size <&"${session[0]}"
+  read -r -N $((16#$size)) welcome <&"${session[0]}"
+  [[ $welcome =~ \"ticket\":\"([0-9a-f]+) ]] || return 1
+  mkfifo silence
+  read -r welcome < <("${call[@]}" lane "${BASH_REMATCH[1]}" <>silence)
+  [ "$welcome" = 'lane 00000000 00000000' ]
+}
+test_other_paths_and_sites() {
+  step "a disk that is a file, and all other files, in a directory that only root can enter"
+  fresh_systems 1 2
+  install_on "$dir"/packages/sp_*.deb 1 2
+  on 1 'set -e
+    umask 077
+    mkdir /srv/closed
+    truncate -s 1G /srv/closed/disk
+    sp-setup berlin 10.0.0.1,/srv/closed/disk
+    systemctl stop sp-stat sp-block sp-mgmt sp-serve@1 sp-beacon
+    cp -r /var/lib/sp /srv/closed/state
+    rm -r /var/lib/sp
+    mv /etc/sp/{key,token} /srv/closed/
+    sed -i "s,/etc/sp/,/srv/closed/,; s,^mgmt = true,&\nstate_dir = \"/srv/closed/state\"," /etc/sp/sp.toml
+    chmod 600 /etc/sp/sp.toml
+    systemctl start sp-beacon sp-serve@1 sp-mgmt sp-block sp-stat'
+  wait_for 'has_disks_up 1'
+
+  step "a drive appears, and root writes a token, while sp-grant runs"
+  on 1 'sp-disk-init --id 102 /dev/nvme1n1 >/dev/null && chmod 600 /dev/nvme1n1 && mv /dev/nvme1n1 /dev/later'
+  on 1 'sed -i "s|^disks = .|&\"/dev/later\", |" /etc/sp/sp.toml && systemctl restart sp-serve@1'
+  wait_for 'has_disks_up 2'
+  local before
+  before=$(services_of 1)
+  on 1 'umask 077; echo a-second-token >/srv/closed/token.second'
+  wait_for "on 1 'SP_TOKEN_FILE=/srv/closed/token.second sp-volume list' >/dev/null 2>&1"
+  [ "$(services_of 1)" = "$before" ] || fail "a service has restarted"
+
+  step "the units take a point, and send it to a hardened site whose sp-repl has no secret"
+  mount_a_volume
+  on 2 'sp-setup --hardened rome 10.0.0.2,/dev/nvme1n1 && cp /usr/share/sp/sshd-sp-repl.conf /etc/ssh/sshd_config.d/ && systemctl reload ssh'
+  on 1 'set -e
+    { sp-replicate key; echo "accept = *"; } | ssh 10.0.0.2 sp-replicate site set berlin -
+    { ssh 10.0.0.2 sp-replicate key; echo "address = 10.0.0.2"; } | sp-replicate site set rome -
+    policy="[volumecare]\nmode = primary_backup\nremote = %s\n[policy:gold]\nevery = 15m\nlast = 9\n[template:*]\npolicy = gold\n"
+    printf "$policy" rome | sp-vcctl config set -
+    printf "$policy" berlin | ssh 10.0.0.2 sp-vcctl config set -'
+  wait_for "on 1 'systemctl start sp-vcctl && sp-snap list' | grep web1"
+  on 1 'systemctl start sp-replicate@rome && systemctl start sp-replicate-verify@rome'
+  on 2 'sp-snap list | grep vc-name=web1'
+  on 1 "$(declare -f open_a_lane); open_a_lane" || fail "a further connection does not reach its session"
+  on 2 'su sp-repl -c "[ ! -r /etc/sp/token ] && [ ! -r /var/lib/sp/keys/node.key ] && [ ! -w /run/sp/grant ]"'
+  ! on 1 'journalctl -u sp-grant | grep refused' || fail "a service was denied a file"
+}
+
+test_upgrade_from() { # package
+  step "an upgrade from services that run as root, under a mounted volume"
+  local restart node
+  restart=$(lines_of UPGRADES | grep -o 'systemctl.*')
+  fresh_systems 1 2 3
+  install_on "$1" 1 2 3
+  on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1'
+  mount_a_volume
+  [ "$(user_of 1 sp-serve@1)" = root ] || fail "$1 is not a package of 0.1.0"
+  on 3 'install -D /bin/true /etc/sp/via/tunnel'
+  for node in 1 2 3; do
+    install_on "$dir"/packages/sp_*.deb "$node"
+    on "$node" "$restart"
+    is_healthy "$node"
+    have_their_users "$node"
+    data_are_there
+  done
+  [ "$(on 2 'systemctl show --value -p User sp-replicate@rome')" = sp-replicate ] || fail "sp-replicate stays root without need"
+  [ "$(on 3 'systemctl show --value -p User sp-replicate@rome')" = root ] || fail "a program in /etc/sp/via loses root"
+
+  step "a node returns to the old package, and is upgraded again"
+  cp "$1" "$dir/root3/root/old.deb"
+  on 3 'dpkg -i old.deb >/dev/null && systemctl restart sp-beacon sp-serve@1 sp-mgmt sp-block'
+  is_healthy 1
+  install_on "$dir"/packages/sp_*.deb 3
+  on 3 "$restart"
+  is_healthy 3
+  on 1 'sp-node raise-level 9'
+  wait_for "on 1 'sp-security require wire' 2>/dev/null"
+  data_are_there
+}
