@@ -4,7 +4,7 @@
 export no_proxy='*'
 driver=http://127.0.0.1:$((port + 40)) session='' driver_pid=''
 # shellcheck disable=SC2034 # keys, as WebDriver has them
-tab=$'\xee\x80\x84' enter=$'\xee\x80\x87' left=$'\xee\x80\x92'
+tab=$'\xee\x80\x84' enter=$'\xee\x80\x87' escape=$'\xee\x80\x8c' left=$'\xee\x80\x92'
 
 # A text as JSON. jq takes longer to start than the browser takes to answer.
 json() {
@@ -40,6 +40,7 @@ stop_browser() {
 
 devtools() { drive /goog/cdp/execute "{\"cmd\":\"$1\",\"params\":$2}"; }
 visit() { drive /url "{\"url\":$(json "$1")}" >/dev/null; }
+go() { script sync 'location.hash = given[0]' "#/$1" >/dev/null; }
 screen() { # width, height, light or dark
   devtools Emulation.setDeviceMetricsOverride "{\"width\":$1,\"height\":$2,\"deviceScaleFactor\":1,\"mobile\":false}" >/dev/null
   devtools Emulation.setEmulatedMedia "{\"features\":[{\"name\":\"prefers-color-scheme\",\"value\":\"$3\"}]}" >/dev/null
@@ -54,10 +55,10 @@ script() { # sync or async, script, argument...
   drive "/execute/$1" "{\"script\":$(json "$helpers $2"),\"args\":[$list]}"
 }
 value() { script sync "return $1" "${@:2}" | jq -r .; }
-# Waits until an expression is true.
+# Waits until an expression is true, for two minutes or $SHOWN_WITHIN_MS.
 shows() {
   local seen
-  seen=$(script async "const done = given.pop(), end = Date.now() + 120000;
+  seen=$(script async "const done = given.pop(), end = Date.now() + ${SHOWN_WITHIN_MS:-120000};
     (function look() { let so; try { so = $1 } catch {}
       so ? done(true) : Date.now() > end ? done(document.body.innerText) : setTimeout(look, 20) })()" "${@:2}")
   [ "$seen" = true ] || fail "never shown: $*; the page has: ${seen:0:3000}"

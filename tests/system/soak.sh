@@ -34,4 +34,5 @@ DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
 [ "$(id -u)" -ne 0 ] || { "$root/packaging/deps.sh" frr; "$here/routed_test.sh" frr; }
 "$here/web_test.sh" --full
+"$here/web_manage_test.sh"
 PHYSICAL_BLOCK=512 "$here/iscsi_suite_test.sh"

@@ -26,7 +26,6 @@ took() { # what, since, bound
 }
 active() { sp-status --json | jq .cluster.activeMgmt || true; }
 page_of() { echo "http://127.0.0.$1:$((port + 1))"; }
-go() { script sync 'location.hash = given[0]' "#/$1" >/dev/null; }
 sign_in() { paste_text "$token"; keys "$enter"; }
 first_cells='all("main tbody td:first-child a").map(a => a.textContent)'
 
@@ -62,7 +61,7 @@ screen 1280 800 light
 visit "$(page_of "$home")/"
 shows 'document.activeElement.id === "token"'
 token=not-the-token sign_in
-shows 'text("#complaint").includes("not the token") && !one("#health") && !sessionStorage.token'
+shows 'text("#complaint").includes("does not accept this token") && !one("#health") && !sessionStorage.token'
 picture token
 console_is_quiet 'status of 401'
 sign_in

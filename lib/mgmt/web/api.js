@@ -3,13 +3,24 @@
 
 // A browser has six connections to a host: the health never waits behind the rest.
 const lanes = { health: 2, lists: 2, curves: 1 };
+// The rules of the commands that the page shows. A browser cannot turn to the active service itself.
+const rules = { 'Sp-Rules': 'careful', 'Sp-Forward': 'yes' };
 const feeds = new Map();
 let named = new Set();
 let changed = () => {};
 
+// Between an upgrade of the package and its restart, a service of 0.1.0 serves these files. It has no
+// SpWhoAmI and does not forward careful requests. The page then offers what its own page did.
+let isOldService = false;
+const callerOfOldService = {
+  name: 'first', role: 'admin',
+  calls: ['GET SpStatus', 'GET SpLayout', 'GET SpVolumesPage', 'GET SpSeries', 'GET SpCare', 'GET SpCarePoints',
+    'POST VolumeSnapshot', 'POST SpPointHold'],
+};
+
 export const session = {
   token: sessionStorage.getItem('token'),
-  refused: false,
+  complaint: '',  // why the last token did not open the page
   set(token) {
     this.token = token;
     token ? sessionStorage.setItem('token', token) : sessionStorage.removeItem('token');
@@ -29,7 +40,7 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
     const query = json && !post ? `?json=${encodeURIComponent(text)}` : '';
     const response = await fetch(`ctrl/1.0/${call}${query}`, {
       method: post ? 'POST' : 'GET', body: post ? text : undefined, cache: 'no-store',
-      headers: { Authorization: `Storpool v1:${token}` }, signal: control.signal,
+      headers: { ...isOldService ? {} : rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
     });
     answer = await response.json();
   } catch {
@@ -38,8 +49,25 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
   } finally {
     clearTimeout(timer);
   }
+  if (call === 'SpWhoAmI' && answer.error?.name !== 'noAnswer') {
+    isOldService = answer.error?.name === 'noSuchCall';
+    if (isOldService) return callerOfOldService;
+  }
   if ('data' in answer) return answer.data;
   throw Object.assign(new Error(answer.error?.descr ?? 'the answer is not of the API'), { name: answer.error?.name });
+}
+
+// A change. As the commands do, it is repeated while the cluster says that it has done nothing yet.
+export async function post(call, json) {
+  const { token } = session, until = performance.now() + 5000;
+  for (;;) {
+    try {
+      return await ask(call, json, { post: true, token });
+    } catch (error) {
+      if (error.name !== 'tryAgain' || performance.now() > until) throw error;
+      await new Promise(resolve => setTimeout(resolve, 500));
+    }
+  }
 }
 
 async function refresh(one) {
@@ -52,7 +80,7 @@ async function refresh(one) {
   Object.assign(one, result, { stop: null, due: performance.now() + pause * 1000 });
   if (result.error?.name === 'notAuthorized') {
     session.set(null);
-    session.refused = true;
+    session.complaint = `The cluster has stopped accepting the token: ${result.error.message}.`;
   }
   changed();
 }
@@ -101,10 +129,19 @@ export function feed(slot, call, json, every, lane = 'lists') {
   };
 }
 
+// The data of a feed, for a view whose next question depends on it.
+export const lastAnswer = slot => feeds.get(slot)?.data;
+
 // After a change.
 export function askAgain(slot) {
   const one = feeds.get(slot);
   if (one) drop(Object.assign(one, { due: 0 }));
+  changed();
+}
+
+export function askAllAgain() {
+  for (const one of feeds.values())
+    if (one.lane !== 'curves') drop(Object.assign(one, { due: 0 }));
   changed();
 }
 

@@ -1,5 +1,6 @@
 // Recovery points, other sites and plans; and the points of one machine or volume.
-import { ask, askAgain, feed } from './api.js';
+import { may } from './access.js';
+import { askAgain, feed, post } from './api.js';
 import { h } from './dom.js';
 import { count, shell, span, time } from './format.js';
 import { careFindings, findingList, isOverdue } from './health.js';
@@ -75,10 +76,11 @@ export function oneEntity({ name: entity, query }) {
   if (holding?.subject !== entity) holding = new Action(entity);
   const reason = holding.text.trim(), newest = one.data?.rows[0];
   const hold = point => holding.run(async () => {
-    await ask('SpPointHold', { entity, point: point.slot, reason }, { post: true });
+    await post('SpPointHold', { entity, point: point.slot, reason });
     askAgain(slot);
     return `The point of ${time(point.time)} is held until it is released.`;
   });
+  const mayHold = may('POST SpPointHold');
   const held = one.data?.rows.find(point => point.hold);
   return [
     heading(one.data?.name ?? entity, ['#/care', 'Care and sites'],
@@ -87,13 +89,13 @@ export function oneEntity({ name: entity, query }) {
       ['Policy', data.policy], ['Newest point', ago(data.newest, data.time)], ['What is wrong', data.problem],
       ['Volumes', data.volumes.length > 0 && data.volumes.map((name, i) => [i > 0 && ', ', h('a', { href: link('volume', name) }, name)])],
     ])), commands(shell('sp-vcctl status', entity))),
-    one.data && card('points', 'Points', newest && holding.field('reason', 'Reason for a hold'), holding.told(),
+    one.data && card('points', 'Points', newest && mayHold && holding.field('reason', 'Reason for a hold'), holding.told(),
       known(one, data => data.total === 0 ? empty('It has no point.') : [table([
         { title: 'Point', cell: point => [h('span.whole', time(point.time)), !point.whole && badge('warning', 'not whole')] },
         { title: 'From', class: 'name', cell: point => point.from || 'here' },
         { title: 'Also at', class: 'name', cell: point => point.alsoAt.join(', ') || '–' },
         { title: 'Kept as', class: 'name', cell: point => point.kept || '–' },
-        { title: 'Hold', class: 'name', cell: point => point.hold ? h('span.reason', point.hold)
+        { title: 'Hold', class: 'name', cell: point => point.hold ? h('span.reason', point.hold) : !mayHold ? '–'
           : h('button.hold', { type: 'button', onclick: () => hold(point), 'aria-label': `Hold the point of ${time(point.time)}` }, 'Hold') },
       ], data.rows, point => `${point.from} ${point.slot}`), pager(data)]),
       commands(newest ? shell('sp-vcctl hold', entity, newest.slot, ...reason ? [reason] : []) : shell('sp-vcctl take', entity),

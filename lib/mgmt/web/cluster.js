@@ -1,10 +1,13 @@
 // The overview, and one disk.
 import { feed } from './api.js';
 import { curves, rangeButtons } from './curves.js';
+import { offers } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, count, inUnit, several, shell, span } from './format.js';
 import { healthCard, layoutFeed, statusFeed } from './health.js';
 import { badge, bar, card, commands, empty, facts, fillTone, heading, known, link, table } from './parts.js';
+import { tenantsCard } from './tenant.js';
+import { drainCard, maintenanceOffer } from './upkeep.js';
 
 // Without a quorum a management service tells the last that it knew.
 function whileAgreed(one) {
@@ -46,7 +49,8 @@ function nodeRow(node, stale) {
   const roles = [`node ${node.id}`, node.faultSet, active && 'manages', !node.voting && 'no vote', node.maintenance];
   return h('li.node', { key: node.id, 'data-node': node.id },
     h('.about', h('.top', h('b', node.name), badge(tone, word)), h('span.dim', roles.filter(Boolean).join(' · '))),
-    h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')));
+    h('.disks', node.disks.length ? node.disks.map(disk => diskTile(disk, stale)) : h('span.dim', 'No disks')),
+    offers(maintenanceOffer(node)));
 }
 
 function tiles({ cluster, nodes, disks, drives, volumes, space, sets, bands }) {
@@ -147,6 +151,7 @@ export function overview() {
     card('space', 'Space by template', h('span.dim', 'for one copy'),
       known(templates, templateTable),
       curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
+    tenantsCard(),
     coded.length > 0 && card('erasure', 'Erasure coding', null, known(templates, () => erasureTable(coded)),
       commands('sp-template status')),
   ];
@@ -167,6 +172,7 @@ export function oneDisk({ name }) {
       ['Errors', serves && count(disk.ioErrors)], ['Blocks repaired', serves && count(disk.blocksRepaired)],
       ['Blocks lost', serves && count(disk.blocksLost)], ...driveFacts(disk),
     ])), disk && commands(serves ? shell('sp-disk show', name) : 'sp-disk list')),
+    disk && drainCard(disk),
     disk && card('load', 'Load', rangeButtons(), curves('disk', name, ['iops', 'bytes', 'latency', 'space'])),
   ];
 }

@@ -1,4 +1,5 @@
 // Curves of SpSeries, drawn by dygraphs. All that are shown have one range of time.
+import { seesCluster } from './access.js';
 import { feed, redraw } from './api.js';
 import { h } from './dom.js';
 import { inUnit, time } from './format.js';
@@ -81,6 +82,7 @@ function stepByKey(event, data, what) {
 // Why a feed of `seriesFeed` has no curves, or nothing.
 export function whyNone({ data, error }) {
   if (error) return empty(h('p', `No curves: ${error.message}.`));
+  if (data?.missing && !seesCluster()) return empty('No curves are available here.');
   return data?.missing && empty(h('p', `No curves: ${data.missing}.`),
     h('p', 'Turn the series on, or open this page on the node that has them.'), command('man sp-monitoring'));
 }

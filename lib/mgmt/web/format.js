@@ -36,3 +36,13 @@ export function shell(start, ...operands) {
   const words = operands.map(String);
   return [start, ...words.some(word => word.startsWith('-')) ? ['--'] : [], ...words.map(quoted)].join(' ');
 }
+
+// A start for `shell`. `options` has a value for each name: true for a flag, a list for an option that
+// is repeated, and false or undefined for one that is left out.
+export function withOptions(start, options) {
+  const option = (name, value) => value === true ? `--${name}`
+    : `--${name}${String(value).startsWith('-') ? '=' : ' '}${quoted(String(value))}`;
+  const words = Object.entries(options).flatMap(([name, values]) =>
+    [values].flat().filter(value => value !== false && value !== undefined).map(value => option(name, value)));
+  return [start, ...words].join(' ');
+}

@@ -1,21 +1,43 @@
 // The page of a cluster (sp-web(7)): the token, the frame around the views, and which one is shown.
+import { may, seesCluster, whoFeed } from './access.js';
 import { ask, keepDrawing, redraw, session } from './api.js';
+import { auditLog } from './audit.js';
 import { careOverview, oneEntity } from './care.js';
 import { oneDisk, overview } from './cluster.js';
+import { closeDialog, drawDialog, forgetOutcome, lastOutcome } from './dialog.js';
 import { h, update } from './dom.js';
-import { span } from './format.js';
+import { span, time } from './format.js';
 import { health, layoutFeed, statusFeed } from './health.js';
 import { badge, command, empty, place } from './parts.js';
+import { snapshotList } from './snapshots.js';
+import { trashList } from './trash.js';
 import { oneVolume, slowVolumes, volumeList } from './volumes.js';
 
-const tabs = [['', 'Overview'], ['volumes', 'Volumes'], ['slow', 'Slow volumes'], ['care', 'Care and sites']];
+// Those that the token may see. The page opens with the first.
+const allowedTabs = () => [
+  seesCluster() && ['', 'Overview'],
+  may('GET SpVolumesPage') && ['volumes', 'Volumes'],
+  may('GET SnapshotsList') && ['snapshots', 'Snapshots'],
+  may('GET SpVolumesDeleted') && ['trash', 'Trash'],
+  seesCluster() && ['slow', 'Slow volumes'],
+  may('GET SpCare') && ['care', 'Care and sites'],
+  may('GET SpAudit') && ['audit', 'Audit log'],
+].filter(Boolean);
 // Each with the tab that it belongs to.
 const views = new Map([
   ['', [overview, '']], ['disk', [oneDisk, '']], ['volumes', [volumeList, 'volumes']],
   ['volume', [oneVolume, 'volumes']], ['slow', [slowVolumes, 'slow']], ['care', [careOverview, 'care']],
-  ['entity', [oneEntity, 'care']],
+  ['entity', [oneEntity, 'care']], ['snapshots', [snapshotList, 'snapshots']], ['trash', [trashList, 'trash']],
+  ['audit', [auditLog, 'audit']],
 ]);
 const nowhere = () => empty('The page has no such view.');
+const notAllowed = () => empty(whoFeed().data ? 'This token may not see this view.' : 'Asking…');
+
+function viewAndTab(name, tabs) {
+  const [view, tab] = views.get(name || (tabs[0]?.[0] ?? '')) ?? [];
+  if (!view) return [nowhere];
+  return tabs.some(([to]) => to === tab) ? [view, tab] : [notAllowed];
+}
 
 const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 const theme = () => localStorage.getItem('theme') ?? (prefersDark.matches ? 'dark' : 'light');
@@ -29,20 +51,17 @@ function changeTheme() {
 
 const logo = () => h('img', { src: 'web/icon.svg', alt: '', width: 28, height: 28 });
 const notEncrypted = () => !isSecureContext &&
-  h('p.dim', { id: 'plain' }, 'This connection is not encrypted: the network sees the token. See man sp-web.');
-
-let complaint = '';
+  h('p.dim', { id: 'plain' }, 'This connection is not encrypted: the network sees the token. ',
+    h('a', { href: `https://${location.hostname}:${location.port || 80}${location.pathname}${location.hash}` }, 'Use HTTPS'), '.');
 
 async function signIn(event) {
   event.preventDefault();
   const field = document.getElementById('token'), token = field.value.trim();
   try {
-    session.refused = !/^[!-~]+$/.test(token);  // no header can hold it
-    complaint = '';
-    if (!session.refused) session.set(await ask('SpLayout', undefined, { token, patience: 15 }) && token);
+    session.complaint = /^[!-~]+$/.test(token) ? '' : 'This is not a token.';  // no header can hold it
+    if (!session.complaint) session.set(await ask('SpWhoAmI', undefined, { token, patience: 15 }) && token);
   } catch (error) {
-    session.refused = error.name === 'notAuthorized';
-    complaint = `${error.message}.`;
+    session.complaint = `${error.name === 'notAuthorized' ? 'The cluster does not accept this token: ' : ''}${error.message}.`;
   }
   field.select();
   redraw();
@@ -50,18 +69,18 @@ async function signIn(event) {
 
 const tokenForm = () => h('main.gate', { key: 'gate' }, h('form.card', { onsubmit: signIn },
   h('.brand', logo(), h('h1', 'Storage cluster')),
+  notEncrypted(),
   h('input', { hidden: true, autocomplete: 'username', value: 'sp' }),  // for password managers
   h('label', { for: 'token' }, 'Token of the control API'),
   h('input', { id: 'token', type: 'password', required: true, autocomplete: 'current-password', 'aria-describedby': 'complaint' }),
-  h('p.outcome.critical', { id: 'complaint', role: 'alert' }, session.refused ? 'This is not the token of this cluster.' : complaint),
+  h('p.outcome.critical', { id: 'complaint', role: 'alert' }, session.complaint),
   h('button.primary', 'Open'),
-  h('p.dim', 'It is in the file that sp.toml names as token_file, and stays in this tab.'),
-  notEncrypted()));
+  h('p.dim', 'Use a token of sp-token create, or the one in the file that sp.toml names as token_file. It stays in this tab.')));
 
 // Every management service serves the page, so the others are the way on when this one is silent
 // or cut off. They are remembered, as it cannot be asked then.
 function otherPages() {
-  const { data } = layoutFeed();
+  const data = seesCluster() ? layoutFeed().data : undefined;
   const others = data?.nodes.filter(node => node.mgmt && node.id !== data.self)
     .sort((a, b) => b.mgmtUp - a.mgmtUp).map(node => [node.name, node.mgmt]);
   if (others?.length) sessionStorage.setItem('others', JSON.stringify(others));
@@ -69,48 +88,63 @@ function otherPages() {
 }
 
 function silence() {
-  const status = statusFeed(), others = otherPages();
-  if (!status.stale && (status.data?.cluster.quorum !== false || others.length === 0)) return null;
+  const status = seesCluster() ? statusFeed() : whoFeed(), others = otherPages();
+  if (!status.stale && (status.data?.cluster?.quorum !== false || others.length === 0)) return null;
   const why = !status.stale ? 'This node sees no quorum; it may be cut off' : status.error?.message ?? `${location.host} does not answer`;
   return h('.silence', { id: 'silence' },
     h('p', h('b', { role: 'alert' }, `${why}. `), status.stale && status.data && `What you see is ${span(status.age)} old. `, 'The page keeps asking.'),
-    others.length === 0 ? command('sp-status') : h('p', 'Open it on ', others.map(([name, address], i) =>
-      [i > 0 && ', ', h('a', { href: `http://${address}/${location.hash}` }, name)])));
+    others.length === 0 ? seesCluster() && command('sp-status') : h('p', 'Open it on ', others.map(([name, address], i) =>
+      [i > 0 && ', ', h('a', { href: `${location.protocol}//${address}/${location.hash}` }, name)])));
 }
 
+const signedInAs = ({ name, role, expires }) =>
+  h('span.dim.cut', { id: 'who', title: expires ? `The token is valid until ${time(expires)}` : null }, `${name} (${role})`);
+
 function frame() {
-  const here = place(), [view, tab] = views.get(here.view) ?? [nowhere];
-  const { tone, word } = health(), name = statusFeed().data?.cluster.name ?? 'sp';
-  document.title = `${word} · ${name}`;
+  const who = whoFeed().data, tabs = allowedTabs();
+  const here = place(), [view, tab] = viewAndTab(here.view, tabs);
+  const { tone, word } = seesCluster() ? health() : {};
+  const name = [who?.cluster, who?.tenant].filter(Boolean).join(' · ') || 'sp';
+  document.title = word ? `${word} · ${name}` : name;
   const skip = event => { event.preventDefault(); document.querySelector('main').focus(); };
   return [
     h('a.skip', { href: '#/', onclick: skip }, 'To the content'),
     h('header.masthead', h('.inner',
-      h('.brand', logo(), h('b.cut', name), h('a', { id: 'state', href: '#/' }, badge(tone, word))),
+      h('.brand', logo(), h('b.cut', name), word && h('a', { id: 'state', href: '#/' }, badge(tone, word))),
       h('nav', { 'aria-label': 'Views' }, tabs.map(([to, text]) => h('a', { href: `#/${to}`, 'aria-current': to === tab && 'page' }, text))),
-      h('.tools', h('button', { id: 'theme', type: 'button', onclick: changeTheme }, theme() === 'dark' ? 'Light' : 'Dark'),
+      h('.tools', who && signedInAs(who),
+        h('button', { id: 'theme', type: 'button', onclick: changeTheme }, theme() === 'dark' ? 'Light' : 'Dark'),
         h('button', { id: 'leave', type: 'button', onclick: () => { session.set(null); redraw(); } }, 'Sign out')))),
     silence(),
-    h('main', { key: here.path, tabindex: -1 }, view(here), notEncrypted()),
+    h('main', { key: here.path, tabindex: -1 }, lastOutcome(), view(here), notEncrypted()),
   ];
 }
 
 const page = document.getElementById('page');
 let asksForToken = false;
 
+// The next token may be of somebody who must not see these.
+function forgetSession() {
+  document.title = 'sp';
+  sessionStorage.removeItem('others');
+  closeDialog();
+  forgetOutcome();
+}
+
 keepDrawing(() => {
   document.documentElement.dataset.theme = theme();
-  if (!session.token) document.title = 'sp';
+  if (!session.token) forgetSession();
   update(page, session.token ? frame() : [tokenForm()]);
+  drawDialog();
   if (!session.token && !asksForToken) document.getElementById('token').focus();
   asksForToken = !session.token;
 });
 
 prefersDark.onchange = redraw;
-onhashchange = () => { redraw(); scrollTo(0, 0); };
+onhashchange = () => { closeDialog(); redraw(); scrollTo(0, 0); };
 onkeydown = event => {
   const field = document.getElementById('search');
-  if (event.key !== '/' || !field || event.target.matches('input')) return;
+  if (event.key !== '/' || !field || event.target.matches('input, dialog *')) return;
   event.preventDefault();
   field.select();
   field.focus();

@@ -26,6 +26,14 @@ export const paging = query => ({
   offset: Math.min(Math.max(parseInt(query.get('offset'), 10) || 0, 0), 1e9),
 });
 
+// One page of a list that the API returns whole, in the form that `pager` takes.
+export function pageOf(all, query, textOf) {
+  const { match, offset: wanted } = paging(query), words = match.toLowerCase().split(/\s+/);
+  const rows = all.filter(row => words.every(word => textOf(row).toLowerCase().includes(word)));
+  const offset = wanted < rows.length ? wanted : Math.floor(Math.max(rows.length - 1, 0) / 100) * 100;
+  return { offset, total: rows.length, rows: rows.slice(offset, offset + 100) };
+}
+
 let sayingEnds;
 export function say(text) {
   const said = document.getElementById('said');

@@ -1,17 +1,25 @@
 // The list of volumes, one volume, and those that are slow.
-import { ask, askAgain, feed } from './api.js';
+import { may, maySetLimits, seesCluster } from './access.js';
+import { askAllAgain, feed, lastAnswer, post } from './api.js';
+import {
+  cloneSnapshot, cloneVolume, createVolume, deleteSnapshot, deleteVolume, idOf, limitVolume, resizeVolume,
+  revertVolume, snapshotName,
+} from './changes.js';
 import { diskTile } from './cluster.js';
 import { curves, figure, latest, noDygraphs, rangeButtons, seriesFeed, whyNone } from './curves.js';
+import { offer, offers } from './dialog.js';
 import { h } from './dom.js';
+import { exportVolume, unexportVolume } from './exports.js';
 import { bytes, count, inUnit, several, shell, span, time } from './format.js';
 import { layoutFeed } from './health.js';
 import {
   Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, setQuery, table,
 } from './parts.js';
+import { quotaTiles } from './tenant.js';
 
 const tones = { 'up': 'ok', 'moving': 'note', 'degraded': 'warning', 'read-only': 'critical', 'down': 'critical' };
 const stateOf = (volume, stale) => stale ? badge('unknown', 'unknown') : badge(tones[volume.state], volume.state);
-const nodeName = id => layoutFeed().data?.nodes.find(node => node.id === id)?.name ?? `node ${id}`;
+const nodeName = id => (seesCluster() && layoutFeed().data?.nodes.find(node => node.id === id)?.name) || `node ${id}`;
 const tagsOf = ({ tags }) => Object.keys(tags).length > 0 &&
   h('span.tags', Object.entries(tags).map(([name, value]) => h('span.tag', `${name}=${value}`)));
 const volumeLink = name => h('a', { href: link('volume', name) }, name);
@@ -19,17 +27,20 @@ const volumeLink = name => h('a', { href: link('volume', name) }, name);
 export function volumeList({ query }) {
   const order = { sort: query.get('sort') || 'name', descending: query.has('descending') };
   const list = feed('volumes', 'SpVolumesPage', { ...paging(query), ...order }, 3);
+  const hasTenants = seesCluster() && list.data?.rows.some(row => row.tenant);
   const columns = [
     { title: 'Name', sort: 'name', class: 'wide', cell: row => [volumeLink(row.name), tagsOf(row)] },
     { title: 'State', sort: 'state', cell: row => stateOf(row, list.stale) },
     { title: 'Size', sort: 'size', class: 'number', cell: row => bytes(row.size) },
     { title: 'Template', sort: 'template', class: 'name', cell: row => row.templateName },
+    ...hasTenants ? [{ title: 'Tenant', class: 'name', cell: row => row.tenant || '–' }] : [],
     { title: 'Attached', sort: 'attached', class: 'name', cell: row => row.attachments.map(one => nodeName(one.node)).join(', ') || '–' },
     { title: 'Created', sort: 'created', class: 'number', cell: row => time(row.creationTimestamp).slice(0, 10) },
   ];
   const { total, all } = list.data ?? {};
   return [
-    heading('Volumes'),
+    heading('Volumes', null, offers(offer('VolumeCreate', 'create', 'Create a volume', createVolume))),
+    quotaTiles(),
     card('volumes', !list.data ? 'Volumes' : total === all ? several(all, 'volume') : `${count(total)} of ${several(all, 'volume')}`,
       search('Search names, tags, templates', paging(query).match),
       known(list, page => page.total === 0 ? empty(all ? 'No volume has all of these words.' : 'There is no volume yet.')
@@ -51,7 +62,10 @@ function usersCard(one) {
     })),
     ...share ? [{ how: 'Share by NFS', where: share }] : [],
   ];
-  return card('users', 'Attachments and exports', null, known(one, volume => {
+  const buttons = offers(
+    !one.data.share && offer('SpTargetExport', 'export', 'Export to hosts', () => exportVolume(one.data)),
+    one.data.exports.length > 0 && offer('SpTargetUnexport', 'unexport', 'End export', () => unexportVolume(one.data)));
+  return card('users', 'Attachments and exports', buttons, known(one, volume => {
     const rows = rowsOf(volume);
     return rows.length === 0 ? empty('Nobody has it attached.') : table([
       { title: 'How', class: 'name', cell: row => row.how }, { title: 'Node', class: 'name', cell: row => row.node || '–' },
@@ -59,6 +73,12 @@ function usersCard(one) {
     ], rows, row => row.how);
   }), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
 }
+
+// VolumeCare deletes the snapshots of a recovery point together. A service of 0.1.0 tells no ids.
+const snapshotOffers = (volume, row) => row.globalId && offers(
+  offer('VolumeCreate', 'clone-snapshot', 'Clone', () => cloneSnapshot(row), `Clone ${row.name}`),
+  offer('VolumeRevert', 'revert', 'Revert', () => revertVolume(volume, row), `Revert to ${row.name}`),
+  !row.entity && offer('SnapshotDelete', 'delete-snapshot', 'Delete', () => deleteSnapshot(row, volume.keepDeletedSeconds), `Delete ${row.name}`));
 
 let taking;
 
@@ -69,23 +89,26 @@ function snapshotsCard(one) {
   const onsubmit = event => {
     event.preventDefault();
     taking.run(async () => {
-      const taken = await ask(`VolumeSnapshot/~${globalId}`, wanted ? { name: wanted } : {}, { post: true });
-      askAgain(`volume ${name}`);
-      return `Snapshot ${wanted || taken.autoName} is taken.`;
+      const taken = await post(`VolumeSnapshot/~${globalId}`, wanted ? { name: snapshotName(wanted) } : {});
+      askAllAgain();
+      return `Snapshot ${snapshotName(wanted) || taken.autoName} is taken.`;
     });
   };
-  const remark = row => row.entity ? h('a', { href: link('entity', row.entity) }, row.held ? 'a recovery point, held' : 'a recovery point')
+  const point = (row, text) => may('GET SpCarePoints') ? h('a', { href: link('entity', row.entity) }, text) : text;
+  const mayTake = may('POST VolumeSnapshot');
+  const remark = row => row.entity ? point(row, row.held ? 'a recovery point, held' : 'a recovery point')
     : row.targetDeleteDate ? `until ${time(row.targetDeleteDate)}` : 'until it is deleted';
   return card('snapshots', 'Snapshots',
-    h('form', { onsubmit }, taking.field('snapshot-name', 'Name (optional)'), h('button.primary', { id: 'take' }, 'Take a snapshot')),
+    mayTake && h('form', { onsubmit }, taking.field('snapshot-name', 'Name (optional)'), h('button.primary', { id: 'take' }, 'Take a snapshot')),
     taking.told(),
     known(one, ({ snapshots }) => snapshots.total === 0 ? empty('It has no snapshot.') : [table([
       { title: 'Name', class: 'wide', cell: row => row.name },
       { title: 'Size', class: 'number', cell: row => bytes(row.size) },
       { title: 'Taken', class: 'number', cell: row => time(row.creationTimestamp) },
       { title: 'Kept', class: 'number', cell: remark },
-    ], snapshots.rows, row => row.name), pager(snapshots)]),
-    commands(shell('sp-snap list', name), shell('sp-snap create', wanted || name)));
+      ...may('POST VolumeCreate') ? [{ title: 'Actions', class: 'number actions', cell: row => snapshotOffers(one.data, row) }] : [],
+    ], snapshots.rows, row => row.globalId ?? row.name), pager(snapshots)]),
+    commands(shell('sp-snap list', name), mayTake && shell('sp-snap create', wanted || name)));
 }
 
 function placesCard(one) {
@@ -98,21 +121,38 @@ function placesCard(one) {
     commands(shell('sp-volume info', one.data.name)));
 }
 
-export function oneVolume({ name, query }) {
-  const one = feed(`volume ${name}`, `SpVolumeOverview/${encodeURIComponent(name)}`, paging(query), 2);
+const volumeOffers = volume => offers(
+  offer('VolumeUpdate', 'resize', 'Resize', () => resizeVolume(volume)),
+  maySetLimits() && offer('VolumeUpdate', 'limits', 'Set limits', () => limitVolume(volume)),
+  offer('VolumeCreate', 'clone', 'Clone', () => cloneVolume(volume)),
+  offer('VolumeDelete', 'delete', 'Delete', () => deleteVolume(volume)));
+
+// The view stays with the volume that had the name at first, even if another one gets that name.
+function volumeFeed(name, query) {
+  const slot = `volume ${name}`, first = lastAnswer(slot);
+  return feed(slot, `SpVolumeOverview/${first ? idOf(first) : encodeURIComponent(name)}`, paging(query), 2);
+}
+
+export function oneVolume({ name: asked, query }) {
+  const one = volumeFeed(asked, query), name = one.data?.name ?? asked;
   const there = one.data && one.error?.name !== 'objectDoesNotExist';
+  if (one.data && !there) {
+    const sameName = h('a', { href: `#/volumes?match=${encodeURIComponent(name)}` }, 'Search for its name');
+    return [heading(name, ['#/volumes', 'Volumes']), card('volume', 'The volume', null, empty('This volume was deleted.', sameName))];
+  }
   const limit = (volume, value, text) => value !== '-' && text(value) + (volume.limitType === 'perGiB' ? ' for each GiB' : '');
   return [
-    heading(name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale)),
+    heading(name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale), there && volumeOffers(one.data)),
     card('volume', 'The volume', null, known(one, volume => facts([
       ['Size', bytes(volume.size)], ['Template', volume.templateName], ['Copies', volume.replication],
-      ['Created', time(volume.creationTimestamp)], ['Id', `~${volume.globalId}`],
+      ['Created', time(volume.creationTimestamp)], ['Id', idOf(volume)], ['Tenant', volume.tenant],
       ['Operations a second, at most', limit(volume, volume.iops, count)],
-      ['Throughput, at most', limit(volume, volume.bw, inUnit['bytes/s'])], ['Tags', tagsOf(volume)],
+      ['Throughput, at most', limit(volume, volume.bw, inUnit['bytes/s'])],
+      ['Operations a second, at least', volume.guaranteedIops && count(volume.guaranteedIops)], ['Tags', tagsOf(volume)],
     ])), there && commands(shell('sp-volume show', name))),
     there && [
-      card('load', 'Load', rangeButtons(), curves('volume', name, ['iops', 'bytes', 'latency'])),
-      usersCard(one), snapshotsCard(one), placesCard(one),
+      may('GET SpSeries') && card('load', 'Load', rangeButtons(), curves('volume', idOf(one.data), ['iops', 'bytes', 'latency'])),
+      usersCard(one), snapshotsCard(one), seesCluster() && placesCard(one),
     ],
   ];
 }

@@ -1,0 +1,84 @@
+// The audit log of the node that serves the page; see sp-audit(8).
+import { feed } from './api.js';
+import { h } from './dom.js';
+import { count, time, withOptions } from './format.js';
+import { badge, card, commands, empty, heading, known, setQuery, table } from './parts.js';
+
+const textFilters = [['volume', 'Volume'], ['token', 'Name of a token'], ['tenant', 'Tenant'], ['call', 'Call']];
+const dayMs = 86400 * 1000;
+
+// The start of a day like 2026-12-28 in milliseconds, or undefined for any other text.
+function startOf(day) {
+  const ms = Date.parse(`${day}T00:00:00Z`);
+  return ms >= 0 && new Date(ms).toISOString().slice(0, 10) === day ? ms : undefined;
+}
+
+function filterFields(query) {
+  const set = (name, value) => setQuery({ [name]: value, cursor: '' });
+  const field = ([name, label]) => h('input', {
+    'id': `filter-${name}`, 'type': 'search', 'placeholder': label, 'aria-label': label, 'value': query.get(name) ?? '',
+    'maxlength': 200, 'autocomplete': 'off', 'spellcheck': 'false', 'oninput': event => set(name, event.target.value),
+  });
+  const choice = (id, text, refused) => h('button', {
+    id, 'type': 'button', 'aria-pressed': String(query.has('refused') === refused),
+    'onclick': () => set('refused', refused && '1'),
+  }, text);
+  return h('.filters', textFilters.map(field), field(['day', 'Day (YYYY-MM-DD)']),
+    h('.choices', { 'role': 'group', 'aria-label': 'Outcome' }, choice('filter-all', 'All', false), choice('filter-refused', 'Refused', true)));
+}
+
+function outcomeOf(record) {
+  if (record.kind === 'lost') return badge('critical', `${count(record.count)} lost`);
+  const tone = { ok: 'ok', begun: 'note', unknown: 'unknown' }[record.outcome] ?? 'warning';
+  return [badge(tone, record.outcome), record.count > 1 && h('p.dim', `${count(record.count)} times`)];
+}
+
+const whoOf = ({ token, service, tenant }) => [token || service || '–', tenant && h('p.dim', `tenant ${tenant}`)];
+const sourceOf = ({ source, relay }) => [source || '–', relay && h('p.dim', `through ${relay}`)];
+
+// A link leads to all records of that volume, under any name.
+function subjectOf(record) {
+  const links = (record.volumes ?? []).map(({ name, id }, at) =>
+    [at > 0 && ', ', h('a', { href: `#/audit?volume=${encodeURIComponent(id || name)}` }, name || id)]);
+  return [links.length > 0 ? links : record.object, record.arguments && h('p.dim', record.arguments)];
+}
+
+const columns = [
+  { title: 'Time', cell: record => h('span.whole', time(record.timeMs / 1000)) },
+  { title: 'Who', class: 'word', cell: whoOf },
+  { title: 'From', class: 'word', cell: sourceOf },
+  { title: 'Call', class: 'word', cell: record => record.call },
+  { title: 'Subject', class: 'wide', cell: subjectOf },
+  { title: 'Outcome', class: 'actions', cell: outcomeOf },
+];
+
+function recordList({ node, records, next }, isNewest, isPending) {
+  const step = (id, text, cursor, isPossible) => h('button', {
+    id, 'type': 'button', 'aria-disabled': String(!isPossible), 'onclick': () => isPossible && setQuery({ cursor }),
+  }, text);
+  return [
+    records.length > 0 ? table(columns, records, record => record.hash)
+      : empty(next ? 'No record in this part of the log matches. Older records may.' : 'No record matches. Filters take whole names.'),
+    h('nav.pager', { 'aria-label': 'Pages' },
+      h('span.dim', `This is the log of node ${node}. The command also shows what other nodes have refused.`),
+      step('newest', 'Newest', '', !isNewest), step('older', 'Older', next, next && !isPending)),
+  ];
+}
+
+export function auditLog({ query }) {
+  const given = name => query.get(name)?.trim() || undefined;
+  const filters = Object.fromEntries(textFilters.map(([name]) => [name, given(name)]));
+  filters.refused = query.has('refused');
+  const cursor = given('cursor');
+  const sinceMs = startOf(given('day'));
+  const untilMs = sinceMs === undefined ? undefined : sinceMs + dayMs;
+  const word = ms => ms !== undefined && new Date(ms).toISOString().slice(0, 10);
+  const log = feed('audit', 'SpAudit', { ...filters, sinceMs, untilMs, cursor }, cursor ? 30 : 5);
+  return [
+    heading('Audit log'),
+    card('audit', 'Changes and refusals', null, filterFields(query),
+      given('day') && sinceMs === undefined ? empty('Enter the day as YYYY-MM-DD.')
+        : known(log, page => recordList(page, !cursor, log.pending)),
+      commands(withOptions('sp-audit list', { ...filters, since: word(sinceMs), until: word(untilMs) }))),
+  ];
+}

@@ -1,0 +1,84 @@
+// The changes that export a volume over NVMe/TCP or iSCSI, and end that; see dialog.js.
+import { feed } from './api.js';
+import { checkUnchanged, idOf } from './changes.js';
+import { choiceField, flagField, listField } from './dialog.js';
+import { h } from './dom.js';
+import { shell, withOptions } from './format.js';
+import { Mistake } from './input.js';
+import { known } from './parts.js';
+
+const protocols = { nvmf: 'NVMe/TCP', iscsi: 'iSCSI' };
+
+const hasHosts = present => Boolean(present) && (present.allHosts || present.hosts.length > 0);
+
+// An export has one group and one right to write for all its hosts, so further hosts get the same.
+function exportFields(present, values, allGroups, allHosts) {
+  const groups = allGroups.filter(group => !present?.group || group.name === present.group);
+  if (groups.length === 0) return h('p', 'There is no target group. An administrator creates one with sp-target add-group.');
+  const groupField = choiceField('group', 'Target group',
+    groups.map(({ name, protocol }) => [name, `${name} (${protocols[protocol]})`]));
+  const { protocol } = groups.find(group => group.name === values.group);
+  const hosts = allHosts.filter(host => host.protocol === protocol && !present?.hosts.includes(host.name));
+  return [
+    groupField,
+    listField('hosts', 'Hosts', hosts.map(host => host.name)),
+    hosts.length === 0 && h('p.dim', `There is no further ${protocols[protocol]} host. An administrator adds one with sp-target add-host.`),
+    hasHosts(present) ? h('p', `Like the present hosts, these may ${present.readOnly ? 'only read' : 'read and write'}.`)
+      : flagField('readOnly', 'Read-only'),
+  ];
+}
+
+export function exportVolume(volume) {
+  const [present] = volume.exports;
+  return {
+    title: `Export ${volume.name}`,
+    verb: 'Export',
+    values: { hosts: [], readOnly: Boolean(present?.readOnly) },
+    form(values) {
+      const groups = feed('target groups', 'SpTargetGroups', undefined, 5);
+      const hosts = feed('target hosts', 'SpTargetHosts', undefined, 5);
+      return known(groups.data ? hosts : groups, () => exportFields(present, values, groups.data, hosts.data));
+    },
+    check: () => checkUnchanged('Volume', volume),
+    plan({ group, hosts, readOnly }) {
+      if (hosts.length === 0) throw new Mistake('group', 'Choose at least one host.');
+      const options = { group, 'host': hosts, 'read-only': readOnly, 'read-write': !readOnly };
+      return {
+        call: 'SpTargetExport',
+        json: { volumes: [idOf(volume)], group, hosts, readOnly },
+        command: shell(withOptions('sp-target export', options), volume.name),
+        warning: !readOnly && (hosts.length > 1 || hasHosts(present)) &&
+          'Several hosts can write to the volume. This damages a file system that is not made for it.',
+        done: () => `Volume ${volume.name} is exported to ${hosts.join(', ')}.`,
+      };
+    },
+  };
+}
+
+export function unexportVolume(volume) {
+  const [present] = volume.exports;
+  // While all hosts may use the export, a host keeps it even without its name in the list.
+  const single = present.allHosts || present.hosts.length < 2 ? [] : present.hosts;
+  return {
+    title: `End the export of ${volume.name}`,
+    verb: 'End export',
+    values: { host: '', force: false },
+    form: () => [
+      choiceField('host', 'For', [['', 'all hosts'], ...single.map(host => [host, host])]),
+      flagField('force', 'Even if a host is connected'),
+    ],
+    check: () => checkUnchanged('Volume', volume),
+    plan({ host, force }) {
+      const hosts = host ? [host] : [];
+      return {
+        call: 'SpTargetUnexport',
+        json: { volumes: [idOf(volume)], hosts, force },
+        command: shell(withOptions('sp-target unexport', { host: hosts, force }), idOf(volume)),
+        warning: force ? 'A connected host loses the disk immediately, with all that it has not written yet.'
+          : `${host || 'Every host'} loses access to the volume. The data stays.`,
+        typed: force && volume.name,
+        done: () => `The export of ${volume.name} has ended for ${host || 'all hosts'}.`,
+      };
+    },
+  };
+}
