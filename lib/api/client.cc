@@ -141,7 +141,8 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
                  .token = options_.token,
                  .headers = {{rules_header, options_.careful ? careful_rules : driver_rules}},
                  .connect_within = std::min<std::chrono::milliseconds>(left, 2000ms),
-                 .silence_max = left});
+                 .silence_max = left,
+                 .guards_token = options_.careful});
   const HttpAnswer answer = [&] {
     std::optional<Watch> watch;
     if (others)

@@ -86,14 +86,15 @@ Outcome ClientConnection::await_connection(std::chrono::milliseconds patience) {
   return error == 0 ? Outcome::answered : Outcome::refused;
 }
 
-Outcome ClientConnection::shake_hands(const Identity* own, std::chrono::milliseconds patience) {
-  channel_.connect_tls(own);
+Outcome ClientConnection::shake_hands(const Identity* own, const HttpQuestion& question) {
+  channel_.connect_tls(own, question.wants_authority);
   while (true) {
     const ssize_t result = channel_.shake_hands();
     if (result > 0) return Outcome::answered;
     if (result == 0 || errno != EAGAIN)
       return is_interrupted_ ? Outcome::silent : Outcome::untrusted;
-    if (!await_event(socket_.number(), channel_.awaited(), patience)) return Outcome::silent;
+    if (!await_event(socket_.number(), channel_.awaited(), question.silence_max))
+      return Outcome::silent;
   }
 }
 

@@ -20,7 +20,7 @@ class ClientConnection {
 
   // Outcome::answered means success.
   HttpAnswer::Outcome await_connection(std::chrono::milliseconds patience);
-  HttpAnswer::Outcome shake_hands(const Identity* own, std::chrono::milliseconds patience);
+  HttpAnswer::Outcome shake_hands(const Identity* own, const HttpQuestion& question);
   HttpAnswer ask(const io::Address& address, const HttpQuestion& question);
   void interrupt();
 

@@ -10,6 +10,22 @@
 
 namespace sp::api {
 
+namespace {
+
+bool has_any_key(const wire::TrustList& trust) {
+  return std::ranges::any_of(trust.nodes, [](const auto& row) { return !row.second.keys.empty(); });
+}
+
+// sp_ID_SECRET. The cluster would refuse such a token in clear text, but only after it was seen.
+bool is_made_by_cluster(std::string_view token) {
+  constexpr size_t secret_digits = 40;
+  const size_t end_of_id = token.find_first_not_of("0123456789", 3);
+  return token.starts_with("sp_") && end_of_id > 3 && end_of_id < token.size() &&
+         token[end_of_id] == '_' && token.size() == end_of_id + 1 + secret_digits;
+}
+
+}  // namespace
+
 std::string HttpAnswer::failure() const {
   switch (outcome) {
     case Outcome::answered: return fmt::format("HTTP status {}", status);
@@ -60,10 +76,11 @@ HttpAnswer HttpCall::connect() {
 }
 
 HttpAnswer HttpCall::connect_tls() {
-  if (auto idle = transport_->take_idle(address_); idle && use(idle)) return {};
+  const auto idle = question_.wants_authority ? nullptr : transport_->take_idle(address_);
+  if (idle && use(idle)) return {};
   if (HttpAnswer connected = connect(); !connected.ok()) return connected;
   const auto own = transport_->keyring_->identity();
-  const auto outcome = connection_->shake_hands(own.get(), question_.silence_max);
+  const auto outcome = connection_->shake_hands(own.get(), question_);
   if (outcome != HttpAnswer::Outcome::untrusted) return {outcome};
   return {.outcome = outcome,
           .why = fmt::format("the TLS handshake failed: {} (see sp-tls(7))", openssl_reason())};
@@ -84,7 +101,7 @@ HttpAnswer HttpCall::ask_in_clear(const HttpQuestion& question) {
 
 HttpAnswer HttpCall::ask_by_tls() {
   const auto trust = transport_->keyring_->trust();
-  if (std::ranges::all_of(trust->nodes, [](const auto& row) { return row.second.keys.empty(); }))
+  if (!has_any_key(*trust))
     return distrust("TLS is required, and this host does not have the keys of the nodes");
   if (HttpAnswer connected = connect_tls(); !connected.ok()) return connected;
   const std::shared_ptr<ClientConnection> connection = connection_;
@@ -110,6 +127,9 @@ HttpAnswer HttpCall::run() {
       transport_->keyring_->trust()->api_tls_required)
     return by_tls;
   if (question_.token.empty()) return ask_in_clear(question_);
+  if (question_.guards_token && is_made_by_cluster(question_.token) &&
+      has_any_key(*transport_->keyring_->trust()))
+    return by_tls;
   HttpAnswer policy = ask_in_clear({.target = tls_path, .silence_max = question_.silence_max});
   if (policy.outcome == HttpAnswer::Outcome::lost) return {HttpAnswer::Outcome::silent};
   if (!policy.ok()) return policy;

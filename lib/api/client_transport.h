@@ -32,6 +32,8 @@ struct HttpQuestion {
   std::chrono::milliseconds connect_within{2000};
   std::chrono::milliseconds silence_max{2000};
   bool wants_authority = false;
+  // A token of sp-token(8) does not fall back to clear text if the trust list has keys.
+  bool guards_token = true;
 };
 
 struct HttpAnswer {

@@ -20,6 +20,10 @@ constexpr size_t record_bytes_max = SSL3_RT_MAX_PLAIN_LENGTH;
 // TLS answers with an error at once, and does not wait for more.
 constexpr std::string_view offered_protocols = "\x08http/1.1\x04\r\n\r\n";
 
+// Like node_server_name, but without the chain. OpenSSL 3.0 takes up to a millisecond to parse each
+// certificate, and a voucher needs only the first one.
+constexpr char voucher_server_name[] = "voucher.sp.invalid";
+
 int socket_of(BIO* bio) { return *static_cast<const int*>(BIO_get_data(bio)); }
 
 int read_socket(BIO* bio, char* to, int size) {
@@ -78,10 +82,12 @@ bool use_identity(SSL* tls, const Identity& identity) {
 int choose_certificate(SSL* tls, void* argument) {
   Keyring& keyring = *static_cast<Keyring*>(argument);
   const char* const name = SSL_get_servername(tls, TLSEXT_NAMETYPE_host_name);
-  const bool wants_node = name != nullptr && std::string_view(name) == node_server_name;
+  const std::string_view wanted = name != nullptr ? name : "";
+  const bool wants_node = wanted == node_server_name || wanted == voucher_server_name;
   if (wants_node) SSL_set_verify(tls, SSL_VERIFY_PEER, nullptr);
   const auto identity = wants_node ? keyring.identity() : keyring.public_identity();
   if (!identity || !use_identity(tls, *identity)) return 0;
+  if (wanted == voucher_server_name) return 1;
   for (size_t i = 1; i < identity->chain.size(); ++i) {
     if (SSL_add1_chain_cert(tls, identity->chain[i].get()) != 1) return 0;
   }
@@ -108,10 +114,11 @@ void Channel::accept_tls(Keyring& keyring) {
   SSL_set_accept_state(tls_);
 }
 
-void Channel::connect_tls(const Identity* own) {
+void Channel::connect_tls(const Identity* own, bool wants_chain) {
   attach(new_tls());
   SSL_set_min_proto_version(tls_, TLS1_3_VERSION);
-  SSL_set_tlsext_host_name(tls_, node_server_name);
+  const char* const name = wants_chain ? node_server_name : voucher_server_name;
+  SSL_set_tlsext_host_name(tls_, name);
   SSL_set_alpn_protos(tls_, crypto::octets(as_bytes(offered_protocols)), offered_protocols.size());
   if (own != nullptr) use_identity(tls_, *own);
   SSL_set_connect_state(tls_);

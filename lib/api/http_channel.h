@@ -30,7 +30,7 @@ class Channel {
   // As a server of TLS 1.2 and 1.3. `keyring` outlives the handshake, which receive() performs.
   void accept_tls(Keyring& keyring);
   // As a client of TLS 1.3 that asks for the node's certificate. `own` may be null.
-  void connect_tls(const Identity* own);
+  void connect_tls(const Identity* own, bool wants_chain);
 
   // These return what recv(2) and send(2) do. After EAGAIN, poll for awaited() and repeat the call.
   ssize_t shake_hands();

@@ -67,6 +67,7 @@ sed 's|^state_dir = "|&/nonexistent|' "$SP_CONFIG" >outside/sp.toml
 outside sp-volume list >/dev/null
 sp-security require api >/dev/null
 wait_for '[ "$(curl -s "http://127.0.0.[1-3]:$api_port/tls" | jq -s "all(.required)")" = true ]'
+answers 401 -H @first.header "http://$api/$list"
 code=0
 outside sp-volume list 2>refusal || code=$?
 [ "$code" -eq 8 ] && grep -q 'sp-cert trust' refusal || fail "exit code $code without a trust list: $(cat refusal)"

@@ -75,7 +75,8 @@ std::optional<Response> Relay::send(const Request& request, const std::string& t
   const std::string address = reachable_address(refusal, transport_);
   const auto active = io::Address::parse(address);
   if (!active.ok()) return std::nullopt;
-  HttpQuestion question{.target = target, .token = request.token};
+  HttpQuestion question{
+      .target = target, .token = request.token, .guards_token = request.is_encrypted};
   question.headers = {
       {rules_header, request.careful || refusal.careful ? careful_rules : driver_rules},
       {passed_on_header, request.from},

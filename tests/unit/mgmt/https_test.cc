@@ -123,6 +123,15 @@ TEST_CASE("a client uses clear text only while neither its list nor the service 
   }
 }
 
+TEST_CASE("a token of sp-token does not fall back to clear text") {
+  const TlsService service(keyring_of(1, 9));
+  const wire::TrustList lenient = three_trusted_nodes(false);
+  const HttpQuestion question{.target = "/ctrl/1.0/X", .token = "sp_2_" + std::string(40, 'a')};
+  CHECK_FALSE(
+      HttpCall(transport_following(lenient), service.server->address(), question).run().ok());
+  CHECK(service.seen.empty());
+}
+
 TEST_CASE("the relay tells how the request came, and keeps its rules") {
   const TlsService active(keyring_of(1, 1));
   const TlsService passive(keyring_of(2, 2), active.server->address().text());
