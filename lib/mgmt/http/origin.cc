@@ -13,6 +13,10 @@ namespace {
 constexpr size_t stated_address_bytes_max = 64;
 constexpr char local_socket_name[] = "local socket";
 
+bool is_ip(const std::string& text) {
+  return !text.starts_with('/') && io::Address::parse(io::Address{text, 1}.text()).ok();
+}
+
 bool is_root_or_self(int socket) {
   ucred peer{};
   socklen_t size = sizeof peer;
@@ -46,9 +50,11 @@ Request origin_of(const httplib::Request& request, Keyring* keyring) {
   const bool checks_token =
       asked.path == who_am_i_path && vouching_node(*certificate, Purpose::metrics, *trust);
   if (!is_relay && !checks_token) return asked;
+  const bool is_local = is_relay && stated == local_socket_name;
+  if (!is_local && !is_ip(stated)) return asked;
   const std::string hop = request.get_header_value(first_hop_header);
   asked.relay = request.remote_addr;
-  asked.source = is_relay && stated == local_socket_name ? "" : stated;
+  asked.source = is_local ? "" : stated;
   asked.is_local_root = is_relay && hop == hop_of_root;
   asked.is_encrypted = asked.is_local_root || hop == hop_by_tls;
   return asked;
