@@ -62,6 +62,7 @@ TEST_CASE("a tenant follows snapshots, clones and the trash, and not its name") 
   bench.done(bench.first, "POST VolumeSnapshot/a", "{'name':'shot'}");
   bench.done(bench.first, "POST SpVolumeSetTenant/a", "{'tenant':'acme'}");
   bench.done(bench.first, "POST VolumeCreate", "{'name':'clone','parent':'shot'}");
+  CHECK(mentions(bench.call("GET", "SpSpaceFigures"), R"("tenant":"acme")"));
   const std::string made = bench.done(acme, "POST VolumeSnapshot/a")["autoName"].text_or_empty();
   bench.done(acme, "POST VolumeDelete/clone");
   bench.done(acme, "POST SpVolumeUndelete/clone");
@@ -84,14 +85,14 @@ TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
   bench.done(bench.first, "POST VolumeSnapshot/base", "{'name':'image'}");
   bench.done(bench.first, "POST VolumeTemplateUpdate/t", "{'iops':100}");
   bench.agree(map::CreateBucket{"volumecare"});
-  bench.agree(map::SetBucket{"volumecare", {}, {{"config", "\n"}}});
+  bench.agree(map::SetBucket{"volumecare", {}, {{"config", "[format]\nversion = 1.0\n"}}});
   const std::string acme =
       bench.tenant("acme", ",'prefix':'acme-','nodes':[2],'templates':['t'],'images':['image']");
   const std::string other = bench.tenant("other");
   bench.done(acme, "POST VolumeCreate", "{'name':'acme-a','parent':'image','tags':{'vmid':'8'}}");
   CHECK(bench.row("acme-a").limits.iops == 100);
-  for (const char* json : {"{'rename':'base'}", "{'iops':'-'}", "{'force':true}",
-                           "{'tags':{'vc-id':'x'}}", "{'tags':{'vmid':'7'}}"})
+  for (const std::string json : {"{'rename':'base'}", "{'iops':'-'}", "{'force':true}",
+                                 "{'tags':{'vc-id':'x'}}", "{'tags':{'vmid':'7'}}"})
     CHECK_MESSAGE(bench.outcome(acme, "POST VolumeUpdate/acme-a", json) == "forbidden", json);
   CHECK(bench.outcome(other, "POST VolumeCreate", TokenBench::volume("acme-a")) == "forbidden");
   CHECK(bench.outcome(other, "GET DisksList") == "forbidden");
