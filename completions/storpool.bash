@@ -5,7 +5,7 @@ _storpool_options() { # command
     storpool) echo --batch --json --multi-cluster --timeout ;;
     storpool_req) echo --batch --json --multi-cluster --post --timeout ;;
     storpool_confget) echo --section --shell ;;
-    storpool_mkconf) echo --config --overwrite --print ;;
+    storpool_mkconf) echo --config --overwrite --print --proxy ;;
     storpool_vcctl) echo --json --multi-cluster ;;
   esac
 }
