@@ -15,7 +15,7 @@ uint32_t role_for(ServiceKind kind);  // 0: every node may run such a service
 uint32_t role_for(const Service& service);
 
 // A confined node reaches only the volumes that the management service has attached to it.
-constexpr bool is_confined(uint32_t roles) { return (roles & ~node_role::target) == 0; }
+constexpr bool is_confined(uint32_t roles) { return roles == 0; }
 
 std::vector<std::string> role_names(uint32_t roles);  // always with "client"
 Result<uint32_t> parse_roles(const std::vector<std::string>& names);

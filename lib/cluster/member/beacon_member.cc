@@ -149,6 +149,10 @@ void BeaconMember::on_ready() {
     drop_connection("what answers there is not a beacon; check the addresses in sp.toml");
     return;
   }
+  // The beacon of a confined node could otherwise supply a false map.
+  if (const wire::Identity& peer = connection_->peer();
+      peer.has_node_key && peer.service.node != options_.self.service.node)
+    return drop_connection("the beacon there belongs to another node");
   host_.log.info("connected", {{"beacon", options_.beacons[next_beacon_].text()}});
   next_beacon_ = 0;  // the next time from the front again
   refusals_ = 0;

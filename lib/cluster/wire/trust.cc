@@ -113,8 +113,9 @@ Verdict Trust::judge(ServiceId peer, const Evidence& evidence) const {
   if (peer.node == self_ && !own_keys_.empty() && owns(own_keys_.front().public_key()))
     return Verdict::trusted;
   if (const auto row = list_.nodes.find(peer.node); row != list_.nodes.end()) {
-    if (row->second.is_revoked) return Verdict::revoked;
     if (std::ranges::any_of(row->second.keys, owns)) return Verdict::trusted;
+    // A revoked node has no key, except that of a ticket.
+    if (row->second.is_revoked) return Verdict::revoked;
   }
   // A list that cannot be read may be one that requires node keys.
   const bool is_unknown = list_.cluster == 0 && !own_keys_.empty() && !list_trouble_.empty();

@@ -266,7 +266,7 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
   const raft::Raft& raft = consensus_->raft();
   const raft::Member* const member = raft.config().find(from);
   const bool is_confined = links_.is_confined(from) && (member == nullptr || !member->voter);
-  if (is_confined && !confined_may_send(message.type)) return;
+  if (is_confined && !confined_may_send(message)) return;
   const auto malformed = [&] {
     host_.log.warning("malformed message",
                       {{"node", from}, {"type", static_cast<int>(message.type)}});
@@ -276,6 +276,8 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
       auto body = raft::Message::decode(message.body);
       if (!body.ok() || body->from != from) return malformed();
       if (is_confined && !confined_may_send(*body, raft.term(), raft.last_index())) return;
+      // A snapshot on its way keeps the log from being compacted, until its receiver is silent.
+      if (is_confined && consensus_->log_fills_up()) return;
       return consensus_->submit(raft::Receive{std::move(body).value()});
     }
     case MessageType::forward_command: {

@@ -5,12 +5,15 @@
 #include <algorithm>
 
 #include "cluster/map/node_roles.h"
-#include "cluster/map/target_rules.h"
 #include "platform/base/client_id.h"
 
 namespace sp::beacon {
 
 namespace {
+
+// Commands go into the log of every beacon, and the leader passes reports on in its own messages.
+constexpr size_t confined_command_bytes_max = size_t{8} << 10;
+constexpr size_t confined_reports_bytes_max = size_t{900} << 10;
 
 NodeId node_of_client(ClientId client) { return service_of_client(client).node; }
 
@@ -33,16 +36,6 @@ NodeId subject_of(const map::Command& command) {
   return 0;
 }
 
-// Likewise, for the commands of target services.
-NodeId target_subject_of(const map::Map& map, const map::Command& command) {
-  if (const auto* const set = command.get_if<map::SetReservation>())
-    return node_of_client(set->client);
-  if (const auto* const home = command.get_if<map::ReturnHome>())
-    return node_of_client(home->client);
-  const auto* const move = command.get_if<map::MoveExport>();
-  return move != nullptr && move->to == 0 ? node_of_client(owner_of(map, move->volume)) : 0;
-}
-
 bool only_detaches_from(NodeId node, const map::Reassign& reassign) {
   return std::ranges::all_of(reassign.volumes, [node](const map::Reassignment& change) {
     return !change.detach_all && change.read_write.empty() && change.read_only.empty() &&
@@ -61,7 +54,6 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
                                map::role_names(missing).front()));
   }
   if (!map::is_confined(roles) || subject_of(command) == origin) return {};
-  if ((roles & map::node_role::target) != 0 && target_subject_of(map, command) == origin) return {};
   const auto* const reassign = command.get_if<map::Reassign>();
   if (reassign == nullptr)
     return Error(Code::not_authorised,
@@ -76,10 +68,13 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
                   origin));
 }
 
-bool confined_may_send(wire::MessageType type) {
+bool confined_may_send(const wire::Message& message) {
   using wire::MessageType;
-  return type == MessageType::raft || type == MessageType::forward_command ||
-         type == MessageType::node_lease_request || type == MessageType::node_reports_query;
+  if (message.type == MessageType::node_lease_request)
+    return message.body.size() <= confined_reports_bytes_max;
+  return message.body.size() <= confined_command_bytes_max &&
+         (message.type == MessageType::raft || message.type == MessageType::forward_command ||
+          message.type == MessageType::node_reports_query);
 }
 
 bool confined_may_send(const raft::Message& message, raft::Term own_term,

@@ -11,7 +11,7 @@ namespace sp::beacon {
 Status check_origin(const map::Map& map, NodeId origin, const map::Command& command);
 
 // A confined beacon asks and answers. It never speaks as a leader or as a candidate.
-bool confined_may_send(wire::MessageType type);
+bool confined_may_send(const wire::Message& message);
 bool confined_may_send(const raft::Message& message, raft::Term own_term,
                        raft::Index own_last_index);
 

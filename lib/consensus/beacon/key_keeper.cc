@@ -59,7 +59,7 @@ void KeyKeeper::keep_own_key(const map::Map& map, const std::string& keyless) {
   const NodeId self = options_.self.service.node;
   const auto found = map.node_keys.find(self);
   const map::NodeKey row = found != map.node_keys.end() ? found->second : map::NodeKey();
-  if (!map.nodes.contains(self) || row.is_revoked) return;
+  if (!map.nodes.contains(self) || (row.is_revoked && row.key.empty())) return;
   const std::string newest = trust_.own_keys().front().public_key().text();
   if (newest != row.next_key) finish_at_.reset();
 

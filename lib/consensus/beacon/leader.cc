@@ -171,19 +171,21 @@ void Leader::reports_query(NodeId from, uint64_t request) {
     reply.reports.clear();
     bytes = 0;
   };
+  const auto add = [&](wire::ServiceReport report) {
+    // As it is sent: a report by itself is encoded without its news.
+    const size_t size =
+        encode(wire::NodeReportsReply{.reports = {report}}, wire::protocol_newest).size();
+    if (bytes != 0 && bytes + size > reports_piece_bytes) flush();
+    reply.reports.push_back(std::move(report));
+    bytes += size;
+  };
   const io::Instant now = host_.clock.now();
   for (const auto& [node, watch] : nodes_) {
-    if (now - watch.heard < limits::node_silent_after)
-      reply.reports.push_back(report_of_node(node, watch));
+    if (now - watch.heard < limits::node_silent_after) add(report_of_node(node, watch));
     for (const auto& [id, service] : watch.services) {
       const auto age_ms =
           std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
-      reply.reports.push_back({id, service.report, static_cast<uint64_t>(age_ms)});
-      // As it is sent: a report by itself is encoded without its news.
-      bytes +=
-          encode(wire::NodeReportsReply{.reports = {reply.reports.back()}}, wire::protocol_newest)
-              .size();
-      if (bytes > reports_piece_bytes) flush();
+      add({id, service.report, static_cast<uint64_t>(age_ms)});
     }
   }
   reply.last = true;

@@ -2,6 +2,7 @@
 // complains.
 #include <algorithm>
 
+#include "cluster/map/node_roles.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/beacon/confinement.h"
 #include "consensus/beacon/leader.h"
@@ -66,6 +67,9 @@ void Leader::forward(NodeId from, wire::ForwardCommand forward) {
     return refuse(from, forward, Code::transient,
                   "too many commands wait at the leading beacon; ask again later");
   }
+  if (map::is_confined(map::roles_of(consensus_.state().map(), from)) && consensus_.log_fills_up())
+    return refuse(from, forward, Code::transient,
+                  "the agreement log is nearly full; ask again later");
   take(key);
   held_.push_back({from, std::move(forward), std::move(*command)});
   retry_held();

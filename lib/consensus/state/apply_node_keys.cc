@@ -72,7 +72,7 @@ Status apply_one(Draft& draft, const map::EnrolKey& command) {
   SP_TRY(map::NodeKey row, key_row(draft, command.node));
   SP_CHECK(check_public_key(draft, command.node, command.key));
   // The command may have been on its way when the node was revoked, or when its ticket expired.
-  if (row.is_revoked || (row.key.empty() && draft.map().cluster.node_keys_required))
+  if (row.key.empty() && (row.is_revoked || draft.map().cluster.node_keys_required))
     return Error(Code::refused,
                  fmt::format("node {} needs a ticket: 'sp-node invite {}'", row.node, row.node));
   if (row.key.empty()) {
@@ -95,7 +95,7 @@ Status apply_one(Draft& draft, const map::FinishRotation& command) {
   if (row.next_key.empty() || row.next_key != command.key)
     return Error(Code::stale, "this key is not the next key of the node");
   row.key = std::exchange(row.next_key, {});
-  row.is_rotating = false;
+  row.is_revoked = row.is_rotating = false;
   row.invited_until_ms = 0;
   row.changed_ms = command.now_ms;
   put_key_row(draft, row);
@@ -106,7 +106,7 @@ Status apply_one(Draft& draft, const map::EndInvitation& command) {
   SP_TRY(const map::NodeKey row, key_row(draft, command.node));
   if (row.invited_until_ms == 0 || row.key != command.key || !row.next_key.empty())
     return Error(Code::stale, "the ticket was used or replaced");
-  put_key_row(draft, {.node = row.node, .roles = row.roles});
+  put_key_row(draft, {.node = row.node, .roles = row.roles, .is_revoked = row.is_revoked});
   return {};
 }
 
@@ -121,12 +121,22 @@ Status apply_one(Draft& draft, const map::RotateKey& command) {
 
 Status apply_one(Draft& draft, const map::RevokeKey& command) {
   SP_TRY(const map::NodeKey row, key_row(draft, command.node));
-  if (row.is_revoked) return {};
+  if (row.is_revoked && row.key.empty()) return {};
   put_key_row(
       draft,
       {.node = row.node, .roles = row.roles, .is_revoked = true, .changed_ms = command.now_ms});
   revoke_tokens_of_node(draft, row.node);
-  // Without a quorum nobody could invite the node again.
+  // Without a quorum and a management service, nobody could invite the node again.
+  const auto manages = [&draft](const auto& entry) {
+    const auto& [id, service] = entry;
+    const map::NodeKey* const key = draft.find<map::NodeKey>(id.node);
+    return id.kind == ServiceKind::mgmt && service.up && (key == nullptr || !key->is_revoked);
+  };
+  if (std::ranges::none_of(draft.map().services, manages))
+    return Error(
+        Code::refused,
+        fmt::format("node {} has the only management service. Start sp-mgmt on another node first",
+                    row.node));
   uint32_t voters = 0, left = 0;
   for (const auto& [id, node] : draft.map().nodes) {
     if (!node.voting) continue;
@@ -149,11 +159,13 @@ Status apply_one(Draft& draft, const map::InviteNode& command) {
                  fmt::format("node {} is up and needs no ticket. To replace its key, "
                              "run 'sp-node rotate-key {}'",
                              row.node, row.node));
+  // A revocation lasts until the ticket is used, so the old host cannot return by the cluster key.
   const uint32_t roles = command.roles.value_or(row.roles);
   SP_CHECK(check_node_roles(draft, row.node, roles));
   put_key_row(draft, {.node = row.node,
                       .key = command.key,
                       .roles = roles,
+                      .is_revoked = row.is_revoked,
                       .is_rotating = true,
                       .invited_until_ms = command.until_ms});
   return {};

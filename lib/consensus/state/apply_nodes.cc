@@ -147,6 +147,10 @@ Status apply_one(Draft& draft, const AddNode& command) {
   if (draft.find<Node>(given.id) != nullptr)
     return Error(Code::exists, node_text(given.id) + " belongs to the cluster already");
   if (draft.find<RemovedNode>(given.id) != nullptr) draft.erase<RemovedNode>(given.id);
+  if (draft.find<NodeKey>(given.id) != nullptr) {
+    draft.edit<NodeKey>(given.id).roles = node_role::all;
+    ++draft.edit_cluster().trust_version;
+  }
   Node& row = draft.edit<Node>(given.id);
   row = given;
   row.up = false;
@@ -169,9 +173,10 @@ Status apply_one(Draft& draft, const RemoveNode& command) {
   draft.erase<Maintenance>(id);
   drop_node_of_tenants(draft, id);
   revoke_tokens_of_node(draft, id);
-  // A revoked node stays revoked, because it may still have the cluster key.
-  if (const NodeKey* const key = draft.find<NodeKey>(id); key != nullptr && !key->is_revoked) {
-    draft.erase<NodeKey>(id);
+  // The node stays revoked or confined: it may have the cluster key, and commands on their way.
+  if (const NodeKey* const key = draft.find<NodeKey>(id)) {
+    const NodeKey left{.node = id, .roles = key->roles, .is_revoked = key->is_revoked};
+    draft.edit<NodeKey>(id) = left;
     ++draft.edit_cluster().trust_version;
   }
   for (const ServiceId service : services) draft.erase<Service>(service);

@@ -15,9 +15,9 @@ constexpr uint64_t ticket_s_default = 3600, ticket_s_max = uint64_t{7} * 24 * 36
 constexpr size_t role_words_max = 16;
 
 std::string_view key_state(const map::NodeKey& row) {
+  if (row.invited_until_ms != 0) return "invited";
   if (row.is_revoked) return "revoked";
   if (row.key.empty()) return "none";
-  if (row.invited_until_ms != 0) return "invited";
   return row.is_rotating || !row.next_key.empty() ? "rotating" : "enrolled";
 }
 
@@ -73,14 +73,9 @@ void node_revoke(const ContextPtr& context) {
   const bool is_dry_run = fields.boolean("dryRun").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const map::StopCheck check = map::check_stop(context->map(), node->id, context->time_ms());
-  // Without a management service nobody could invite the node again.
-  if (check.management_ends)
-    return context->fail(names::refused, fmt::format("node {} has the only management service. "
-                                                     "Start sp-mgmt on another node first",
-                                                     node->id));
-  if (node->up && !force && !check.may_stop())
+  if (node->up && !force && (!check.may_stop() || check.management_ends))
     return context->fail(names::refused,
-                         fmt::format("volumes or the quorum depend on node {0}; see 'sp-node "
+                         fmt::format("the cluster depends on node {0}; see 'sp-node "
                                      "check-stop {0}'. With --force, volumes may have to wait",
                                      node->id));
   const auto reply = [context](uint64_t) {

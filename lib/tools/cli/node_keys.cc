@@ -137,6 +137,7 @@ Result<wire::ClusterKey> load_credentials(const Config& config, const NodeConfig
     return key;
   }
   const auto trust = key.node_keys->load_trust();
+  if (!trust.ok() && trust.error().code() == Code::invalid) return trust.error();
   if (!trust.ok() || !trust->nodes.contains(node.id) ||
       (bytes.error().code() != Code::not_found && !trust->node_keys_required))
     return std::move(bytes).error();

@@ -220,3 +220,28 @@ TEST_CASE("a confined node proposes nothing in the name of another node") {
           .ok());
   CHECK_FALSE(beacon::check_origin(map, 4, map::SetNodeRoles{4, map::node_role::all}).ok());
 }
+
+TEST_CASE("a confined node gains no rights by its removal") {
+  HardenedCluster cluster;
+  cluster.agree(map::SetNodeRoles{4, 0});
+  cluster.agree(map::RemoveNode{4});
+  CHECK(cluster.key_row(4).key.empty());
+  CHECK_FALSE(beacon::check_origin(cluster.map(1), 4, map::CreateBucket{"b"}).ok());
+}
+
+TEST_CASE("the node of the last management service cannot be revoked") {
+  HardenedCluster cluster;
+  cluster.add_management(4);
+  cluster.world.run_for(1s);
+  cluster.agree(map::RevokeKey{4});
+  CHECK(mentions(cluster.refusal(map::RevokeKey{1}), "the only management service"));
+}
+
+TEST_CASE("a ticket does not let the revoked host return with the cluster key") {
+  HardenedCluster cluster;  // its beacons have read the cluster key before it went
+  cluster.agree(map::SetSecurity{.node_keys_required = false});
+  cluster.agree(map::RevokeKey{4});
+  cluster.world.run_for(2s);
+  cluster.invite(4);
+  CHECK_FALSE(cluster.run_until([&] { return cluster.is_up(4); }, 15s));
+}
