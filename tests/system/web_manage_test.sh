@@ -372,7 +372,9 @@ part_audit() {
   click '#filter-refused'
   shows 'text("#audit td").includes("<img src=x") && !one("main img, #audit .badge.ok")'
   for n in $(seq 100); do sp-volume update traced --tag "round=$n" >/dev/null; done
-  go 'audit?volume=traced'
+  go 'audit?call=VolumeUpdate&token=auditor'
+  shows 'text("#audit td a") === "traced"'
+  click '#audit td a'
   shows 'all("#audit tbody tr").length === 100 && !text("#audit td").includes("auditor")'
   click '#older'
   shows 'text("#audit td").includes("auditor") && one("#older[aria-disabled=true]")'

@@ -38,16 +38,18 @@ const sourceOf = ({ source, relay }) => [source || '–', relay && h('p.dim', `t
 
 // A link leads to all records of that volume, under any name.
 function subjectOf(record) {
-  const links = (record.volumes ?? []).map(({ name, id }, at) =>
-    [at > 0 && ', ', h('a', { href: `#/audit?volume=${encodeURIComponent(id || name)}` }, name || id)]);
-  return [links.length > 0 ? links : record.object, record.arguments && h('p.dim', record.arguments)];
+  const { volumes = [] } = record;
+  const isRepeated = ({ name, id }) => !name && volumes.some(other => other.name && other.id === id);
+  const links = volumes.filter(volume => !isRepeated(volume)).map(({ name, id }, at) =>
+    [at > 0 && ', ', h('a', { href: `#/audit?volume=${encodeURIComponent(id ? `~${id}` : name)}` }, name || `~${id}`)]);
+  return [links.length > 0 ? links : record.object, record.arguments !== '{}' && h('p.dim', record.arguments)];
 }
 
 const columns = [
   { title: 'Time', cell: record => h('span.whole', time(record.timeMs / 1000)) },
   { title: 'Who', class: 'word', cell: whoOf },
   { title: 'From', class: 'word', cell: sourceOf },
-  { title: 'Call', class: 'word', cell: record => record.call },
+  { title: 'Call', class: 'call', cell: record => record.call },
   { title: 'Subject', class: 'wide', cell: subjectOf },
   { title: 'Outcome', class: 'actions', cell: outcomeOf },
 ];
