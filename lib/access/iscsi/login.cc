@@ -143,7 +143,9 @@ Login::Refusal Login::authenticate(std::span<const Key> keys) {
   }
   if (stage_ != security || !chap_ || host == nullptr)
     return refuse(LoginStatus::not_authenticated, "it sends keys of CHAP out of turn");
-  const auto answers = chap_->take(keys, *host, random_);
+  const auto opened = view_.with_open_secrets(*host);
+  if (!opened.ok()) return refuse(LoginStatus::not_authenticated, opened.error().message());
+  const auto answers = chap_->take(keys, *opened, random_);
   if (!answers.ok()) return refuse(LoginStatus::not_authenticated, answers.error().message());
   answers_ += *answers;
   terms_.proved = chap_->proved();

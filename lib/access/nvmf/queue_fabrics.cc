@@ -81,10 +81,16 @@ void Queue::authenticate(Command& command, bool sends) {
   if (!authentication_) {
     if (!sends || !controller_->needs_proof()) return finish(command, Answer::out_of_sequence);
     const Connect& who = controller_->who();
-    const target::KnownHost& known = server_.view.hosts.at(who.host);
+    const auto known = server_.view.with_open_secrets(server_.view.hosts.at(who.host));
+    if (!known.ok()) {
+      server_.complain(
+          peer_, fmt::format("{} is not authenticated: {}", who.host, known.error().message()));
+      finish(command, Answer::authentication_required);
+      return close_after_sending();
+    }
     authentication_ = std::make_unique<Authentication>(
         server_.host.random,
-        Authentication::Parties{who.host, who.subsystem, known.secret, known.target_secret});
+        Authentication::Parties{who.host, who.subsystem, known->secret, known->target_secret});
   }
   if (sends) {
     authentication_->take(command.data.bytes());

@@ -161,6 +161,9 @@ void Service::show() {
                                uint32_t size, Access::Done done) {
     sources_.read(volume, nexus, offset, size, std::move(done));
   };
+  view.unseal = [this](const std::string& host, const std::string& secret) {
+    return secrets_.open(member_->map(), host, secret);
+  };
   std::swap(view, view_);
   front_->view_changed();
 }
@@ -226,6 +229,7 @@ member::Report Service::report() const {
   news.sessions = front_->sessions();
   news.session_count = static_cast<uint32_t>(news.sessions.size());
   news.troubles = portals_.troubles();
+  secrets_.add_troubles(member_->map(), news.troubles);
   return report;
 }
 

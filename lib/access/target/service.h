@@ -17,6 +17,7 @@
 #include "access/client/volume.h"
 #include "access/target/exported_device.h"
 #include "access/target/portals.h"
+#include "access/target/secret_opener.h"
 #include "access/target/sources.h"
 #include "cluster/meter/snapshot.h"
 
@@ -74,6 +75,7 @@ class Service {
   std::unique_ptr<member::Member> member_;
   std::map<VolumeId, Owned> owned_;
   Sources sources_;
+  SecretOpener secrets_{options_.member.key.node_keys};
   View view_;
   std::unique_ptr<Front> front_;
   Portals portals_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "cluster/map/host_secrets.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/map/target_uuid.h"
 
@@ -23,7 +24,7 @@ Portal portal_of(const map::Map& map, const map::Portal& row) {
 }
 
 KnownHost host_of(const map::Map& map, const map::TargetHost& row) {
-  KnownHost host{.user = row.user, .target_user = row.target_user};
+  KnownHost host{.user = row.user, .target_user = row.target_user, .name = row.name};
   std::istringstream words(row.networks);
   for (std::string word; words >> word;)
     if (const auto network = map::Network::parse(word)) host.networks.push_back(*network);
@@ -43,6 +44,18 @@ View::Place View::find_portal(std::string_view name) const {
     for (const Portal& portal : group.portals)
       if (portal.name == name) return {&group, &portal};
   return {};
+}
+
+Result<KnownHost> View::with_open_secrets(KnownHost host) const {
+  // Every node can read the random text that stands for a lost secret.
+  if (host.secret.starts_with(map::lost_secret_prefix))
+    return Error(Code::refused, "its secret was lost; set it with 'sp-target update-host'");
+  for (std::string* const secret : {&host.secret, &host.target_secret}) {
+    if (!map::is_sealed(*secret)) continue;
+    if (!unseal) return Error(Code::refused, "its secret is sealed, and this service has no key");
+    SP_TRY(*secret, unseal(host.name, *secret));
+  }
+  return host;
 }
 
 bool View::admits(const Exported& exported, const std::string& host,

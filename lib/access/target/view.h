@@ -62,6 +62,7 @@ struct Group {
 struct KnownHost {
   std::vector<map::Network> networks;                    // empty: any
   std::string user, secret, target_user, target_secret;  // an empty secret: none is asked for
+  std::string name{};                                    // as in the map
 };
 
 struct View {
@@ -73,6 +74,11 @@ struct View {
   std::function<void(VolumeId volume, const std::string& nexus, uint64_t offset, uint32_t size,
                      Access::Done done)>
       read_elsewhere;
+  // Opens a sealed secret (map/sealing.h). May be empty.
+  std::function<Result<std::string>(const std::string& host, const std::string& secret)> unseal{};
+
+  // The host with its secrets in clear, for an authentication. An error refuses the host.
+  Result<KnownHost> with_open_secrets(KnownHost host) const;
 
   struct Place {
     const Group* group = nullptr;  // null: there is no such portal

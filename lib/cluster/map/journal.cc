@@ -1,6 +1,7 @@
 #include "cluster/map/journal.h"
 
 #include "cluster/map/field_codec.h"
+#include "cluster/map/host_secrets.h"
 
 namespace sp::map {
 
@@ -34,9 +35,14 @@ JournalEntry take_entry(Reader& in) {
   return entry;
 }
 
+bool is_wholly_sealed(Bytes encoded) {
+  const auto row = decode_value<HostSecret>(encoded);
+  return row && is_sealed(row->secret) && !is_in_clear(*row);
+}
+
 void put_change(Writer& out, const Change& change) {
   if (!change.row) return put_entry(out, {change.table, change.key, EntryKind::removal, {}});
-  if (change.table != Table::host_secret)
+  if (change.table != Table::host_secret || is_wholly_sealed(*change.row))
     return put_entry(out, {change.table, change.key, EntryKind::row, *change.row});
   HostSecret withheld;
   withheld.name = decode_value<std::string>(change.key).value_or("");

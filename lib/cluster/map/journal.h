@@ -3,7 +3,7 @@
 //
 // An entry sets or removes a whole row, or single pairs of a bucket. So a change may be applied to
 // a row that has it already, and the rows at the beginning need not be of one moment: with all
-// changes since the first of them was taken, they are the map. No entry has the secret of a host.
+// changes since the first of them was taken, they are the map. No entry has a secret in clear.
 // Layout: sp-disk-format(5), "Copy of the agreed state". Pure.
 #pragma once
 #include <map>
@@ -43,7 +43,7 @@ class ChangeEncoder {
 };
 
 // The map that a disk keeps, as a journal or as map::encode made it. `index`: of the last change.
-// In the map of a journal each HostSecret is empty but for its name. None: it is malformed, or of a
+// In the map of a journal each HostSecret is sealed, or only a name. None: it is malformed, or of a
 // newer version.
 std::optional<Map> decode_kept(Bytes bytes, uint64_t index);
 // Only its eras, which is much quicker for a journal.

@@ -63,9 +63,15 @@ void complete_secrets(map::Map& state, const std::optional<Donor>& donor,
   for (const auto& [name, host] : state.target_hosts) {
     const auto row = state.host_secrets.find(name);
     if (row == state.host_secrets.end() || !map::is_lost(row->second)) continue;
-    const map::HostSecret* const known = secret_in(donor, host);
+    const bool is_readable = !donor || donor->rows.sealings.empty() ||
+                             state.cluster.feature_level >= map::level_of_sealing;
+    const map::HostSecret* const known = is_readable ? secret_in(donor, host) : nullptr;
     if (known != nullptr) row->second = *known;
     (known != nullptr ? taken : lost).push_back(name);
+  }
+  if (donor && !taken.empty()) {  // sealed secrets need their keys
+    state.sealings.insert(donor->rows.sealings.begin(), donor->rows.sealings.end());
+    state.secret_keys.insert(donor->rows.secret_keys.begin(), donor->rows.secret_keys.end());
   }
   if (donor && !taken.empty())
     remarks.push_back({"secrets", fmt::format("of host {} are those of {}; set again those that "
@@ -98,6 +104,8 @@ void note_donor(Donors& donors, const map::Map& state, const Source& source) {
   map::Map& rows = donors.secrets.emplace(donor_of(state, source)).rows;
   rows.target_hosts = state.target_hosts;
   rows.host_secrets = state.host_secrets;
+  rows.sealings = state.sealings;
+  rows.secret_keys = state.secret_keys;
 }
 
 void add(Donors& donors, Donors more) {
