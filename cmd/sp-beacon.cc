@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "audit/command_recorder.h"
+#include "audit/file_store_linux.h"
 #include "cluster/map/node_addresses.h"
 #include "consensus/beacon/beacon.h"
 #include "platform/os/os_linux.h"
@@ -90,6 +92,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     if (geteuid() == 0 && is_sticky(node.state_dir)) (void)!lchown(path.c_str(), 0, 0);
   }
   options.bootstrap = bootstrap;
+  const audit::StoreOptions log{audit::directory_in(node.state_dir), options.self.service,
+                                config.audit_bytes};
+  options.witness = std::make_shared<audit::CommandRecorder>(
+      daemon.host(), audit::open_store(daemon.real(), log), node.id, node.voting || node.mgmt);
   SP_TRY(auto service,
          beacon::Beacon::start(daemon.host(), std::move(options),
                                [&daemon](const Error& why) { daemon.finish(Status(why)); }));

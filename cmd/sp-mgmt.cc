@@ -4,6 +4,7 @@
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
 #include <malloc.h>
 
+#include "audit/file_store_linux.h"
 #include "mgmt/gate.h"
 #include "mgmt/http/other_addresses.h"
 #include "mgmt/http/server.h"
@@ -156,6 +157,9 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   const auto certificates = std::make_shared<https::CertificateKeeper>(config, node.id, keyring);
   api::Access access{running->keeper->gate(), config.careful_by_default};
   access.certificate_warnings = [certificates] { return certificates->warnings(); };
+  access.node_keys = options.key.node_keys;
+  access.audit = audit::open_store(daemon.real(), {audit::directory_in(node.state_dir),
+                                                   options.self.service, config.audit_bytes});
   running->service = std::make_unique<api::MgmtService>(
       daemon.host(), options, "", config.keep_deleted, series_places(config), access);
   running->mover = std::make_unique<replicate::Mover>(
@@ -173,6 +177,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   api::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
                         .gate = running->keeper->gate()};
   http.tls.keyring = keyring;
+  http.audit = access.audit;
   http.tls_state = [certificates] { return certificates->state_json(); };
   if (config.web) http.page = api::installed_page();
   http.floating = !node.other_addresses.empty();  // the first network may be down

@@ -1,6 +1,6 @@
 // sp-target: volumes for hosts that speak NVMe/TCP or iSCSI.
 //   sp-target add-group | delete-group | add-portal | delete-portal | base-name
-//   sp-target add-host | update-host | delete-host
+//   sp-target add-host | update-host | delete-host | secrets | recover-secrets
 //   sp-target export | unexport | move | balance
 //   sp-target groups | portals | hosts | exports | sessions
 // Exit codes: sp(7).
@@ -110,6 +110,12 @@ int main(int argc, char** argv) {
       .flag("--dry-run", v.dry_run, "List the moves, but do not carry them out.");
   verb("base-name", "Show or set the prefix of the names of iSCSI targets.", targetctl::base_name)
       .optional_argument("IQN", v.name, "New prefix, such as iqn.2026-01.com.example.");
+  verb("secrets", "Show whether the secrets of hosts are sealed, and which nodes can open them.",
+       targetctl::secrets);
+  verb("recover-secrets", "Let the nodes open sealed secrets again after node keys were lost.",
+       targetctl::recover_secrets)
+      .text("--recovery-key", "FILE", v.recovery_key,
+            "File with the recovery key; - is standard input. Default: the key of this node.");
   verb("groups", "List the target groups.", targetctl::groups);
   verb("portals", "List the portals and the services that hold them.", targetctl::portals);
   verb("hosts", "List the hosts that were added.", targetctl::hosts);

@@ -84,20 +84,22 @@ sp_module(access/nfs USES target)
 
 sp_module(api USES wire os LIBRARIES ssl crypto cpp-httplib Threads::Threads)
 
+sp_module(audit USES api os LIBRARIES Threads::Threads)
+
 sp_module(health USES api disk LIBRARIES nvme Threads::Threads APART nvme_pages.cc probes_linux.cc)
 
 sp_module(backup/stream USES api client)
 sp_module(backup/volumecare USES api)
 sp_module(backup/sites USES stream volumecare)
 
-sp_module(mgmt USES stream volumecare LIBRARIES cpp-httplib Threads::Threads)
+sp_module(mgmt USES audit stream volumecare LIBRARIES cpp-httplib Threads::Threads)
 
 sp_module(rescue/rebuild USES beacon store)
 sp_module(rescue/extract USES stream store)
 
 sp_module(tools/cli USES volumecare client os)
 sp_module(tools/volume USES cli stream)
-sp_module(tools/admin USES cli)
+sp_module(tools/admin USES cli audit)
 sp_module(tools/plan USES cli disk)
 sp_module(tools/drive USES cli health nvme)
 sp_module(tools/grant USES cli nvme LIBRARIES Threads::Threads)
@@ -125,7 +127,7 @@ function(sp_optimise_less level)
   endforeach()
 endfunction()
 # These go through lists of all volumes or objects.
-sp_optimise_less(-O1 api mgmt volumecare extract)
+sp_optimise_less(-O1 api audit mgmt volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
 sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline vcctl replicate dr check stats usage compat https)
 

@@ -4,6 +4,8 @@
 #include <cctype>
 #include <string>
 
+#include "audit/record.h"
+
 namespace sp::api {
 
 namespace {
@@ -46,6 +48,7 @@ void append_arguments(std::string& text, const Value& value, bool is_hidden) {
 
 std::string for_one_line(std::string_view text, size_t bytes_max) {
   std::string line(text.substr(0, bytes_max));
+  audit::mask_secrets(line);
   std::ranges::replace_if(
       line, [](char c) { return c < ' ' || c > '~'; }, '?');
   return text.size() > bytes_max ? line + "..." : line;
@@ -53,19 +56,26 @@ std::string for_one_line(std::string_view text, size_t bytes_max) {
 
 }  // namespace
 
-void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
-                  uint64_t generation) {
-  if (!log.enabled(LogLevel::info)) return;
-  const std::string_view call = std::string_view(request.path).substr(path_prefix.size());
+std::string arguments_without_secrets(const Request& request, const Value& json) {
   std::string arguments;
   // Nobody knows what clients keep in the key-value store: only its keys are shown.
-  if (!json.is_null()) append_arguments(arguments, json, call.find("KV/") != call.npos);
+  const bool is_hidden = request.path.find("KV/") != std::string::npos;
+  if (!json.is_null()) append_arguments(arguments, json, is_hidden);
+  return arguments;
+}
+
+void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
+                  uint64_t generation, std::string_view token) {
+  if (!log.enabled(LogLevel::info)) return;
+  const std::string_view call = std::string_view(request.path).substr(path_prefix.size());
+  const std::string arguments = arguments_without_secrets(request, json);
   log.info(
       "change",
       {{"from", request.from.empty() ? "here" : for_one_line(request.from, audit_text_bytes_max)},
        {"call", for_one_line(call, audit_text_bytes_max)},
        {"outcome", outcome},
        {"generation", generation},
+       {"token", token},
        {"arguments", for_one_line(arguments, audit_arguments_bytes_max)}});
 }
 

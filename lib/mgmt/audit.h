@@ -11,8 +11,10 @@
 namespace sp::api {
 
 // `json`: the arguments, parsed. `outcome`: "ok", or the name of the error. `generation`: of the
-// map.
+// map. `token`: its name.
 void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
-                  uint64_t generation);
+                  uint64_t generation, std::string_view token = "unknown");
+
+std::string arguments_without_secrets(const Request& request, const Value& json);
 
 }  // namespace sp::api

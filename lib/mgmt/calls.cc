@@ -7,9 +7,11 @@
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/gate.h"
+#include "mgmt/jobs/audit_watch.h"
 #include "mgmt/jobs/emptier.h"
 #include "mgmt/jobs/expiry.h"
 #include "mgmt/jobs/healer.h"
+#include "mgmt/jobs/sealer.h"
 #include "mgmt/jobs/splitter.h"
 #include "mgmt/jobs/token_keeper.h"
 #include "mgmt/permits.h"
@@ -21,6 +23,7 @@ namespace sp::api {
 
 // Each file with calls ends with one of these functions.
 CallRows attachment_calls();
+CallRows audit_calls();
 CallRows backup_calls();
 CallRows balance_calls();
 CallRows bucket_calls();
@@ -51,6 +54,7 @@ CallRows premise_calls();
 CallRows remote_calls();
 CallRows request_calls();
 CallRows retrim_calls();
+CallRows secret_calls();
 CallRows share_calls();
 CallRows snapshot_calls();
 CallRows space_calls();
@@ -81,7 +85,7 @@ constexpr CallRows (*call_files[])() = {
     snapshot_calls,    space_calls,         status_calls,      target_export_calls,
     target_list_calls, target_portal_calls, template_calls,    trash_calls,
     trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
-    tenant_calls,      token_calls,
+    tenant_calls,      token_calls,         audit_calls,       secret_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -164,6 +168,7 @@ class ApiOverMember : public Api {
     if (core_->options.usage) core_->options.usage->map_changed();
     splitter_.map_changed();
     healer_.map_changed();
+    sealer_.map_changed();
     expiry_.map_changed();
     emptier_.map_changed();
   }
@@ -209,6 +214,8 @@ class ApiOverMember : public Api {
   std::shared_ptr<Core> core_;
   std::map<uint64_t, OpenChange> open_changes_;  // without an answer, the oldest first
   uint64_t changes_begun_ = 0;
+  AuditWatch audit_watch_{core_};
+  Sealer sealer_{core_};
   Healer healer_;
   Expiry expiry_;
   Emptier emptier_;

@@ -11,6 +11,7 @@
 #include "api/value.h"
 #include "cluster/map/command.h"
 #include "mgmt/api.h"
+#include "mgmt/audit_records.h"
 #include "mgmt/caller.h"
 #include "mgmt/core.h"
 #include "mgmt/usage.h"
@@ -90,7 +91,8 @@ class Context : public std::enable_shared_from_this<Context> {
   bool waits_full() const { return core_->waits.size() >= limits::api_waits_max; }
   void looks_now() { looked_at_ = core_->host.clock.now(); }
   struct Proposal;
-  void propose(const map::Command& command, const std::shared_ptr<Proposal>& proposal);
+  void propose(map::Command command, const std::shared_ptr<Proposal>& proposal);
+  void record_outcome(std::string_view outcome);
   void respond(int status, std::string body, std::string_view active = {});
   std::shared_ptr<Core> core_;
   Request request_;
@@ -105,6 +107,7 @@ class Context : public std::enable_shared_from_this<Context> {
   bool in_turn_ = false;
   bool of_all_clusters_ = false;  // the answer is one of a list
   std::string_view stale_name_;
+  RequestTrail trail_;
   std::string note_;
   bool is_audited_ = false;   // a change that has reached its call (audit.h)
   bool from_anyone_ = false;  // see Call::without_quorum

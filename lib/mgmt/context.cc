@@ -11,6 +11,7 @@
 #include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/scope.h"
+#include "mgmt/sealing.h"
 #include "mgmt/trash_watch.h"
 #include "platform/base/planted.h"
 
@@ -100,6 +101,13 @@ Result<const map::Volume*> Context::snapshot(std::string_view name) {
                                           copies.size(), name, some_of(names)));
 }
 
+void Context::record_outcome(std::string_view outcome) {
+  if (core_->closed) return;
+  if (is_audited_) audit_change(host().log, request_, json_, outcome, map().index, caller_.name);
+  if (is_audited_ || outcome == names::forbidden || outcome == names::not_authorised)
+    trail_.ends(*this, outcome);
+}
+
 void Context::respond(int status, std::string body, std::string_view active) {
   if (core_->closed) return;
   SP_ASSERT(done_);
@@ -125,7 +133,7 @@ void Context::reply(std::string data) {
                           "this management service has ceased to be the active one meanwhile");
   if (!note_.empty() && data.size() > 2 && data.ends_with('}'))
     data.insert(data.size() - 1, R"(,"note":)" + Json().text(note_).take());
-  if (is_audited_ && !core_->closed) audit_change(host().log, request_, json_, "ok", map().index);
+  record_outcome("ok");
   // In place: lists have tens of megabytes.
   data.insert(0, fmt::format(R"({{"generation":{},"data":)", map().index));
   data += '}';
@@ -153,8 +161,7 @@ void Context::fail(std::string_view name, std::string_view description) {
 }
 
 void Context::fail(const ErrorKind& kind, std::string_view description, std::string_view active) {
-  if (is_audited_ && !core_->closed)
-    audit_change(host().log, request_, json_, kind.name, map().index);
+  record_outcome(kind.name);
   respond(kind.http_status, error_body(kind, description, active), active);
 }
 
@@ -221,7 +228,17 @@ void Context::command_or(const map::Command& command, std::function<void(uint64_
 
 // What is refused for a moment, as a snapshot of the volume is being taken for its move, is
 // proposed again: not all drivers repeat a request. It keeps its turn meanwhile.
-void Context::propose(const map::Command& command, const std::shared_ptr<Proposal>& proposal) {
+void Context::propose(map::Command command, const std::shared_ptr<Proposal>& proposal) {
+  if (auto* const put = command.get_if<map::PutTargetHost>()) {
+    const Status sealed =
+        seal_host_secrets(*put, map(), core_->options.access.node_keys.get(), host().random);
+    if (!sealed.ok()) {
+      end_turn();
+      if (!proposal->copes || !proposal->copes(sealed.error())) fail_command(sealed.error());
+      return;
+    }
+  }
+  trail_.proposes(*this, command);
   core_->member.command(command, [self = shared_from_this(), proposal](Result<uint64_t> result) {
     if (self->core_->closed) return;
     const bool for_a_moment = !result.ok() && result.error().code() == Code::transient;

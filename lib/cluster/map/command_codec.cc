@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/command_text.h"
 #include "cluster/map/command_visit.h"
 #include "cluster/map/field_codec.h"
 
@@ -219,6 +220,12 @@ std::optional<Command> decode(Bytes bytes) {
   std::optional<Command> command = decode_without_author(in.rest());
   if (command) command->set_author(std::move(author));
   return command;
+}
+
+CommandText describe(const Command& command) {
+  CommandDescriber describer;
+  visit(command, [&describer](const auto& c) { describer.put(c); });
+  return std::move(describer.text);
 }
 
 std::string_view name(const Command& command) { return command_row(command.number()).name; }

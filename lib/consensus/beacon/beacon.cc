@@ -10,6 +10,7 @@
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
 #include "consensus/beacon/sessions.h"
+#include "consensus/beacon/wiper.h"
 #include "platform/base/probe.h"
 
 namespace sp::beacon {
@@ -77,6 +78,9 @@ class BeaconImpl final : public Beacon {
     options.snapshot_bytes = options_.snapshot_bytes;
     options.log_entries_kept = options_.log_entries_kept;
     options.raft = options_.raft;
+    options.witness = options_.witness;
+    sessions_.witness = options_.witness.get();
+    proposals_.prepare = [this](std::vector<std::byte>& command) { name_as_author(command); };
     options.feature_level_newest = options_.self.versions.feature_level_newest;
     Consensus::Events events;
     events.started = [this] { started(); };
@@ -119,6 +123,7 @@ class BeaconImpl final : public Beacon {
   void restored();
   void settled();
   void propose(std::vector<std::byte> command, bool gone, Sessions::Done done);
+  void name_as_author(std::vector<std::byte>& bytes) const;
   void ask_leases(wire::NodeLeaseRequest request);
   void query_reports(LinkId id, uint64_t request);
   void told_of_removal(NodeId from, uint64_t index);
@@ -143,6 +148,7 @@ class BeaconImpl final : public Beacon {
                   [this](const map::Command& command, Sessions::Done done) {
                     proposals_.propose(map::encode(command), false, std::move(done));
                   }};
+  Wiper wiper_{host_, node_, proposals_};
   std::unique_ptr<Consensus> consensus_;
   std::unique_ptr<Peers> peers_;  // these two from started() on
   std::unique_ptr<Leader> leader_part_;
@@ -221,6 +227,10 @@ void BeaconImpl::tick() {
   consensus_->tick();
   if (!consensus_->running()) return;
   leader_part_->tick();
+  wiper_.tick(*consensus_);
+  if (options_.witness)
+    if (const auto report = options_.witness->tick(consensus_->state().map()))
+      propose(map::encode(*report), false, [](const Result<uint64_t>&) {});
   proposals_.tick();
   sessions_.tick();
   keys_.tick(consensus_->state().map(), sessions_.keyless(), leader_part_->in_charge());
@@ -424,6 +434,15 @@ void BeaconImpl::propose(std::vector<std::byte> command, bool gone, Sessions::Do
     return done(Error(Code::transient, "too many commands wait at this beacon; ask again later"));
   }
   proposals_.propose(std::move(command), gone, std::move(done));
+}
+
+// The commands of services have their author already.
+void BeaconImpl::name_as_author(std::vector<std::byte>& bytes) const {
+  const auto command = map::decode(bytes);
+  if (!command || command->author() != nullptr) return;
+  if (auto authored = map::with_author(*command, consensus_->state().map(), options_.self.service,
+                                       host_.clock.wall_ms()))
+    bytes = std::move(*authored);
 }
 
 void BeaconImpl::ask_leases(wire::NodeLeaseRequest request) {

@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "cluster/map/map.h"
+#include "cluster/map/witness.h"
 #include "cluster/wire/connection.h"
 #include "consensus/raft/bounds.h"
 #include "platform/base/callback.h"
@@ -38,6 +39,7 @@ struct Options {
   uint32_t log_entries_kept = limits::beacon_log_entries_kept;
   raft::Bounds raft;
   uint32_t commands_max = limits::beacon_commands_max;  // of its services, under way
+  std::shared_ptr<map::Witness> witness;                // null: there is no audit log
   // Reads the nodes of sp.toml again, for `sp-node reload`. The port of this beacon stays.
   std::function<Result<std::vector<map::Node>>()> reload;
   // Runs work that flushes a file on another thread, so that no heartbeat waits. Null: in place.

@@ -132,6 +132,7 @@ void Consensus::persist(raft::Persist batch) {
       }
       processed_ = installed->mark.index;
       host_.log.info("took over a snapshot of the state", {{"index", processed_}});
+      if (options_.witness) options_.witness->skipped_to(state_->map());
       events_.restored();
     }
     if (const uint32_t draw = SP_BUGGIFY(consensus_durable_told_late, host_);
@@ -160,7 +161,11 @@ void Consensus::apply(const raft::LogEntry& entry) {
   }
   if (entry.index <= state_->applied_index())
     return;  // restored from a state that was ahead of the mark
+  if (options_.witness) options_.witness->applying(state_->map(), *command);
   const state::Applied applied = state_->apply(entry.index, *command);
+  if (options_.witness)
+    options_.witness->applied(state_->map(), *command, envelope->origin, applied.status,
+                              applied.changes);
   state_bytes_ += envelope->command.size();
   if (slicing_) {
     SP_PROBE(consensus_state_changes_under_snapshot);
@@ -236,6 +241,7 @@ bool Consensus::has_room(uint64_t command_bytes) {
 void Consensus::tick() {
   if (!running()) return;
   compact();
+  go_on_wiping();
   look_at_database();
   const bool stalled =
       !writing_.empty() && host_.clock.now() - writing_.front().second > disk_stalled_after;

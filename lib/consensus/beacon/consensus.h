@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/map/witness.h"
 #include "cluster/wire/message.h"
 #include "consensus/beacon/raft_log.h"
 #include "consensus/beacon/snapshot_file.h"
@@ -47,6 +48,7 @@ class Consensus {
     uint32_t log_entries_kept = limits::beacon_log_entries_kept;
     raft::Bounds raft;
     uint32_t feature_level_newest = Versions().feature_level_newest;
+    std::shared_ptr<map::Witness> witness;  // may be null
   };
   struct Events {
     Callback<void()> started;  // raft() and state() are there
@@ -64,6 +66,7 @@ class Consensus {
   bool running() const { return raft_ != nullptr && !failed_; }
   const raft::Raft& raft() const { return *raft_; }
   const state::State& state() const { return *state_; }
+  map::Witness* witness() const { return options_.witness.get(); }
   uint64_t log_id() const { return log_id_; }
   raft::Index processed() const {
     return processed_;
@@ -79,6 +82,8 @@ class Consensus {
   // In order; carried out at once unless called from inside an event, then after it.
   void submit(raft::Event event);
   void tick();  // every 100 ms or so: compaction, stalled disk
+  // Removes every state and command before the present one from the files. One call at a time.
+  void wipe(Callback<void(Status)> done);
 
  private:
   // consensus_start.cc
@@ -102,6 +107,9 @@ class Consensus {
   void look_at_database();
   void fail(Error error);
   void arm();
+  // wipe.cc
+  void go_on_wiping();
+  void end_wiping(Status status);
 
   io::Host& host_;
   Options options_;
@@ -129,6 +137,13 @@ class Consensus {
     std::optional<raft::Index> through;  // the log is compacted up to here when it is written
   };
   std::optional<Slicing> slicing_;
+  struct Wiping {
+    uint64_t state_index = 0;  // no older snapshot may stay
+    raft::Index through = 0;   // no entry up to this one may stay
+    io::Instant next;
+    Callback<void(Status)> done;
+  };
+  std::optional<Wiping> wiping_;
   io::Timer slice_timer_{host_.reactor};
   io::Instant compact_next_{INT64_MIN};  // after one that found no room
   uint64_t state_bytes_ = 0;             // encoded last, and the commands applied since

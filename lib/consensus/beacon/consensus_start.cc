@@ -176,6 +176,7 @@ void Consensus::start_raft() {
   processed_ = restored.applied;
   opened_.reset();
   raft_ = std::make_unique<raft::Raft>(options, std::move(restored), host_.clock.now().ns);
+  if (options_.witness) options_.witness->started(raft_->last_index());
   events_.started();
   submit(raft::Tick{});
 }

@@ -110,6 +110,9 @@ Leader::Verdict Leader::admit(Held& held) {
   if (held.from != options_.self) {
     if (const Status allowed = check_origin(consensus_.state().map(), held.from, held.command);
         !allowed.ok()) {
+      if (map::Witness* const witness = consensus_.witness())
+        witness->refused(consensus_.state().map(), held.command,
+                         {ServiceKind::beacon, held.from, 1});
       refuse(held.from, held.forward, allowed.error().code(), allowed.error().message());
       return Verdict::refused;
     }

@@ -9,6 +9,7 @@ Proposals::Proposals(io::Host& host, NodeId self, uint64_t start_id, Send send)
     : host_(host), self_(self), start_id_(start_id), send_(std::move(send)) {}
 
 void Proposals::propose(std::vector<std::byte> command, bool gone, Done done) {
+  if (prepare) prepare(command);
   const uint64_t number = ++last_number_;
   Proposal& proposal = waiting_[number];
   proposal.command = std::move(command);

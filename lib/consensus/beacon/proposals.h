@@ -33,6 +33,9 @@ class Proposals {
   void tick();
   size_t count() const { return waiting_.size(); }
 
+  // If set, it may change each command before it is proposed.
+  Callback<void(std::vector<std::byte>& command)> prepare;
+
  private:
   struct Proposal {
     std::vector<std::byte> command;

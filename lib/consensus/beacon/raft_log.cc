@@ -33,7 +33,10 @@ void RaftLog::write(raft::Persist batch, Done done) {
 
 // Errors, too, come later than the call.
 void RaftLog::pump() {
-  if (busy_ || queue_.empty()) return;
+  if (busy_) return;
+  wiped_last_ = wipe_offset_ != 0 && !failed_ && (queue_.empty() || !wiped_last_);
+  if (wiped_last_) return wipe_next();
+  if (queue_.empty()) return;
   busy_ = true;
   if (failed_) return disk_->flush([this](Status) { fail(*failed_); });
   if (queue_.front().batch.install) return start_install();

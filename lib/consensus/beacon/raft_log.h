@@ -61,6 +61,9 @@ class RaftLog {
   // For a state that has applied more than the log still holds after a loss: the log goes on,
   // empty, from there.
   void rebase(raft::Mark base, Done done);
+  // Overwrites all that the log does not need any more (wipe.cc). Batches are written meanwhile.
+  // One call at a time. Code::transient: compact again, and repeat it.
+  void wipe(Done done);
 
   uint64_t frames_used_bytes() const { return now_.end - now_.start; }
   uint64_t frames_total_bytes() const { return identity_.frames_bytes; }
@@ -100,6 +103,9 @@ class RaftLog {
   void pump_header();
   void header_written(Status status);
   void fail(const Error& error);
+  bool is_needed(uint64_t offset) const;
+  void wipe_next();
+  void piece_wiped(Status status);
 
   RaftLogIdentity identity_;
   RaftHeader now_;  // with the group that is being written
@@ -117,6 +123,9 @@ class RaftLog {
   uint32_t header_writes_open_ = 0;
   std::vector<HeaderRequest> header_waiting_;
   std::vector<HeaderRequest> header_group_;
+  uint64_t wipe_offset_ = 0;  // of the next piece; 0: none
+  bool wiped_last_ = false;   // pieces and batches take turns
+  Done wipe_done_;
   std::optional<Error> failed_;
   std::unique_ptr<io::Disk> disk_;
 };

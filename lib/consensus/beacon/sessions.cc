@@ -363,17 +363,26 @@ void Sessions::command(LinkId id, Session& session, const Message& message) {
     return reply(Error(
         Code::invalid,
         "the beacon does not know this command; upgrade the older one of beacon and service"));
+  const auto forbid = [&](const std::string& why) {
+    if (witness != nullptr && map_ != nullptr)
+      witness->refused(*map_, *decoded, session.identity.service);
+    reply(Error(Code::not_authorised, why));
+  };
   if (!may_propose(session.identity.service, *decoded)) {
-    return reply(Error(Code::not_authorised,
-                       "a " + std::string(wire::role_name(session.identity.service.kind)) +
-                           " may not propose " + std::string(map::name(*decoded))));
+    return forbid("a " + std::string(wire::role_name(session.identity.service.kind)) +
+                  " may not propose " + std::string(map::name(*decoded)));
   }
   if (session.commands > commands_per_session_max)
     return reply(Error(Code::transient, "too many commands of this service wait; ask again later"));
   if (map_ == nullptr) return reply(Error(Code::unreachable, "the beacon is starting; ask again"));
   if (!may_change(*map_, session.identity.service, *decoded))
-    return reply(Error(Code::not_authorised,
-                       "a client may change only volumes that it has attached read-write"));
+    return forbid("a client may change only volumes that it has attached read-write");
+  if (decoded->author() != nullptr && (session.identity.service.kind != ServiceKind::mgmt ||
+                                       map_->cluster.feature_level < map::level_of_authors))
+    return forbid("this service may not name the author of a command");
+  if (auto authored =
+          map::with_author(*decoded, *map_, session.identity.service, host_.clock.wall_ms()))
+    body->command = std::move(*authored);
   events_.propose(std::move(body->command), false, reply);
 }
 

@@ -15,6 +15,7 @@
 
 #include "cluster/map/command.h"
 #include "cluster/map/map.h"
+#include "cluster/map/witness.h"
 #include "cluster/wire/beacon_messages.h"
 #include "consensus/beacon/client_map.h"
 #include "consensus/beacon/links.h"
@@ -56,6 +57,8 @@ class Sessions {
 
   void tick();  // every 50 ms or so
   size_t count() const { return sessions_.size(); }
+
+  map::Witness* witness = nullptr;  // is told of refused commands; it outlives this object
 
  private:
   // A process whose number another one has. Its commands wait until it is known whether that lives.

@@ -179,6 +179,10 @@ void SnapshotFile::write_head() {
 
 void SnapshotFile::written(Status status) {
   const auto writing = std::move(writing_);
+  if (status.ok()) {
+    written_index_ = writing->index;
+    written_bytes_ = writing->bytes.size();
+  }
   writing->done(std::move(status));
 }
 

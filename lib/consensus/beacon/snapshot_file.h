@@ -40,6 +40,9 @@ class SnapshotFile {
   void load(Callback<void(Result<std::optional<Found>>)> done);
   // Code::no_space when it is larger than the capacity, or the file system is full.
   void write(uint64_t index, std::vector<std::byte> bytes, Callback<void(Status)> done);
+  uint64_t written_index() const { return written_index_; }  // of the last write; 0: none yet
+  // Overwrites all but the snapshot of that write (wipe.cc). No write may run meanwhile.
+  void wipe(Callback<void(Status)> done);
 
  private:
   struct Loading;
@@ -52,10 +55,13 @@ class SnapshotFile {
   void write_piece();
   void write_head();
   void written(Status status);
+  void wipe_from(uint64_t offset);
 
   uint64_t capacity_bytes_;
   uint64_t log_id_;
   uint32_t next_place_ = 0;
+  uint64_t written_index_ = 0, written_bytes_ = 0;
+  Callback<void(Status)> wipe_done_;
   std::unique_ptr<Loading> loading_;
   std::unique_ptr<Writing> writing_;
   std::unique_ptr<io::Disk> disk_;

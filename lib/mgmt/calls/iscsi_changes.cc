@@ -13,6 +13,7 @@
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/sealing.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -113,9 +114,9 @@ Decision create_initiator(Context& context, const IscsiWords& words) {
   if (map::protocol_of_host(words.name) != by_iscsi)
     return Error(Code::invalid, "name must be an iSCSI name, and this is one of NVMe");
   if (const map::TargetHost* const host = find_host(map, words.name)) {
-    const auto row = map.host_secrets.find(host->name);
-    const std::string secret = row == map.host_secrets.end() ? "" : row->second.secret;
-    if (host->user == words.username && secret == words.secret) return is_so_already();
+    const wire::KeyStore* const keys = context.core().options.access.node_keys.get();
+    if (host->user == words.username && has_secret(map, keys, host->name, words.secret))
+      return is_so_already();
   }
   return decided(map::PutTargetHost{words.name, true, words.username, words.secret});
 }

@@ -12,6 +12,7 @@
 
 #include "api/errors.h"
 #include "api/http_front.h"
+#include "mgmt/audit_records.h"
 #include "mgmt/gate.h"
 #include "mgmt/http/origin.h"
 #include "mgmt/http/relay.h"
@@ -173,6 +174,8 @@ class LibraryServer : public HttpServer {
     const std::string coding = request.get_header_value("Transfer-Encoding");
     const Request asked = origin_of(request, options_.tls.keyring.get());
     const Admission admission = admit(asked);
+    if (!admission.error.empty() && options_.audit)
+      record_stranger(*options_.audit, asked, admission.caller, admission.error);
     if (!admission.error.empty())
       put(refusal(admission.error, admission.why), response);
     else if (request.method != "GET" && request.method != "HEAD" && request.method != "POST")

@@ -33,6 +33,7 @@ struct HttpOptions {
   std::shared_ptr<Gate> gate{};      // in the place of `token`
   HttpTls tls{};
   std::function<std::string()> tls_state{};  // the answer to tls_path; called on any thread
+  std::shared_ptr<audit::Store> audit{};     // gets the refused tokens; may be null
 };
 
 class HttpServer {

@@ -11,6 +11,7 @@
 #include "mgmt/drive_states.h"
 #include "mgmt/erasure.h"
 #include "mgmt/settings.h"
+#include "mgmt/status/audit_warnings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
 #include "mgmt/status/healing_warnings.h"
@@ -211,6 +212,9 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     split_warnings(map, known, findings);
     token_warnings(map, context->time_ms(), findings);
     state_warnings(map, known, findings);
+    audit_warnings(map, context->self(), context->core().options.access.audit.get(), now_ms,
+                   findings);
+    secret_warnings(map, findings);
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);
   }

@@ -96,6 +96,8 @@ std::string show_config(const Config& config) {
       "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
       config.web, config.stat_port, toml_string(config.second_series.text()),
       toml_string(config.minute_series.text()));
+  if (config.audit_bytes != Config().audit_bytes)  // earlier releases refuse this section
+    out += fmt::format("\n[audit]\nsize = \"{}\"\n", config.audit_bytes);
   for (const auto& [id, node] : config.nodes) {
     out += fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n",
                        id, toml_string(node.name), toml_string(node.address), node.beacon_port,

@@ -224,6 +224,12 @@ void read_api(Faults& faults, const toml::table& table, Config& config) {
   section.finish();
 }
 
+void read_audit(Faults& faults, const toml::table& table, Config& config) {
+  Section section(faults, table, "audit");
+  section.size("size", 1u << 20, config.audit_bytes);
+  section.finish();
+}
+
 void read_monitoring(Faults& faults, const toml::table& table, Config& config) {
   Section section(faults, table, "monitoring");
   section.port("stat_port", config.stat_port);
@@ -606,6 +612,7 @@ Result<Config> parse_config(std::string_view text, const std::string& path) {
   if (const toml::table* table = section.table("cluster", true))
     read_cluster(faults, *table, config);
   if (const toml::table* table = section.table("api", false)) read_api(faults, *table, config);
+  if (const toml::table* table = section.table("audit", false)) read_audit(faults, *table, config);
   if (const toml::table* table = section.table("monitoring", false))
     read_monitoring(faults, *table, config);
   if (const toml::table* table = section.table("node", true)) {

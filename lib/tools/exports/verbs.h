@@ -11,7 +11,7 @@ namespace sp::targetctl {
 
 struct Values {
   std::string group, protocol, address, name, volume, to, physical_block;
-  std::string user, secret_file, target_user, target_secret_file;
+  std::string user, secret_file, target_user, target_secret_file, recovery_key;
   std::vector<std::string> addresses, networks, networks_removed, volumes, hosts;
   std::optional<uint64_t> node, instance;
   bool fixed = false, no_secret = false, no_target_secret = false;
@@ -40,6 +40,9 @@ int update_host(cli::Remote& remote, const Values& v);
 int delete_host(cli::Remote& remote, const Values& v);
 // The one line of the file, checked for the protocol of this host. No error quotes it.
 Result<std::string> read_secret(const std::string& path, const std::string& host);
+// secrets_linux.cc
+int secrets(cli::Remote& remote, const Values& v);
+int recover_secrets(cli::Remote& remote, const Values& v);
 // exports.cc
 Status check_export(const Values& v);
 int export_volumes(cli::Remote& remote, const Values& v);

@@ -437,6 +437,26 @@ groups:
           when: 'An NVMe/TCP, iSCSI or NFS gateway cannot configure an IP address, listen at an address for hosts, or mount the file system of an NFS share.'
           fix: 'sp-status'
           see: 'TARGET-TROUBLE'
+      - alert: SecretLocked
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="SECRET-LOCKED", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a node cannot open the sealed secrets of hosts'
+          when: 'The secret of an NVMe/TCP or iSCSI host is not sealed to the key of a node that needs it. That node refuses the logins of the host.'
+          fix: 'sp-target secrets'
+          see: 'SECRET-LOCKED'
+      - alert: AuditLost
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="AUDIT-LOST", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a service cannot write its audit log, or has lost records'
+          when: 'A beacon or a management service cannot write its audit log, or has lost records during the last hour. Usually the file system of the state directory is full.'
+          fix: 'sp-status'
+          see: 'AUDIT-LOST'
 
   - name: silence
     interval: 10s

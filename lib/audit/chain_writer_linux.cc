@@ -1,0 +1,126 @@
+#include "audit/chain_writer_linux.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace sp::audit {
+
+namespace {
+
+constexpr uint32_t lines_to_last_command_max = 10'000;
+constexpr mode_t file_mode = 0640, directory_mode = 0750;
+
+Status write_whole(const os::Fd& fd, std::string_view text, const std::string& path) {
+  while (!text.empty()) {
+    const ssize_t written = ::write(fd.number(), text.data(), text.size());
+    if (written < 0 && errno != EINTR) return os::system_error("write " + path, errno);
+    if (written > 0) text.remove_prefix(static_cast<size_t>(written));
+  }
+  return {};
+}
+
+// A crash may leave a part of a line at the end.
+Status mend_last_line(const ChainFiles& files) {
+  BackwardLines lines(files, {});
+  SP_TRY(const bool has_line, lines.step());
+  if (!has_line || lines.is_complete()) return {};
+  const std::string& path = files.at(lines.place().file);
+  SP_TRY(const os::Fd fd, os::open_fd(path, O_WRONLY | O_APPEND | O_NOFOLLOW));
+  if (parse_line(lines.line())) return write_whole(fd, "\n", path);
+  if (ftruncate(fd.number(), static_cast<off_t>(lines.place().offset - lines.line().size())) != 0)
+    return os::system_error("truncate " + path, errno);
+  return {};
+}
+
+}  // namespace
+
+ChainWriter::ChainWriter(std::string directory, std::string chain, uint64_t bytes_max)
+    : directory_(std::move(directory)),
+      chain_(std::move(chain)),
+      file_bytes_max_(bytes_max / files_kept) {}
+
+// A service that is started twice by mistake must not fork the chain.
+Status ChainWriter::lock() {
+  const std::string path = directory_ + "/" + chain_ + ".lock";
+  lock_.reset();
+  SP_TRY(lock_, os::open_fd(path, O_RDWR | O_CREAT | O_NOFOLLOW));
+  if (flock(lock_.number(), LOCK_EX | LOCK_NB) == 0) return {};
+  return Error(Code::refused, "another process holds " + path);
+}
+
+Status ChainWriter::load() {
+  if (mkdir(directory_.c_str(), directory_mode) != 0 && errno != EEXIST)
+    return os::system_error("create " + directory_, errno);
+  SP_CHECK(lock());
+  SP_TRY(auto chains, list_chains(directory_));
+  const ChainFiles& files = chains[chain_];
+  SP_CHECK(mend_last_line(files));
+  BackwardLines lines(files, {});
+  for (uint32_t count = 0; count < lines_to_last_command_max && last_index_ == 0; ++count) {
+    SP_TRY(const bool has_line, lines.step());
+    if (!has_line) break;
+    const std::optional<Record> record = parse_line(lines.line());
+    if (record && head_.sequence == 0) head_ = {record->sequence, record->hash};
+    if (record) last_index_ = record->index;
+  }
+  // The numbers go on after files that were emptied, so that their loss shows.
+  if (!files.empty() && files.rbegin()->first > head_.sequence)
+    head_.sequence = files.rbegin()->first - 1;
+  path_ =
+      files.empty() ? file_path(directory_, chain_, head_.sequence + 1) : files.rbegin()->second;
+  is_loaded_ = true;
+  return {};
+}
+
+Status ChainWriter::open_file() {
+  const int number =
+      ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK,
+             file_mode);
+  if (number < 0) {
+    is_loaded_ = errno != ENOENT;  // the directory is gone
+    return os::system_error("open " + path_, errno);
+  }
+  fd_ = os::Fd(number);
+  (void)fchmod(number, file_mode);  // whatever the umask: sp-mgmt reads the files of the beacon
+  size_bytes_ = static_cast<uint64_t>(lseek(number, 0, SEEK_END));
+  return {};
+}
+
+Status ChainWriter::delete_oldest_files() {
+  SP_TRY(auto chains, list_chains(directory_));
+  for (ChainFiles& files = chains[chain_]; files.size() > files_kept; files.erase(files.begin()))
+    if (unlink(files.begin()->second.c_str()) != 0)
+      return os::system_error("delete " + files.begin()->second, errno);
+  return {};
+}
+
+Status ChainWriter::append(const Record& record) {
+  if (!is_loaded_) SP_CHECK(load());
+  if (!fd_) SP_CHECK(open_file());
+  Head next = head_;
+  const std::string line = chained_line(record, next);
+  if (size_bytes_ != 0 && size_bytes_ + line.size() > file_bytes_max_) {
+    SP_CHECK(flush());
+    path_ = file_path(directory_, chain_, next.sequence);
+    SP_CHECK(open_file());
+  }
+  if (size_bytes_ == 0) SP_CHECK(delete_oldest_files());
+  if (Status written = write_whole(fd_, line, path_); !written.ok()) {
+    is_loaded_ = ftruncate(fd_.number(), static_cast<off_t>(size_bytes_)) == 0;
+    (void)flush();
+    return written;
+  }
+  size_bytes_ += line.size();
+  head_ = std::move(next);
+  return {};
+}
+
+Status ChainWriter::flush() {
+  const os::Fd closing(std::move(fd_));
+  if (closing && fsync(closing.number()) != 0) return os::system_error("flush " + path_, errno);
+  return {};
+}
+
+}  // namespace sp::audit

@@ -1,0 +1,17 @@
+// The findings about the audit log and about sealed secrets of hosts. Pure.
+#pragma once
+#include "api/findings.h"
+#include "cluster/map/map.h"
+
+namespace sp::audit {
+class Store;
+}
+
+namespace sp::api {
+
+// `store` is that of the service `self`, or null.
+void audit_warnings(const map::Map& map, ServiceId self, const audit::Store* store, int64_t now_ms,
+                    Findings& findings);
+void secret_warnings(const map::Map& map, Findings& findings);
+
+}  // namespace sp::api
