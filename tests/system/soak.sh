@@ -22,6 +22,7 @@ SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
 "$here/memory_soak.sh"
+"$here/secrets_test.sh" all
 "$here/erasure_full.sh"
 "$here/growth_test.sh"
 "$here/https_watch_test.sh"

@@ -159,7 +159,7 @@ TEST_CASE("the line of a change has no secret, no control character, and an end"
     return lines.all.back();
   };
   CHECK_EQ(line_of("SpTargetHostAdd", R"({"name":"h","secret":"s1","targetSecret":["s2"]})"),
-           "mgmt: change from=10.0.0.7 call=SpTargetHostAdd outcome=ok generation=12 "
+           "mgmt: change from=10.0.0.7 call=SpTargetHostAdd outcome=ok generation=12 token=unknown "
            "arguments={name:h,secret:*,targetSecret:[*]}");
   CHECK(line_of("iSCSIConfig", R"({"commands":[{"createInitiator":{"secret":"s"}}]})")
             .ends_with("{commands:[{createInitiator:{secret:*}}]}"));
@@ -187,9 +187,10 @@ TEST_CASE("a change that the service drops when it stops is logged with an unkno
   bench.member.release();
   bench.settle();
   REQUIRE_EQ(lines.all.size(), 2);
-  CHECK_EQ(lines.all.back(), fmt::format("mgmt: change from=here call=VolumeUpdate/a "
-                                         "outcome=unknown generation={} arguments={{size:8192}}",
-                                         generation));
+  CHECK_EQ(lines.all.back(),
+           fmt::format("mgmt: change from=here call=VolumeUpdate/a "
+                       "outcome=unknown generation={} token=unknown arguments={{size:8192}}",
+                       generation));
 }
 
 TEST_CASE("two tokens are valid at a time, and wrong ones cannot flood the log") {

@@ -28,6 +28,7 @@ constexpr std::string_view more_of_drivers =
     "iSCSIConfig";
 constexpr std::string_view some_of_admins =
     "SpStateSave SpPurge SpSnapshotRedate DiskIgnore VolumeAbandonDisk LocationAdd RemoteBridgeAdd "
+    "SpAudit SpAuditVerify SpSecretsSeal SpSecretKeys SpSecretKeyRecover "
     "SpNodeAdd SpNodeRemove SpFeatureLevelRaise SpTokensList SpTokenCreate SpTokenUpdate "
     "SpTokenRotate SpTokenRevoke SpTenantCreate SpTenantUpdate SpTenantDelete SpVolumeSetTenant";
 

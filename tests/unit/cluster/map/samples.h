@@ -29,6 +29,9 @@ inline Map full_map() {
   map.portals["10.1.0.1:3260"] = {"10.1.0.1:3260", "g", 1, 24, 3393, true, 3394};
   map.target_hosts["iqn.a"] = {"iqn.a", 2, "10.0.0.0/8", "u", "t"};
   map.host_secrets["iqn.a"] = {"iqn.a", "one", "other"};
+  map.audit_losses[{ServiceKind::mgmt, 2, 1}] = {{ServiceKind::mgmt, 2, 1}, 3, 4, "full"};
+  map.sealings[0] = {0, "k", 1, 2, {3}};
+  map.secret_keys["k"] = {"k", "p", {{"h", "00"}}};
   map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394, 512};
   map.reservations[3] = {3, 4, 2, 1, "a", {{"a", 5}}};
   map.shares[4] = {4, "s", "10.2.0.1", 24, "::/0", {{"a", "b"}}, 3777};
@@ -164,7 +167,11 @@ inline std::vector<Command> samples() {
           NoteTokenUse{{{2, "d", 3, "::1"}}},
           PutTenant{{"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true}, false},
           DeleteTenant{"t"},
-          SetVolumeTenant{1, "t"}};
+          SetVolumeTenant{1, "t"},
+          NoteAuditLoss{{{ServiceKind::mgmt, 1, 1}, 2, 3, "w"}},
+          PutSecretKey{1, {"k", "p", {{"h", "00"}}}},
+          ResealSecrets{1, {{"h", "s", "t"}}},
+          NoteWiped{1, 2}};
 }
 
 }  // namespace sp::map
