@@ -111,6 +111,10 @@ Result<Superblock> plan_superblock(io::Host& host, const io::Disk& disk,
   SP_CHECK(check_layout(superblock.layout));
   if (superblock.layout.device_bytes > disk.size_bytes())
     return Error(Code::invalid, "the layout needs a larger device than this one");
+  if (options.encrypt_for) {
+    io::Random& random = options.key_random != nullptr ? *options.key_random : host.random;
+    SP_CHECK(seal_disk_key(superblock, draw_key(random), *options.encrypt_for, random));
+  }
   return superblock;
 }
 

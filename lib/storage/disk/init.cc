@@ -103,6 +103,7 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
     options.write_in_full = request_.write_in_full;
     options.progress = request_.progress;
     options.layout = layout_;
+    options.encrypt_for = request_.encrypt_for;
     if (request_.dry_run || request_.clear_only) {
       Superblock planned;
       planned.cluster = request_.cluster;

@@ -20,6 +20,7 @@ struct InitRequest {
   bool clear_only = false;  // check it and remove the marks of others, but make no disk: for parts
   std::vector<std::string> overwrite;  // names of Holdings that may be lost
   std::function<void(uint64_t done, uint64_t total)> progress;
+  std::optional<KeyHolders> encrypt_for{};
 };
 
 // Code::refused names what the device holds and the words that allow losing it; Code::exists,

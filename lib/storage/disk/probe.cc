@@ -116,6 +116,11 @@ void recognise_ours(const View& view, uint64_t device_bytes, std::vector<Holding
       std::snprintf(cluster, sizeof cluster, "%016llx",
                     static_cast<unsigned long long>(superblock->cluster));
       holding.description = "disk " + std::to_string(superblock->disk) + " of cluster " + cluster;
+      // A disk that is only locked is not to be lost to a command that was meant for a broken one.
+      if (superblock->keys.in_use()) {
+        holding.name = "encrypted-cluster-disk";
+        holding.description = "encrypted " + holding.description;
+      }
     } else if (superblock.error().code() == Code::not_found) {
       continue;
     } else {

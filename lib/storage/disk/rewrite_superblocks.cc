@@ -38,6 +38,10 @@ class SuperblockRewrite : public std::enable_shared_from_this<SuperblockRewrite>
     if (!is_as_wanted(copies.last)) offsets_.push_back(last);
     if (!copies.last.ok() && !SP_PLANTED_BUG(disk_rewrites_whole_superblock_first))
       std::reverse(offsets_.begin(), offsets_.end());
+    // The copy at the former end of such a device must not keep the keys of an earlier day.
+    const Superblock wanted = decode_superblock(page_.bytes()).value();
+    const uint64_t former_last = wanted.layout.device_bytes - superblock_bytes;
+    if (wanted.keys.in_use() && former_last != last) offsets_.push_back(former_last);
   }
 
   void write_next() {

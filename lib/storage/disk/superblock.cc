@@ -25,10 +25,12 @@ struct Raw {
   uint32_t minor;
   int64_t created_ms;
   Layout layout;
-  std::byte zeros[superblock_bytes - 128];
+  KeySlots keys;
+  std::byte zeros[superblock_bytes - 128 - sizeof(KeySlots)];
   uint64_t crc;  // of all bytes before it
 };
 static_assert(sizeof(Layout) == 72);
+static_assert(sizeof(KeySlots) == 248 && offsetof(Raw, keys) == 120);
 static_assert(sizeof(Raw) == superblock_bytes);
 static_assert(offsetof(Raw, layout) == 48 && offsetof(Raw, crc) == 4088);
 
@@ -45,7 +47,8 @@ struct Reading {
 std::array<std::byte, superblock_bytes> encode_superblock(const Superblock& superblock) {
   Raw raw{};
   raw.magic = magic;
-  raw.version = format_version;
+  raw.version = superblock.keys.in_use() ? encrypted_format_version : format_version;
+  raw.keys = superblock.keys;
   raw.block_bytes = 4096;
   raw.cluster = superblock.cluster;
   raw.uuid = superblock.uuid;
@@ -65,7 +68,8 @@ Result<Superblock> decode_superblock(Bytes page) {
   if (raw.magic != magic) return Error(Code::not_found, "no superblock");
   if (raw.crc != crc64(page.first(offsetof(Raw, crc))))
     return Error(Code::damaged, "a superblock whose checksum does not match");
-  if (raw.version != format_version || raw.block_bytes != 4096)
+  const bool is_encrypted = raw.version == encrypted_format_version && raw.keys.in_use();
+  if ((raw.version != format_version && !is_encrypted) || raw.block_bytes != 4096)
     return Error(Code::invalid, "disk format version " + std::to_string(raw.version) +
                                     "; this program knows version " +
                                     std::to_string(format_version));
@@ -75,6 +79,7 @@ Result<Superblock> decode_superblock(Bytes page) {
   superblock.disk = static_cast<DiskId>(raw.disk);
   superblock.created_ms = raw.created_ms;
   superblock.layout = raw.layout;
+  if (is_encrypted) superblock.keys = raw.keys;
   superblock.minor = static_cast<uint16_t>(raw.minor);
   if (raw.minor > UINT16_MAX)
     return Error(Code::damaged, "a superblock with an impossible minor version");
@@ -137,7 +142,11 @@ Result<Superblock> choose_superblock(const SuperblockCopies& copies, uint64_t de
   // They differ in the minor version while the format is being raised. The higher one counts.
   const uint16_t minor =
       std::max(first.ok() ? first->minor : uint16_t{0}, last.ok() ? last->minor : uint16_t{0});
-  const auto raised = [minor](Superblock copy) {
+  // Likewise in their keys, while those are being changed.
+  KeySlots keys = first.ok() ? first->keys : KeySlots();
+  if (last.ok() && last->keys.generation > keys.generation) keys = last->keys;
+  const auto raised = [minor, &keys](Superblock copy) {
+    copy.keys = keys;
     copy.minor = minor;
     return copy;
   };

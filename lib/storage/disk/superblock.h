@@ -12,12 +12,15 @@
 #include "platform/base/result.h"
 #include "platform/base/versions.h"
 #include "platform/io/host.h"
+#include "storage/disk/key_slots.h"
 
 namespace sp::disk {
 
 // A disk of another format version is refused. Of a minor version (Versions::disk_minor_newest)
 // that is as old or older it is opened, of a newer one it is refused.
 constexpr uint32_t format_version = 1;
+// That of an encrypted disk, so that every program that cannot decrypt refuses it.
+constexpr uint32_t encrypted_format_version = 2;
 
 // The regions of a disk in bytes, computed once by format and stored, so that later versions may
 // compute otherwise.
@@ -40,6 +43,7 @@ struct Superblock {
   int64_t created_ms = 0;
   Layout layout;
   uint16_t minor = 0;  // of the format
+  KeySlots keys{};
 };
 
 constexpr uint32_t superblock_bytes = 4096;
@@ -79,6 +83,8 @@ struct FormatOptions {
       true;  // files: write every byte once, so that later writes need no allocation
   std::optional<Layout> layout;  // instead of plan_layout's: tests with tiny logs
   std::function<void(uint64_t done, uint64_t total)> progress;  // bytes written
+  std::optional<KeyHolders> encrypt_for{};
+  io::Random* key_random = nullptr;  // instead of the host's
 };
 
 // Writes log, tables and superblocks; the last copy of the superblock is written last, after a

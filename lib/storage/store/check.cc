@@ -61,7 +61,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
         self->tables();
         return;
       }
-      if (store.error().code() == Code::io) {
+      if (store.error().code() == Code::io || store.error().code() == Code::not_authorised) {
         self->finish(std::move(store).error());
         return;
       }

@@ -4,6 +4,7 @@
 
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
+#include "storage/disk/cipher_disk.h"
 #include "storage/disk/rewrite_superblocks.h"
 #include "storage/store/needs.h"
 #include "storage/store/record_views.h"
@@ -60,6 +61,8 @@ void Recovery::take_superblock(const disk::SuperblockCopies& copies) {
   if (!superblock.ok()) return fail(std::move(superblock).error());
   if (Status known = disk::check_minor(*superblock, options_.disk_minor_newest); !known.ok())
     return fail(std::move(known).error());
+  if (superblock->keys.in_use() && !disk::is_unlocked(*disk_))
+    return fail(Error(Code::not_authorised, "the disk is encrypted, and was not unlocked"));
   superblock_ = *superblock;
   if (!copies.first.ok() || !copies.last.ok())
     superblocks_ = Superblocks::one_broken;

@@ -245,9 +245,11 @@ Scene full_disk(bool capped) {
 
 // The table names blocks that were replaced or discarded since, in the slots that come next. The
 // newest of these changes are in the log only, some before a saved index and some behind it.
-Scene disk_with_old_entries(const char* name, uint16_t minor) {
-  Scene scene{name, StoreRig::formatted(with_caps(small_layout(128, 130, chunks_with_bits)), minor),
-              World{}};
+Scene disk_with_old_entries(const char* name, uint16_t minor, bool encrypted = false) {
+  Scene scene{
+      name,
+      StoreRig::formatted(with_caps(small_layout(128, 130, chunks_with_bits)), minor, encrypted),
+      World{}};
   scene.with_bits = true;
   prepare_scene(scene, [](StoreRig&, Runner& runner) {
     for (const Verb verb :
@@ -326,6 +328,10 @@ TEST_CASE(
   Scene scene = disk_with_old_entries("raised to owned bits", 2);
   scene.raised = true;
   run_scene(scene, 9, 2, 24);
+}
+
+TEST_CASE("an encrypted disk that crashes has what was acknowledged and nothing else") {
+  run_scene(disk_with_old_entries("encrypted", 3, true), 13, 2, 96);
 }
 
 // Sequences of three do not get far: here 40 drawn verbs come first, and openings of both kinds.

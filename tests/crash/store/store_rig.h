@@ -6,7 +6,7 @@
 
 #include "crash/fake_machine.h"
 #include "platform/base/checksum.h"
-#include "storage/disk/superblock.h"
+#include "storage/disk/unlock.h"
 #include "storage/store/check.h"
 #include "storage/store/log_page.h"
 #include "storage/store/store.h"
@@ -78,6 +78,17 @@ inline PageSeen newest_page(const FakeMedium& medium) {
   return newest;
 }
 
+inline const crypto::KeyPair& test_recovery_key() {
+  static const crypto::KeyPair key(crypto::Key{std::byte{2}});
+  return key;
+}
+
+inline const disk::KeyHolders& test_key_holders() {
+  static const disk::KeyHolders holders{crypto::KeyPair(crypto::Key{std::byte{1}}),
+                                        test_recovery_key().public_key()};
+  return holders;
+}
+
 class StoreRig {
  public:
   explicit StoreRig(FakeMedium& medium, uint64_t seed = 1)
@@ -88,7 +99,8 @@ class StoreRig {
   }
 
   static FakeMedium formatted(const disk::Layout& layout,
-                              uint16_t minor = Versions().disk_minor_newest) {
+                              uint16_t minor = Versions().disk_minor_newest,
+                              bool encrypted = false) {
     FakeMedium medium(layout.device_bytes);
     FakeMachine machine(7);
     FakeDisk disk(machine.reactor, medium);
@@ -97,6 +109,7 @@ class StoreRig {
     options.disk = 5;
     options.layout = layout;
     options.minor = minor;
+    if (encrypted) options.encrypt_for = test_key_holders();
     bool done = false;
     disk::format(machine.host, disk, options,
                  [&done](Result<disk::Superblock> made) { done = made.ok(); });
@@ -110,10 +123,24 @@ class StoreRig {
     return std::make_unique<FakeDisk>(machine_->reactor, medium_);
   }
 
+  Result<std::unique_ptr<io::Disk>> unlocked_disk(disk::UnlockFor purpose) {
+    auto device = std::make_unique<disk::CipherDisk>(machine_->reactor, new_disk());
+    cipher = device.get();
+    SP_CHECK(blocking([&](auto done) {
+      disk::unlock(*device, keys, purpose, [this, done](const disk::Unlocked& unlocked) {
+        if (unlocked.superblock) superblock = *unlocked.superblock;
+        done(unlocked.superblock ? unlocked.status : Status());  // the store has to notice that
+      });
+    }));
+    return std::unique_ptr<io::Disk>(std::move(device));
+  }
+
   Status open(bool verify_only = false) {
+    SP_TRY(auto device,
+           unlocked_disk(verify_only ? disk::UnlockFor::reading : disk::UnlockFor::writing));
     std::optional<Status> outcome;
     options.verify_only = verify_only;
-    store::Store::open(machine_->host, new_disk(), options,
+    store::Store::open(machine_->host, std::move(device), options,
                        [&](Result<std::unique_ptr<store::Store>> opened) {
                          if (opened.ok()) store = std::move(opened).value();
                          outcome = opened.ok() ? Status{} : Status(opened.error());
@@ -238,8 +265,9 @@ class StoreRig {
   }
   // What sp-disk-check says of the disk, which nobody may have open.
   Status check(store::Report& report) {
+    SP_TRY(auto device, unlocked_disk(disk::UnlockFor::reading));
     std::optional<Status> outcome;
-    store::check(machine_->host, new_disk(), {}, [&](Result<store::Report> made) {
+    store::check(machine_->host, std::move(device), {}, [&](Result<store::Report> made) {
       if (made.ok()) report = *made;
       outcome = made.ok() ? Status{} : Status(made.error());
     });
@@ -266,6 +294,9 @@ class StoreRig {
  public:
   // Of the next open; what is removed goes object by object.
   store::Options options{.removal_blocks_max = 1};
+  disk::Keyring keys{{test_key_holders().secret}, {}, {}};
+  disk::CipherDisk* cipher = nullptr;  // of the last opening
+  disk::Superblock superblock;         // likewise
   std::unique_ptr<store::Store> store;
 };
 
