@@ -9,12 +9,12 @@
 #include <fmt/format.h>
 
 #include "platform/io/linux/real_host.h"
-#include "storage/nvme/offline_linux.h"
 #include "storage/store/check.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/output.h"
 #include "tools/cli/progress.h"
 #include "tools/offline/disk_check_tables.h"
+#include "tools/offline/disk_keys.h"
 
 using namespace sp;
 
@@ -46,6 +46,8 @@ int main(int argc, char** argv) {
             "Print a digest of each disk set on the disk, for comparing copies.")
       .text("--locate", "VOLUME:OBJECT:BLOCK", where,
             "Print the offset of this block on the device, instead of verifying the disk.");
+  disk::Keyring keys;
+  add_recovery_key_option(options, keys);
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
 
@@ -54,13 +56,11 @@ int main(int argc, char** argv) {
   if (!block.ok()) return cli::fail(program, block.error());
   auto real = io::RealHost::create({.name = program, .log_least = LogLevel::warning});
   if (!real.ok()) return cli::fail(program, real.error());
-  io::OpenOptions opening;
-  opening.mode = io::OpenOptions::Mode::read_only;
   io::Host& host = (*real)->host();
-  const auto path = nvme::offline_path(device);
-  if (!path.ok()) return cli::fail(program, path.error());
-  auto disk = host.disks.open(*path, opening);
+  auto disk = open_offline(**real, device, io::OpenOptions::Mode::read_only);
   if (!disk.ok()) return cli::fail(program, disk.error());
+  if (const Status unlocked = unlock_for_reading(**real, **disk, keys).status; !unlocked.ok())
+    return cli::fail(program, unlocked.error());
   constexpr auto long_enough = std::chrono::hours(24 * 365);
   if (!where.empty()) {
     std::optional<Result<store::Location>> found;

@@ -16,6 +16,7 @@
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/output.h"
+#include "tools/offline/disk_keys.h"
 
 using namespace sp;
 
@@ -95,9 +96,9 @@ Result<std::vector<disk::MadeDisk>> make_disks(const disk::InitRequest& request,
 int main(int argc, char** argv) {
   cli::Options options("sp-disk-init", "Format a device or a file as a disk of a cluster.");
   disk::InitRequest request;
-  std::string cluster_text;
+  std::string cluster_text, public_key;
   std::optional<uint64_t> id, parts;
-  bool list = false, sparse = false;
+  bool list = false, sparse = false, encrypts = false;
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   options.optional_argument("DEVICE", request.path, "Device or file to format.")
@@ -110,6 +111,9 @@ int main(int argc, char** argv) {
               "Split DEVICE into N equal disks (1 to 128), with consecutive ids from --id.")
       .flag("--sparse", sparse,
             "Leave a file sparse. Its blocks are allocated when they are first written.")
+      .flag("--encrypt", encrypts, "Encrypt the disk, for this node's secret and the recovery key.")
+      .text("--recovery-public-key", "TEXT", public_key,
+            "With --encrypt: the output of 'sp-encrypt public-key' (default: ask the cluster).")
       .flag("--dry-run", request.dry_run,
             "Run all checks and show the disks that would be created. Write nothing.")
       .list("--force-overwrite", "NAME", request.overwrite,
@@ -121,6 +125,8 @@ int main(int argc, char** argv) {
     if (list && !request.path.empty()) return Error(Code::invalid, "--list takes no DEVICE");
     if (!list && (request.path.empty() || !id))
       return Error(Code::invalid, "DEVICE and --id are needed");
+    if (!public_key.empty() && !encrypts)
+      return Error(Code::invalid, "--recovery-public-key is for --encrypt");
     if (parts && request.create_bytes)
       return Error(Code::invalid, "--parts splits a drive, --size makes a file: give one of them");
     return {};
@@ -130,6 +136,11 @@ int main(int argc, char** argv) {
 
   auto cluster_id = cluster_of(cluster_text, cluster);
   if (!cluster_id.ok()) return cli::fail("sp-disk-init", cluster_id.error());
+  if (encrypts) {
+    const auto holders = holders_of_new_disk(cluster, public_key);
+    if (!holders.ok()) return cli::fail("sp-disk-init", holders.error());
+    request.encrypt_for = *holders;
+  }
   auto path = nvme::offline_path(request.path);
   if (!path.ok()) return cli::fail("sp-disk-init", path.error());
   request.path = std::move(path).value();

@@ -9,6 +9,7 @@
 // something is damaged; others as in sp(7).
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/exit_code.h"
+#include "tools/offline/disk_keys.h"
 #include "tools/offline/disk_read.h"
 
 using namespace sp;
@@ -32,6 +33,7 @@ int main(int argc, char** argv) {
             "Record the lost ranges in this ddrescue(1) map file. Needs --skip-damaged.")
       .room("--size", v.request.size_bytes, "Size of the image (default: the size of the volume).")
       .check([&v] { return v.check(); });
+  add_recovery_key_option(options, v.request.keys);
   v.output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
   if (const Status found = nvme::use_offline_paths(v.request.disks); !found.ok())

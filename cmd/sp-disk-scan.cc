@@ -8,6 +8,7 @@
 
 #include "storage/disk/discover.h"
 #include "tools/cli/exit_code.h"
+#include "tools/offline/disk_keys.h"
 #include "tools/offline/disk_scan_table.h"
 #include "tools/offline/rescue_places.h"
 
@@ -27,13 +28,14 @@ Result<std::vector<std::string>> devices_here() {
   return paths;
 }
 
-int scan(std::vector<std::string> paths, bool toml, const cli::OutputOptions& output) {
+int scan(std::vector<std::string> paths, const disk::Keyring& keys, bool toml,
+         const cli::OutputOptions& output) {
   if (paths.empty()) {
     auto found = devices_here();
     if (!found.ok()) return cli::fail(program, found.error());
     paths = std::move(found).value();
   }
-  auto seen = look_at_places(program, paths);
+  auto seen = look_at_places(program, paths, keys);
   if (!seen.ok()) return cli::fail(program, seen.error());
   if (toml) {
     const auto text = toml_of(std::move(seen).value());
@@ -58,7 +60,9 @@ int main(int argc, char** argv) {
                           "Disks or directories to scan (default: all block devices of this host).")
       .flag("--toml", toml,
             "Print an sp.toml that is reconstructed from the disks, instead of the table.");
+  disk::Keyring keys;
+  add_recovery_key_option(options, keys);
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
-  return scan(std::move(paths), toml, output);
+  return scan(std::move(paths), keys, toml, output);
 }

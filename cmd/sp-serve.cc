@@ -9,6 +9,7 @@
 #include "storage/nvme/server_disks_linux.h"
 #include "storage/server/server.h"
 #include "tools/cli/daemon.h"
+#include "tools/cli/disk_secret_watch.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/sandbox.h"
@@ -19,6 +20,7 @@ namespace {
 
 // The two halves that know each other: the server, and its tie to the cluster.
 struct Service {
+  std::unique_ptr<cli::DiskSecretWatch> secret;
   std::unique_ptr<nvme::ServerDisks> disks;
   std::unique_ptr<health::Reporter> drives;
   std::unique_ptr<member::Member> member;
@@ -43,13 +45,26 @@ Status take_cpu(const cli::ClusterOptions& cluster, uint64_t instance,
                                         ".server." + std::to_string(instance) + ".cpu");
 }
 
+// A secret that was read once stays, so a disk can be opened again while a key service is down.
+std::unique_ptr<cli::DiskSecretWatch> watch_secret(cli::Daemon& daemon, const cli::Config& config,
+                                                   const cli::NodeConfig& node,
+                                                   server::ServerOptions& options) {
+  const auto keys = std::make_shared<disk::Keyring>();
+  options.disk_keys = keys;
+  return std::make_unique<cli::DiskSecretWatch>(
+      daemon.real(), config, node, [keys](const auto& secrets) {
+        if (secrets.ok()) keys->secrets = *secrets;
+        keys->problem = secrets.ok() ? "" : secrets.error().message();
+      });
+}
+
 // After `options.store` is complete.
 void open_disks_by(nvme::ServerDisks& disks, server::ServerOptions& options) {
-  options.open_disk = [&disks, store = options.store](
+  options.open_disk = [&disks, store = options.store, keys = options.disk_keys](
                           io::Host&, const std::string& path,
                           const std::function<void(Result<server::OpenedDisk>)>& done) {
-    disks.prepare(path, [path, store, done](io::Host& host) {
-      server::open_formatted_disk(host, path, store, done);
+    disks.prepare(path, [path, store, done, keys](io::Host& host) {
+      server::open_formatted_disk(host, path, store, done, *keys);
     });
   };
   options.describe_disk = [&disks](const std::string& path, map::Disk& row) {
@@ -96,6 +111,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   membership.registration.started_ms = daemon.host().clock.wall_ms();
 
   auto service = std::make_shared<Service>();
+  service->secret = watch_secret(daemon, config, node, options);
   service->drives =
       std::make_unique<health::Reporter>(health::sheet_path(config.cluster_id, node.id));
   member::Member::Events events;

@@ -9,6 +9,8 @@
 //
 // Exit codes: sp(7); 5: places contradict each other, are in use, or have changed since.
 #include "platform/base/limits.h"
+#include "tools/cli/disk_secret.h"
+#include "tools/offline/disk_keys.h"
 #include "tools/offline/state_verbs.h"
 
 using namespace sp;
@@ -17,6 +19,11 @@ int main(int argc, char** argv) {
   StateWork work;
   cli::Options options("sp-state", "Save, inspect and rebuild the agreed state of the cluster.");
   cli::Remote remote(options);
+  add_recovery_key_option(options, work.keys, [&remote]() -> Result<std::vector<crypto::KeyPair>> {
+    SP_TRY(const cli::Config config, remote.config());
+    SP_TRY(const cli::NodeConfig node, remote.own(config));
+    return cli::read_disk_secrets(config, node);
+  });
   const auto from = [&work](cli::Options& verb) {
     verb.list("--from", "PLACE", work.from,
               "Read this disk, beacon log, beacon directory or saved state. May be repeated.");

@@ -2,7 +2,7 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N] [--clear-data]
-#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--networks N] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--encrypt] [--networks N] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
@@ -14,6 +14,7 @@
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --stat   sp-stat runs on all nodes
 # --direct-writes  all nodes send small writes to all copies at once: sp.toml(5)
+# --encrypt the disks are encrypted, and the recovery key is in D/safe/recovery.key: sp-encryption(7)
 # --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
 # --clear-data  volume data is not encrypted between the services: sp-node-keys(7)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
@@ -28,7 +29,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-clear_data=''
+clear_data='' encrypt=''
 nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
@@ -61,6 +62,7 @@ while [ $# -gt 0 ]; do
     --memory) memory=1 ;;
     --targets) with_targets=1 ;;
     --shares) with_shares=1 ;;
+    --encrypt) encrypt=1 ;;
     --stat) with_stat=1 ;;
     --direct-writes) direct_writes=1 ;;
     *) usage ;;
@@ -218,10 +220,16 @@ write_config() {
 }
 
 make_disks() {
-  local node disk
+  local node disk encryption=()
+  if [ -n "$encrypt" ]; then
+    mkdir -p "$dir/safe"
+    sp-encrypt new-recovery-key >"$dir/safe/recovery.key" 2>/dev/null || fail "sp-encrypt failed"
+    encryption=(--encrypt --recovery-public-key "$(sp-encrypt public-key --recovery-key "$dir/safe/recovery.key")")
+  fi
   for node in $(seq "$nodes"); do
+    [ -z "$encrypt" ] || sp-encrypt new-secret --node "$node" >/dev/null
     for disk in $(seq "$disks"); do
-      sp-disk-init --node "$node" --id $((node * 100 + disk)) --size "$size" --sparse --format=tsv --no-header \
+      sp-disk-init --node "$node" --id $((node * 100 + disk)) --size "$size" --sparse "${encryption[@]}" --format=tsv --no-header \
         "$(disk_path $((node * 100 + disk)))" >/dev/null || fail "sp-disk-init failed"
     done
   done

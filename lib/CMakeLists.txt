@@ -66,7 +66,7 @@ sp_module(consensus/raft USES base)
 sp_module(consensus/state USES map LIBRARIES sqlite3 OVERLOADS apply_one)
 sp_module(consensus/beacon USES state raft wire)
 
-sp_module(storage/disk USES io os LIBRARIES blkid fdisk nvme APART discover_linux.cc)
+sp_module(storage/disk USES io os crypto LIBRARIES blkid fdisk nvme APART discover_linux.cc)
 sp_module(storage/nvme USES disk LIBRARIES nvme Threads::Threads APART claim_linux.cc)
 sp_module(storage/store USES disk)
 sp_module(storage/serve USES store member meter)
@@ -105,6 +105,7 @@ sp_module(tools/drive USES cli health nvme)
 sp_module(tools/grant USES cli nvme LIBRARIES Threads::Threads)
 sp_module(tools/exports USES cli iscsi nvmf)
 sp_module(tools/offline USES volume extract rebuild nvme)
+sp_module(tools/encryption USES offline)
 sp_module(tools/bench USES cli vhost)
 sp_module(tools/vcctl USES cli)
 sp_module(tools/replicate USES cli sites LIBRARIES Threads::Threads)
@@ -129,7 +130,7 @@ endfunction()
 # These go through lists of all volumes or objects.
 sp_optimise_less(-O1 api audit mgmt volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
-sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline vcctl replicate dr check stats usage compat https)
+sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
 
 # Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
 # after it would never run.

@@ -32,6 +32,7 @@ CallRows cluster_calls();
 CallRows disk_calls();
 CallRows disk_set_calls();
 CallRows drain_calls();
+CallRows encryption_calls();
 CallRows erasure_calls();
 CallRows figure_calls();
 CallRows healing_calls();
@@ -86,6 +87,7 @@ constexpr CallRows (*call_files[])() = {
     target_list_calls, target_portal_calls, template_calls,    trash_calls,
     trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
     tenant_calls,      token_calls,         audit_calls,       secret_calls,
+    encryption_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }

@@ -78,6 +78,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.older_disks_can_be_raised = mix64(options.seed ^ 0xd15cu) % 3 != 0;
   constexpr uint64_t direct_nodes[] = {0, 0x5555555555555555, UINT64_MAX};
   setup.direct = direct_nodes[knobs[Knob::direct]];
+  setup.formats_encrypted = knobs[Knob::encrypt] != 0 && setup.older == 0;
   setup.volumes = knobs.number(Knob::volumes);
   setup.clients_per_node = std::max(knobs.number(Knob::clients),
                                     (setup.volumes + setup.client_nodes - 1) / setup.client_nodes);

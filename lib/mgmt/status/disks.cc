@@ -5,6 +5,7 @@
 
 #include "mgmt/down_reasons.h"
 #include "mgmt/room.h"
+#include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/parts.h"
 #include "platform/base/limits.h"
 
@@ -29,6 +30,7 @@ Filling filling_of(const member::DiskReport& report) {
 // Those whose node or server is down are said with that one, those that know a newer state
 // together.
 void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings& findings) {
+  if (is_locked(reports, map.disks.at(id))) return;  // it has a finding of its own
   const DownReason reason = why_down(map, reports, id);
   const NodeId node = map.disks.at(id).server.node;
   const auto care = map.disk_care.find(id);

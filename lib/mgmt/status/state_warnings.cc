@@ -6,6 +6,7 @@
 
 #include "cluster/map/host_secrets.h"
 #include "mgmt/down_reasons.h"
+#include "mgmt/status/encryption_warnings.h"
 
 namespace sp::api {
 
@@ -24,6 +25,7 @@ void add_strangers(const map::Map& map, const std::vector<member::ServiceReport>
   for (const auto& service : reports) {
     for (const wire::Stranger& stranger : service.report.news.strangers) {
       if (stranger.disk == 0) continue;  // it could not be read: see why_down
+      if (is_locked(stranger)) continue;
       if (stranger.kind == wire::StrangerKind::newer_state) {
         newer.push_back(std::to_string(stranger.disk));
         why = stranger.why;

@@ -14,6 +14,7 @@
 #include "mgmt/status/audit_warnings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
+#include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/healing_warnings.h"
 #include "mgmt/status/network_matrix.h"
 #include "mgmt/status/node_warnings.h"
@@ -215,6 +216,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     audit_warnings(map, context->self(), context->core().options.access.audit.get(), now_ms,
                    findings);
     secret_warnings(map, findings);
+    encryption_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
     drives.find(findings);
   }

@@ -9,6 +9,7 @@
 #include "cluster/map/split_rules.h"
 #include "platform/base/planted.h"
 #include "storage/disk/state_copy.h"
+#include "storage/disk/unlock.h"
 
 namespace sp::bare {
 
@@ -25,9 +26,10 @@ std::string hex(uint64_t value) {
 struct Opening : std::enable_shared_from_this<Opening> {
   io::Host& host;
   std::vector<std::string> paths;
+  disk::Keyring keys;
   Callback<void(Result<std::shared_ptr<Disks>>)> done;
   std::shared_ptr<Disks> found = std::make_shared<Disks>();
-  std::vector<std::unique_ptr<io::Disk>> devices;
+  std::vector<std::unique_ptr<disk::CipherDisk>> devices;
   std::vector<std::optional<map::Map>> maps;
   size_t at = 0;
 
@@ -39,14 +41,14 @@ struct Opening : std::enable_shared_from_this<Opening> {
     options.mode = io::OpenOptions::Mode::read_only;
     auto opened = host.disks.open(paths[at], options);
     if (!opened.ok()) return fail(std::move(opened).error());
-    devices.push_back(std::move(opened).value());
+    devices.push_back(std::make_unique<disk::CipherDisk>(host.reactor, std::move(opened).value()));
     found->disks.emplace_back().path = paths[at];
-    disk::read_superblock(host, *devices.back(),
-                          [self = shared_from_this()](const Result<disk::Superblock>& read) {
-                            if (!read.ok()) return self->fail(read.error());
-                            self->found->disks.back().superblock = *read;
-                            self->read_state();
-                          });
+    disk::unlock(*devices.back(), keys, disk::UnlockFor::reading,
+                 [self = shared_from_this()](const disk::Unlocked& read) {
+                   if (!read.status.ok()) return self->fail(read.status.error());
+                   self->found->disks.back().superblock = *read.superblock;
+                   self->read_state();
+                 });
   }
 
   void read_state() {
@@ -194,9 +196,10 @@ const BareDisk* Disks::find(DiskId id) const {
 }
 
 void open_disks(io::Host& host, const std::vector<std::string>& paths,
-                Callback<void(Result<std::shared_ptr<Disks>>)> done) {
+                Callback<void(Result<std::shared_ptr<Disks>>)> done, const disk::Keyring& keys) {
   auto opening = std::make_shared<Opening>(host);
   opening->paths = paths;
+  opening->keys = keys;
   opening->done = std::move(done);
   opening->identify();
 }

@@ -38,6 +38,7 @@ struct Disks {
 // Disks that cannot be read, or do not belong to the others, are there with their problem. An error
 // when none is left, or a path is no disk of any cluster, or they are of two clusters.
 void open_disks(io::Host& host, const std::vector<std::string>& paths,
-                Callback<void(Result<std::shared_ptr<Disks>>)> done);
+                Callback<void(Result<std::shared_ptr<Disks>>)> done,
+                const disk::Keyring& keys = {});
 
 }  // namespace sp::bare

@@ -10,13 +10,15 @@ using replicate::DamageMap;
 
 Reading::Reading(io::Host& host, ReadRequest request, Open open, Callback<void(Status)> done)
     : host_(host), request_(std::move(request)), open_(std::move(open)), done_(std::move(done)) {
-  open_disks(host_, request_.disks,
-             [this, weak = std::weak_ptr<char>(alive_)](Result<std::shared_ptr<Disks>> disks) {
-               if (!weak.lock()) return;
-               if (!disks.ok()) return end(std::move(disks).error());
-               disks_ = std::move(disks).value();
-               opened();
-             });
+  open_disks(
+      host_, request_.disks,
+      [this, weak = std::weak_ptr<char>(alive_)](Result<std::shared_ptr<Disks>> disks) {
+        if (!weak.lock()) return;
+        if (!disks.ok()) return end(std::move(disks).error());
+        disks_ = std::move(disks).value();
+        opened();
+      },
+      request_.keys);
 }
 
 void Reading::opened() {
@@ -80,9 +82,9 @@ void Reading::have(Piece piece) {
 void Reading::end(Status status) { done_.call_once(std::move(status)); }
 
 void list_disks(io::Host& host, const std::vector<std::string>& disks, bool deleted,
-                Callback<void(Result<Listing>)> done) {
+                Callback<void(Result<Listing>)> done, const disk::Keyring& keys) {
   auto box = std::make_shared<Callback<void(Result<Listing>)>>(std::move(done));
-  open_disks(host, disks, [&host, deleted, box](Result<std::shared_ptr<Disks>> opened) {
+  auto list = [&host, deleted, box](Result<std::shared_ptr<Disks>> opened) {
     if (!opened.ok()) return box->call_once(std::move(opened).error());
     Listing listing{std::move(opened).value(), {}};
     listing.rows = list_content(*listing.disks);
@@ -99,7 +101,8 @@ void list_disks(io::Host& host, const std::vector<std::string>& disks, bool dele
                    }
                    box->call_once(std::move(*listing));
                  });
-  });
+  };
+  open_disks(host, disks, std::move(list), keys);
 }
 
 }  // namespace sp::bare

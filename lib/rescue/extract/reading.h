@@ -22,6 +22,7 @@ struct ReadRequest {
   bool deleted = false;   // by the records that are left, see remains.h
   bool outdated = false;  // see held_by_copies
   bool skip_damaged = false;
+  disk::Keyring keys{};
 };
 
 class Reading {
@@ -60,6 +61,6 @@ struct Listing {
   std::vector<Listed> rows;
 };
 void list_disks(io::Host& host, const std::vector<std::string>& disks, bool deleted,
-                Callback<void(Result<Listing>)> done);
+                Callback<void(Result<Listing>)> done, const disk::Keyring& keys = {});
 
 }  // namespace sp::bare

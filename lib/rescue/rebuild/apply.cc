@@ -26,6 +26,7 @@ Error changed(const std::string& path) {
 struct Applying : std::enable_shared_from_this<Applying> {
   io::Host& host;
   StateFile plan;
+  disk::Keyring keys;
   std::string state_dir;
   Callback<void(Result<std::vector<Remark>>)> done;
   std::vector<Remark> remarks;
@@ -37,8 +38,9 @@ struct Applying : std::enable_shared_from_this<Applying> {
     for (const Source& source : plan.evidence.sources)
       if (source.file.empty()) places.push_back({source.path});
     places.push_back({log_in(state_dir)});
-    look_at(host, std::move(places),
-            [self = shared_from_this()](const std::vector<Seen>& seen) { self->looked(seen); });
+    look_at(
+        host, std::move(places),
+        [self = shared_from_this()](const std::vector<Seen>& seen) { self->looked(seen); }, keys);
   }
 
   void looked(const std::vector<Seen>& seen) {
@@ -100,6 +102,8 @@ Result<std::vector<Remark>> compare_sources(const StateFile& plan, const std::ve
     const Source& then = *source_at(plan.evidence, seen.path);
     if (!seen.found.ok() && seen.found.error().code() == Code::refused)
       return Error(Code::refused, seen.found.error().message() + "; stop its service first");
+    if (seen.superblock && !seen.found.ok() && seen.found.error().code() == Code::not_authorised)
+      return seen.found.error();
     const Source* const same = seen.found.ok() ? &seen.found->sources.front() : nullptr;
     const bool is_it = same != nullptr && same->cluster == then.cluster &&
                        same->disk.has_value() == then.disk.has_value() &&
@@ -124,10 +128,11 @@ Status check_place(const StateFile& plan, ClusterId cluster, NodeId node) {
 }
 
 void apply_plan(io::Host& host, StateFile plan, const std::string& state_dir,
-                Callback<void(Result<std::vector<Remark>>)> done) {
+                Callback<void(Result<std::vector<Remark>>)> done, const disk::Keyring& keys) {
   auto applying = std::make_shared<Applying>(host);
   applying->plan = std::move(plan);
   applying->state_dir = state_dir;
+  applying->keys = keys;
   applying->done = std::move(done);
   host.reactor.post([applying] { applying->start(); });
 }

@@ -14,7 +14,7 @@ namespace sp::rescue {
 // Code::refused: a source has changed since the plan was made, is in use, or `state_dir` holds a
 // state that the plan does not know.
 void apply_plan(io::Host& host, StateFile plan, const std::string& state_dir,
-                Callback<void(Result<std::vector<Remark>>)> done);
+                Callback<void(Result<std::vector<Remark>>)> done, const disk::Keyring& keys = {});
 
 // The sources of a plan as they are now, behind them the log in the place of the new one: what
 // cannot be compared is told, what has changed refused.

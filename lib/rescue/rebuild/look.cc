@@ -8,7 +8,7 @@
 #include "platform/base/planted.h"
 #include "rescue/rebuild/donors.h"
 #include "storage/disk/state_copy.h"
-#include "storage/disk/superblock.h"
+#include "storage/disk/unlock.h"
 #include "storage/store/closed.h"
 
 namespace sp::rescue {
@@ -84,6 +84,7 @@ beacon::StatePaths state_paths(const std::string& log) {
 struct Looking : std::enable_shared_from_this<Looking> {
   io::Host& host;
   std::vector<Place> places;
+  disk::Keyring keys;
   Callback<void(std::vector<Seen>)> done;
   std::vector<Seen> seen;
   size_t at = 0;
@@ -94,7 +95,7 @@ struct Looking : std::enable_shared_from_this<Looking> {
   std::vector<std::byte> content;
   Buffer page;
   std::unique_ptr<store::Store> store;
-  std::unique_ptr<io::Disk> disk;
+  std::unique_ptr<disk::CipherDisk> disk;
 
   explicit Looking(io::Host& host_) : host(host_) {}
 
@@ -110,7 +111,7 @@ struct Looking : std::enable_shared_from_this<Looking> {
     seen.emplace_back().path = source.path;
     auto opened = host.disks.open(source.path, {.mode = io::OpenOptions::Mode::read_only});
     if (!opened.ok()) return end(std::move(opened).error());
-    disk = std::move(opened).value();
+    disk = std::make_unique<disk::CipherDisk>(host.reactor, std::move(opened).value());
     const uint64_t whole = disk->size_bytes() / state_file_page_bytes * state_file_page_bytes;
     if (whole == 0) return end(Error(Code::not_found, source.path + " holds nothing of a cluster"));
     page = Buffer::allocate(state_file_page_bytes);
@@ -143,12 +144,12 @@ struct Looking : std::enable_shared_from_this<Looking> {
   void recognise() {
     if (as_text(page.bytes()).starts_with(log_magic)) return look_at_log();
     if (is_state_file(page.bytes())) return read_state_file();
-    disk::read_superblock(host, *disk, [self = shared_from_this()](const auto& superblock) {
-      if (!superblock.ok()) {
-        self->error = Error(superblock.error()).with(self->source.path);
+    disk::unlock(*disk, keys, disk::UnlockFor::reading, [self = shared_from_this()](auto found) {
+      self->seen.back().superblock = found.superblock;
+      if (!found.status.ok()) {
+        self->error = Error(found.status.error()).with(self->source.path);
         return self->later(&Looking::failed);
       }
-      self->seen.back().superblock = *superblock;
       self->later(&Looking::read_copy);
     });
   }
@@ -237,9 +238,11 @@ struct Looking : std::enable_shared_from_this<Looking> {
 
 }  // namespace
 
-void look_at(io::Host& host, std::vector<Place> places, Callback<void(std::vector<Seen>)> done) {
+void look_at(io::Host& host, std::vector<Place> places, Callback<void(std::vector<Seen>)> done,
+             const disk::Keyring& keys) {
   auto looking = std::make_shared<Looking>(host);
   looking->places = std::move(places);
+  looking->keys = keys;
   looking->done = std::move(done);
   looking->later(&Looking::next);
 }

@@ -23,7 +23,8 @@ struct Seen {
   std::optional<disk::Superblock> superblock;  // of a disk, whatever else is wrong with it
 };
 // One after the other, in their order; without places that hold nothing of ours and were not named.
-void look_at(io::Host& host, std::vector<Place> places, Callback<void(std::vector<Seen>)> done);
+void look_at(io::Host& host, std::vector<Place> places, Callback<void(std::vector<Seen>)> done,
+             const disk::Keyring& keys = {});
 
 // Disks that a server has open still say which ones they are. (places_linux.cc)
 void name_open_disks(std::vector<Seen>& seen);

@@ -8,6 +8,7 @@
 #include "consensus/state/apply.h"
 #include "sim/check/stripe_view.h"
 #include "sim/cluster/cluster.h"
+#include "storage/disk/unlock.h"
 #include "storage/store/check.h"
 
 namespace sp::sim {
@@ -316,11 +317,20 @@ std::string Cluster::check_disks() {
 std::string Cluster::check_disk(DiskId id, const std::string& path) {
   auto disk = tools_->host().disks.open(path, {});
   SP_ASSERT(disk.ok());
+  auto device = std::make_unique<disk::CipherDisk>(tools_->host().reactor, std::move(disk).value());
+  if (setup.formats_encrypted || setup.disk_keys) {
+    std::optional<Status> unlocked;
+    disk::unlock(*device, keys_of_rescue(), disk::UnlockFor::reading,
+                 [&unlocked](const disk::Unlocked& result) { unlocked = result.status; });
+    if (!world.run_until([&] { return unlocked.has_value(); }, std::chrono::seconds(600)))
+      return "it is never unlocked";
+    if (!unlocked->ok()) return unlocked->error().message();
+  }
   std::optional<DiskContent> found;
   std::optional<Result<store::Report>> report;
   store::CheckOptions options;
   options.opened = [&found](const store::Store& store) { found = content_of(store); };
-  store::check(tools_->host(), std::move(disk).value(), options,
+  store::check(tools_->host(), std::move(device), options,
                [&report](Result<store::Report> made) { report.emplace(std::move(made)); });
   if (!world.run_until([&] { return report.has_value(); }, std::chrono::seconds(600)))
     return "the check does not end";

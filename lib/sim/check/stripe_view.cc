@@ -23,7 +23,7 @@ StripeView::StripeView(Cluster& cluster)
     if (!node.server || !node.server->server) continue;
     for (size_t i = 0; i < node.server->disks.size(); ++i) {
       const DiskId disk = node.server->disks[i];
-      if (const store::Store* const open = node.server->server->store(disk))
+      if (store::Store* const open = node.server->server->store(disk))
         disks_[disk] = {open, node.server->paths[i]};
     }
   }
@@ -52,7 +52,8 @@ std::optional<Buffer> StripeView::content(DiskId disk, ObjectId object, uint16_t
       media_.harmed(path(disk), location->device_offset, limits::block_bytes))
     return std::nullopt;
   Buffer data = Buffer::allocate(limits::block_bytes);
-  media_.peek(path(disk), location->device_offset, data.mutable_bytes());
+  if (!disks_.at(disk).store->device().peek(location->device_offset, data.mutable_bytes()))
+    return std::nullopt;
   if (crc64(data.bytes()) != location->crc) return std::nullopt;
   return data;
 }

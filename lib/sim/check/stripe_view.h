@@ -45,7 +45,7 @@ class StripeView {
 
  private:
   struct Open {
-    const store::Store* store = nullptr;
+    store::Store* store = nullptr;
     std::string path;
   };
 

@@ -231,6 +231,7 @@ void Cluster::start_server(Node& node) {
   server.listen = {node.ip, server_port};
   server.disk_paths = process.paths;
   server.store = setup.tuning.store;
+  server.disk_keys = setup.disk_keys;
   server.tuning = setup.tuning.serve;
   server.store.disk_minor_newest = process.versions.disk_minor_newest;
   const uint32_t position = node.id - 1u;
@@ -239,8 +240,8 @@ void Cluster::start_server(Node& node) {
                          std::function<void(Result<server::OpenedDisk>)> done) {
     const bool anew = nodes[position].server->server != nullptr;
     if (!anew || !may_open_anew || may_open_anew(path)) {
-      const auto open = [path, store, done](io::Host& with) {
-        server::open_formatted_disk(with, path, store, done);
+      const auto open = [path, store, done, keys = setup.disk_keys](io::Host& with) {
+        server::open_formatted_disk(with, path, store, done, keys ? *keys : keys_of_nodes());
       };
       DirectNode* const direct = nodes[position].server->direct.get();
       return direct == nullptr ? open(host) : direct->prepare(path, open);

@@ -8,6 +8,7 @@
 
 #include "platform/base/versions.h"
 #include "platform/io/sim/options.h"
+#include "sim/cluster/disk_keys.h"
 #include "sim/cluster/tuning.h"
 #include "sim/workload/workload.h"
 
@@ -33,6 +34,9 @@ struct ClusterSetup {
   uint32_t sets = 8;
   uint8_t copies = 3, min_copies = 2;
   uint32_t coding = 0;  // the k that an administrator is going to ask for; 0: nobody is
+  bool formats_encrypted = false;
+  // With these, servers also convert and report their disks. Null: they only open them.
+  std::shared_ptr<const disk::Keyring> disk_keys;
   uint64_t disk_bytes = 40u << 20;
   uint32_t disk_log_pages = 1280;  // no more than a layout for disk_bytes has
   uint32_t disk_slots = 0;         // no more than such a layout has; 0: as many

@@ -50,6 +50,12 @@ void Cluster::format_disk(const std::string& path, DiskId id,
     format.layout->data_bytes = slots * limits::block_bytes;
     format.layout->table_bytes = 2 * pages * disk::table_page_bytes;
   }
+  io::SeededRandom key_random(id);  // the run's own draws stay as they are without encryption
+  if (setup.formats_encrypted) {
+    format.encrypt_for = disk::KeyHolders{keys_of_nodes().secrets.front(),
+                                          keys_of_rescue().recovery_keys.front().public_key()};
+    format.key_random = &key_random;
+  }
   disk::format(tools_->host(), *call->disk, format,
                [this, call](const Result<disk::Superblock>& superblock) {
                  const uint64_t uuid = superblock.ok() ? superblock->uuid : 0;

@@ -63,8 +63,9 @@ std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
     if (node.server)
       for (const std::string& path : node.server->paths) places.push_back({path, false});
   std::optional<std::vector<rescue::Seen>> seen;
-  rescue::look_at(host, std::move(places),
-                  [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); });
+  rescue::look_at(
+      host, std::move(places),
+      [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); }, keys_of_rescue());
   if (!cluster.world.run_until([&seen] { return seen.has_value(); }, seconds(600)))
     return "the disks cannot be looked at";
   // One that is damaged is as good as none.

@@ -73,13 +73,14 @@ void ServerImpl::tick() {
   for (auto at = primaries_.begin(); at != first; ++at) at->second->tick();
   ticked_first_ = first == primaries_.end() ? SetId{} : first->first;
   constexpr uint32_t sweep_ticks = 20, mend_ticks = 10 * sweep_ticks;
-  constexpr uint32_t admission_ticks = 4;
+  constexpr uint32_t admission_ticks = 4, encryption_ticks = 5;
   keep_state();
   care_for_disks();
   keeper_.tick();
   ++ticks_;
   admission_.turn_over();
   if (ticks_ % admission_ticks == 0) admission_.tick(context_.disks.size());
+  if (ticks_ % encryption_ticks == 0) care_for_encryption();
   if (ticks_ % sweep_ticks != 0) return;
   sweep();
   for (auto& [id, disk] : context_.disks) {

@@ -18,6 +18,7 @@
 #include "cluster/wire/data_messages.h"
 #include "platform/io/counted_disk.h"
 #include "platform/io/host.h"
+#include "storage/disk/cipher_disk.h"
 #include "storage/disk/state_copy.h"
 #include "storage/serve/tuning.h"
 #include "storage/store/store.h"
@@ -37,13 +38,16 @@ struct OpenedDisk {
   std::optional<disk::StateCopy> copy;         // the newest that is on it
   std::optional<Error> broken;                 // why there is none
   std::shared_ptr<io::DiskCounts> counts;  // of its device since it was opened; null: not counted
+  disk::CipherDisk* device = nullptr;      // the store owns it
 };
 using OpenDisk = std::function<void(io::Host&, const std::string& path,
                                     std::function<void(Result<OpenedDisk>)> done)>;
 
-// The disk at `path` as it was formatted: superblock, then store.
+// The disk at `path` as it was formatted: superblock, then store. An encrypted disk that `keys`
+// do not open is `broken` with Code::not_authorised.
 void open_formatted_disk(io::Host& host, const std::string& path, const store::Options& store,
-                         std::function<void(Result<OpenedDisk>)> done);
+                         std::function<void(Result<OpenedDisk>)> done,
+                         const disk::Keyring& keys = {});
 
 struct ServerOptions {
   wire::ClusterKey key;
@@ -56,6 +60,8 @@ struct ServerOptions {
   store::Options store;  // of every disk
   OpenDisk open_disk;    // none: open_formatted_disk with them
   serve::Tuning tuning;
+  // The node's secrets, which the owner keeps up to date. Null: no disk is converted or reported.
+  std::shared_ptr<const disk::Keyring> disk_keys;
 };
 
 class Server {

@@ -47,6 +47,7 @@ void ServerImpl::open_anew(DiskId id, const DiskGuard::Opened& done) {
       return done(Error(Code::transient, "what was asked of it has not ended"));
     path = found->second->row.device;
     broken_[id] = {found->second->store->failure()->message(), path};
+    encrypters_.erase(id);
     context_.disks.erase(found);
   } else if (const auto broken = broken_.find(id); broken != broken_.end()) {
     path = broken->second.path;

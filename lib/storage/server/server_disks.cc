@@ -2,10 +2,11 @@
 // on them.
 #include <algorithm>
 
+#include "cluster/map/encryption_rules.h"
 #include "cluster/map/striping.h"
 #include "platform/base/probe.h"
 #include "platform/io/counted_disk.h"
-#include "storage/disk/superblock.h"
+#include "storage/disk/unlock.h"
 #include "storage/serve/columns.h"
 #include "storage/serve/kept_sums.h"
 #include "storage/serve/splits.h"
@@ -20,7 +21,7 @@ struct Opening {
   std::function<void(Result<OpenedDisk>)> done;
   store::Options store_options;
   OpenedDisk opened;
-  std::unique_ptr<io::Disk> disk;
+  std::unique_ptr<disk::CipherDisk> disk;
 };
 
 // From here on no program of this cluster is too old for such a disk.
@@ -28,8 +29,10 @@ constexpr uint32_t level_of_disk_format_3 = 9;
 constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
 
 void open_store(io::Host& host, const std::shared_ptr<Opening>& work) {
-  store::Store::open(host, io::count(std::move(work->disk), work->opened.counts, &host.clock),
-                     work->store_options, [work](Result<std::unique_ptr<store::Store>> store) {
+  *work->opened.counts = {};
+  work->opened.device = work->disk.get();
+  store::Store::open(host, std::move(work->disk), work->store_options,
+                     [work](Result<std::unique_ptr<store::Store>> store) {
                        if (store.ok())
                          work->opened.store = std::move(store).value();
                        else
@@ -42,7 +45,7 @@ void open_store(io::Host& host, const std::shared_ptr<Opening>& work) {
 
 void open_formatted_disk(io::Host& host, const std::string& path,
                          const store::Options& store_options,
-                         std::function<void(Result<OpenedDisk>)> done) {
+                         std::function<void(Result<OpenedDisk>)> done, const disk::Keyring& keys) {
   io::OpenOptions options;
   auto opened = host.disks.open(path, options);
   auto work = std::make_shared<Opening>();
@@ -53,14 +56,23 @@ void open_formatted_disk(io::Host& host, const std::string& path,
     host.reactor.post([work, error] { work->done(*error); });
     return;
   }
-  work->disk = std::move(opened).value();
-  disk::read_superblock(host, *work->disk, [&host, work](Result<disk::Superblock> superblock) {
-    if (!superblock.ok()) return work->done(std::move(superblock).error());
-    work->opened.counts = std::make_shared<io::DiskCounts>();
+  work->opened.counts = std::make_shared<io::DiskCounts>();
+  work->disk = std::make_unique<disk::CipherDisk>(
+      host.reactor, io::count(std::move(opened).value(), work->opened.counts, &host.clock));
+  disk::unlock(*work->disk, keys, disk::UnlockFor::writing, [&host, work](const auto& unlocked) {
+    const auto& superblock = unlocked.superblock;
+    if (!superblock) return work->done(unlocked.status.error());
     work->opened.id = superblock->disk;
     work->opened.cluster = superblock->cluster;
     work->opened.uuid = superblock->uuid;
     work->opened.superblock = *superblock;
+    if (!unlocked.status.ok()) {
+      work->opened.broken = unlocked.status.error();
+      return host.reactor.post([work] {
+        work->disk.reset();
+        work->done(std::move(work->opened));
+      });
+    }
     disk::read_state_copy(*work->disk, *superblock, [&host, work](Result<disk::StateCopy> copy) {
       if (copy.ok()) work->opened.copy = std::move(copy).value();
       open_store(host, work);
@@ -74,36 +86,41 @@ void ServerImpl::open_disks() {
   opening_ = static_cast<uint32_t>(options_.disk_paths.size());
   opened_at_ = context_.now();
   options_.store.disk_minor_newest = options_.self.versions.disk_minor_newest;
-  const auto open = [this](const auto& again, const std::string& path, bool waits) -> void {
-    auto done = [this, again, path, waits,
-                 weak = std::weak_ptr<char>(alive_)](Result<OpenedDisk> disk) {
-      if (!weak.lock()) return;
-      if (disk.ok() || disk.error().code() != Code::refused) return opened(path, std::move(disk));
-      if (!waits)
-        host_.log.error("disk cannot be opened yet",
-                        {{"path", path}, {"why", disk.error().message()}});
-      const auto once_more = std::make_shared<std::function<void()>>([again, path, weak] {
-        if (weak.lock()) again(again, path, true);
-      });
-      host_.reactor.later(pause_while_in_use, [once_more] { (*once_more)(); });
-    };
-    if (options_.open_disk)
-      options_.open_disk(host_, path, std::move(done));
-    else
-      open_formatted_disk(host_, path, options_.store, std::move(done));
+  for (const std::string& path : options_.disk_paths) open_path(path, false);
+}
+
+void ServerImpl::open_path(const std::string& path, bool waits) {
+  auto done = [this, path, waits, weak = std::weak_ptr<char>(alive_)](Result<OpenedDisk> disk) {
+    if (!weak.lock()) return;
+    if (disk.ok() || disk.error().code() != Code::refused) return opened(path, std::move(disk));
+    if (!waits)
+      host_.log.error("disk cannot be opened yet",
+                      {{"path", path}, {"why", disk.error().message()}});
+    const auto once_more = std::make_shared<std::function<void()>>([this, path, weak] {
+      if (weak.lock()) open_path(path, true);
+    });
+    host_.reactor.later(pause_while_in_use, [once_more] { (*once_more)(); });
   };
-  for (const std::string& path : options_.disk_paths) open(open, path, false);
+  if (options_.open_disk)
+    options_.open_disk(host_, path, std::move(done));
+  else
+    open_formatted_disk(host_, path, options_.store, std::move(done));
 }
 
 void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
   --opening_;
+  if (opened.ok() && opened->superblock && opened->superblock->keys.in_use())
+    encrypted_paths_.insert(path);
   if (!opened.ok()) {
     host_.log.error("disk cannot be opened", {{"path", path}, {"why", opened.error().message()}});
     // Which disk it is only its path tells (mgmt/down_reasons.h).
     strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, opened.error().message()};
   } else if (opened->cluster != options_.self.cluster) {
     refuse_disk(of_other_cluster(identity_of(path, *opened), opened->cluster));
+  } else if (opened->broken && opened->broken->code() == Code::not_authorised) {
+    note_locked(path, *opened);
   } else if (opened->store == nullptr) {
+    if (encrypted_paths_.contains(path)) strangers_.erase(path);  // it is not locked any more
     std::string why = why_useless(*opened->broken, opened->id, path);
     host_.log.error("disk cannot be opened", {{"path", path}, {"disk", opened->id}, {"why", why}});
     broken_[opened->id].why = std::move(why);
@@ -138,6 +155,9 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   if (options_.describe_disk) options_.describe_disk(path, row);
   disk->counts = std::move(opened.counts);
   if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
+  if (options_.disk_keys && opened.device != nullptr)
+    encrypters_[disk->id] = std::make_unique<upkeep::Encrypter>(
+        context_, *disk, *opened.device, *opened.superblock, *options_.disk_keys);
   broken_.erase(disk->id);
   // Replicas of all sets it knows: they hold the promised epochs.
   for (const auto& record : disk->store->sets()) {
@@ -156,11 +176,15 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
 std::string ServerImpl::why_useless(const Error& error, DiskId id, const std::string& path) const {
   if (error.code() != Code::damaged) return error.message();
   const std::string service = "sp-serve@" + std::to_string(options_.self.service.instance);
+  const bool is_encrypted =
+      encrypted_paths_.contains(path) || map::encryption_of(context_.map(), id).has_key();
+  const char* const options = is_encrypted ? " --encrypt --force-overwrite encrypted-cluster-disk "
+                                           : " --force-overwrite cluster-disk ";
   return error.message() +
          ". Make it anew while its peers serve (sp-status), and it is filled from them: "
          "systemctl stop " +
-         service + "; sp-disk-init --id " + std::to_string(id) +
-         " --force-overwrite cluster-disk " + path + "; systemctl start " + service;
+         service + "; sp-disk-init --id " + std::to_string(id) + options + path +
+         "; systemctl start " + service;
 }
 
 void ServerImpl::register_disks() {

@@ -14,6 +14,7 @@
 #include "storage/serve/strangers.h"
 #include "storage/server/server.h"
 #include "storage/upkeep/coder.h"
+#include "storage/upkeep/encrypter.h"
 #include "storage/upkeep/keeper.h"
 
 namespace sp::server {
@@ -44,6 +45,7 @@ class ServerImpl final : public Server {
 
  private:
   // server_disks.cc
+  void open_path(const std::string& path, bool waits);
   void opened(const std::string& path, Result<OpenedDisk> disk);
   void take_in(const std::string& path, OpenedDisk disk);
   struct BrokenDisk {
@@ -71,6 +73,9 @@ class ServerImpl final : public Server {
   void care_for_disks();
   void keep_state();  // in the copies on the disks
   void report_care(member::Report& report) const;
+  // server_encryption.cc
+  void note_locked(const std::string& path, const OpenedDisk& disk);
+  void care_for_encryption();
   // server_sets.cc
   struct Concerns;
   void note_concern(const map::Change& change, Concerns& concerns);
@@ -135,8 +140,11 @@ class ServerImpl final : public Server {
   };
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   std::map<std::string, wire::Stranger> strangers_;
-  std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
-  std::map<DiskId, BrokenDisk> broken_;          // could not be opened
+  std::map<DiskId, io::Instant> doubted_since_;      // that the cluster has as another one
+  std::map<DiskId, BrokenDisk> broken_;              // could not be opened
+  std::map<std::string, io::Instant> locked_until_;  // by path: when it is tried again
+  std::set<std::string> encrypted_paths_;            // as they were opened
+  std::map<DiskId, std::unique_ptr<upkeep::Encrypter>> encrypters_;
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
       attachments_;               // as last seen: generation, and whether losing it fences

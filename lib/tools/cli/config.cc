@@ -111,6 +111,8 @@ std::string show_config(const Config& config) {
                        node.mgmt, toml_string(node.state_dir), toml_string(node.block_dir));
     out += fmt::format("block_devices = {}\nblock_poll = \"{}us\"\nvhost_dir = {}\n",
                        node.block_devices, node.block_poll.count(), toml_string(node.vhost_dir));
+    if (!node.disk_secret.empty())
+      out += fmt::format("disk_secret = {}\n", toml_string(node.disk_secret));
     if (!node.vhost_group.empty())
       out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
     if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);

@@ -39,6 +39,7 @@
 #include "platform/base/units.h"
 #include "platform/io/drive_name.h"
 #include "tools/cli/config.h"
+#include "tools/cli/disk_secret.h"
 #include "tools/cli/hint.h"
 
 namespace sp::cli {
@@ -459,6 +460,9 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
     if (section.text(key, *path) && !path->starts_with('/'))
       section.wrong(*table.get(key), key, "an absolute path");
   }
+  if (section.text("disk_secret", node.disk_secret) && !parse_secret_source(node.disk_secret))
+    section.wrong(*table.get("disk_secret"), "disk_secret",
+                  "file:PATH, systemd-creds:PATH or program:PATH, with an absolute path");
   section.boolean("direct_writes", node.direct_writes);
   if (std::string wait; section.text("wait_for_room", wait)) {
     const auto parsed = parse_room_wait(wait);

@@ -70,12 +70,14 @@ int list_bare_disks(const DiskReadValues& v) {
   std::optional<Listing> listing;
   const int code =
       cli::run_daemon(program, options, [&](cli::Daemon& daemon) -> Result<std::shared_ptr<void>> {
-        list_disks(daemon.host(), v.request.disks, v.request.deleted,
-                   [&daemon, &listing](Result<Listing> found) {
-                     if (!found.ok()) return daemon.finish(std::move(found).error());
-                     listing = std::move(found).value();
-                     daemon.finish();
-                   });
+        list_disks(
+            daemon.host(), v.request.disks, v.request.deleted,
+            [&daemon, &listing](Result<Listing> found) {
+              if (!found.ok()) return daemon.finish(std::move(found).error());
+              listing = std::move(found).value();
+              daemon.finish();
+            },
+            v.request.keys);
         // Stores go before the host that they were opened with.
         return std::shared_ptr<void>(nullptr, [&listing](void*) {
           if (!listing) return;

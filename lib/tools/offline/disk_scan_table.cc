@@ -43,6 +43,9 @@ void add_row(cli::Table& table, const rescue::Seen& one, const std::vector<rescu
     written_ms = source.written_ms;
     for (const rescue::SetFacts& set : source.disk->sets)
       epoch = std::max<uint64_t>(epoch, set.epoch);
+    if (superblock.keys.in_use())
+      note += fmt::format("{}{}encrypted", note.empty() ? "" : "; ",
+                          superblock.keys.converting != 0 ? "partly " : "");
     closed = source.disk->closed ? "yes" : "no";
   }
   table.add({one.path, uint64_t{superblock.disk}, fmt::format("{:016x}", superblock.cluster),

@@ -13,13 +13,15 @@
 namespace sp {
 
 Result<std::vector<rescue::Seen>> look_at_places(const std::string& program,
-                                                 const std::vector<std::string>& paths) {
+                                                 const std::vector<std::string>& paths,
+                                                 const disk::Keyring& keys) {
   SP_TRY(const auto real, io::RealHost::create({.name = program, .log_least = LogLevel::error}));
   std::vector<std::string> devices = paths;
   SP_CHECK(nvme::use_offline_paths(devices));
   std::optional<std::vector<rescue::Seen>> seen;
-  rescue::look_at(real->host(), rescue::places_of(devices),
-                  [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); });
+  rescue::look_at(
+      real->host(), rescue::places_of(devices),
+      [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); }, keys);
   real->run_until([&seen] { return seen.has_value(); }, std::chrono::hours(24 * 365));
   // Under the names that were given: those go into sp.toml.
   for (rescue::Seen& one : *seen)
@@ -29,8 +31,9 @@ Result<std::vector<rescue::Seen>> look_at_places(const std::string& program,
 }
 
 Result<rescue::Evidence> evidence_of(const std::string& program,
-                                     const std::vector<std::string>& paths) {
-  SP_TRY(auto seen, look_at_places(program, paths));
+                                     const std::vector<std::string>& paths,
+                                     const disk::Keyring& keys) {
+  SP_TRY(auto seen, look_at_places(program, paths, keys));
   return rescue::together(std::move(seen));
 }
 

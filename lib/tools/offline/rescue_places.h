@@ -8,10 +8,12 @@
 namespace sp {
 
 Result<std::vector<rescue::Seen>> look_at_places(const std::string& program,
-                                                 const std::vector<std::string>& paths);
+                                                 const std::vector<std::string>& paths,
+                                                 const disk::Keyring& keys);
 // All of them together; an error names each that cannot be read.
 Result<rescue::Evidence> evidence_of(const std::string& program,
-                                     const std::vector<std::string>& paths);
+                                     const std::vector<std::string>& paths,
+                                     const disk::Keyring& keys);
 
 int64_t now_ms();
 // "-": standard output.

@@ -21,7 +21,7 @@ int print_remarks(const std::vector<rescue::Remark>& remarks, const cli::OutputO
 }  // namespace
 
 int rebuild_state(const cli::Remote& remote, const StateWork& work) {
-  auto evidence = evidence_of(program, work.from);
+  auto evidence = evidence_of(program, work.from, work.keys);
   if (!evidence.ok()) return cli::fail(program, evidence.error());
   const auto real = io::RealHost::create({.name = program, .log_least = LogLevel::error});
   if (!real.ok()) return cli::fail(program, real.error());
@@ -51,8 +51,9 @@ int apply_state(const cli::Remote& remote, const StateWork& work) {
     SP_CHECK(rescue::check_place(plan, config.cluster_id, node.id));
     SP_TRY(const auto real, io::RealHost::create({.name = program, .log_least = LogLevel::error}));
     std::optional<Result<std::vector<rescue::Remark>>> applied;
-    rescue::apply_plan(real->host(), std::move(plan), node.state_dir,
-                       [&applied](auto result) { applied = std::move(result); });
+    rescue::apply_plan(
+        real->host(), std::move(plan), node.state_dir,
+        [&applied](auto result) { applied = std::move(result); }, work.keys);
     real->run_until([&applied] { return applied.has_value(); }, std::chrono::hours(24));
     return std::move(*applied);
   };

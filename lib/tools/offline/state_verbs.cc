@@ -32,8 +32,8 @@ Result<rescue::Evidence> state_of_cluster(cli::Remote& remote) {
   return evidence;
 }
 
-Result<map::Map> state_in(const std::string& path) {
-  SP_TRY(auto evidence, evidence_of(program, {path}));
+Result<map::Map> state_in(const std::string& path, const disk::Keyring& keys) {
+  SP_TRY(auto evidence, evidence_of(program, {path}, keys));
   if (evidence.state) return std::move(*evidence.state);
   return Error(Code::not_found, path + " has no copy of the agreed state");
 }
@@ -41,7 +41,8 @@ Result<map::Map> state_in(const std::string& path) {
 }  // namespace
 
 int save_state(cli::Remote& remote, const StateWork& work) {
-  auto evidence = work.from.empty() ? state_of_cluster(remote) : evidence_of(program, work.from);
+  auto evidence =
+      work.from.empty() ? state_of_cluster(remote) : evidence_of(program, work.from, work.keys);
   if (!evidence.ok()) return remote.failed(evidence.error());
   const std::string path = work.file.empty() ? "-" : work.file;
   const Status written =
@@ -50,7 +51,7 @@ int save_state(cli::Remote& remote, const StateWork& work) {
 }
 
 int show_state(const cli::Remote& remote, const StateWork& work) {
-  const auto state = state_in(work.file);
+  const auto state = state_in(work.file, work.keys);
   if (!state.ok()) return cli::fail(program, state.error());
   cli::Table table(
       {{"kind", "KIND"}, {"id", "ID"}, {"name", "NAME"}, {"size", "SIZE"}, {"detail", "DETAIL"}});
@@ -63,7 +64,7 @@ int show_state(const cli::Remote& remote, const StateWork& work) {
 }
 
 int compare_states(const cli::Remote& remote, const StateWork& work) {
-  const auto first = state_in(work.file), second = state_in(work.second);
+  const auto first = state_in(work.file, work.keys), second = state_in(work.second, work.keys);
   if (!first.ok()) return cli::fail(program, first.error());
   if (!second.ok()) return cli::fail(program, second.error());
   cli::Table table({{"change", "CHANGE"},

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/disk/key_slots.h"
 #include "tools/cli/remote.h"
 
 namespace sp {
@@ -15,6 +16,7 @@ struct StateWork {
   bool overwrite = false;
   bool outdated = false;
   bool yes = false;
+  disk::Keyring keys;
 };
 
 int save_state(cli::Remote& remote, const StateWork& work);

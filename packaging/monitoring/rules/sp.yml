@@ -271,6 +271,26 @@ groups:
           when: 'A server refuses a device, because the device is a clone of a disk or belongs to another cluster.'
           fix: 'sp-status'
           see: 'DISK-REFUSED'
+      - alert: DiskLocked
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DISK-LOCKED", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'an encrypted disk is locked: do not format it'
+          when: 'A server has no secret that opens one of its encrypted disks.'
+          fix: 'sp-encrypt status'
+          see: 'DISK-LOCKED'
+      - alert: EncryptionTrouble
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="ENCRYPTION", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a key of encrypted disks is missing or outdated, or a conversion has stopped'
+          when: 'A node has lost its disk secret, a disk needs the previous recovery key, or a disk cannot be encrypted.'
+          fix: 'sp-encrypt status'
+          see: 'ENCRYPTION'
       - alert: LinkDown
         expr: |
           max by (cluster, node) (last_over_time(sp_cluster_links_down[30s])) > 0

@@ -38,6 +38,7 @@ inline Map full_map() {
   map.codings[1] = {1, 2, 50, 4096, 70, 13};
   map.bands[{1, 1}] = {{1, 1}, 71, {10, 0, 12, 13}, {10, 11, 12, 0}};
   map.tokens[2] = {.id = 2, .name = "a", .role = "host", .node = 1, .volumes = {3}, .digest = "d"};
+  map.disk_encryption[10] = {10, true, 40, "s", "k", 3, "p"};
   map.tenants["t"] = {"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
@@ -171,7 +172,10 @@ inline std::vector<Command> samples() {
           NoteAuditLoss{{{ServiceKind::mgmt, 1, 1}, 2, 3, "w"}},
           PutSecretKey{1, {"k", "p", {{"h", "00"}}}},
           ResealSecrets{1, {{"h", "s", "t"}}},
-          NoteWiped{1, 2}};
+          NoteWiped{1, 2},
+          SetRecoveryKey{"k", true, 1},
+          EncryptDisks{{1, 2}, true, false},
+          ReportDiskEncryption{{1, true, 2, "s", "k", 3, "p"}, 4, 5}};
 }
 
 }  // namespace sp::map

@@ -1,0 +1,78 @@
+#include "tools/offline/disk_keys.h"
+
+#include "storage/nvme/offline_linux.h"
+#include "tools/cli/api_access.h"
+#include "tools/cli/disk_secret.h"
+#include "tools/cli/exit_code.h"
+#include "tools/cli/recovery_key.h"
+
+namespace sp {
+
+namespace {
+
+Result<std::vector<crypto::KeyPair>> secrets_of_this_node(const cli::ClusterOptions& cluster) {
+  SP_TRY(const cli::Config config, cluster.load());
+  SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  return cli::read_disk_secrets(config, node);
+}
+
+Result<crypto::PublicKey> recovery_key_of_cluster(const cli::ClusterOptions& cluster) {
+  SP_TRY(const cli::Config config, cluster.load());
+  SP_TRY(auto options, cli::api_options(config, static_cast<NodeId>(cluster.node.value_or(0))));
+  options.timeout = std::chrono::seconds(10);
+  auto answer = api::Client(std::move(options)).get("SpEncryption");
+  if (!answer.ok())
+    return std::move(answer).error().with(
+        "without --recovery-public-key, the cluster is asked for its recovery key");
+  if (const auto key = crypto::PublicKey::parse((*answer)["recoveryPublicKey"].text_or_empty()))
+    return *key;
+  return Error(Code::refused,
+               "the cluster has no recovery key. Create one with 'sp-encrypt new-recovery-key'");
+}
+
+}  // namespace
+
+void add_recovery_key_option(cli::Options& options, disk::Keyring& keys, NodeSecrets secrets) {
+  const auto path = std::make_shared<std::string>();
+  options.text("--recovery-key", "FILE", *path,
+               "Open encrypted disks with the recovery key in FILE ('-': standard input).");
+  options.action([&options, &keys, path, secrets = std::move(secrets)]() -> std::optional<int> {
+    if (auto own = secrets ? secrets() : secrets_of_this_node({}); own.ok())
+      keys.secrets = std::move(own).value();
+    if (path->empty()) return std::nullopt;
+    auto given = cli::read_recovery_keys(*path);
+    if (!given.ok()) return cli::fail(options.program(), given.error());
+    keys.recovery_keys = std::move(given).value();
+    return std::nullopt;
+  });
+}
+
+Result<disk::KeyHolders> holders_of_new_disk(const cli::ClusterOptions& cluster,
+                                             const std::string& public_key) {
+  auto secrets = secrets_of_this_node(cluster);
+  if (!secrets.ok())
+    return std::move(secrets).error().with(
+        "--encrypt needs the disk secret of this node ('sp-encrypt new-secret' creates it)");
+  SP_TRY(const crypto::PublicKey recovery_key, public_key.empty()
+                                                   ? recovery_key_of_cluster(cluster)
+                                                   : cli::parse_public_recovery_key(public_key));
+  return disk::KeyHolders{secrets->front(), recovery_key};
+}
+
+Result<std::unique_ptr<disk::CipherDisk>> open_offline(io::RealHost& real, const std::string& path,
+                                                       io::OpenOptions::Mode mode) {
+  SP_TRY(const std::string device, nvme::offline_path(path));
+  SP_TRY(auto opened, real.host().disks.open(device, {.mode = mode}));
+  return std::make_unique<disk::CipherDisk>(real.host().reactor, std::move(opened));
+}
+
+disk::Unlocked unlock_for_reading(io::RealHost& real, disk::CipherDisk& disk,
+                                  const disk::Keyring& keys) {
+  std::optional<disk::Unlocked> result;
+  disk::unlock(disk, keys, disk::UnlockFor::reading,
+               [&result](const disk::Unlocked& unlocked) { result = unlocked; });
+  real.run_until([&result] { return result.has_value(); }, std::chrono::hours(24 * 365));
+  return std::move(*result);
+}
+
+}  // namespace sp
