@@ -1,10 +1,12 @@
 #include "tools/cli/disk_secret_watch.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <tuple>
 
+#include "platform/io/grant_linux.h"
 #include "platform/io/linux/real_host.h"
 
 namespace sp::cli {
@@ -14,6 +16,16 @@ namespace {
 constexpr auto secret_look_pause = std::chrono::seconds(1);
 // An unchanged file is read, or an unchanged program is run, after so many looks.
 constexpr int looks_after_success = 60, looks_after_failure = 10;
+
+// Under systemd the server is not root, and sp-grant reads the secret for it.
+Result<std::string> granted_secret_text(const Config& config, const NodeConfig& node) {
+  constexpr auto timeout = std::chrono::seconds(30);  // a key program may take 21 s
+  if (geteuid() == 0) return read_disk_secret_text(config, node);
+  const auto answer = io::ask_for_grant({"disk-secret"}, timeout);
+  if (answer.ok()) return io::outcome_of_words(answer->words);
+  if (answer.error().code() == Code::timed_out) return Error(answer.error()).with("sp-grant");
+  return read_disk_secret_text(config, node);
+}
 
 }  // namespace
 
@@ -38,7 +50,7 @@ struct DiskSecretWatch::Reading {
   }
 
   void read() {
-    const auto text = read_disk_secret_text(config, node);
+    const auto text = granted_secret_text(config, node);
     secrets = text.ok() ? parse_disk_secrets(*text) : text.error();
     if (text.ok() && !secrets.ok())
       secrets = Error(secrets.error()).with(secret_source(config, node).path);

@@ -55,6 +55,10 @@ bool is_known_user(const std::string& user) {
   return std::ranges::any_of(known_users, [&](const UserNeeds& row) { return user == row.user; });
 }
 
+bool may_have_disk_secret(const std::string& user) {
+  return user == "sp-serve" || user == "sp-direct";
+}
+
 std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* node) {
   std::error_code failure;
   std::filesystem::path real_path = std::filesystem::weakly_canonical(config.path, failure);

@@ -19,6 +19,7 @@ struct Rule {
 };
 
 bool is_known_user(const std::string& user);
+bool may_have_disk_secret(const std::string& user);
 
 // Ordered by user. `node` is null on a host that is no node.
 std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* node);

@@ -13,9 +13,10 @@
 
 #include "platform/base/units.h"
 #include "platform/io/drive_name.h"
-#include "platform/io/packet_linux.h"
+#include "platform/io/grant_linux.h"
 #include "platform/io/users_linux.h"
 #include "storage/nvme/kernel_drive_linux.h"
+#include "tools/cli/disk_secret.h"
 #include "tools/cli/text_file.h"
 #include "tools/grant/rules.h"
 
@@ -57,13 +58,18 @@ int open_for_service(const std::string& path, int flags) {
                 flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
 }
 
+struct Settings {
+  cli::Config config;
+  std::vector<Rule> rules;
+};
+
 class Service {
  public:
   explicit Service(cli::ClusterOptions cluster) : cluster_(std::move(cluster)) {
     // A service reports the faults of an sp.toml that has never been valid.
     cli::Config only_path;
     only_path.path = cli::config_path(cluster_.config);
-    rules_ = rules_of(only_path, nullptr);
+    settings_ = std::make_shared<Settings>(Settings{only_path, rules_of(only_path, nullptr)});
   }
 
   // If this is true, answer() must follow.
@@ -76,7 +82,10 @@ class Service {
 
   void answer(const std::string& user, int socket) {
     io::set_packet_timeout(socket, request_timeout);
-    if (const auto request = io::receive_packet(socket); request.ok()) {
+    const auto request = io::receive_packet(socket);
+    if (request.ok() && request->words[0] == "disk-secret") {
+      (void)io::send_packet(socket, io::words_of_outcome(disk_secret_for(user)));
+    } else if (request.ok()) {
       const io::OwnedFd file(open_as_asked(user, request->words));
       if (file.get() >= 0)
         (void)io::send_packet(socket, {"0"}, {file.get()});
@@ -88,6 +97,15 @@ class Service {
   }
 
  private:
+  Result<std::string> disk_secret_for(const std::string& user) {
+    if (!may_have_disk_secret(user))
+      return Error(Code::not_authorised, "the user " + user + " may not have the disk secret");
+    const std::shared_ptr<const Settings> settings = present();
+    SP_TRY(const cli::NodeConfig node, cluster_.own(settings->config));
+    SP_TRY(const std::string text, cli::read_disk_secret_text(settings->config, node));
+    return cli::text_of(text);
+  }
+
   // As open(2).
   int open_as_asked(const std::string& user, const std::vector<std::string>& words) {
     const bool is_open = words.size() == 3 && words[0] == "open";
@@ -98,7 +116,8 @@ class Service {
     }
     const auto flags = static_cast<int>(*number);
     const std::string& path = words[1];
-    for (const Rule& rule : present_rules()) {
+    const std::shared_ptr<const Settings> settings = present();
+    for (const Rule& rule : settings->rules) {
       const bool is_enough = rule.kind == Rule::Kind::disk || (flags & O_RDWR) == 0;
       if (rule.user == user && is_enough && is_about(rule, path))
         return open_for_service(granted_path(rule, path), flags);
@@ -110,24 +129,24 @@ class Service {
   }
 
   // An sp.toml that is being edited changes nothing.
-  std::vector<Rule> present_rules() {
+  std::shared_ptr<const Settings> present() {
     const std::lock_guard guard(mutex_);
     const std::string path = cli::config_path(cluster_.config);
     const auto text = cli::read_text(path, cli::Secrecy::open);
-    if (!text.ok() || *text == parsed_text_) return rules_;
+    if (!text.ok() || *text == parsed_text_) return settings_;
     const auto config = cli::parse_config(*text, path);
-    if (!config.ok()) return rules_;
-    rules_ = rules_of_host(cluster_, *config);
+    if (!config.ok()) return settings_;
+    settings_ = std::make_shared<Settings>(Settings{*config, rules_of_host(cluster_, *config)});
     // The host may get its name later.
     parsed_text_ = cluster_.own(*config).ok() ? *text : "";
-    return rules_;
+    return settings_;
   }
 
   const cli::ClusterOptions cluster_;
   std::mutex mutex_;  // of the members below
   std::map<std::string, size_t> requests_;
   std::string parsed_text_;
-  std::vector<Rule> rules_;
+  std::shared_ptr<const Settings> settings_;
 };
 
 std::optional<io::HostUser> peer_of(int socket) {
