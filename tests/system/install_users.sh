@@ -52,7 +52,7 @@ test_hardened() {
   for node in 1 2 3; do on "$node" 'printf "[node.4]\nname = \"delta\"\naddress = \"10.0.0.4\"\nvoting = false\n" >>/etc/sp/sp.toml'; done
   on 1 'set -eo pipefail
     ssh 10.0.0.4 "mkdir /etc/sp; cat >/etc/sp/sp.toml" </etc/sp/sp.toml
-    sp-node add 4
+    sp-node add 4 delta 10.0.0.4:4700 --no-vote
     sp-node invite 4 --roles client | ssh 10.0.0.4 sp-node join -
     sp-token create node-4 --role host --host 4 | ssh 10.0.0.4 "umask 077; cat >/etc/sp/token"'
   on 4 'systemctl start sp-beacon sp-block sp-stat'
