@@ -27,6 +27,7 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 "$here/growth_test.sh"
 "$here/https_watch_test.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
+[ -z "${OLD:-}" ] || "$here/hardening_test.sh"
 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
