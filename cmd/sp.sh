@@ -37,10 +37,15 @@ Nodes and disks:
   balance     Move data from the fullest disks to the emptiest disks.
   scrub       Verify the data on disks, and repair damage.
   compare     Verify that all copies of the data are equal.
-  cert        Show the TLS certificates, and export what clients need.
-  tenant      Manage tenants and their quotas.
-  token       Manage the tokens of the control API.
   kv          Read and write the key-value store of the cluster.
+
+Security:
+  security    Show what the cluster leaves open, and harden it.
+  token       Manage the tokens of the control API.
+  tenant      Manage tenants and their quotas.
+  audit       Show who has changed what.
+  cert        Show the TLS certificates, and export what clients need.
+  encrypt     Encrypt the disks, and manage their keys.
 
 Backup and disaster recovery:
   vcctl       Create recovery points of virtual machines by policy.

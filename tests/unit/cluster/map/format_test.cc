@@ -186,7 +186,9 @@ TEST_CASE("a map keeps its bytes and its content hash at each feature level") {
     map.cluster.feature_level = pinned.level;
     const auto bytes = encode(map, true);
     uint64_t content_hash = 0;
-    for (const Change& change : rows(map)) content_hash += row_hash(change);
+    for (const Change& change : rows(map)) {
+      if (pinned.level >= 9 || change.table < Table::node_key) content_hash += row_hash(change);
+    }
     CHECK_EQ(bytes.size(), pinned.size);
     CHECK_EQ(crc64(bytes), pinned.crc);
     CHECK_EQ(content_hash, pinned.content_hash);

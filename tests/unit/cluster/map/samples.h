@@ -30,6 +30,7 @@ inline Map full_map() {
   map.target_hosts["iqn.a"] = {"iqn.a", 2, "10.0.0.0/8", "u", "t"};
   map.host_secrets["iqn.a"] = {"iqn.a", "one", "other"};
   map.audit_losses[{ServiceKind::mgmt, 2, 1}] = {{ServiceKind::mgmt, 2, 1}, 3, 4, "full"};
+  map.node_keys[1] = {1, "k", "n", 3, true, false, 4, 5, "s"};
   map.sealings[0] = {0, "k", 1, 2, {3}};
   map.secret_keys["k"] = {"k", "p", {{"h", "00"}}};
   map.exports[3] = {3, "iqn.x:v", "g", 3, true, true, {2}, 3394, 512};
@@ -143,6 +144,14 @@ inline std::vector<Command> samples() {
           HealDisks{{1, 2}, true, 3},
           SplitSets{1, 2, 3},
           WantSets{1, 2},
+          EnrolKey{1, "k", "s", 2},
+          FinishRotation{1, "k", 2},
+          EndInvitation{1, "k"},
+          RotateKey{1},
+          RevokeKey{1, 2},
+          InviteNode{1, "k", 2, 3},
+          SetNodeRoles{1, 2},
+          SetSecurity{true, false, true, std::nullopt},
           CreateToken{{2,
                        "a",
                        "host",
