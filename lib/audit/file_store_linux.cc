@@ -20,6 +20,7 @@ using SteadyClock = std::chrono::steady_clock;
 
 constexpr auto flush_interval = std::chrono::seconds(1);  // a failed write is repeated as often
 constexpr auto tally_period = std::chrono::seconds(60);
+constexpr auto hanging_after = std::chrono::seconds(30);
 // A beacon that catches up applies commands faster than they are written.
 constexpr size_t burst_factor = 8;
 
@@ -108,6 +109,10 @@ class FileStore final : public Store {
       health.waiting += lane.waiting.size();
       if (health.why.empty()) health.why = lane.why;
       health.heads.emplace_back(lane.writer.chain(), lane.head);
+    }
+    if (health.why.empty() && SteadyClock::now() - last_turn_ > hanging_after) {
+      health.has_tried = true;
+      health.why = "a write to " + options_.directory + " hangs";
     }
     return health;
   }
@@ -218,6 +223,7 @@ class FileStore final : public Store {
       wake_.wait_until(lock, next_flush, [this] { return has_news_ || is_stopping_; });
       is_last = is_stopping_;
       const auto now = SteadyClock::now();
+      last_turn_ = now;
       if (is_last || now >= next_period) {
         next_period = now + tally_period;
         end_tally_period();
@@ -238,6 +244,7 @@ class FileStore final : public Store {
   mutable std::mutex mutex_;
   std::condition_variable wake_;
   Health health_;
+  SteadyClock::time_point last_turn_ = SteadyClock::now();  // of the thread
   bool has_news_ = false, is_stopping_ = false;
   std::thread thread_;
 };
