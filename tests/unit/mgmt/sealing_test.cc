@@ -2,7 +2,7 @@
 #include "mgmt/sealing.h"
 
 #include "cluster/map/host_secrets.h"
-#include "state_bench.h"
+#include "unit/consensus/state/world.h"
 
 namespace sp::api::test {
 namespace {

@@ -147,6 +147,26 @@ TEST_CASE("a host that is given a secret loses the controller that it got withou
   CHECK((host.admin.ended && host.io().ended));
 }
 
+TEST_CASE("a sealed secret admits its host, and refuses it while the secret does not open") {
+  Rig rig;
+  rig.view.hosts[anna] = {.secret = "\tsealed:key:00"};
+  Result<std::string> opened = Error(Code::refused, "no key opens it");
+  rig.view.unseal = [&opened](const std::string&, const std::string&) { return opened; };
+  Line refused(rig), admitted(rig);
+  knock(refused);
+  CHECK(refused.run(configure(1)).code == 0x191);
+  const Page negotiation = message_of(72, 0, 0);
+  CHECK(
+      refused.run({.opcode = 0x7f, .nsid = 5, .dw10 = 0xe9010100, .dw11 = 72}, negotiation.bytes())
+          .code == 0x191);
+  CHECK(refused.ends());
+  CHECK(rig.log.find("no key opens it") != std::string::npos);
+  opened = host_secret;
+  knock(admitted);
+  REQUIRE(prove(admitted, {}) == 0);
+  CHECK(admitted.run(configure(1)).code == 0);
+}
+
 TEST_CASE("a secret that is mistyped is no key") {
   CHECK((key_of_secret(host_secret, anna) == filled(32, 1)));
   std::string typo = host_secret, unknown = host_secret;
