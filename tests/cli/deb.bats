@@ -55,7 +55,7 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
     run sp/usr/sbin/sp-setup $line
     assert_failure 2
   done
-  assert_equal "$(help_options sp/usr/sbin/sp-setup | xargs)" "$(cut -d\' -sf2 "$SP_SOURCE/completions/sp-setup.bash")"
+  assert_equal "$(help_options sp/usr/sbin/sp-setup | cut -d= -f1 | xargs)" "$(cut -d\' -sf2 "$SP_SOURCE/completions/sp-setup.bash")"
 }
 
 @test "make demo builds the programs that its scripts name, and no others" {
