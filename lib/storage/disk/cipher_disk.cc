@@ -218,7 +218,7 @@ void CipherDisk::post_if_quiet() {
   for (const auto& call : calls_)
     if (call->is_at_device && is_in_zone(*call)) return;
   reactor_.post(lifetime_.guard(
-      [quiet = std::make_unique<Callback<void()>>(std::move(quiet_))] { quiet->call_once(); }));
+      [quiet = std::make_shared<Callback<void()>>(std::move(quiet_))] { quiet->call_once(); }));
 }
 
 void CipherDisk::release(uint64_t boundary) {
