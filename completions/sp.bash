@@ -2,7 +2,11 @@
 
 _sp_options() { # command, verb: its options, one a line
   case "$1 $2" in
+    "sp-api-proxy ") printf '%s\n' '--config=PATH' --help '--listen=ADDRESS' '--node=N' --show-config '--state=FILE' --version ;;
     "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --device --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json '--libvirt=TARGET' --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' '--wait-for-room=DURATION' ;;
+    "sp-audit ") printf '%s\n' '--call=NAME' '--config=PATH' '--dir=DIR' --exact '--format=table|tsv|json' --help --json '--limit=N' --no-header '--node=N' --raw --refused --show-config '--since=TIME' '--tenant=NAME' '--timeout=DURATION' '--token=NAME' '--until=TIME' --version '--volume=NAME' ;;
+    "sp-audit list") printf '%s\n' --help ;;
+    "sp-audit verify") printf '%s\n' '--expect=HASH' --help ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help --wait ;;
@@ -11,6 +15,11 @@ _sp_options() { # command, verb: its options, one a line
     "sp-beacon ") printf '%s\n' --bootstrap '--config=PATH' --help '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-bench ") printf '%s\n' '--block=SIZE' '--config=PATH' '--depth=N' '--direct-writes=on|off' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' --yes ;;
     "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
+    "sp-cert ") printf '%s\n' '--config=PATH' --help '--node=N' --show-config --version ;;
+    "sp-cert list") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header ;;
+    "sp-cert trust") printf '%s\n' --help ;;
+    "sp-cert authorities") printf '%s\n' --help --metrics ;;
+    "sp-cert scraper") printf '%s\n' --help ;;
     "sp-check ") printf '%s\n' '--attempts=N' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--mail=ADDRESS' --no-header '--node=N' --quiet '--sendmail=PATH' --show-config '--state=PATH' '--timeout=DURATION' --version ;;
     "sp-check cluster") printf '%s\n' --help ;;
     "sp-check node") printf '%s\n' --help ;;
@@ -29,10 +38,10 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk retest") printf '%s\n' --help ;;
     "sp-disk retrim") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --force --help '--keep=N' --yes ;;
-    "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header --summary --version ;;
-    "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' --show-config '--size=SIZE' --sparse --version ;;
-    "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--size=SIZE' --skip-damaged --version ;;
-    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header --toml --version ;;
+    "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version ;;
+    "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --encrypt --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' '--recovery-public-key=TEXT' --show-config '--size=SIZE' --sparse --version ;;
+    "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--recovery-key=FILE' '--size=SIZE' --skip-damaged --version ;;
+    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header '--recovery-key=FILE' --toml --version ;;
     "sp-dr ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-dr list") printf '%s\n' --help ;;
     "sp-dr show") printf '%s\n' --help ;;
@@ -52,6 +61,23 @@ _sp_options() { # command, verb: its options, one a line
     "sp-drive serve") printf '%s\n' --help '--interval=DURATION' '--smartctl-interval=DURATION' --verbose ;;
     "sp-drive release") printf '%s\n' --help ;;
     "sp-drive reset") printf '%s\n' --help --yes ;;
+    "sp-encrypt ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-encrypt status") printf '%s\n' --help ;;
+    "sp-encrypt start") printf '%s\n' --all --help --wait ;;
+    "sp-encrypt pause") printf '%s\n' --help ;;
+    "sp-encrypt resume") printf '%s\n' --help ;;
+    "sp-encrypt new-recovery-key") printf '%s\n' --help ;;
+    "sp-encrypt set-recovery-key") printf '%s\n' --help '--public-key=TEXT' '--recovery-key=FILE' --replace --wait ;;
+    "sp-encrypt check-recovery-key") printf '%s\n' --help '--recovery-key=FILE' ;;
+    "sp-encrypt public-key") printf '%s\n' --help '--recovery-key=FILE' ;;
+    "sp-encrypt new-secret") printf '%s\n' --help ;;
+    "sp-encrypt rotate-secret") printf '%s\n' --help --wait ;;
+    "sp-encrypt adopt") printf '%s\n' --help '--recovery-key=FILE' ;;
+    "sp-encrypt erase") printf '%s\n' --dry-run --force --help --yes ;;
+    "sp-grant ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config --version ;;
+    "sp-grant list") printf '%s\n' --help ;;
+    "sp-grant serve") printf '%s\n' --help ;;
+    "sp-grant prepare") printf '%s\n' --help '--user=NAME' ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
@@ -73,6 +99,12 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node networks") printf '%s\n' --help ;;
     "sp-node drain-network") printf '%s\n' --end --help ;;
     "sp-node reload") printf '%s\n' --help ;;
+    "sp-node keys") printf '%s\n' --help --own ;;
+    "sp-node roles") printf '%s\n' --help ;;
+    "sp-node rotate-key") printf '%s\n' --all --help ;;
+    "sp-node revoke") printf '%s\n' --dry-run --force --help --yes ;;
+    "sp-node invite") printf '%s\n' '--for=DURATION' --help '--roles=ROLES' ;;
+    "sp-node join") printf '%s\n' --help ;;
     "sp-nvmf ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-placement ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-placement list") printf '%s\n' --help ;;
@@ -95,15 +127,24 @@ _sp_options() { # command, verb: its options, one a line
     "sp-replicate expire") printf '%s\n' '--after=DURATION' --dry-run --help ;;
     "sp-replicate serve") printf '%s\n' --help ;;
     "sp-replicate authorized-keys") printf '%s\n' --help ;;
+    "sp-replicate receive") printf '%s\n' --help ;;
     "sp-scrub ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-scrub start") printf '%s\n' --help --wait ;;
     "sp-scrub pause") printf '%s\n' --help ;;
     "sp-scrub continue") printf '%s\n' --help ;;
     "sp-scrub status") printf '%s\n' --help ;;
+    "sp-security ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-security status") printf '%s\n' --help ;;
+    "sp-security check") printf '%s\n' --help ;;
+    "sp-security settings") printf '%s\n' --help ;;
+    "sp-security require") printf '%s\n' --help ;;
+    "sp-security allow") printf '%s\n' --help ;;
+    "sp-security encrypt-data") printf '%s\n' --help ;;
+    "sp-security cipher") printf '%s\n' --help ;;
     "sp-serve ") printf '%s\n' '--config=PATH' --help '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
-    "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --read-only '--volume=VOLUME' ;;
+    "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --read-only --trust-content '--volume=VOLUME' ;;
     "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
     "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
     "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
@@ -128,7 +169,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-stat ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--listen=ADDRESS' --no-header '--node=N' '--refresh=DURATION' --show-config '--timeout=DURATION' --version ;;
     "sp-stat print") printf '%s\n' --help '--parts=LIST' ;;
     "sp-stat targets") printf '%s\n' --help ;;
-    "sp-state ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-state ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' '--recovery-key=FILE' --show-config '--timeout=DURATION' --version ;;
     "sp-state save") printf '%s\n' '--from=PLACE' --help --overwrite ;;
     "sp-state show") printf '%s\n' --help ;;
     "sp-state diff") printf '%s\n' --help ;;
@@ -148,6 +189,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-target move") printf '%s\n' --help '--to=NODE[.K]' ;;
     "sp-target balance") printf '%s\n' --dry-run --help ;;
     "sp-target base-name") printf '%s\n' --help ;;
+    "sp-target secrets") printf '%s\n' --help ;;
+    "sp-target recover-secrets") printf '%s\n' --help '--recovery-key=FILE' ;;
     "sp-target groups") printf '%s\n' --help ;;
     "sp-target portals") printf '%s\n' --help ;;
     "sp-target hosts") printf '%s\n' --help ;;
@@ -162,6 +205,22 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template sets") printf '%s\n' --help ;;
     "sp-template split") printf '%s\n' --help ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;
+    "sp-tenant ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-tenant list") printf '%s\n' --help ;;
+    "sp-tenant volumes") printf '%s\n' --help ;;
+    "sp-tenant create") printf '%s\n' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
+    "sp-tenant update") printf '%s\n' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
+    "sp-tenant delete") printf '%s\n' --dry-run --help --yes ;;
+    "sp-tenant assign") printf '%s\n' --help ;;
+    "sp-tenant release") printf '%s\n' --help ;;
+    "sp-token ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-token list") printf '%s\n' --all --help ;;
+    "sp-token whoami") printf '%s\n' --help ;;
+    "sp-token create") printf '%s\n' '--expires=DURATION' --help '--host=N' '--networks=LIST' '--output=PATH' --overwrite '--plain-http=yes|no' '--role=viewer|host|volumes|operator|admin' '--rules=default|careful|driver' '--tenant=NAME' '--volumes=LIST' ;;
+    "sp-token update") printf '%s\n' '--expires=DURATION' --force --help '--networks=LIST' '--plain-http=yes|no' '--rules=default|careful|driver' '--volumes=LIST' ;;
+    "sp-token rotate") printf '%s\n' '--grace=DURATION' --help '--output=PATH' --overwrite ;;
+    "sp-token revoke") printf '%s\n' --dry-run --force --help --old --yes ;;
+    "sp-token resume") printf '%s\n' --all --help ;;
     "sp-top ") printf '%s\n' --batch '--config=PATH' '--count=N' --exact '--format=table|tsv|json' --help '--interval=DURATION' --json --no-header '--node=N' '--rows=N' --show-config '--sort=iops|bytes|latency' --version ;;
     "sp-top volumes") printf '%s\n' --help ;;
     "sp-top disks") printf '%s\n' --help ;;
@@ -171,6 +230,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-usage volumes") printf '%s\n' --help ;;
     "sp-usage tag") printf '%s\n' --help ;;
+    "sp-usage tenants") printf '%s\n' --help ;;
     "sp-usage templates") printf '%s\n' --help ;;
     "sp-vcctl ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-vcctl config") printf '%s\n' --dry-run --force --help '--if-version=N' ;;
@@ -208,25 +268,32 @@ _sp_options() { # command, verb: its options, one a line
 
 _sp_verbs() { # command: its verbs
   case "$1" in
+    sp-audit) echo list verify ;;
     sp-balance) echo plan apply cancel status ;;
+    sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
     sp-disk) echo drain healing list show describe eject retest retrim forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
+    sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;
+    sp-grant) echo list serve prepare ;;
     sp-kv) echo list get set unset create delete ;;
-    sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload ;;
+    sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload keys roles rotate-key revoke invite join ;;
     sp-placement) echo list show add remove rename delete ;;
     sp-plan) echo hardware cluster ;;
-    sp-replicate) echo key site run status list verify fetch expire serve authorized-keys ;;
+    sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
+    sp-security) echo status check settings require allow encrypt-data cipher ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets ;;
     sp-state) echo save show diff rebuild apply ;;
-    sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name groups portals hosts exports sessions ;;
+    sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name secrets recover-secrets groups portals hosts exports sessions ;;
     sp-template) echo list status show create update sets split delete ;;
+    sp-tenant) echo list volumes create update delete assign release ;;
+    sp-token) echo list whoami create update rotate revoke resume ;;
     sp-top) echo volumes disks servers nodes threads ;;
-    sp-usage) echo volumes tag templates ;;
+    sp-usage) echo volumes tag tenants templates ;;
     sp-vcctl) echo config status plan run take hold release revert clone forget ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
   esac
@@ -255,9 +322,10 @@ _sp_names() { # command, verb
     # compgen expands its words, and a drive may call itself anything.
     sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
+    sp-encrypt) if [ "$2" = start ]; then _sp_names sp-disk ''; fi ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
-    sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share) "$1" list --format=tsv --no-header --timeout 500ms ;;
+    sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
 }
 
@@ -342,4 +410,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-attach sp-balance sp-beacon sp-bench sp-block sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

@@ -100,6 +100,29 @@ constexpr PinnedCommand pinned_commands[] = {
     {"HealDisks", 131, 9, 19, 0xaabd6faef388de8f},
     {"SplitSets", 132, 9, 12, 0x1e549391b3617e0d},
     {"WantSets", 133, 9, 8, 0xaf1c75bbed5b7541},
+    {"EnrolKey", 140, 9, 22, 0xc2cd88723e79e222},
+    {"FinishRotation", 141, 9, 17, 0x49cad73044a525e0},
+    {"EndInvitation", 142, 9, 9, 0x60ead783197bab30},
+    {"RotateKey", 143, 9, 4, 0x890e9d2f4b42c9f2},
+    {"RevokeKey", 144, 9, 12, 0x8477d8b7edb2d245},
+    {"InviteNode", 145, 9, 22, 0x4cf68d4d7e1ef930},
+    {"SetNodeRoles", 146, 9, 8, 0xda0873dbdd31268a},
+    {"SetSecurity", 147, 9, 9, 0xe1910e431300d9a2},
+    {"CreateToken", 150, 9, 119, 0xd4a42d519e34422e},
+    {"UpdateToken", 151, 9, 49, 0xd1130b1ea3361e03},
+    {"RotateToken", 152, 9, 19, 0xaaaa3ffebb538856},
+    {"RevokeToken", 153, 9, 15, 0xe09367822e392695},
+    {"NoteTokenUse", 154, 9, 30, 0xb75c724f36aca1cf},
+    {"PutTenant", 155, 9, 69, 0x863ef5a455b95f01},
+    {"DeleteTenant", 156, 9, 7, 0x46c829e42147805c},
+    {"SetVolumeTenant", 157, 9, 11, 0x81d68568c0090460},
+    {"NoteAuditLoss", 160, 9, 27, 0xda51a28b487863e0},
+    {"PutSecretKey", 161, 9, 35, 0x1300c5fc5d0f40a3},
+    {"ResealSecrets", 162, 9, 29, 0xd59a96da708e4447},
+    {"NoteWiped", 163, 9, 8, 0xc094bc99854aeb32},
+    {"SetRecoveryKey", 165, 9, 16, 0x36b56a049ceba7e2},
+    {"EncryptDisks", 166, 9, 13, 0xfa8c567298f591f8},
+    {"ReportDiskEncryption", 167, 9, 45, 0x50a557a2c3797cbd},
 };
 
 struct PinnedMap {
@@ -116,7 +139,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 1218, 0xa7b41b3cfcb35d69, 0x4313e65c2cab7768},
+    {9, 1560, 0xbd4cd822a06d1657, 0x35d53090a07487a0},
 };
 
 }  // namespace
@@ -168,7 +191,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xc566d04a3f4ab889);
+  CHECK_EQ(crc64(bytes), 0xbe50a2e1356f8188);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);
