@@ -61,6 +61,14 @@ class Watch {
   std::thread thread_;
 };
 
+// A token may be replaced while a command or service runs. False: the file has no other token.
+bool take_new_token(ClientOptions& options) {
+  if (options.token_file.empty() || !options.transport || !options.transport->stored_token)
+    return false;
+  const auto stored = options.transport->stored_token();
+  return stored.ok() && std::exchange(options.token, *stored) != *stored;
+}
+
 }  // namespace
 
 // One time around all services.
@@ -192,8 +200,8 @@ Error Client::read_error(size_t index, const Value& error) const {
   const bool is_unknown = kind != nullptr && kind->name == names::not_authorised &&
                           !error["descr"].text_or_empty().starts_with("token '");
   if (is_unknown && !options_.token_file.empty() && !options_.token.starts_with("sp_"))
-    return {code, fmt::format("{} does not know the token in {}: that file has to be the same on "
-                              "all nodes, and sp-mgmt reads it when it starts",
+    return {code, fmt::format("{} does not know the token in {}: copy that file from a "
+                              "management node, or create a token with sp-token",
                               name_of(index), options_.token_file)};
   return {code, error["descr"].text_or_empty()};
 }
@@ -252,6 +260,9 @@ Result<Value> Client::run(const Question& question) {
   std::chrono::milliseconds pause = pause_first;
   while (true) {
     if (auto answer = ask_all(question, round)) {
+      if (!answer->ok() && answer->error().code() == Code::not_authorised &&
+          take_new_token(options_))
+        continue;
       give_notice();
       return std::move(*answer);
     }

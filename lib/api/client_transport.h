@@ -7,6 +7,7 @@
 // Thread rule: threads may share a Transport. See HttpCall for its rule.
 #pragma once
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -58,6 +59,9 @@ class Transport {
   // `peers`: the purpose of the services that are called.
   Transport(std::shared_ptr<Keyring> keyring, Purpose peers, Clear clear = Clear::until_required)
       : keyring_(std::move(keyring)), peers_(peers), clear_(clear) {}
+
+  // Reads ClientOptions::token_file again. Set it before the Transport is shared, or never.
+  std::function<Result<std::string>()> stored_token;
 
  private:
   friend class HttpCall;

@@ -58,7 +58,9 @@ expect_found() { # in the capture, in files
   [ "$found" = "$2" ] || fail "disks, logs and state directories have '$found', not '$2'"
 }
 
-PATH=${old_programs:+$old_programs:}$PATH cluster up --nodes 3 --others 1 --disks 1 --size 128M --clear-data >/dev/null
+# Cinder counts capacity in units of 512 MiB.
+size=${DRIVERS:+1G}
+PATH=${old_programs:+$old_programs:}$PATH cluster up --nodes 3 --others 1 --disks 1 --size "${size:-128M}" --clear-data >/dev/null
 SP_AUTH_TOKEN=$(cat "$kept/token")
 export SP_API_HTTP_HOST=127.0.0.1 SP_API_HTTP_PORT=$((port + 1)) SP_AUTH_TOKEN
 create_load

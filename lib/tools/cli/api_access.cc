@@ -107,7 +107,10 @@ std::shared_ptr<api::Keyring> keyring_without_key(const Config& config, NodeId n
 }  // namespace
 
 std::shared_ptr<api::Transport> api_transport(const Config& config, NodeId node) {
-  return std::make_shared<api::Transport>(keyring_without_key(config, node), api::Purpose::api);
+  auto transport =
+      std::make_shared<api::Transport>(keyring_without_key(config, node), api::Purpose::api);
+  transport->stored_token = [config] { return load_token(config); };
+  return transport;
 }
 
 std::shared_ptr<api::Transport> metrics_transport(const Config& config, NodeId node) {
