@@ -11,7 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 4;
+constexpr int schema_version = 5;
 constexpr char from_schema_2[] =
     "BEGIN;"
     "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
@@ -36,7 +36,8 @@ constexpr char from_schema_2[] =
     "ALTER TABLE codings ADD COLUMN thawing INTEGER DEFAULT 0;"
     "ALTER TABLE codings ADD COLUMN thawed INTEGER DEFAULT 0;"
     "ALTER TABLE groups ADD COLUMN sets_wanted INTEGER DEFAULT 0;"
-    "UPDATE meta SET value = '4' WHERE name = 'schema_version';"
+    "ALTER TABLE volumes ADD COLUMN tenant TEXT DEFAULT '';"
+    "UPDATE meta SET value = '5' WHERE name = 'schema_version';"
     "COMMIT";
 
 template <class F>
