@@ -2,7 +2,7 @@
 // be what was sent, and an end without a trusted key must never be accepted.
 //
 // Input: one byte (bit 0: the dialling end has an unknown key; bit 1: the cluster key still admits,
-// and the ends have different ones; bit 2: the accepting end has rotated its key), then changes:
+// and a stranger has a wrong one; bit 2: the accepting end has rotated its key), then changes:
 // the offset in the stream (two bytes, of which the lowest bit is the direction), and the bits.
 #include "unit/cluster/wire/tls_rig.h"
 
@@ -13,7 +13,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const bool is_stranger = (flags & 1) != 0;
   test::TlsRig rig;
   if (is_stranger) rig.dialler.store->seeds = {test::node_seed(7)};
-  rig.dialler.key.bytes = test::node_seed(98);
+  if (is_stranger) rig.dialler.key.bytes = test::node_seed(98);
   rig.map.cluster.node_keys_required = (flags & 2) == 0;
   if ((flags & 4) != 0) rig.acceptor.store->seeds = {test::node_seed(3), test::node_seed(2)};
   const bool is_unchanged = in.rest().size() < 3;

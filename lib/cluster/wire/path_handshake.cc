@@ -63,7 +63,10 @@ bool Path::take_keys(Bytes body) {
   if (*on_self != Verdict::trusted)
     return refuse(
         refusal_of(*on_self, self_).with("handshake: " + service_text(peer_) + " refuses"));
-  const Verdict verdict = judge_peer();
+  // While the cluster key is in use, a wrong one is an error that must not stay hidden.
+  const bool is_misconfigured =
+      state_ == State::keys && tls_->cluster_keys_differ() && !trust_->list().node_keys_required;
+  const Verdict verdict = is_misconfigured ? Verdict::wrong_cluster_key : judge_peer();
   if (verdict == Verdict::trusted) {
     if (state_ == State::ready) return true;
     tls_->session().release_buffers();

@@ -89,6 +89,8 @@ Result<Verdict> TlsChannel::take_proof(Bytes body) {
   peer_knows_cluster_key_ =
       !cluster_key.is_missing &&
       equal_in_constant_time(cluster_proof, hmac_sha256(cluster_key.bytes, theirs));
+  cluster_keys_differ_ = !cluster_key.is_missing && !peer_knows_cluster_key_ &&
+                         !std::ranges::equal(cluster_proof, Digest256());
   peer_claims_ = std::move(claims);
   return verdict;
 }

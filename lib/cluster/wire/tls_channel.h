@@ -42,6 +42,7 @@ class TlsChannel {
   std::vector<std::byte> prove(Verdict on_peer);
   Result<Verdict> take_proof(Bytes body);  // the peer's verdict on this end
   Trust::Evidence evidence() const;
+  bool cluster_keys_differ() const { return cluster_keys_differ_; }  // both ends have one
 
  private:
   struct Claim {
@@ -65,6 +66,7 @@ class TlsChannel {
   std::vector<Claim> peer_claims_;  // a signature is verified when its key matters
   mutable std::optional<crypto::Key> peer_verified_;
   bool peer_knows_cluster_key_ = false;
+  bool cluster_keys_differ_ = false;
 };
 
 }  // namespace sp::wire
