@@ -43,7 +43,7 @@ file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/share/sp)
 file(CREATE_LINK ${CMAKE_SOURCE_DIR}/lib/mgmt/web ${CMAKE_BINARY_DIR}/share/sp/web SYMBOLIC)
 
 # Groups for the Makefile: what `make demo` runs, and all commands without the tests.
-add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-cert sp-check sp-disk sp-disk-init sp-iscsi sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-serve sp-snap sp-stat sp-status sp-template sp-top sp-usage sp-volume)
+add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-cert sp-check sp-disk sp-disk-init sp-encrypt sp-iscsi sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-security sp-serve sp-snap sp-stat sp-status sp-template sp-top sp-usage sp-volume)
 get_property(programs DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
 add_custom_target(programs)
 add_dependencies(programs ${programs})

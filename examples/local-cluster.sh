@@ -270,6 +270,7 @@ watch() {
   port=$(sed -nE 's/^minute_series = ".*:([0-9]+)"$/\1/p' "$SP_CONFIG")
   [ -n "$port" ] || fail "$SP_CONFIG names no minute_series: make the cluster anew"
   command -v sp-stat >/dev/null || fail "sp-stat is not in PATH: add the folder of the built programs"
+  command -v sp-cert >/dev/null || fail "sp-cert is not in PATH: add the folder of the built programs"
   /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || fail "the mailbox needs a package: apt-get install python3-aiosmtpd"
   export SP_WATCH_DIR=$dir/series SP_NODE_EXPORTER_PORT=$((port + 4))
   [ -e "$dir/watch/alertmanager.yml" ] || "$watcher" configure --mail admin@example.org --from sp@example.org --smtp "127.0.0.1:$((port + 3))"

@@ -7,6 +7,7 @@
 
 #include "api/value.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/wire/memory_key_store.h"
 #include "fuzz/parsers.h"
 #include "mgmt/api.h"
 #include "mgmt/calls.h"
@@ -71,6 +72,16 @@ void use_rules_of_tokens(api::test::FakeMember& member) {
   };
 }
 
+// The secrets are sealed, and no node can open their key until a request gives it back.
+std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
+  const crypto::PublicKey key = crypto::KeyPair(crypto::Key{std::byte{2}}).public_key();
+  map.sealings[0].key = key.fingerprint();
+  map.secret_keys[key.fingerprint()] = {key.fingerprint(), key.text(), {}};
+  auto node_keys = std::make_shared<wire::MemoryKeyStore>();
+  node_keys->seeds = {crypto::Key{std::byte{1}}};
+  return node_keys;
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -86,6 +97,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         true;
   api::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
   options.keep_deleted = std::chrono::hours(1);
+  if (input.starts_with("POST SpSecretKeyRecover"))
+    options.access.node_keys = lose_secret_key(bench.member.row);
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));
   for (size_t i = 0; i < requests_max && (i == 0 || !input.empty()); ++i) {
     constexpr std::string_view between = "\n;\n";
