@@ -138,4 +138,4 @@ sp-audit --token drivers --call VolumeDelete --json | jq -e 'length > 0' >/dev/n
 sp-audit verify >/dev/null
 stop_load
 check_load
-check_and_stop
+check_and_stop --recovery-key "$dir/safe/recovery.key"

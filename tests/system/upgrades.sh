@@ -49,11 +49,11 @@ unpack() { # archive
 }
 
 # What copies and parity say of each other, and what the disks hold. Stops the cluster.
-check_and_stop() {
+check_and_stop() { # options of sp-disk-check...
   local disk
   looks=20 wait_for 'sp-compare --json >"$dir/compare.log"' # copies differ for a moment while they are given back
   cluster stop all
-  for disk in "$dir"/cluster/disks/*; do sp-disk-check "$disk" >"$dir/check.log" || fail "$disk is damaged"; done
+  for disk in "$dir"/cluster/disks/*; do sp-disk-check "$@" "$disk" >"$dir/check.log" || fail "$disk is damaged"; done
 }
 
 # --- the load ---------------------------------------------------------------------------------------

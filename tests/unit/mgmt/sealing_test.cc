@@ -59,6 +59,7 @@ TEST_CASE("sealing: a new node gets the secrets, and a revoked node's keys open 
   world.settle();
   const wire::OpenedKeys kept = world.opened_by(4);
   CHECK(world.readable_with(kept) == world.hosts);
+  world.agree(map::ServiceUp{{.id = {ServiceKind::mgmt, 1, 1}, .start_id = 1}});
   world.agree(map::RevokeKey{4, 2});
   world.settle();
   CHECK(world.readable_with(kept) == 0);
