@@ -230,7 +230,8 @@ void Replica::split_now() {
   };
   const SetSpan span = splits_.front().first;
   const auto record = store_.set_record(set_);
-  if (!record || record->span.count >= span.count) return end({});
+  if (!record || record->span.count >= span.count)
+    return end(Error(Code::stale, "there is nothing to split"));
   apply_decided();
   decided_wanted_ = {};
   store_.split_set(set_, span, end);

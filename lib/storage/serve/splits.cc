@@ -31,9 +31,10 @@ void split_from(io::Host& host, LocalDisk& disk, SetId set, SetSpan span, uint32
     const SetId half{set.group, static_cast<uint16_t>(earlier.index + count)};
     auto go_on = [&host, &disk, &replica, set, span, count, half,
                   done = std::move(done)](Status status) mutable {
-      if (!status.ok()) return done(std::move(status));
+      // Code::stale: nothing was split. After an earlier split, each half counts its own revisions.
+      if (!status.ok() && status.error().code() != Code::stale) return done(std::move(status));
       const auto made = disk.store->set_record(half);
-      if (made && made->sealed && !disk.replica(host, half).is_changing())
+      if (status.ok() && made && made->sealed && !disk.replica(host, half).is_changing())
         disk.replica(host, half).come_from(replica);
       split_from(host, disk, set, span, 2 * count, std::move(done));
     };

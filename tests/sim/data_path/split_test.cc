@@ -114,6 +114,31 @@ TEST_CASE("split: a disk that has left one half while it was offline keeps the o
   CHECK(store.changed_objects({rig.group, 1}, {}, {}, SIZE_MAX).size() == split_objects / 2);
 }
 
+TEST_CASE("split: a half does not inherit the later revisions of the other half") {
+  SplitRig rig(quiet());
+  rig.write_all(100);
+  io::Host& host = rig.servers[0].host->host();
+  serve::LocalDisk& disk =
+      *static_cast<server::ServerImpl&>(*rig.servers[0].server).context().disk(1);
+  const SetId kept{rig.group, 0}, half{rig.group, 1};
+  const SetSpan span{1, 2};
+  const auto split = [&] {
+    bool is_done = false;
+    serve::split_to(host, disk, kept, span,
+                    [&is_done](const Status& status) { is_done = status.ok(); });
+    rig.wait([&] { return is_done; });
+  };
+  split();
+  const uint64_t inherited = disk.replica(host, half).revision();
+  wire::BeginEpoch later{.set = kept, .epoch = 50};
+  later.revision = inherited + 100;
+  later.span = span;
+  disk.replica(host, kept).begin_epoch(later, [](const wire::BeginEpochReply&) {});
+  split();
+  // With a revision above that of its row, the disk would never remove this half.
+  CHECK(disk.replica(host, half).revision() == inherited);
+}
+
 TEST_CASE("split: a disk that has one half does not join the set of before the split") {
   SplitRig rig(quiet());
   rig.split(1);
