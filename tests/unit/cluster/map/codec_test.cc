@@ -69,7 +69,8 @@ TEST_CASE("a map below a feature level is encoded as older versions know it") {
   const size_t knowing = encode(map, true).size();
   size_t eighth = 0;  // one row of each table, and their count
   for (const Change& change : rows(map))
-    if (change.table >= Table::clock) eighth += 4 + change.row->size();
+    if (change.table >= Table::clock && change.table < Table::node_key)
+      eighth += 4 + change.row->size();
   map.cluster.feature_level = level_of_moves;
   const size_t moving = encode(map, true).size();
   CHECK_EQ(moving, knowing - eighth);
