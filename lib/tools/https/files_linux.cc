@@ -13,7 +13,7 @@ namespace sp::https {
 
 Status update_file(const std::string& path, const std::string& text, cli::Secrecy secrecy) {
   if (const auto there = cli::read_text(path, secrecy); there.ok() && *there == text) return {};
-  std::string part = path + ".XXXXXX";
+  std::string part = path + '.' + std::string(6, 'X');  // the pattern of mkstemp(3)
   const os::Fd file(mkstemp(part.data()));
   if (!file) return os::system_error("create " + path, errno);
   const mode_t mode = secrecy == cli::Secrecy::secret ? 0600 : 0644;
