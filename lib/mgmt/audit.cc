@@ -38,7 +38,7 @@ void append_arguments(std::string& text, const Value& value, bool is_hidden) {
       append_arguments(text.append(std::exchange(separator, ",")), element, is_hidden);
     }
     text += ']';
-  } else if (is_hidden) {
+  } else if (is_hidden && value.boolean() == nullptr) {
     text += '*';
   } else {
     text +=

@@ -136,6 +136,7 @@ SP_TOKEN_FILE=$dir/host.token sp-attach guest --detach --node 4 >/dev/null
 
 sp-audit --token drivers --call VolumeDelete --json | jq -e 'length > 0' >/dev/null || fail "the audit log lacks the drivers' deletions"
 sp-audit verify >/dev/null
+[[ $(sp-audit --call SpSecuritySet) == *nodeKeysRequired:true* ]] || fail "the audit log takes a setting for a secret"
 stop_load
 check_load
 check_and_stop --recovery-key "$dir/safe/recovery.key"

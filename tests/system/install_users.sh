@@ -6,7 +6,7 @@ install_on() { # package, node...
   local node
   for node in "${@:2}"; do
     cp "$1" "$dir/root$node/root/sp_test.deb"
-    on "$node" 'apt-get install -y --no-install-recommends ./sp_test.deb acl curl' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
+    on "$node" 'apt-get install -y --no-install-recommends ./sp_test.deb acl curl jq' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
   done
 }
 user_of() { on "$1" "awk '/^Uid:/ { print \$2 }' /proc/\$(systemctl show --value -p MainPID $2)/status | xargs id -nu"; } # node, unit
