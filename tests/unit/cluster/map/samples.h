@@ -59,7 +59,7 @@ inline Map full_map() {
   return map;
 }
 
-inline std::vector<Command> samples() {
+inline std::vector<Command> storage_samples() {
   const ServiceId server{ServiceKind::server, 1, 2};
   const Disk disk{10, server, true, "f", 9, 1U << 30, "/dev/x", "m", "s", "d", false};
   const Template row{"t", 4, 3, "all", "tail", "head", 8192, {5, 6}, 7};
@@ -143,8 +143,11 @@ inline std::vector<Command> samples() {
           SetHealing{true, 2, 3, false},
           HealDisks{{1, 2}, true, 3},
           SplitSets{1, 2, 3},
-          WantSets{1, 2},
-          EnrolKey{1, "k", "s", 2},
+          WantSets{1, 2}};
+}
+
+inline std::vector<Command> security_samples() {
+  return {EnrolKey{1, "k", "s", 2},
           FinishRotation{1, "k", 2},
           EndInvitation{1, "k"},
           RotateKey{1},
@@ -185,6 +188,12 @@ inline std::vector<Command> samples() {
           SetRecoveryKey{"k", true, 1},
           EncryptDisks{{1, 2}, true, false},
           ReportDiskEncryption{{1, true, 2, "s", "k", 3, "p"}, 4, 5}};
+}
+
+inline std::vector<Command> samples() {
+  std::vector<Command> all = storage_samples();
+  for (const Command& command : security_samples()) all.push_back(command);
+  return all;
 }
 
 }  // namespace sp::map
