@@ -64,7 +64,7 @@ sp_module(cluster/meter USES map io)
 
 sp_module(consensus/raft USES base)
 sp_module(consensus/state USES map LIBRARIES sqlite3 OVERLOADS apply_one)
-sp_module(consensus/beacon USES state raft wire)
+sp_module(consensus/beacon USES state raft member)
 
 sp_module(storage/disk USES io os crypto LIBRARIES blkid fdisk nvme APART discover_linux.cc)
 sp_module(storage/nvme USES disk LIBRARIES nvme Threads::Threads APART claim_linux.cc)

@@ -37,7 +37,11 @@ Record record_of_command(const map::Map& map, const map::Command& command) {
 const map::Author* credible_author(const map::Map& map, const map::Command& command,
                                    NodeId origin) {
   const map::Author* const author = command.author();
-  if (author == nullptr || !author->service || author->service->node != origin) return nullptr;
+  if (author == nullptr || !author->service) return nullptr;
+  // A host speaks through the beacon of any node that is not confined.
+  if (map::is_host(author->service->node) && author->service->kind == ServiceKind::client)
+    return map::is_confined(map::roles_of(map, origin)) ? nullptr : author;
+  if (author->service->node != origin) return nullptr;
   const uint32_t role = map::role_for(author->service->kind);
   return (map::roles_of(map, origin) & role) == role ? author : nullptr;
 }

@@ -6,6 +6,7 @@
 #include "cluster/map/striping.h"
 #include "platform/base/assert.h"
 #include "platform/base/checksum.h"
+#include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 
 namespace sp::map {
@@ -32,6 +33,11 @@ const Volume* Map::find_volume(std::string_view name) const {
   for (const auto& [id, volume] : volumes)
     if (volume.name == name) return &volume;
   return nullptr;
+}
+
+ServiceId Map::service_of(ClientId client) const {
+  return is_host(client) && client_hosts.contains(client) ? service_of_host(client)
+                                                          : service_of_client(client);
 }
 
 const Service* Map::server_of(DiskId disk) const {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/map/audit.h"
+#include "cluster/map/client_host.h"
 #include "cluster/map/clock.h"
 #include "cluster/map/coding.h"
 #include "cluster/map/disk_care.h"
@@ -204,10 +205,13 @@ struct Map : TargetTables {
   std::map<NodeId, NodeKey> node_keys;
   std::map<uint32_t, Token> tokens;
   std::map<std::string, Tenant> tenants;
+  std::map<NodeId, ClientHost> client_hosts;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown
   bool disk_serves(DiskId disk) const;                     // disk and its server are up
+  // Like service_of_client (base/client_id.h), but right for the numbers of hosts too.
+  ServiceId service_of(ClientId client) const;
   const Attachment* attachment(VolumeId volume, ClientId client) const;
   // What servers keep under this id is nobody's any more: it is no layer, nor the holes of one. Not
   // because this map is behind: ids are never used again.

@@ -22,6 +22,7 @@ constexpr NamedRole named_roles[] = {{"voter", node_role::voter},
 }  // namespace
 
 uint32_t roles_of(const Map& map, NodeId node) {
+  if (is_host(node)) return 0;
   const auto row = map.node_keys.find(node);
   return row == map.node_keys.end() ? node_role::all : row->second.roles;
 }

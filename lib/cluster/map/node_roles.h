@@ -8,7 +8,7 @@
 
 namespace sp::map {
 
-uint32_t roles_of(const Map& map, NodeId node);
+uint32_t roles_of(const Map& map, NodeId node);  // 0 for a host that is no node
 // The roles that the node needs for its vote, its disks, its portals and its running services.
 uint32_t roles_in_use(const Map& map, NodeId node);
 uint32_t role_for(ServiceKind kind);  // 0: every node may run such a service

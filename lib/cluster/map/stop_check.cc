@@ -28,7 +28,7 @@ class Check {
     for (const auto& [id, coding] : map_.codings)
       if (in_use.contains(id)) look_at_bands(coding);
     for (const auto& [key, row] : map_.attachments) {
-      const bool there = service_of_client(row.client).node == node_;
+      const bool there = map_.service_of(row.client).node == node_;
       const bool named = std::find(result_.attached.begin(), result_.attached.end(), row.volume) !=
                          result_.attached.end();
       if (there && !named && !passes_on(row)) result_.attached.push_back(row.volume);

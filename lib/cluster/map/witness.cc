@@ -5,10 +5,11 @@ namespace sp::map {
 // A new command is audited unless it is listed here.
 bool is_audited(const Command& command) {
   if (command.author() != nullptr && !command.author()->request.empty()) return true;
-  return !command.is<NoteTime, BeginEra, ServiceUp, ServiceDown, SetActivated, SetPromote, SetEvict,
-                     RetargetSets, SplitSets, ColumnFilled, CloseCut, SpliceLayers, BeginPass,
-                     NotePass, AttachmentReady, AttachmentKept, SetReservation, ReturnHome,
-                     ReportDiskEncryption, NoteTokenUse, NoteAuditLoss, NoteWiped>();
+  return !command.is<NoteTime, BeginEra, ServiceUp, ServiceDown, HostUp, HostDown, SetActivated,
+                     SetPromote, SetEvict, RetargetSets, SplitSets, ColumnFilled, CloseCut,
+                     SpliceLayers, BeginPass, NotePass, AttachmentReady, AttachmentKept,
+                     SetReservation, ReturnHome, ReportDiskEncryption, NoteTokenUse, NoteAuditLoss,
+                     NoteWiped>();
 }
 
 std::optional<std::vector<std::byte>> with_author(const Command& command, const Map& map,

@@ -45,6 +45,7 @@ BeaconMember::BeaconMember(io::Host& host, Options options, Events events)
   anchor_->events = std::move(events);
   options_.registration.id = options_.self.service;
   options_.registration.start_id = options_.self.start_id;
+  if (map::is_host(options_.self.service.node)) start_as_host();
   connect_next();
   tick_timer_.arm(tick_interval, [this] { tick(); });
 }
@@ -56,7 +57,7 @@ BeaconMember::~BeaconMember() { anchor_->alive = false; }
 void BeaconMember::connect_next() {
   const io::Address& address = options_.beacons[next_beacon_];
   const bool has_choice = !own_ips_.empty() && options_.beacons.size() > 1;
-  attempt_ = host_.net.connect_from({address.host}, address,
+  attempt_ = host_.net.connect_from({keys_ ? "" : address.host}, address,
                                     has_choice ? own_address_timeout : limits::connect_timeout,
                                     [this](Result<std::unique_ptr<io::Socket>> socket) {
                                       if (socket.ok())
@@ -149,12 +150,12 @@ void BeaconMember::on_ready() {
     drop_connection("what answers there is not a beacon; check the addresses in sp.toml");
     return;
   }
-  // The beacon of a confined node could otherwise supply a false map.
-  if (const wire::Identity& peer = connection_->peer();
-      peer.has_node_key && peer.service.node != options_.self.service.node)
-    return drop_connection("the beacon there belongs to another node");
+  if (!may_use_beacon(connection_->peer()))
+    return drop_connection(keys_ ? "the node of this beacon is confined"
+                                 : "the beacon there belongs to another node");
   host_.log.info("connected", {{"beacon", options_.beacons[next_beacon_].text()}});
-  next_beacon_ = 0;  // the next time from the front again
+  if (!keys_) next_beacon_ = 0;  // the next time from the front again
+  served_ = host_.clock.now();
   refusals_ = 0;
   told_refused_ = false;
   beacon_index_ = 0;
@@ -189,6 +190,7 @@ void BeaconMember::on_closed(const Error& why) {
   lease_requests_.clear();
   if (was_ready) {  // the nearest one first: it is most likely starting again
     attempt_.reset();
+    if (keys_) draw_beacon();
     next_beacon_ = 0;
     connect_timer_.arm(backoff_, [this] { connect_next(); });
     backoff_ = std::min<io::Duration>(backoff_ * 2, limits::reconnect_backoff_max);
@@ -243,7 +245,12 @@ void BeaconMember::tick() {
       drop_connection("the beacon does not answer");
       return;
     }
-    if (!SP_BUGGIFY(member_reports_late, host_)) send_lease_request();
+    const auto anchor = anchor_;
+    if (keys_)
+      tick_as_host();
+    else if (!SP_BUGGIFY(member_reports_late, host_))
+      send_lease_request();
+    if (!anchor->alive) return;
   }
   expire();
 }
@@ -317,6 +324,7 @@ void BeaconMember::send_lease_request(Report said) {
   request.report = std::move(said);
   wire::trim(request.report);
   const int64_t now = host_.clock.now().ns;
+  reported_ = {now};
   request.sent_ns = static_cast<uint64_t>(now);
   request.map_index = map_.index;
   fenced_sent_ = request.report.fenced_index;
@@ -564,7 +572,10 @@ void BeaconMember::on_lease_grant(const Message& message) {
     const io::Instant from =
         SP_PLANTED_BUG(member_lease_from_grant) ? host_.clock.now() : io::Instant{sent};
     lease_until_ = std::max(lease_until_, from + io::Duration(length));
-    if (map_.index != 0 && std::exchange(has_new_addresses_, false)) networks_.follow(map_);
+    served_ = host_.clock.now();
+    const bool follows = map_.index != 0 && std::exchange(has_new_addresses_, false);
+    if (follows) networks_.follow(map_);
+    if (follows && keys_) learn_all_beacons();
     learn_beacon_addresses();
   }
   confirmed(grant->confirmed_index);

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "cluster/member/awaited.h"
+#include "cluster/member/key_keeper.h"
 #include "cluster/member/member.h"
 #include "cluster/wire/networks.h"
 
@@ -89,6 +90,12 @@ class BeaconMember final : public Member {
   void on_reports_reply(const wire::Message& message);
   void settle_commands();
   void confirmed(uint64_t index);
+  // beacon_member_host.cc
+  void start_as_host();
+  void draw_beacon();
+  void learn_all_beacons();
+  bool may_use_beacon(const wire::Identity& peer) const;
+  void tick_as_host();
 
   io::Host& host_;
   Log silent_ = Log::nowhere();
@@ -132,6 +139,9 @@ class BeaconMember final : public Member {
   std::map<uint64_t, PendingCommand> commands_;
   std::map<uint64_t, PendingReports> reports_;
   std::vector<PendingConfirm> confirms_;
+
+  std::optional<KeyKeeper> keys_;  // only a host that is no node has one
+  io::Instant reported_, served_;  // the newest request for a lease, and the newest lease
 };
 
 }  // namespace sp::member

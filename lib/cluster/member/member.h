@@ -9,13 +9,14 @@
 // request, and is a promise that no other service is
 //   put in our place before it ends. A server checks it *after* choosing the version that a read
 //   returns, and before it answers a write.
-// - The connection may come and go; the Member reconnects by itself (own node's beacon first, then
-// others where allowed) and registers again with the same start id.
+// - The connection may come and go; the Member reconnects by itself (a host that is no node to any
+// beacon, other services to that of their node) and registers again with the same start id.
 //   While it is away, map and lease simply grow old. Commands in flight across a loss end with
 //   Code::timed_out when their outcome is unknown.
 // Thread rule: one reactor; callbacks never inside a call.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -45,6 +46,8 @@ struct Options {
   bool with_buckets = false;         // mgmt only
   // Clients that need no other volumes than their own. The beacon may still send the whole map.
   std::optional<wire::MapPart> part{};
+  // A host that is no node stores its keys with this. Null: the reactor waits for the files.
+  std::function<void(std::function<Status()> work, Callback<void(Status)> done)> run_blocking{};
 };
 
 // The part of a Member that only reads.

@@ -37,7 +37,8 @@ SP_FIELDS(NodeNews) {
 }
 
 SP_BODY(NodeLeaseRequest) {
-  c(m.sent_ns), c(m.start_id), c(m.applied_index), c.list(m.services, services_per_node_max);
+  c(m.sent_ns), c(m.start_id), c(m.applied_index),
+      c.list(m.services, services_per_node_max + host_reports_max);
   c.since(2, m.feature_level), c.since(9, m.news);
 }
 

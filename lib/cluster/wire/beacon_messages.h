@@ -57,6 +57,8 @@ struct NodeNews {
   std::vector<Double> doubles;
   std::optional<NetworkNews> networks{};  // about once a second; from protocol version 10 on
 };
+// Of hosts that are no nodes, in one request, beside the services of the node.
+constexpr uint32_t host_reports_max = 128;
 struct NodeLeaseRequest {  // also the sign of life of a node
   uint64_t sent_ns = 0;    // the asking beacon's clock; echoed
   uint64_t start_id = 0;   // of the beacon

@@ -57,6 +57,7 @@ std::string hex(uint64_t value) {
 }
 
 bool sound_service(ServiceId id) {
+  if (map::is_host(id.node)) return id == map::service_of_host(id.node);
   if (id.kind < ServiceKind::beacon || id.kind > ServiceKind::mgmt) return false;
   const uint32_t instances = id.kind == ServiceKind::server   ? limits::servers_per_node_max
                              : id.kind == ServiceKind::client ? client_instance_max
@@ -78,6 +79,7 @@ std::string_view role_name(ServiceKind kind) {
 }
 
 std::string service_text(ServiceId id) {
+  if (map::is_host(id.node)) return "host " + std::to_string(id.node);
   std::string text(role_name(id.kind));
   if (id.kind == ServiceKind::server || (id.kind == ServiceKind::client && id.instance > 1))
     text += " " + std::to_string(id.instance);

@@ -20,6 +20,11 @@ Route AddressBook::route(const Identity& self, ServiceId peer, const io::Address
     for (const uint8_t network : map::shared_networks(near->second, far->second))
       route.ways.push_back({network, near->second[network], {far->second[network], known.port}});
   }
+  // The cluster does not know the addresses of a host, so the host's own routes decide.
+  if (map::is_host(self.service.node) && far != nodes.end() && known.port != 0) {
+    for (const uint8_t network : map::shared_networks(far->second, far->second))
+      route.ways.push_back({network, "", {far->second[network], known.port}});
+  }
   if (route.ways.empty())
     route.ways.push_back({0, peer.node == self.service.node ? known.host : "", known});
 

@@ -24,6 +24,11 @@ Error refusal_of(Verdict verdict, ServiceId service) {
   const auto refusal = [](std::string text) {
     return Error(Code::not_authorised, std::move(text));
   };
+  if (map::is_host(service.node))
+    return refusal(
+        fmt::format("{} has no key that the cluster trusts; see 'sp-host list', and "
+                    "'sp-host invite {}'",
+                    who, service.node));
   switch (verdict) {
     case Verdict::unknown_node_key:
       return refusal(
@@ -55,11 +60,23 @@ Trust::~Trust() = default;
 
 void Trust::follow(const map::Map& map) {
   // The beacon stores a new key before it enrols the key.
-  if (std::exchange(map_version_, map.cluster.trust_version) != map.cluster.trust_version ||
-      !loaded_)
-    reload();
+  const bool is_new =
+      std::exchange(map_version_, map.cluster.trust_version) != map.cluster.trust_version;
+  if (is_new || !loaded_) reload();
+  if (is_new) follow_hosts(map);
   if (!list_.is_outdated_by(map)) return;
   list_ = TrustList::of(map);
+  tell_watchers();
+}
+
+// Only from the map. A host gets nothing from a service that has no map yet.
+void Trust::follow_hosts(const map::Map& map) {
+  std::map<NodeId, TrustedNode> hosts;
+  for (auto row = map.node_keys.lower_bound(map::host_number_first); row != map.node_keys.end();
+       ++row)
+    hosts.emplace_hint(hosts.end(), row->first, TrustedNode::of(row->second));
+  if (hosts == hosts_) return;
+  hosts_ = std::move(hosts);
   tell_watchers();
 }
 
@@ -109,6 +126,11 @@ Verdict Trust::judge(ServiceId peer, const Evidence& evidence) const {
   const auto owns = [&evidence](const crypto::PublicKey& key) {
     return evidence.owns && evidence.owns(key.signing);
   };
+  if (map::is_host(peer.node)) {
+    const auto row = hosts_.find(peer.node);
+    const bool is_known = row != hosts_.end() && std::ranges::any_of(row->second.keys, owns);
+    return is_known ? Verdict::trusted : Verdict::unknown_node_key;
+  }
   if ((map::role_for(peer.kind) & ~list_.roles_of(peer.node)) != 0) return Verdict::lacks_role;
   if (peer.node == self_ && !own_keys_.empty() && owns(own_keys_.front().public_key()))
     return Verdict::trusted;

@@ -3,8 +3,9 @@
 // A peer is accepted if it proves a key that the TrustList has for its node, and the node has the
 // role of that service. The cluster key admits a peer too, unless node keys are required or the
 // node is revoked. A node always accepts its own newest key, so services reach their beacon before
-// the key is enrolled. Each open path asks again when the list changes.
-// Thread rule: one reactor. The paths of a service share its Trust. Events never run inside a call.
+// the key is enrolled. A host that is no node must prove the key that the map has for it. Each open
+// path asks again when the list changes. Thread rule: one reactor. The paths of a service share its
+// Trust. Events never run inside a call.
 #pragma once
 #include <deque>
 #include <functional>
@@ -61,6 +62,7 @@ class Trust : public std::enable_shared_from_this<Trust> {
   void await_turn(uint64_t id);
 
  private:
+  void follow_hosts(const map::Map& map);
   void reload_keys();
   void reload_list();
   void note_trouble(const Error& error, std::string& last);
@@ -72,6 +74,7 @@ class Trust : public std::enable_shared_from_this<Trust> {
   const NodeId self_;
   TrustList list_;
   TrustList stored_;  // as the KeyStore had it last
+  std::map<NodeId, TrustedNode> hosts_;
   std::vector<crypto::KeyPair> own_keys_;
   std::unique_ptr<TlsContext> tls_;
   std::optional<io::Instant> loaded_;

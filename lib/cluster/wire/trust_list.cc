@@ -37,6 +37,14 @@ bool read_trusted_node(std::istream& in, TrustList& list) {
 
 }  // namespace
 
+TrustedNode TrustedNode::of(const map::NodeKey& row) {
+  TrustedNode node{{}, row.roles, row.is_revoked};
+  for (const std::string* const text : {&row.key, &row.next_key}) {
+    if (const auto key = crypto::PublicKey::parse(*text)) node.keys.push_back(*key);
+  }
+  return node;
+}
+
 TrustList TrustList::of(const map::Map& map) {
   const map::Cluster& cluster = map.cluster;
   TrustList list{.cluster = cluster.id,
@@ -51,10 +59,8 @@ TrustList TrustList::of(const map::Map& map) {
     list.era_id = map.eras.begin()->second.id;
   }
   for (const auto& [id, row] : map.node_keys) {
-    TrustedNode& node = list.nodes[id] = {{}, row.roles, row.is_revoked};
-    for (const std::string* const text : {&row.key, &row.next_key}) {
-      if (const auto key = crypto::PublicKey::parse(*text)) node.keys.push_back(*key);
-    }
+    if (map::is_host(id)) break;
+    list.nodes[id] = TrustedNode::of(row);
   }
   return list;
 }
@@ -74,6 +80,7 @@ bool TrustList::has_key(NodeId node, const crypto::Key& signing) const {
 }
 
 uint32_t TrustList::roles_of(NodeId node) const {
+  if (map::is_host(node)) return 0;
   const auto row = nodes.find(node);
   return row == nodes.end() ? map::node_role::all : row->second.roles;
 }

@@ -16,6 +16,8 @@ struct TrustedNode {
   uint32_t roles = map::node_role::all;
   bool is_revoked = false;
   bool operator==(const TrustedNode&) const = default;
+
+  static TrustedNode of(const map::NodeKey& row);
 };
 
 struct TrustList {
@@ -29,7 +31,7 @@ struct TrustList {
   bool api_tls_required = false;
   bool data_encrypted = false;
   bool aes_256 = false;
-  std::map<NodeId, TrustedNode> nodes;
+  std::map<NodeId, TrustedNode> nodes;  // without the hosts that are no nodes
   bool operator==(const TrustList&) const = default;
 
   static TrustList of(const map::Map& map);

@@ -4,9 +4,10 @@
 #include <vector>
 
 #include "cluster/map/cluster_row.h"
+#include "cluster/member/key_keeper.h"
 #include "consensus/beacon/addresses.h"
 #include "consensus/beacon/confinement.h"
-#include "consensus/beacon/key_keeper.h"
+#include "consensus/beacon/host_sessions.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
 #include "consensus/beacon/sessions.h"
@@ -79,7 +80,7 @@ class BeaconImpl final : public Beacon {
     options.log_entries_kept = options_.log_entries_kept;
     options.raft = options_.raft;
     options.witness = options_.witness;
-    sessions_.witness = options_.witness.get();
+    sessions_.witness = hosts_.witness = options_.witness.get();
     proposals_.prepare = [this](std::vector<std::byte>& command) { name_as_author(command); };
     options.feature_level_newest = options_.self.versions.feature_level_newest;
     Consensus::Events events;
@@ -144,10 +145,16 @@ class BeaconImpl final : public Beacon {
   Addresses addresses_{host_, links_, options_};
   Sessions sessions_;
   Proposals proposals_;
-  KeyKeeper keys_{host_, links_.networks().trust(), options_,
-                  [this](const map::Command& command, Sessions::Done done) {
-                    proposals_.propose(map::encode(command), false, std::move(done));
-                  }};
+  HostSessions hosts_{host_, links_, node_,
+                      [this](std::vector<std::byte> command, Sessions::Done done) {
+                        propose(std::move(command), false, std::move(done));
+                      }};
+  member::KeyKeeper keys_{host_,
+                          links_.networks().trust(),
+                          {node_, options_.key.node_keys, options_.run_blocking},
+                          [this](const map::Command& command, Sessions::Done done) {
+                            proposals_.propose(map::encode(command), false, std::move(done));
+                          }};
   Wiper wiper_{host_, node_, proposals_};
   std::unique_ptr<Consensus> consensus_;
   std::unique_ptr<Peers> peers_;  // these two from started() on
@@ -204,6 +211,7 @@ void BeaconImpl::started() {
                      }});
   distributed_ = consensus_->state().map().index;
   sessions_.replaced(consensus_->state().map());
+  hosts_.replaced(consensus_->state().map());
   keys_.start();
   if (Status listening = addresses_.listen(consensus_->state().map()); !listening.ok()) {
     return fail(std::move(listening).error().with("listening for beacons and services"));
@@ -233,6 +241,7 @@ void BeaconImpl::tick() {
       propose(map::encode(*report), false, [](const Result<uint64_t>&) {});
   proposals_.tick();
   sessions_.tick();
+  hosts_.tick(leader_part_->in_charge());
   keys_.tick(consensus_->state().map(), sessions_.keyless(), leader_part_->in_charge());
 }
 
@@ -241,6 +250,7 @@ void BeaconImpl::tick() {
 void BeaconImpl::link_ready(LinkId id, const wire::Identity& peer) {
   const bool accepted =
       !stopped_ && (peer.service.kind == ServiceKind::beacon ? peers_->ready(id, peer)
+                    : map::is_host(peer.service.node)        ? hosts_.ready(id, peer)
                                                              : sessions_.ready(id, peer));
   if (!accepted) links_.close(id);
 }
@@ -248,6 +258,7 @@ void BeaconImpl::link_ready(LinkId id, const wire::Identity& peer) {
 void BeaconImpl::link_message(LinkId id, Message& message) {
   if (stopped_) return;
   if (const auto node = peers_->node_of(id)) return peer_message(*node, std::move(message));
+  if (hosts_.has(id)) return hosts_.message(id, message);
   if (peers_->keep(id, message)) return;
   sessions_.message(id, message);
 }
@@ -256,6 +267,8 @@ void BeaconImpl::link_closed(LinkId id, const Error& why) {
   if (stopped_) return;
   if (sessions_.has(id))
     sessions_.closed(id, why);
+  else if (hosts_.has(id))
+    hosts_.closed(id);
   else
     peers_->closed(id, why.message());
 }
@@ -303,7 +316,8 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
       auto body = wire::decode<wire::NodeLeaseRequest>(message.body, protocol(from));
       if (!body) return malformed();
       for (const wire::NodeService& service : body->services) {
-        if (service.service.node != from) return malformed();
+        const bool is_of_host = map::is_host(service.service.node) && !service.wants_lease;
+        if (service.service.node != from && (is_confined || !is_of_host)) return malformed();
         if (is_confined && service.service.kind != ServiceKind::client) return malformed();
       }
       return leader_part_->lease_request(from, std::move(*body));
@@ -312,6 +326,7 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
       const auto body = wire::decode<wire::NodeLeaseGrant>(message.body, protocol(from));
       if (!body) return malformed();
       if (from != node_) leader_part_->time_told(body->time);
+      hosts_.granted(*body);
       return sessions_.granted(*body);
     }
     case MessageType::node_confirmed: {
@@ -351,6 +366,7 @@ void BeaconImpl::restored() {
   followed_.reset();
   distributed_ = consensus_->state().map().index;
   sessions_.replaced(consensus_->state().map());
+  hosts_.replaced(consensus_->state().map());
   proposals_.restored();
 }
 
@@ -365,6 +381,7 @@ void BeaconImpl::settled() {
     const std::vector<Taken> taken = std::exchange(taken_, {});
     if (map.index != distributed_) {
       sessions_.changed(map, distributed_, changes);
+      hosts_.changed(map, changes);
       distributed_ = map.index;
     }
     for (const Taken& one : taken)
@@ -454,6 +471,7 @@ void BeaconImpl::ask_leases(wire::NodeLeaseRequest request) {
                   addresses_.news(*peers_, consensus_->raft().term())};
   const auto nodes = peers_->doubles();
   request.news.doubles.insert(request.news.doubles.end(), nodes.begin(), nodes.end());
+  hosts_.add_to(request);
   send(leader_, {MessageType::node_lease_request, 0, encode(request, protocol(leader_)), {}});
 }
 

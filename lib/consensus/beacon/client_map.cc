@@ -9,8 +9,16 @@ namespace {
 constexpr bool is_for_all_clients(map::Table table) {
   using map::Table;
   return table == Table::cluster || table == Table::node || table == Table::removed_node ||
-         table == Table::service || table == Table::disk || table == Table::group ||
-         table == Table::set || table == Table::era || table == Table::node_key;
+         table == Table::disk || table == Table::group || table == Table::set ||
+         table == Table::era;
+}
+
+// The node or host of a row that each of them has, or nothing.
+std::optional<NodeId> owner_of_row(const map::Change& change) {
+  if (change.table == map::Table::service) return map::decode_value<ServiceId>(change.key)->node;
+  if (change.table == map::Table::node_key || change.table == map::Table::client_host)
+    return map::decode_value<NodeId>(change.key);
+  return std::nullopt;
 }
 
 }  // namespace
@@ -23,6 +31,14 @@ map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
     if constexpr (is_for_all_clients(map::Rows<Row>::table))
       map::Rows<Row>::in(part) = map::Rows<Row>::in(map);
   });
+  for (const auto& [id, row] : map.services) {
+    if (needs_rows_of(id.node)) part.services.emplace(id, row);
+  }
+  for (const auto& [id, row] : map.node_keys) {
+    if (needs_rows_of(id)) part.node_keys.emplace(id, row);
+  }
+  if (const auto own = map.client_hosts.find(client_); own != map.client_hosts.end())
+    part.client_hosts.insert(*own);
   volumes_.insert(named);
   for (const auto& [key, row] : map.attachments) {
     if (row.client != client_) continue;
@@ -43,6 +59,8 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
   for (const map::Change& change : changes) {
     if (is_for_all_clients(change.table)) {
       part.push_back(change);
+    } else if (const auto owner = owner_of_row(change)) {
+      if (needs_rows_of(*owner)) part.push_back(change);
     } else if (change.table == map::Table::volume) {
       const VolumeId id = *map::decode_value<VolumeId>(change.key);
       if (volumes_.contains(id)) due.insert(id);

@@ -1,5 +1,6 @@
 // ClientMap: the part of the map that one client gets when it asks for no more (wire::MapPart). The
 // part has the cluster's hardware and disk sets, the client's attachments, and their volumes.
+// It has nothing about other hosts that are no nodes.
 //
 // Invariant: each row of the part is the row of the whole map at the same index. A volume stays in
 // the part after its attachment has ended, so a client never takes a fenced volume for a deleted
@@ -27,6 +28,8 @@ class ClientMap {
                                   VolumeId named);
 
  private:
+  bool needs_rows_of(NodeId owner) const { return !map::is_host(owner) || owner == client_; }
+
   ClientId client_;
   std::set<VolumeId> volumes_;
 };

@@ -15,10 +15,9 @@ namespace {
 constexpr size_t confined_command_bytes_max = size_t{8} << 10;
 constexpr size_t confined_reports_bytes_max = size_t{900} << 10;
 
-NodeId node_of_client(ClientId client) { return service_of_client(client).node; }
-
 // The node whose own affair the command is, or 0.
-NodeId subject_of(const map::Command& command) {
+NodeId subject_of(const map::Map& map, const map::Command& command) {
+  const auto node_of_client = [&map](ClientId client) { return map.service_of(client).node; };
   if (const auto* const up = command.get_if<map::ServiceUp>())
     return up->service.id.kind == ServiceKind::client && up->disks.empty() ? up->service.id.node
                                                                            : 0;
@@ -36,8 +35,9 @@ NodeId subject_of(const map::Command& command) {
   return 0;
 }
 
-bool only_detaches_from(NodeId node, const map::Reassign& reassign) {
-  return std::ranges::all_of(reassign.volumes, [node](const map::Reassignment& change) {
+bool only_detaches_from(const map::Map& map, NodeId node, const map::Reassign& reassign) {
+  const auto node_of_client = [&map](ClientId client) { return map.service_of(client).node; };
+  return std::ranges::all_of(reassign.volumes, [&](const map::Reassignment& change) {
     return !change.detach_all && change.read_write.empty() && change.read_only.empty() &&
            std::ranges::count(change.detach, node, node_of_client) == std::ssize(change.detach);
   });
@@ -53,19 +53,25 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
                    fmt::format("node {} lacks the role {}; see 'sp-node roles'", origin,
                                map::role_names(missing).front()));
   }
-  if (!map::is_confined(roles) || subject_of(command) == origin) return {};
+  if (!map::is_confined(roles) || subject_of(map, command) == origin) return {};
   const auto* const reassign = command.get_if<map::Reassign>();
   if (reassign == nullptr)
     return Error(Code::not_authorised,
                  fmt::format("node {} is confined, and may not propose {}; see "
                              "'sp-node roles'",
                              origin, map::name(command)));
-  if (only_detaches_from(origin, *reassign)) return {};
+  if (only_detaches_from(map, origin, *reassign)) return {};
   return Error(
       Code::not_authorised,
       fmt::format("node {} is confined, so only the management service attaches volumes to "
                   "it. Attach the volume as a device, or run this command on a storage node",
                   origin));
+}
+
+bool host_may_propose(const map::Map& map, NodeId host, const map::Command& command) {
+  return command.author() == nullptr && subject_of(map, command) == host &&
+         command.is<map::EnrolKey, map::FinishRotation, map::AttachmentReady, map::AttachmentGone,
+                    map::AttachmentKept>();
 }
 
 bool confined_may_send(const wire::Message& message) {

@@ -10,6 +10,9 @@ namespace sp::beacon {
 // For a command that the beacon of `origin` has sent to the leader. Code::not_authorised.
 Status check_origin(const map::Map& map, NodeId origin, const map::Command& command);
 
+// A host that is no node reports on its own attachments, and replaces its own key.
+bool host_may_propose(const map::Map& map, NodeId host, const map::Command& command);
+
 // A confined beacon asks and answers. It never speaks as a leader or as a candidate.
 bool confined_may_send(const wire::Message& message);
 bool confined_may_send(const raft::Message& message, raft::Term own_term,

@@ -47,6 +47,7 @@ void Leader::end() {
   charged_ = false;
   era_ = 0;
   nodes_.clear();
+  hosts_.clear();
   lease_end_.clear();
   fence_floor_.clear();
   confirmed_ = 0;
@@ -180,14 +181,19 @@ void Leader::reports_query(NodeId from, uint64_t request) {
     bytes += size;
   };
   const io::Instant now = host_.clock.now();
+  const auto add_service = [&](ServiceId id, const Service& service) {
+    const auto age_ms =
+        std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
+    add({id, service.report, static_cast<uint64_t>(age_ms)});
+  };
   for (const auto& [node, watch] : nodes_) {
     if (now - watch.heard < limits::node_silent_after) add(report_of_node(node, watch));
-    for (const auto& [id, service] : watch.services) {
-      const auto age_ms =
-          std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
-      add({id, service.report, static_cast<uint64_t>(age_ms)});
-    }
+    for (const auto& [id, service] : watch.services) add_service(id, service);
   }
+  std::erase_if(hosts_, [now](const auto& host) {
+    return now - host.second.reported > limits::host_silent_after;
+  });
+  for (const auto& [id, service] : hosts_) add_service(map::service_of_host(id), service);
   reply.last = true;
   flush();
 }

@@ -178,6 +178,7 @@ class Leader {
   uint64_t era_ = 0;      // that begins with this leadership
   io::Instant era_proposed_;
   std::map<NodeId, NodeWatch> nodes_;
+  std::map<NodeId, Service> hosts_;  // that are no nodes, whichever beacon has reported on them
   std::map<ServiceId, io::Instant> lease_end_;
   std::map<ServiceId, uint64_t> fence_floor_;
   uint64_t confirmed_ = 0;

@@ -36,6 +36,10 @@ void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
   LeaseAsk ask{from, request.sent_ns, now, {}};
   std::map<ServiceId, Service> services;
   for (wire::NodeService& service : request.services) {
+    if (map::is_host(service.service.node)) {
+      hosts_[service.service.node] = {service.start_id, std::move(service.report), now};
+      continue;
+    }
     if (service.wants_lease) ask.services.emplace_back(service.service, service.start_id);
     services[service.service] = {service.start_id, std::move(service.report), now};
   }

@@ -8,6 +8,7 @@
 #include "cluster/map/target_rules.h"
 #include "cluster/wire/handshake.h"
 #include "consensus/beacon/leader.h"
+#include "consensus/beacon/map_pieces.h"
 #include "platform/base/client_id.h"
 #include "platform/base/probe.h"
 
@@ -68,6 +69,15 @@ bool may_change(const map::Map& map, ServiceId service, const map::Command& comm
   return row != nullptr && row->rights == map::Rights::read_write;
 }
 
+// A process on a node, with an instance whose client number a host has.
+bool has_number_of_host(const map::Map* map, ServiceId service) {
+  return map != nullptr && service.kind == ServiceKind::client &&
+         map->client_hosts.contains(client_of(service.node, service.instance));
+}
+constexpr const char* number_of_host =
+    "a host has the client number of this process; end another client of this node first, see "
+    "LIMITS in sp-host(8)";
+
 // The service that a command of a target service is of, or none.
 std::optional<ServiceId> target_of(const map::Command& command) {
   if (const auto* const set = command.get_if<map::SetReservation>())
@@ -110,9 +120,10 @@ bool may_propose(ServiceId service, const map::Command& command) {
   const auto* const out = command.get_if<map::TakeDiskOut>();
   const bool own_disk = out != nullptr && out->start_id != 0;
   const bool membership =
-      command.is<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown, map::ServiceUp,
-                 map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra,
-                 map::EnrolKey, map::FinishRotation, map::EndInvitation>();
+      command
+          .is<map::InitCluster, map::PutNode, map::NodeUp, map::NodeDown, map::ServiceUp,
+              map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra,
+              map::EnrolKey, map::FinishRotation, map::EndInvitation, map::HostUp, map::HostDown>();
   const bool server =
       command.is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote,
                  map::SetEvict, map::TakeDiskOut, map::ColumnFilled, map::ReportDiskEncryption>();
@@ -308,6 +319,8 @@ void Sessions::register_service(LinkId id, Session& session, const Message& mess
     return end(id, false);
   }
   if (refuse_older(id, session, registration->feature_level)) return;
+  if (has_number_of_host(map_, session.identity.service))
+    return refuse(id, session, number_of_host);
   if (!hold_back(id, session, *registration)) take_in(id, session, std::move(*registration));
 }
 
@@ -375,6 +388,8 @@ void Sessions::command(LinkId id, Session& session, const Message& message) {
   if (session.commands > commands_per_session_max)
     return reply(Error(Code::transient, "too many commands of this service wait; ask again later"));
   if (map_ == nullptr) return reply(Error(Code::unreachable, "the beacon is starting; ask again"));
+  if (has_number_of_host(map_, session.identity.service))
+    return reply(Error(Code::refused, number_of_host));
   if (!may_change(*map_, session.identity.service, *decoded))
     return forbid("a client may change only volumes that it has attached read-write");
   if (decoded->author() != nullptr && (session.identity.service.kind != ServiceKind::mgmt ||
@@ -388,21 +403,10 @@ void Sessions::command(LinkId id, Session& session, const Message& message) {
 
 // the map
 
-void Sessions::send_pieces(LinkId id, Session& session, MessageType type, uint64_t from_index,
-                           uint64_t index, Bytes bytes) {
-  uint64_t offset = 0;
-  const uint32_t draw = SP_BUGGIFY(beacon_map_in_small_pieces, host_);
-  const uint64_t piece_max = draw != 0 ? 64 + draw % 1000 : wire::map_piece_bytes;
-  do {
-    const Bytes part = bytes.subspan(offset, std::min(piece_max, bytes.size() - offset));
-    send(id, session,
-         {type,
-          0,
-          encode(
-              wire::MapPiece{from_index, index, offset, bytes.size(), {part.begin(), part.end()}}),
-          {}});
-    offset += part.size();
-  } while (offset < bytes.size());
+void Sessions::send_pieces(LinkId id, Session& session, uint64_t from_index, uint64_t index,
+                           Bytes bytes) {
+  for (Message& piece : map_pieces(host_, from_index, index, bytes))
+    send(id, session, std::move(piece));
   session.map_index = index;
 }
 
@@ -419,7 +423,7 @@ void Sessions::send_map(LinkId id, Session& session) {
   if (session.registration->part && service.kind == ServiceKind::client &&
       map_->cluster.feature_level >= level_of_map_parts) {
     if (!session.part) session.part.emplace(client_of(service.node, service.instance));
-    return send_pieces(id, session, MessageType::map_full, 0, map_->index,
+    return send_pieces(id, session, 0, map_->index,
                        map::encode(session.part->begin(*map_, named_by(session)), false));
   }
   const size_t view = view_of(*session.registration);
@@ -428,7 +432,7 @@ void Sessions::send_map(LinkId id, Session& session) {
   if (encoded.empty())
     encoded = (view & view_secrets) != 0 ? map::encode(*map_, with_buckets)
                                          : map::encode_without_secrets(*map_, with_buckets);
-  send_pieces(id, session, MessageType::map_full, 0, map_->index, encoded);
+  send_pieces(id, session, 0, map_->index, encoded);
 }
 
 // Those that cannot follow any more are gone for us.
@@ -458,13 +462,13 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
     if (session.map_index == map.index) continue;  // taken in just now
     SP_ASSERT_OP(session.map_index, ==, from_index);
     if (session.part) {
-      send_pieces(id, session, MessageType::map_delta, from_index, map.index,
+      send_pieces(id, session, from_index, map.index,
                   changes_in_view(session.part->follow(map, changes, named_by(session)), 0));
       continue;
     }
     const auto [bytes, is_new] = encoded.try_emplace(view_of(*session.registration));
     if (is_new) bytes->second = changes_in_view(changes, bytes->first);
-    send_pieces(id, session, MessageType::map_delta, from_index, map.index, bytes->second);
+    send_pieces(id, session, from_index, map.index, bytes->second);
   }
 }
 

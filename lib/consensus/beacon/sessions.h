@@ -106,8 +106,7 @@ class Sessions {
   void take_map(const map::Map& map);
   VolumeId named_by(const Session& session);
   void send_map(LinkId id, Session& session);
-  void send_pieces(LinkId id, Session& session, wire::MessageType type, uint64_t from_index,
-                   uint64_t index, Bytes bytes);
+  void send_pieces(LinkId id, Session& session, uint64_t from_index, uint64_t index, Bytes bytes);
   void refuse(LinkId id, Session& session, std::string why);
   void drop_older();
   bool refuse_older(LinkId id, Session& session, uint32_t level);

@@ -65,7 +65,8 @@ Status check_reassignment(const Draft& draft, const Reassignment& change, bool f
                                         std::to_string(client) + " is named twice; name it once");
   for (const auto* list : {&change.read_write, &change.read_only})
     for (const ClientId client : *list)
-      if (draft.find<Node>(service_of_client(client).node) == nullptr)
+      if (draft.find<Node>(service_of_client(client).node) == nullptr &&
+          draft.find<ClientHost>(client) == nullptr)
         return Error(Code::not_found, who(draft, change.volume) + ": client " +
                                           std::to_string(client) +
                                           " is not on a node of this cluster");
@@ -109,7 +110,7 @@ bool is_presented(const Attachment& row) { return !row.device.empty(); }
 // An attachment at sp-block outlives the process that made its device, and the map learns late that
 // a process has ended. So `ready` is taken back, and only the one that runs now says it again.
 void ask_for_device(Draft& draft, const Attachment& row) {
-  if (serves_clouds(draft) && service_of_client(row.client).instance == 1 &&
+  if (serves_clouds(draft) && draft.map().service_of(row.client).instance == 1 &&
       row.state == AttachmentState::ready)
     draft.edit<Attachment>(Key(row.volume, row.client)).state = AttachmentState::requested;
 }
@@ -239,7 +240,7 @@ Result<uint16_t> free_position(const Draft& draft, ClientId client) {
 
 void drop_abandoned(Draft& draft, VolumeId volume) {
   for (const Attachment& row : attachments_of(draft, volume)) {
-    const ServiceId id = service_of_client(row.client);
+    const ServiceId id = draft.map().service_of(row.client);
     const Service* service = draft.find<Service>(id);
     if (id.instance == 1 || (service != nullptr && service->up)) continue;
     draft.erase<Attachment>(Key(volume, row.client));

@@ -186,7 +186,7 @@ void drop_export(Draft& draft, VolumeId volume) {
   if (!is_exported(draft.map(), volume)) return;
   set_owner(draft, volume, 0);
   for (const Attachment& row : attachments_of(draft, volume)) {
-    const Service* const service = draft.find<Service>(service_of_client(row.client));
+    const Service* const service = draft.find<Service>(draft.map().service_of(row.client));
     if (service != nullptr && protocol_of(*service)) draft.erase<Attachment>({volume, row.client});
   }
   draft.erase<Export>(volume);

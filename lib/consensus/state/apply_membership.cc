@@ -121,6 +121,9 @@ Status check_service(const Draft& draft, const Service& service) {
     return Error(Code::invalid, text(id) + ": instances are 1 to " + std::to_string(instances));
   const Node* node = draft.find<Node>(id.node);
   if (node == nullptr) return no_node(id.node);
+  if (id.kind == ServiceKind::client &&
+      draft.find<ClientHost>(client_of(id.node, id.instance)) != nullptr)
+    return Error(Code::refused, text(id) + ": a host has its client number");
   if (!node->up)
     return Error(Code::transient, text(id) + ": its node is down; its beacon registers it first");
   return {};

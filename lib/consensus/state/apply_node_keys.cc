@@ -14,9 +14,11 @@ constexpr size_t public_key_digits = 128;
 constexpr size_t keyless_bytes_max = 100;
 
 Result<map::NodeKey> key_row(const Draft& draft, NodeId node) {
-  if (draft.find<map::Node>(node) == nullptr) return no_node(node);
+  if (!draft.map().nodes.contains(node) && !draft.map().client_hosts.contains(node))
+    return no_node(node);
   const map::NodeKey* const row = draft.find<map::NodeKey>(node);
-  return row != nullptr ? *row : map::NodeKey{.node = node};
+  return row != nullptr ? *row
+                        : map::NodeKey{.node = node, .roles = map::roles_of(draft.map(), node)};
 }
 
 void put_key_row(Draft& draft, const map::NodeKey& row) {
@@ -40,6 +42,7 @@ Status check_public_key(const Draft& draft, NodeId node, const std::string& key)
 
 Status check_node_roles(const Draft& draft, NodeId node, uint32_t roles) {
   if ((roles & ~map::node_role::all) != 0) return Error(Code::invalid, "unknown roles");
+  if (map::is_host(node) && roles != 0) return Error(Code::invalid, "a host can have no roles");
   const uint32_t missing = map::roles_in_use(draft.map(), node) & ~roles;
   if (missing == 0) return {};
   return Error(Code::refused,
@@ -71,6 +74,9 @@ Status check_all_have_keys(const Draft& draft) {
 Status apply_one(Draft& draft, const map::EnrolKey& command) {
   SP_TRY(map::NodeKey row, key_row(draft, command.node));
   SP_CHECK(check_public_key(draft, command.node, command.key));
+  if (row.key.empty() && map::is_host(row.node))
+    return Error(Code::refused,
+                 fmt::format("host {0} needs a ticket: 'sp-host invite {0}'", row.node));
   // The command may have been on its way when the node was revoked, or when its ticket expired.
   if (row.key.empty() && (row.is_revoked || draft.map().cluster.node_keys_required))
     return Error(Code::refused,
@@ -113,7 +119,10 @@ Status apply_one(Draft& draft, const map::EndInvitation& command) {
 Status apply_one(Draft& draft, const map::RotateKey& command) {
   SP_TRY(map::NodeKey row, key_row(draft, command.node));
   if (row.key.empty())
-    return Error(Code::refused, fmt::format("node {} has no key. See 'sp-node keys'", row.node));
+    return Error(Code::refused,
+                 map::is_host(row.node)
+                     ? fmt::format("host {0} has no key. Run 'sp-host invite {0}'", row.node)
+                     : fmt::format("node {} has no key. See 'sp-node keys'", row.node));
   row.is_rotating = true;
   put_key_row(draft, row);
   return {};
@@ -154,7 +163,14 @@ Status apply_one(Draft& draft, const map::InviteNode& command) {
   SP_TRY(const map::NodeKey row, key_row(draft, command.node));
   SP_CHECK(check_public_key(draft, command.node, command.key));
   if (command.until_ms <= 0) return Error(Code::invalid, "a ticket needs an expiry time");
-  if (draft.find<map::Node>(row.node)->up && !row.is_revoked)
+  if (const auto* const host = draft.find<map::Service>(map::service_of_host(row.node));
+      map::is_host(row.node) && host != nullptr && host->up)
+    return Error(Code::refused,
+                 fmt::format("host {0} is up and needs no ticket. To replace its key, "
+                             "run 'sp-host rotate-key {0}'",
+                             row.node));
+  if (const auto* const node = draft.find<map::Node>(row.node);
+      node != nullptr && node->up && !row.is_revoked)
     return Error(Code::refused,
                  fmt::format("node {} is up and needs no ticket. To replace its key, "
                              "run 'sp-node rotate-key {}'",

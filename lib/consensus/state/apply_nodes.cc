@@ -95,7 +95,7 @@ Status check_leaving(const Draft& draft, NodeId id) {
                      "; take its disks out of their placement groups and wait until their sets "
                      "have moved, or forget those that are lost");
   for (const auto& [key, row] : map.attachments)
-    if (service_of_client(row.client).node == id) volumes.add(id_text(draft, row.volume));
+    if (map.service_of(row.client).node == id) volumes.add(id_text(draft, row.volume));
   if (!volumes.empty())
     return Error(Code::refused,
                  who + "volumes " + volumes.text() + " are attached there; detach them first");

@@ -34,7 +34,9 @@ Status check_token(const Draft& draft, const Token& row) {
   if (*role == TokenRole::host && row.node == 0) return invalid("the role host needs its node");
   if (*role != TokenRole::host && (row.node != 0 || !row.volumes.empty()))
     return invalid("only the role host has a node and a list of volumes");
-  if (row.node != 0 && draft.find<Node>(row.node) == nullptr) return no_node(row.node);
+  if (row.node != 0 && draft.find<Node>(row.node) == nullptr &&
+      draft.find<ClientHost>(row.node) == nullptr)
+    return no_node(row.node);
   if (row.tenant.empty()) return {};
   if (*role > TokenRole::volumes)
     return invalid("a token of a tenant has the role viewer, host or volumes");

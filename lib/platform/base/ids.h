@@ -9,7 +9,7 @@
 
 namespace sp {
 
-using NodeId = uint16_t;  // 1..63
+using NodeId = uint16_t;  // 1..63; higher for hosts that are no nodes (map/client_host.h)
 using DiskId = uint16_t;  // 1..4095
 using ClusterId =
     uint64_t;  // drawn at random when the cluster is made; every disk, message and log carries it

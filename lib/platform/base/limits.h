@@ -51,7 +51,7 @@ constexpr uint64_t kv_bytes_max = 8u << 20;
 // Wire.
 constexpr uint32_t message_body_bytes_max = 1u << 20;      // encoded fields of one message
 constexpr uint32_t message_data_bytes_max = io_bytes_max;  // block data of one message
-constexpr uint32_t connections_per_service_max = 4096;
+constexpr uint32_t connections_per_service_max = 12288;    // 1984 hosts with 4 threads, and nodes
 constexpr uint32_t lanes_max = 16;  // connections of one client to one server: one for each thread
 constexpr uint32_t send_queue_messages_max = 4096;  // per connection; beyond it the peer is cut off
 constexpr size_t detour_window_bytes = 1u << 20;    // on their way, of one stream and direction
@@ -165,7 +165,10 @@ constexpr auto space_low_known_for = 1s;
 constexpr auto space_high_known_for = 30s;
 constexpr uint32_t tombstones_log_divisor = 4;  // the share of a disk's log that discards may take
 constexpr auto tombstone_interval = 10s;
-constexpr auto beacon_silent_after = 3000ms;  // a service goes to another beacon
+constexpr auto beacon_silent_after = 3000ms;   // a service goes to another beacon
+constexpr auto host_report_interval = 1000ms;  // of a host that is no node (map/client_host.h)
+constexpr auto host_silent_after = 5000ms;     // its beacon declares it down
+constexpr auto host_moves_within = 10000ms;    // to another beacon, or else it is declared down
 constexpr auto command_connect_timeout =
     5000ms;  // of a command while no beacon is connected, or none leads
 constexpr auto peer_ping_interval = 500ms;   // between beacons

@@ -356,6 +356,10 @@ class Work {
   void forget_node_keys(NodeId voter) {
     for (auto& [node, row] : map_.node_keys)
       row = {.node = node, .roles = row.roles, .is_revoked = row.is_revoked};
+    if (!map_.client_hosts.empty())
+      remark("hosts",
+             fmt::format("{} lose their keys; give each a new ticket with 'sp-host invite'",
+                         map_.client_hosts.size()));
     map_.node_keys.erase(voter);
     const bool were_required = std::exchange(map_.cluster.node_keys_required, false);
     if (std::exchange(map_.cluster.api_tls_required, false) || were_required)

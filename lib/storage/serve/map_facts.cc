@@ -59,7 +59,7 @@ void MapFacts::follow(const map::Map& map) {
 uint64_t MapFacts::start_of(const map::Map& map, ClientId client) {
   follow(map);
   if (const auto known = starts_.find(client); known != starts_.end()) return known->second;
-  const auto row = map.services.find(service_of_client(client));
+  const auto row = map.services.find(map.service_of(client));
   return starts_.emplace(client, row == map.services.end() ? 0 : row->second.start_id)
       .first->second;
 }

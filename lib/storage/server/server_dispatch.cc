@@ -140,7 +140,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   } else if (message.type == MessageType::direct_write) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::DirectWrite>(message.body)) {
-      good = service_of_client(body->write.attachment.client) == from.identity.service;
+      good = context_.map().service_of(body->write.attachment.client) == from.identity.service;
       if (good && body->copy != 0) return take_early(from.link, *body, message);
       request.write = std::move(body->write);
       request.early = body->early;
@@ -157,7 +157,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   // A client speaks for itself only.
   const ClientId client =
       request.is_write() ? request.write.attachment.client : request.read.attachment.client;
-  if (!good || service_of_client(client) != from.identity.service) {
+  if (!good || context_.map().service_of(client) != from.identity.service) {
     host_.log.warning("a malformed request of a client", {{"node", from.identity.service.node}});
     return context_.links.close(from.link);
   }

@@ -40,6 +40,7 @@ inline Map full_map() {
   map.bands[{1, 1}] = {{1, 1}, 71, {10, 0, 12, 13}, {10, 11, 12, 0}};
   map.tokens[2] = {.id = 2, .name = "a", .role = "host", .node = 1, .volumes = {3}, .digest = "d"};
   map.disk_encryption[10] = {10, true, 40, "s", "k", 3, "p"};
+  map.client_hosts[1024] = {1024, "h", 1, "::1"};
   map.tenants["t"] = {"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
@@ -190,9 +191,15 @@ inline std::vector<Command> security_samples() {
           ReportDiskEncryption{{1, true, 2, "s", "k", 3, "p"}, 4, 5}};
 }
 
+inline std::vector<Command> host_samples() {
+  return {AddHost{1024, "h", "k", 2}, RemoveHost{1024, true}, HostUp{1024, 2, 3, "::1", "v", 4},
+          HostDown{1024, 2, 3}};
+}
+
 inline std::vector<Command> samples() {
   std::vector<Command> all = storage_samples();
   for (const Command& command : security_samples()) all.push_back(command);
+  for (const Command& command : host_samples()) all.push_back(command);
   return all;
 }
 

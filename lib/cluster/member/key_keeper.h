@@ -1,22 +1,28 @@
-// KeyKeeper: creates, enrols and rotates the key of this node, and stores the list of trust.
+// KeyKeeper: creates, enrols and rotates the key of this node or host, and stores the list of
+// trust.
 //
 // A key is durable before it is enrolled, and the node keeps its earlier keys. The next step always
-// follows from the node's row in the map and the stored keys, so a beacon may die at any moment.
-// Thread rule: one reactor. The options and the Trust outlive the keeper.
+// follows from the node's row in the map and the stored keys, so the process may die at any moment.
+// Thread rule: one reactor. The Trust outlives the keeper.
 #pragma once
 #include <functional>
 
 #include "cluster/map/command.h"
 #include "cluster/wire/trust.h"
-#include "consensus/beacon/beacon.h"
 #include "platform/base/lifetime.h"
 
-namespace sp::beacon {
+namespace sp::member {
 
 class KeyKeeper {
  public:
   using Propose = std::function<void(const map::Command&, Callback<void(Result<uint64_t>)>)>;
-  KeyKeeper(io::Host& host, wire::Trust& trust, const Options& options, Propose propose);
+  struct Options {
+    NodeId self = 0;
+    std::shared_ptr<wire::KeyStore> store;  // null: there are no keys
+    // Null: the reactor waits for the files.
+    std::function<void(std::function<Status()> work, Callback<void(Status)> done)> run_blocking;
+  };
+  KeyKeeper(io::Host& host, wire::Trust& trust, Options options, Propose propose);
 
   void start();  // creates the node's first key; call it before the beacon listens
   // `keyless`: as in map::NodeKey. Only the leading beacon ends invitations.
@@ -31,8 +37,8 @@ class KeyKeeper {
 
   io::Host& host_;
   wire::Trust& trust_;
-  const Options& options_;
-  const std::shared_ptr<wire::KeyStore> store_;
+  const Options options_;
+  const std::shared_ptr<wire::KeyStore> store_ = options_.store;
   Propose propose_;
   wire::TrustList saved_;
   io::Instant save_at_, propose_at_;  // never while a step is under way
@@ -40,4 +46,4 @@ class KeyKeeper {
   Lifetime lifetime_;
 };
 
-}  // namespace sp::beacon
+}  // namespace sp::member

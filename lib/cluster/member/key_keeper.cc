@@ -1,8 +1,8 @@
-#include "consensus/beacon/key_keeper.h"
+#include "cluster/member/key_keeper.h"
 
 #include "platform/base/planted.h"
 
-namespace sp::beacon {
+namespace sp::member {
 
 namespace {
 
@@ -13,11 +13,10 @@ constexpr auto key_step_again_after = std::chrono::seconds(2);
 
 }  // namespace
 
-KeyKeeper::KeyKeeper(io::Host& host, wire::Trust& trust, const Options& options, Propose propose)
+KeyKeeper::KeyKeeper(io::Host& host, wire::Trust& trust, Options options, Propose propose)
     : host_(host),
       trust_(trust),
-      options_(options),
-      store_(options.key.node_keys),
+      options_(std::move(options)),
       propose_(std::move(propose)),
       save_at_(host.clock.now()),
       propose_at_(save_at_) {}
@@ -56,10 +55,11 @@ void KeyKeeper::tick(const map::Map& map, const std::string& keyless, bool leads
 }
 
 void KeyKeeper::keep_own_key(const map::Map& map, const std::string& keyless) {
-  const NodeId self = options_.self.service.node;
+  const NodeId self = options_.self;
   const auto found = map.node_keys.find(self);
   const map::NodeKey row = found != map.node_keys.end() ? found->second : map::NodeKey();
-  if (!map.nodes.contains(self) || (row.is_revoked && row.key.empty())) return;
+  const bool belongs = map.nodes.contains(self) || map.client_hosts.contains(self);
+  if (!belongs || (row.is_revoked && row.key.empty())) return;
   const std::string newest = trust_.own_keys().front().public_key().text();
   if (newest != row.next_key) finish_at_.reset();
 
@@ -111,4 +111,4 @@ void KeyKeeper::propose(const map::Command& command) {
       }));
 }
 
-}  // namespace sp::beacon
+}  // namespace sp::member
