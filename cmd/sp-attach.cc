@@ -22,6 +22,17 @@ struct Values {
   cli::LibvirtDisk libvirt;
 };
 
+constexpr const char* own_process =
+    "--client: above 63 are processes that attach for themselves: they can be detached only";
+
+// Hosts and such processes take their numbers from one range.
+Status check_client(cli::Remote& remote, const Values& v) {
+  if (v.client.value_or(0) <= limits::nodes_max || v.detach) return {};
+  const auto host = remote.get("SpHostDescribe/" + std::to_string(*v.client));
+  if (host.ok() || host.error().code() != Code::not_found) return cli::checked(host);
+  return Error(Code::invalid, std::string(own_process) + ". 'sp-host list' has no such host");
+}
+
 Status check(const Values& v) {
   const char* fault = nullptr;
   const bool serves = v.serving.is_asked_for();
@@ -29,9 +40,9 @@ Status check(const Values& v) {
   if (v.list && (v.detach || !v.asked.names.empty() || serves)) fault = "--list goes alone";
   if (v.client && (v.here || serves))
     fault = "--client excludes --here, --socket, --vhost, --nvmf and --iscsi";
-  if (v.client.value_or(0) > limits::nodes_max && !v.detach)
-    fault =
-        "--client: above 63 are processes that attach for themselves: they can be detached only";
+  if (v.client.value_or(0) > limits::nodes_max && !v.detach &&
+      !map::is_host(static_cast<NodeId>(*v.client)))
+    fault = own_process;
   if (v.detach && (v.read_only || serves))
     fault = "--detach excludes --read-only, --socket, --vhost, --nvmf and --iscsi";
   if (v.shared && (v.read_only || v.detach || v.asked.force))
@@ -49,6 +60,8 @@ Status check(const Values& v) {
 int run(cli::Remote& remote, Values& v) {
   if (v.list) return cli::list_attachments(remote);
   if (!v.libvirt.target.empty()) return v.libvirt.print(remote, v.asked.names.front(), v.read_only);
+  if (const Status client = check_client(remote, v); !client.ok())
+    return remote.failed(client.error());
   const Status known = v.asked.look_up(remote, v.read_only || v.detach, v.shared);
   if (!known.ok()) return remote.failed(known.error());
   const char* const what = v.detach ? "detach" : v.read_only ? "ro" : "rw";
@@ -69,7 +82,7 @@ int main(int argc, char** argv) {
   options.optional_arguments("NAME", v.asked.names, "Volumes or snapshots, by name or ~ID.");
   options.flag("--here", v.here, "Use this node as the client (the default).")
       .number("--client", 1, servers_client - 1, v.client,
-              "Use the client with this number. A node's client has the number of the node.");
+              "Use the client with this number. That is the number of its node or host.");
   options.flag("--read-only", v.read_only, "Attach read-only. Snapshots need this option.")
       .flag("--shared", v.shared, "Attach read-write, and let the other writers keep the volume.");
   options.flag("--force", v.asked.force,

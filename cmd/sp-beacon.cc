@@ -14,6 +14,7 @@
 #include "tools/cli/exit_code.h"
 #include "tools/cli/interfaces.h"
 #include "tools/cli/node_keys.h"
+#include "tools/cli/own_host.h"
 #include "tools/cli/sandbox.h"
 
 using namespace sp;
@@ -58,6 +59,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                                     bool bootstrap) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  SP_CHECK(cli::check_is_node(node.id));
   if (!node.other_addresses.empty()) {
     SP_TRY(const auto interfaces, cli::host_interfaces());
     SP_CHECK(cli::check_subnets(node, interfaces));

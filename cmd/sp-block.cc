@@ -70,6 +70,11 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   }
   SP_TRY(member::Options membership,
          cli::member_options(daemon.host(), config, node, ServiceKind::client, 1, {}));
+  if (map::is_host(node.id))
+    membership.run_blocking = [jobs = std::make_shared<os::BlockingJobs>(daemon.real())](
+                                  std::function<Status()> work, Callback<void(Status)> done) {
+      jobs->run(std::move(work), std::move(done));
+    };
   SP_TRY(running->service,
          attach::BlockService::start(daemon.real(), std::move(membership), options,
                                      [&daemon](const std::string& s) { daemon.ready(s); }));

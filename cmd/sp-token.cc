@@ -59,7 +59,8 @@ int main(int argc, char** argv) {
               "What the token may do.")
       .required();
   creating.text("--tenant", "NAME", v.tenant, "Confine the token to the volumes of this tenant.");
-  creating.number("--host", 1, limits::nodes_max, v.host, "The node of a token of the role host.");
+  creating.number("--host", 1, map::host_number_last, v.host,
+                  "The node or host of a token of the role host.");
   add_settings(creating, v);
   add_output(creating, v);
   creating.check([&] {

@@ -48,6 +48,7 @@ _sp_names() { # command, verb
     sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-encrypt) if [ "$2" = start ]; then _sp_names sp-disk ''; fi ;;
+    sp-host) case $2 in invite | rotate-key | remove) sp-host list --format=tsv --no-header --timeout 500ms | cut -f2 ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;

@@ -28,6 +28,7 @@ CallRows backup_calls();
 CallRows balance_calls();
 CallRows bucket_calls();
 CallRows client_calls();
+CallRows client_host_calls();
 CallRows cluster_calls();
 CallRows disk_calls();
 CallRows disk_set_calls();
@@ -75,19 +76,19 @@ CallRows volume_change_calls();
 namespace {
 
 constexpr CallRows (*call_files[])() = {
-    attachment_calls,  backup_calls,        balance_calls,     bucket_calls,
-    client_calls,      cluster_calls,       disk_calls,        drain_calls,
-    disk_set_calls,    erasure_calls,       figure_calls,      healing_calls,
-    iscsi_calls,       iscsi_change_calls,  location_calls,    loss_calls,
-    maintenance_calls, move_calls,          network_calls,     node_calls,
-    node_key_calls,    security_calls,      otherwise_calls,   page_calls,
-    page_care_calls,   page_series_calls,   page_volume_calls, premise_calls,
-    remote_calls,      request_calls,       retrim_calls,      share_calls,
-    snapshot_calls,    space_calls,         status_calls,      target_export_calls,
-    target_list_calls, target_portal_calls, template_calls,    trash_calls,
-    trial_calls,       vag_calls,           volume_calls,      volume_change_calls,
-    tenant_calls,      token_calls,         audit_calls,       secret_calls,
-    encryption_calls,
+    attachment_calls,    backup_calls,      balance_calls,       bucket_calls,
+    client_calls,        client_host_calls, cluster_calls,       disk_calls,
+    drain_calls,         disk_set_calls,    erasure_calls,       figure_calls,
+    healing_calls,       iscsi_calls,       iscsi_change_calls,  location_calls,
+    loss_calls,          maintenance_calls, move_calls,          network_calls,
+    node_calls,          node_key_calls,    security_calls,      otherwise_calls,
+    page_calls,          page_care_calls,   page_series_calls,   page_volume_calls,
+    premise_calls,       remote_calls,      request_calls,       retrim_calls,
+    share_calls,         snapshot_calls,    space_calls,         status_calls,
+    target_export_calls, target_list_calls, target_portal_calls, template_calls,
+    trash_calls,         trial_calls,       vag_calls,           volume_calls,
+    volume_change_calls, tenant_calls,      token_calls,         audit_calls,
+    secret_calls,        encryption_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }

@@ -14,16 +14,22 @@ namespace {
 
 constexpr auto gone_within = std::chrono::seconds(2), left_within = std::chrono::seconds(10);
 
+std::string computer_text(const map::Map& map, NodeId id) {
+  if (const auto host = map.client_hosts.find(id); host != map.client_hosts.end())
+    return fmt::format("host {} ({})", id, host->second.name);
+  const auto node = map.nodes.find(id);
+  return fmt::format("node {}{}", id,
+                     node == map.nodes.end() ? "" : " (" + node->second.name + ")");
+}
+
 std::string in_use_text(const map::Map& map, const map::Attachment& row) {
-  const ServiceId client = service_of_client(row.client);
+  const ServiceId client = map.service_of(row.client);
   const auto volume = map.volumes.find(row.volume);
   const std::string name = volume == map.volumes.end() ? "" : shown_name(map, volume->second);
-  const auto node = map.nodes.find(client.node);
-  const std::string host = node == map.nodes.end() ? "" : " (" + node->second.name + ")";
   const bool is_process = client.instance > 1;
   return fmt::format(
-      "'{}' is attached at client {}, {}node {}{}{}{}: {}sp-attach {} --detach --client {}{}", name,
-      row.client, is_process ? "a process on " : "", client.node, host,
+      "'{}' is attached at client {}, {}{}{}{}: {}sp-attach {} --detach --client {}{}", name,
+      row.client, is_process ? "a process on " : "", computer_text(map, client.node),
       row.device.empty() ? "" : ", as ", row.device, is_process ? "end it, or: " : "first: ", name,
       row.client, is_process ? " --force" : "");
 }
@@ -31,7 +37,7 @@ std::string in_use_text(const map::Map& map, const map::Attachment& row) {
 }  // namespace
 
 bool is_abandoned(const map::Map& map, const map::Attachment& row) {
-  const ServiceId client = service_of_client(row.client);
+  const ServiceId client = map.service_of(row.client);
   const auto service = map.services.find(client);
   return client.instance > 1 && (service == map.services.end() || !service->second.up);
 }
@@ -45,7 +51,7 @@ const map::Attachment* user_of(const map::Map& map, VolumeId volume) {
 }
 
 bool is_up(const map::Map& map, ClientId client) {
-  const auto service = map.services.find(service_of_client(client));
+  const auto service = map.services.find(map.service_of(client));
   return service != map.services.end() && service->second.up;
 }
 
@@ -67,7 +73,7 @@ void when_detached(const ContextPtr& context, VolumeId volume, std::function<voi
   if (user == nullptr) return then();
   const std::string_view name = context->careful() ? names::refused : names::in_use;
   const bool leaves = !context->careful() && user->leaves() && is_up(context->map(), user->client);
-  if (service_of_client(user->client).instance == 1 && !leaves)
+  if (context->map().service_of(user->client).instance == 1 && !leaves)
     return context->fail(name, in_use_text(context->map(), *user));
   if (!context->may_wait()) return;
   // The Context outlives the wait.

@@ -29,7 +29,7 @@ bool is_held_by(const map::Map& map, const Caller& caller, VolumeId volume) {
   if (caller.role != Role::host) return false;
   for (auto at = map.attachments.lower_bound({volume, 0});
        at != map.attachments.end() && at->first.first == volume; ++at) {
-    if (service_of_client(at->second.client).node == caller.node) return true;
+    if (map.service_of(at->second.client).node == caller.node) return true;
   }
   return false;
 }
@@ -54,7 +54,7 @@ bool sees_target_host(const map::Map& map, const Caller& caller, const map::Targ
 }
 
 bool may_attach_at(const map::Map& map, const Caller& caller, ClientId client) {
-  const NodeId node = service_of_client(client).node;
+  const NodeId node = map.service_of(client).node;
   if (caller.role == Role::host) return node == caller.node;
   const map::Tenant* const tenant = tenant_of(map, caller);
   return tenant == nullptr || tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;

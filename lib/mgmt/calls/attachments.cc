@@ -41,7 +41,7 @@ void put_detailed(Json& json, const map::Map& map, const map::Attachment& row) {
   json.put("state", row.client == 0 ? "unserved" : attachment_state(map, row))
       .put("device", row.device)
       .put_number("generation", row.generation);
-  const auto service = map.services.find(service_of_client(row.client));
+  const auto service = map.services.find(map.service_of(row.client));
   if (service != map.services.end() && map::protocol_of(service->second))
     json.put("target", map::target_text(row.client));
   if (map::is_exported(map, row.volume) && map::owner_of(map, row.volume) == row.client)
@@ -57,7 +57,7 @@ constexpr std::string_view no_such_client = "No such client registered";
 std::vector<ClientId> clients(Fields& fields, const map::Map& map, std::string_view key) {
   const auto ids = fields.ids(key, 4095).value_or(std::vector<uint16_t>());
   for (const ClientId id : ids) {
-    if (map.nodes.count(service_of_client(id).node) == 0)
+    if (!map.nodes.contains(service_of_client(id).node) && !map.client_hosts.contains(id))
       fields.missing(fmt::format(
           "{}: client {} does not exist: clients have the numbers of their nodes", key, id));
   }

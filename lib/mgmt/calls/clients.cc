@@ -15,7 +15,7 @@ namespace {
 
 // Whether the client has all of its attachments as they are asked for.
 std::string_view config_status(const map::Map& map, ClientId client) {
-  const auto service = map.services.find(service_of_client(client));
+  const auto service = map.services.find(map.service_of(client));
   if (service == map.services.end() || !service->second.up) return "down";
   const bool updating =
       std::any_of(map.attachments.begin(), map.attachments.end(), [client](const auto& entry) {
@@ -46,7 +46,7 @@ void client_config_wait(const ContextPtr& context) {
   if (!number.ok())
     return context->fail(names::invalid_param, "client: " + number.error().message());
   const auto client = static_cast<ClientId>(*number);
-  if (context->map().services.count(service_of_client(client)) == 0)
+  if (context->map().services.count(context->map().service_of(client)) == 0)
     return context->fail(names::does_not_exist, fmt::format("client {} does not exist", client));
   if (!context->may_wait()) return;
   // The Context outlives the wait, so the map that both look at is there.

@@ -15,7 +15,9 @@ namespace sp::api {
 namespace {
 
 void put_service(Json& json, const map::Service& service, uint32_t number) {
-  json.put_number("id", number).put_number("nodeId", service.id.node);
+  // Drivers take no node above 63.
+  json.put_number("id", number)
+      .put_number("nodeId", map::is_host(service.id.node) ? 0 : service.id.node);
   json.put("version", service.version);
   json.put("status", service.up ? "running" : "down");
   if (service.up)

@@ -14,13 +14,6 @@ namespace {
 constexpr uint64_t ticket_s_default = 3600, ticket_s_max = uint64_t{7} * 24 * 3600;
 constexpr size_t role_words_max = 16;
 
-std::string_view key_state(const map::NodeKey& row) {
-  if (row.invited_until_ms != 0) return "invited";
-  if (row.is_revoked) return "revoked";
-  if (row.key.empty()) return "none";
-  return row.is_rotating || !row.next_key.empty() ? "rotating" : "enrolled";
-}
-
 std::optional<uint32_t> read_node_roles(Fields& fields) {
   if (!fields.has("roles")) return std::nullopt;
   const auto roles = map::parse_roles(fields.texts("roles", role_words_max));
@@ -91,11 +84,8 @@ void node_invite(const ContextPtr& context) {
   if (node == nullptr) return;
   Fields fields(context->json());
   fields.require("publicKey");
-  const uint64_t valid_s =
-      fields.number("validSeconds", 1, ticket_s_max).value_or(ticket_s_default);
   const map::InviteNode invite{node->id, fields.text("publicKey").value_or(""),
-                               read_node_roles(fields),
-                               context->time_ms() + static_cast<int64_t>(valid_s) * 1000};
+                               read_node_roles(fields), ticket_end_ms(*context, fields)};
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   context->command(invite, [context, id = invite.node, until_ms = invite.until_ms](uint64_t) {
     Json json;
@@ -107,6 +97,19 @@ void node_invite(const ContextPtr& context) {
 }
 
 }  // namespace
+
+std::string_view key_state(const map::NodeKey& row) {
+  if (row.invited_until_ms != 0) return "invited";
+  if (row.is_revoked) return "revoked";
+  if (row.key.empty()) return "none";
+  return row.is_rotating || !row.next_key.empty() ? "rotating" : "enrolled";
+}
+
+int64_t ticket_end_ms(Context& context, Fields& fields) {
+  const uint64_t valid_s =
+      fields.number("validSeconds", 1, ticket_s_max).value_or(ticket_s_default);
+  return context.time_ms() + static_cast<int64_t>(valid_s) * 1000;
+}
 
 CallRows node_key_calls() {
   static constexpr Call rows[] = {

@@ -64,7 +64,7 @@ void put_listed(Json& json, const map::Map& map, const VolumeFacts& facts,
   json.end_object().key("attachments").begin_array();
   for (const map::Attachment* row : facts.attachments(volume.id)) {
     json.begin_object().put_number("client", row->client).put("device", row->device);
-    json.put_number("node", service_of_client(row->client).node);
+    json.put_number("node", map.service_of(row->client).node);
     json.put("rights", row->rights == map::Rights::read_only ? "ro" : "rw");
     json.put("state", attachment_state(map, *row)).end_object();
   }
@@ -78,13 +78,14 @@ std::string searched_text(const map::Map& map, const ListedVolume& row) {
   return text;
 }
 
-uint64_t rank_by(const std::string& sort, const VolumeFacts& facts, const map::Volume& volume) {
+uint64_t rank_by(const map::Map& map, const std::string& sort, const VolumeFacts& facts,
+                 const map::Volume& volume) {
   if (sort == "size") return volume.size_bytes;
   if (sort == "created") return volume.id;
   if (sort == "state") return facts.state(volume);
   if (sort != "attached") return 0;
   const auto rows = facts.attachments(volume.id);
-  return rows.empty() ? UINT64_MAX : service_of_client(rows[0]->client).node;
+  return rows.empty() ? UINT64_MAX : map.service_of(rows[0]->client).node;
 }
 
 void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const Paging& paging) {
@@ -141,7 +142,7 @@ void volumes_page(const ContextPtr& context) {
     ++all;
     ListedVolume row{&volume, shown_name(map, volume)};
     if (!paging.wants_all() && !paging.matches(searched_text(map, row))) continue;
-    row.rank = rank_by(sort, facts, volume);
+    row.rank = rank_by(map, sort, facts, volume);
     rows.push_back(std::move(row));
   }
   const auto in_order = [&, by_template = sort == "template"](const auto& x, const auto& y) {

@@ -196,7 +196,7 @@ void client_active_requests(const ContextPtr& context) {
   const auto number = parse_number(context->argument(0), servers_client - 1);
   if (!number.ok())
     return context->fail(names::invalid_param, "client: " + number.error().message());
-  const ServiceId service = service_of_client(static_cast<ClientId>(*number));
+  const ServiceId service = context->map().service_of(static_cast<ClientId>(*number));
   if (!context->map().services.contains(service))
     return context->fail(names::does_not_exist, fmt::format("client {} does not exist", *number));
   reply_requests_of(context, service, 0);

@@ -92,9 +92,10 @@ std::string read_templates(Fields& fields, const map::Map& map) {
 }
 
 std::vector<NodeId> read_tenant_nodes(Fields& fields, const map::Map& map) {
-  auto nodes = fields.ids("nodes", limits::nodes_max).value_or(std::vector<NodeId>());
+  auto nodes = fields.ids("nodes", map::host_number_last).value_or(std::vector<NodeId>());
   for (const NodeId node : nodes)
-    if (!map.nodes.contains(node)) fields.missing(fmt::format("node {} does not exist", node));
+    if (!map.nodes.contains(node) && !map.client_hosts.contains(node))
+      fields.missing(fmt::format("node {} does not exist", node));
   return nodes;
 }
 

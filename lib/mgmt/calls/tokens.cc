@@ -149,7 +149,7 @@ void create_token_in_turn(const ContextPtr& context) {
   row.tenant = fields.text("tenant").value_or("").substr(0, limits::name_bytes_max);
   // An empty variable in a script must not give a token for all tenants.
   if (fields.has("tenant") && row.tenant.empty()) fields.fault("tenant must not be empty");
-  row.node = static_cast<NodeId>(fields.number("node", 1, limits::nodes_max).value_or(0));
+  row.node = static_cast<NodeId>(fields.number("node", 1, map::host_number_last).value_or(0));
   map::update_token(row, read_token_settings(fields, *context));
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const std::string token = draw_token(row.id, context->host().random);

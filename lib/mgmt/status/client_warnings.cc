@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "mgmt/in_use.h"
 #include "platform/base/client_id.h"
 
 namespace sp::api {
@@ -17,8 +18,36 @@ std::vector<std::string> attached_to(const map::Map& map, NodeId node) {
   return names;
 }
 
+namespace {
+
+// One finding for all, because a whole row of racks may have lost its power. The cluster cannot
+// tell a host that is off from a host whose applications hang.
+void client_host_warnings(const map::Map& map, Findings& findings) {
+  std::map<NodeId, std::vector<std::string>> waiting;
+  for (const auto& [key, row] : map.attachments) {
+    const auto volume = map.volumes.find(row.volume);
+    if (map.client_hosts.contains(row.client) && !is_up(map, row.client) &&
+        volume != map.volumes.end())
+      waiting[row.client].push_back(shown_name(map, volume->second));
+  }
+  std::vector<std::string> hosts, volumes;
+  for (const auto& [id, names] : waiting) {
+    hosts.push_back(fmt::format("{} ({})", id, map.client_hosts.at(id).name));
+    volumes.insert(volumes.end(), names.begin(), names.end());
+  }
+  if (hosts.empty()) return;
+  findings.warn(FindingCode::host_down,
+                fmt::format("{} {} {} down, with {} attached: start sp-block there, or attach the "
+                            "volumes elsewhere with --force",
+                            hosts.size() == 1 ? "host" : "hosts", some_of(hosts),
+                            hosts.size() == 1 ? "is" : "are", some_of(volumes)));
+}
+
+}  // namespace
+
 // Those on a node that is down have ended with it.
 void client_warnings(const map::Map& map, Findings& findings) {
+  client_host_warnings(map, findings);
   for (const auto& [id, node] : map.nodes) {
     const auto client = map.services.find({ServiceKind::client, id, 1});
     if (!node.up || (client != map.services.end() && client->second.up)) continue;

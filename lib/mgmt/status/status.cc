@@ -27,6 +27,7 @@
 namespace sp::api {
 
 std::string service_text(ServiceId id) {
+  if (map::is_host(id.node)) return fmt::format("client on host {}", id.node);
   if (const ClientId client = client_of(id.node, id.instance);
       id.kind == ServiceKind::client && protocol_at(client))
     return "target service " + map::target_text(client);

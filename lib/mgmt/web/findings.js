@@ -8,6 +8,7 @@ export const firstCommands = {
   'NODE-TWICE': 'sp-node list',
   'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
   'CLIENT-DOWN': 'sp-attach --list',
+  'HOST-DOWN': 'sp-host list',
   'CLOCK-WRONG': 'timedatectl',
   'NETWORK': 'sp-node list',
   'NETWORK-DOWN': 'sp-node networks',

@@ -1,7 +1,6 @@
 #include "tools/admin/key_verbs.h"
 
 #include <fmt/format.h>
-#include <sys/random.h>
 
 #include <cstdio>
 #include <ctime>
@@ -11,9 +10,8 @@
 
 #include "cluster/map/node_roles.h"
 #include "platform/os/os_linux.h"
-#include "tools/admin/ticket.h"
+#include "tools/admin/ticket_io.h"
 #include "tools/cli/node_keys.h"
-#include "tools/cli/text_file.h"
 
 namespace sp::cli {
 
@@ -23,7 +21,6 @@ constexpr char key_columns[] =
     "id NODE number, name NAME, state STATE, roles ROLES, fingerprint FINGERPRINT, since SINCE "
     "time";
 constexpr auto rotation_poll_interval = std::chrono::milliseconds(200);
-constexpr size_t ticket_bytes_max = size_t{64} << 10;
 
 // "server,mgmt" counts as two words, so the column ROLES can be given back.
 std::vector<std::string> role_words(const KeyValues& values) {
@@ -98,38 +95,18 @@ int revoke_node(Remote& remote, const KeyValues& values) {
                                          values.confirmation.dry_run ? "would be " : ""));
 }
 
-Status print_ticket(Remote& remote, const KeyValues& values) {
-  Ticket ticket;
-  if (getentropy(ticket.seed.data(), ticket.seed.size()) != 0)
-    return os::system_error("create a key", errno);
+Status invite_node(Remote& remote, const KeyValues& values) {
   api::Json json;
-  json.begin_object().put("publicKey", crypto::KeyPair(ticket.seed).public_key().text());
-  json.put_number("validSeconds",
-                  static_cast<uint64_t>(values.valid_for / std::chrono::seconds(1)));
-  SP_TRY(const api::Value answer, remote.post("SpNodeInvite/" + api::path_part(values.node),
-                                              put_roles(json, values).end_object().take()));
-  ticket.node = static_cast<NodeId>(answer["id"].integer_or_zero());
-  ticket.until_s = answer["validUntil"].integer_or_zero();
-  SP_TRY(ticket.trust, wire::TrustList::parse(answer["trust"].text_or_empty()));
-  if (remote.output.format == Format::json)
-    fmt::print("{{\"ticket\":{}}}\n", json_quoted(ticket.text()));
-  else
-    fmt::print("{}", ticket.text());
-  return {};
-}
-
-Result<std::string> read_ticket(const std::string& file) {
-  if (file != "-") return read_text(file, Secrecy::secret);
-  std::string bytes(ticket_bytes_max, '\0');
-  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), stdin));
-  return text_of(bytes);
+  return print_new_ticket(remote, "SpNodeInvite/" + api::path_part(values.node),
+                          put_roles(json.begin_object(), values), values.valid_for);
 }
 
 Result<api::Value> join_cluster(Remote& remote, const KeyValues& values) {
   SP_TRY(const Config config, remote.config());
   SP_TRY(const NodeConfig node, remote.own(config));
-  SP_TRY(const std::string text, read_ticket(values.file));
-  SP_TRY(const Ticket ticket, Ticket::parse(text));
+  SP_TRY(const Ticket ticket, read_ticket(values.file));
+  if (map::is_host(ticket.node))
+    return Error(Code::refused, "the ticket is for a host. Give it to 'sp-host join'");
   if (ticket.trust.cluster != config.cluster_id || ticket.node != node.id)
     return Error(
         Code::refused,
@@ -193,7 +170,7 @@ void add_key_verbs(Options& options, Remote& remote, KeyValues& values) {
             "Roles of the node, separated by commas. Default: unchanged.")
       .duration("--for", values.valid_for, "How long the ticket is valid. Default: 1h.")
       .check(check_roles)
-      .run([&, exit_code_of] { return exit_code_of(print_ticket(remote, values)); });
+      .run([&, exit_code_of] { return exit_code_of(invite_node(remote, values)); });
 
   options.verb("join", "Store a ticket on this node. The beacon then enrols a new key.")
       .argument("FILE", values.file, "File with the ticket, or - for standard input.")

@@ -1,6 +1,7 @@
-// Ticket: admits one host as one node (sp-node-keys(7)). It holds a temporary node key, of which
-// the cluster knows only the public half, and the list of the nodes that the host may trust. The
-// node's beacon replaces the key at once, so a ticket works only once. Pure.
+// Ticket: admits one computer as one node or host (sp-node-keys(7)). It holds a temporary node key,
+// of which the cluster knows only the public half, and the list of the nodes that the host may
+// trust. The node's beacon, or the host's sp-block, replaces the key at once, so a ticket works
+// only once. Pure.
 #pragma once
 #include <string>
 
@@ -13,6 +14,7 @@ struct Ticket {
   int64_t until_s = 0;  // since 1970
   crypto::Key seed{};
   wire::TrustList trust;
+  std::string name{};  // only of a host that is no node
 
   std::string text() const;
   static Result<Ticket> parse(const std::string& text);

@@ -12,6 +12,7 @@
 #include "platform/base/bytes.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
+#include "tools/cli/own_host.h"
 #include "tools/cli/text_file.h"
 
 namespace sp::cli {
@@ -38,6 +39,21 @@ std::string toml_string(std::string_view text) {
 std::string show_room_wait(io::Duration wait) {
   if (wait == io::Duration::max()) return "forever";
   return fmt::format("{}us", std::chrono::duration_cast<std::chrono::microseconds>(wait).count());
+}
+
+// The keys that nodes and hosts have in common.
+std::string show_client(const NodeConfig& node) {
+  std::string out = fmt::format("state_dir = {}\nblock_dir = {}\n", toml_string(node.state_dir),
+                                toml_string(node.block_dir));
+  out += fmt::format("block_devices = {}\nblock_poll = \"{}us\"\nvhost_dir = {}\n",
+                     node.block_devices, node.block_poll.count(), toml_string(node.vhost_dir));
+  if (!node.vhost_group.empty())
+    out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
+  if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
+  if (!node.block_cpus.empty())
+    out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
+  out += fmt::format("direct_writes = {}\n", node.direct_writes);
+  return out + fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
 }
 
 Result<NodeConfig> known_node(const Config& config, uint64_t id, std::string_view said_by) {
@@ -98,6 +114,7 @@ std::string show_config(const Config& config) {
       toml_string(config.minute_series.text()));
   if (config.audit_bytes != Config().audit_bytes)  // earlier releases refuse this section
     out += fmt::format("\n[audit]\nsize = \"{}\"\n", config.audit_bytes);
+  if (config.host) out += "\n[host]\n" + show_client(*config.host);
   for (const auto& [id, node] : config.nodes) {
     out += fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n",
                        id, toml_string(node.name), toml_string(node.address), node.beacon_port,
@@ -107,19 +124,9 @@ std::string show_config(const Config& config) {
       out += fmt::format("other_addresses = [\"{}\"]\n", fmt::join(node.other_addresses, "\", \""));
     if (!node.fault_set.empty())
       out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
-    out += fmt::format("voting = {}\nmgmt = {}\nstate_dir = {}\nblock_dir = {}\n", node.voting,
-                       node.mgmt, toml_string(node.state_dir), toml_string(node.block_dir));
-    out += fmt::format("block_devices = {}\nblock_poll = \"{}us\"\nvhost_dir = {}\n",
-                       node.block_devices, node.block_poll.count(), toml_string(node.vhost_dir));
+    out += fmt::format("voting = {}\nmgmt = {}\n", node.voting, node.mgmt) + show_client(node);
     if (!node.disk_secret.empty())
       out += fmt::format("disk_secret = {}\n", toml_string(node.disk_secret));
-    if (!node.vhost_group.empty())
-      out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
-    if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
-    if (!node.block_cpus.empty())
-      out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
-    out += fmt::format("direct_writes = {}\n", node.direct_writes);
-    out += fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
     for (const auto& [instance, server] : node.servers) {
       out += fmt::format(
           "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
@@ -174,7 +181,10 @@ Result<NodeConfig> own_node(const Config& config, uint16_t option) {
   }
   char host[256] = {};
   gethostname(host, sizeof host - 1);
-  return node_named(config, host);
+  auto node = node_named(config, host);
+  if (node.ok()) return node;
+  auto joined = own_host(config);
+  return joined.ok() || joined.error().code() == Code::invalid ? joined : node;
 }
 
 Result<std::array<std::byte, 32>> load_key(const Config& config) {

@@ -75,6 +75,7 @@ struct Config {
   io::Address minute_series{"127.0.0.1", 9783};
   uint64_t audit_bytes = uint64_t{1} << 30;  // of the audit log of each node
   std::map<NodeId, NodeConfig> nodes;
+  std::optional<NodeConfig> host{};  // [host]: the settings of hosts that are no nodes
 };
 
 // The path to read: `option` (of --config) when not empty, else $SP_CONFIG, else /etc/sp/sp.toml.
@@ -98,7 +99,8 @@ inline Result<io::Duration> room_wait(const NodeConfig& node, const std::string&
 }
 
 // Which node of the configuration this is: `option` (of --node; 0: not given), else $SP_NODE, else
-// the node with the host's name. Code::invalid says how to tell.
+// the node with the host's name, else the host that 'sp-host join' has set up here
+// (tools/cli/own_host.h). Code::invalid says how to tell.
 Result<NodeConfig> own_node(const Config& config, uint16_t option);
 
 // The cluster key (64 hex digits in key_file) and the API token (first line of token_file).

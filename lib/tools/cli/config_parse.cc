@@ -440,6 +440,26 @@ void read_other_addresses(Section& section, NodeConfig& node) {
     node.other_addresses.pop_back();
 }
 
+// The keys that nodes and hosts have in common. The servers are read before.
+void read_client(Section& section, const toml::table& table, NodeConfig& node) {
+  for (auto& [key, path] : {std::pair<const char*, std::string*>{"state_dir", &node.state_dir},
+                            {"block_dir", &node.block_dir}}) {
+    if (section.text(key, *path) && !path->starts_with('/'))
+      section.wrong(*table.get(key), key, "an absolute path");
+  }
+  section.boolean("direct_writes", node.direct_writes);
+  if (std::string wait; section.text("wait_for_room", wait)) {
+    const auto parsed = parse_room_wait(wait);
+    if (parsed.ok())
+      node.wait_for_room = *parsed;
+    else
+      section.wrong(*table.get("wait_for_room"), "wait_for_room",
+                    "\"forever\", or a duration as \"60s\"");
+  }
+  read_block_threads(section, table, node);
+  read_vhost(section, table, node);
+}
+
 void read_node(Faults& faults, const toml::table& table, const std::string& name,
                NodeConfig& node) {
   Section section(faults, table, name);
@@ -455,27 +475,12 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
     section.wrong(*table.get("fault_set"), "fault_set", "of letters, digits, '_', '-' and '.'");
   section.boolean("voting", node.voting);
   section.boolean("mgmt", node.mgmt);
-  for (auto& [key, path] : {std::pair<const char*, std::string*>{"state_dir", &node.state_dir},
-                            {"block_dir", &node.block_dir}}) {
-    if (section.text(key, *path) && !path->starts_with('/'))
-      section.wrong(*table.get(key), key, "an absolute path");
-  }
   if (section.text("disk_secret", node.disk_secret) && !parse_secret_source(node.disk_secret))
     section.wrong(*table.get("disk_secret"), "disk_secret",
                   "file:PATH, systemd-creds:PATH or program:PATH, with an absolute path");
-  section.boolean("direct_writes", node.direct_writes);
-  if (std::string wait; section.text("wait_for_room", wait)) {
-    const auto parsed = parse_room_wait(wait);
-    if (parsed.ok())
-      node.wait_for_room = *parsed;
-    else
-      section.wrong(*table.get("wait_for_room"), "wait_for_room",
-                    "\"forever\", or a duration as \"60s\"");
-  }
   if (const toml::table* servers = section.table("server", false))
     read_servers(faults, *servers, name + ".server", node);
-  read_block_threads(section, table, node);
-  read_vhost(section, table, node);
+  read_client(section, table, node);
   section.finish();
 }
 
@@ -619,6 +624,11 @@ Result<Config> parse_config(std::string_view text, const std::string& path) {
   if (const toml::table* table = section.table("audit", false)) read_audit(faults, *table, config);
   if (const toml::table* table = section.table("monitoring", false))
     read_monitoring(faults, *table, config);
+  if (const toml::table* table = section.table("host", false)) {
+    Section host(faults, *table, "host");
+    read_client(host, *table, config.host.emplace());
+    host.finish();
+  }
   if (const toml::table* table = section.table("node", true)) {
     for (const auto& [key, value] : *table) {
       const std::string name = fmt::format("node.{}", key.str());

@@ -131,6 +131,17 @@ Result<wire::TrustList> load_trust(const Config& config, const NodeConfig& node)
 
 Result<wire::ClusterKey> load_credentials(const Config& config, const NodeConfig& node) {
   wire::ClusterKey key{.node_keys = key_store(config, node)};
+  if (map::is_host(node.id)) {
+    SP_TRY(const auto seeds, key.node_keys->load_seeds());
+    SP_TRY(const wire::TrustList trust, key.node_keys->load_trust());
+    if (seeds.empty() || trust.cluster == 0)
+      return Error(Code::not_found,
+                   fmt::format("the keys of host {0} are missing in {1}. Join again "
+                               "with a ticket from 'sp-host invite {0}'",
+                               node.id, key_directory(node)));
+    key.is_missing = true;
+    return key;
+  }
   auto bytes = load_key(config);
   if (bytes.ok()) {
     key.bytes = *bytes;

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/fields.h"
+#include "tools/cli/own_host.h"
 
 namespace sp::compat {
 
@@ -121,6 +122,10 @@ Result<std::string> conf_of(const cli::Config& config, const std::string& token,
       // Its own service passes requests on, and is there whenever the host is.
       if (node.mgmt && !floats) text += api_lines(node.address, node.api_port);
     }
+  }
+  if (const auto own = cli::own_host(config); own.ok() && !cli::node_named(config, host).ok()) {
+    for (const std::string& name : std::set{own->name, host, host.substr(0, host.find('.'))})
+      text += fmt::format("\n[{}]\nSP_OURID={}\n", name, own->id);
   }
   return text;
 }

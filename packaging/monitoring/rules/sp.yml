@@ -92,6 +92,16 @@ groups:
           when: 'A node is up and has attached block devices, but sp-block, which serves them, is down.'
           fix: 'sp-status'
           see: 'CLIENT-DOWN'
+      - alert: HostDown
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="HOST-DOWN", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a host with attached volumes is down'
+          when: 'A host that is no node does not answer, and has volumes attached.'
+          fix: 'sp-host list'
+          see: 'HOST-DOWN'
       - alert: ExportUnserved
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="EXPORT-UNSERVED", severity="critical"}[30s])) > 0

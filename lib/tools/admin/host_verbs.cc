@@ -1,0 +1,155 @@
+#include "tools/admin/host_verbs.h"
+
+#include <fmt/format.h>
+
+#include <ctime>
+#include <thread>
+
+#include "platform/os/os_linux.h"
+#include "tools/admin/ticket_io.h"
+#include "tools/cli/node_keys.h"
+#include "tools/cli/own_host.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr char host_columns[] =
+    "id HOST number, name NAME, state STATE, address ADDRESS, beacon BEACON number, attached "
+    "ATTACHED number, version VERSION, key KEY";
+constexpr auto host_key_poll_interval = std::chrono::milliseconds(200);
+
+std::string call_on_host(const char* call, const HostValues& values) {
+  return fmt::format("{}/{}", call, api::path_part(values.host));
+}
+
+Status add_client_host(Remote& remote, const HostValues& values) {
+  api::Json json;
+  json.begin_object().put("name", values.host);
+  if (values.number) json.put_number("id", *values.number);
+  return print_new_ticket(remote, "SpHostAdd", json, values.valid_for);
+}
+
+Status invite_client_host(Remote& remote, const HostValues& values) {
+  api::Json json;
+  return print_new_ticket(remote, call_on_host("SpHostInvite", values), json.begin_object(),
+                          values.valid_for);
+}
+
+Status check_may_join(const Remote& remote, const Config& config, const Ticket& ticket,
+                      bool replace) {
+  if (!map::is_host(ticket.node))
+    return Error(Code::refused,
+                 fmt::format("the ticket is for node {}. Give it to 'sp-node join'", ticket.node));
+  if (ticket.trust.cluster != config.cluster_id)
+    return Error(Code::refused,
+                 fmt::format("the ticket is for cluster {:016x}, but {} describes cluster {:016x}. "
+                             "Copy sp.toml from a node of the ticket's cluster",
+                             ticket.trust.cluster, config.path, config.cluster_id));
+  const auto own = remote.own(config);
+  if (own.ok() && !map::is_host(own->id))
+    return Error(Code::refused,
+                 fmt::format("this computer is node {} of {}, and cannot be a host too", own->id,
+                             config.path));
+  if (replace) return {};
+  const auto before = own_host(config);
+  if (!before.ok()) return before.error().code() == Code::not_found ? Status() : before.error();
+  if (before->id == ticket.node) return {};
+  return Error(Code::refused,
+               fmt::format("this computer is host {} ('{}') already, and nothing was changed. With "
+                           "--replace it loses the key of that host, and becomes host {}",
+                           before->id, before->name, ticket.node));
+}
+
+Result<api::Value> join_as_host(Remote& remote, const HostValues& values) {
+  SP_TRY(const Config config, remote.config());
+  SP_TRY(const Ticket ticket, read_ticket(values.file));
+  SP_CHECK(check_may_join(remote, config, ticket, values.replace));
+  const NodeConfig host = host_config(config, ticket.node, ticket.name);
+  SP_CHECK(os::make_folder(host.state_dir));
+  SP_CHECK(redeem(ticket, *key_store(config, host), std::time(nullptr)));
+  SP_CHECK(save_own_host(config, host));
+  return api::parse_json(fmt::format(R"({{"ok":true,"id":{}}})", host.id));
+}
+
+Result<api::Value> rotate_host_key(Remote& remote, const HostValues& values) {
+  SP_CHECK(checked(remote.post(call_on_host("SpHostRotateKey", values), "{}")));
+  const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
+  while (std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(host_key_poll_interval);
+    SP_TRY(api::Value row, remote.get(call_on_host("SpHostDescribe", values)));
+    if (row["key"].text_or_empty() == "enrolled") return row;
+  }
+  return Error(Code::timed_out,
+               fmt::format("host {} still has its old key. The rotation continues when its "
+                           "sp-block runs and can write its state_dir",
+                           values.host));
+}
+
+int remove_client_host(Remote& remote, const HostValues& values) {
+  if (values.confirmation.dry_run) {
+    const auto row = remote.get(call_on_host("SpHostDescribe", values));
+    const int64_t attached = row.ok() ? (*row)["attached"].integer_or_zero() : 0;
+    if (attached != 0 && !values.force)
+      return remote.failed(
+          Error(Code::refused,
+                fmt::format("host {} has volumes attached; detach them first, or use --force",
+                            values.host)));
+    return remote.told(
+        row, fmt::format("host {} would be removed, with {} attachments", values.host, attached));
+  }
+  api::Json json;
+  return remote.change(call_on_host("SpHostRemove", values),
+                       json.begin_object().put_boolean("force", values.force).end_object().take(),
+                       fmt::format("host {} removed", values.host));
+}
+
+}  // namespace
+
+void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
+  const auto exit_code_of = [&remote](const Status& status) {
+    return status.ok() ? 0 : remote.failed(status.error());
+  };
+  const std::string host_help = "Number or name of the host.";
+  const std::string validity_help = "How long the ticket is valid. Default: 1h.";
+
+  options.verb("list", "List the hosts.").run([&] {
+    return remote.list("SpHostsList", host_columns);
+  });
+
+  options.verb("add", "Add a host, and print the secret ticket that admits it.")
+      .argument("NAME", values.host, "Name of the host.")
+      .number("--id", map::host_number_first, map::host_number_last, values.number,
+              "Client number of the host, 1024 to 3007. Default: the highest free number.")
+      .duration("--for", values.valid_for, validity_help)
+      .run([&, exit_code_of] { return exit_code_of(add_client_host(remote, values)); });
+
+  options.verb("join", "Store a ticket on this computer. sp-block then enrols a new key.")
+      .argument("FILE", values.file, "File with the ticket, or - for standard input.")
+      .flag("--replace", values.replace, "Join even if this computer is another host already.")
+      .run([&] {
+        return remote.told(join_as_host(remote, values),
+                           "the ticket is stored; the host joins when sp-block starts");
+      });
+
+  options.verb("invite", "Print a new ticket for a host that has lost its key.")
+      .argument("HOST", values.host, host_help)
+      .duration("--for", values.valid_for, validity_help)
+      .run([&, exit_code_of] { return exit_code_of(invite_client_host(remote, values)); });
+
+  options.verb("rotate-key", "Replace the key of a host, and wait until the old key is invalid.")
+      .argument("HOST", values.host, host_help)
+      .run([&] {
+        return remote.told(rotate_host_key(remote, values),
+                           fmt::format("host {} has a new key", values.host));
+      });
+
+  Options& removing = options.verb("remove", "Remove a host, and shut it out immediately.");
+  removing.argument("HOST", values.host, host_help)
+      .flag("--force", values.force,
+            "Detach the host's volumes by force. Programs that use them get errors.");
+  values.confirmation.add(removing, values.host);
+  removing.run([&] { return remove_client_host(remote, values); });
+}
+
+}  // namespace sp::cli
