@@ -18,6 +18,8 @@ done
 SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hold what a model says*"
 SP_FIRST_YEAR=$first SP_YEARS=${SEEDS:-1000} "$root/${BUILD:-build}/tests/model_year"
 SP_CRASH_WHOLE=1 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a cluster that loses power while*"
+SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a volume is forced from host to host*"
+SP_TEST_HOSTS=1100 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="many hosts use one cluster*"
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
