@@ -16,6 +16,7 @@ void BeaconMember::start_as_host() {
         command(change, std::move(done));
       });
   keys_->start();
+  options_.registration.up = true;
   draw_beacon();
 }
 

@@ -11,6 +11,8 @@ void BeaconMember::on_refused(const wire::Message& message) {
   const auto body = wire::decode<wire::RegisterRefused>(message.body);
   if (!body) return drop_connection("malformed message");
   host_.log.error("the beacon does not take this service", {{"why", body->text}});
+  // A copy of a host tells each later beacon too, so that it never takes the place of its original.
+  if (keys_) options_.registration.up = false;
 }
 
 // A leader that has just begun does not know the time yet: what the one before it said goes on.

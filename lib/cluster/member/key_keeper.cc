@@ -46,12 +46,24 @@ void KeyKeeper::tick(const map::Map& map, const std::string& keyless, bool leads
   const io::Instant now = host_.clock.now();
   if (trust_.own_keys().empty() || now < save_at_) return;
   const wire::TrustList& list = trust_.list();
-  if (list != saved_) return save([store = store_, list] { return store->save_trust(list); }, list);
+  if (must_save(map)) return save([store = store_, list] { return store->save_trust(list); }, list);
   const bool is_current =
       map.cluster.incarnation == list.incarnation && map.cluster.trust_version == list.version;
   if (!is_current || map.cluster.feature_level < map::level_of_node_keys) return;
   if (now >= propose_at_) keep_own_key(map, keyless);
   if (now >= propose_at_ && leads) end_invitations(map);
+}
+
+// The version rises with the key of every host. A host needs it only to refuse its own old tickets.
+bool KeyKeeper::must_save(const map::Map& map) {
+  const wire::TrustList& list = trust_.list();
+  const auto own = map.node_keys.find(options_.self);
+  if (map::is_host(options_.self) && own != map.node_keys.end()) {
+    if (list.version != map.cluster.trust_version) return false;  // the list follows in a moment
+    if (std::exchange(saved_with_key_, own->second.key) == own->second.key)
+      saved_.version = list.version;
+  }
+  return list != saved_;
 }
 
 void KeyKeeper::keep_own_key(const map::Map& map, const std::string& keyless) {

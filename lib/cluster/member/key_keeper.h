@@ -30,6 +30,7 @@ class KeyKeeper {
 
  private:
   std::vector<crypto::Key> with_new_seed();
+  bool must_save(const map::Map& map);
   void keep_own_key(const map::Map& map, const std::string& keyless);
   void end_invitations(const map::Map& map);
   void save(std::function<Status()> work, std::optional<wire::TrustList> list);
@@ -41,6 +42,7 @@ class KeyKeeper {
   const std::shared_ptr<wire::KeyStore> store_ = options_.store;
   Propose propose_;
   wire::TrustList saved_;
+  std::string saved_with_key_;        // of a host
   io::Instant save_at_, propose_at_;  // never while a step is under way
   std::optional<io::Instant> finish_at_;
   Lifetime lifetime_;

@@ -13,6 +13,7 @@ namespace {
 
 // Commands go into the log of every beacon, and the leader passes reports on in its own messages.
 constexpr size_t confined_command_bytes_max = size_t{8} << 10;
+constexpr size_t confined_device_bytes_max = 1024;
 constexpr size_t confined_reports_bytes_max = size_t{900} << 10;
 
 // The node whose own affair the command is, or 0.
@@ -35,6 +36,15 @@ NodeId subject_of(const map::Map& map, const map::Command& command) {
   return 0;
 }
 
+// The path stays in the state, and commands print it.
+bool has_plain_device(const map::Command& command) {
+  const auto* const ready = command.get_if<map::AttachmentReady>();
+  return ready == nullptr || (ready->device.size() <= confined_device_bytes_max &&
+                              std::ranges::none_of(ready->device, [](unsigned char c) {
+                                return c < ' ' || c == '\x7f';
+                              }));
+}
+
 bool only_detaches_from(const map::Map& map, NodeId node, const map::Reassign& reassign) {
   const auto node_of_client = [&map](ClientId client) { return map.service_of(client).node; };
   return std::ranges::all_of(reassign.volumes, [&](const map::Reassignment& change) {
@@ -53,7 +63,8 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
                    fmt::format("node {} lacks the role {}; see 'sp-node roles'", origin,
                                map::role_names(missing).front()));
   }
-  if (!map::is_confined(roles) || subject_of(map, command) == origin) return {};
+  if (!map::is_confined(roles) || (subject_of(map, command) == origin && has_plain_device(command)))
+    return {};
   const auto* const reassign = command.get_if<map::Reassign>();
   if (reassign == nullptr)
     return Error(Code::not_authorised,
@@ -70,6 +81,7 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
 
 bool host_may_propose(const map::Map& map, NodeId host, const map::Command& command) {
   return command.author() == nullptr && subject_of(map, command) == host &&
+         has_plain_device(command) &&
          command.is<map::EnrolKey, map::FinishRotation, map::AttachmentReady, map::AttachmentGone,
                     map::AttachmentKept>();
 }

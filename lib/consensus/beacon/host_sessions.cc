@@ -19,9 +19,13 @@ constexpr auto host_proposal_again_after = 300ms;
 constexpr auto host_tick_late = 1s;
 constexpr auto absences_interval = 500ms;
 constexpr auto leader_heard_within = 1500ms;
-// Until then the earlier process may be dead, and only not declared down yet.
-constexpr auto double_believed_after = limits::host_moves_within + limits::host_silent_after;
-constexpr uint32_t host_maps_per_tick = 16;
+// A beacon that is up for so long has declared a dead process of its own down.
+constexpr auto double_believed_after = limits::host_moves_within + 2 * limits::host_silent_after;
+// A host that has been silent for longer may have gone to another beacon.
+constexpr auto host_heard_within = limits::host_report_interval + 500ms;
+constexpr auto key_commands_interval = 1s;  // each makes all servers judge their peers again
+constexpr int64_t host_map_bytes_per_tick = int64_t{1} << 20;
+constexpr int64_t host_map_bytes_least = host_map_bytes_per_tick / 16;  // that a map counts as
 constexpr uint32_t commands_of_host_max = 256;
 constexpr uint32_t commands_of_hosts_max = limits::beacon_commands_max / 4;
 constexpr size_t host_message_bytes_max = size_t{8} << 10;
@@ -50,6 +54,10 @@ bool HostSessions::can_serve() const {
   if (map_ == nullptr || links_.is_confined(self_)) return false;
   const auto row = map_->node_keys.find(self_);
   return row != map_->node_keys.end() && !row->second.key.empty();
+}
+
+bool HostSessions::follows_leader() const {
+  return current_at_ && host_.clock.now() - *current_at_ < leader_heard_within;
 }
 
 const map::Service* HostSessions::row_of(NodeId host) const {
@@ -82,7 +90,8 @@ bool HostSessions::ready(LinkId id, const wire::Identity& peer) {
   }
   Session& session = sessions_[id];
   session.identity = peer;
-  session.began = session.heard = session.propose_at = host_.clock.now();
+  session.waits_since = session.heard = session.propose_at = session.key_command_at =
+      host_.clock.now();
   return true;
 }
 
@@ -136,6 +145,7 @@ void HostSessions::take_registration(LinkId id, Session& session, const wire::Me
                   fmt::format("the cluster has feature level {} and this version of sp-block knows "
                               "only levels up to {}; upgrade it",
                               map_->cluster.feature_level, registration->feature_level));
+  session.is_refused = session.is_refused || !registration->service.up;
   session.registration = std::move(*registration);
   reconcile(id, session);
 }
@@ -143,9 +153,8 @@ void HostSessions::take_registration(LinkId id, Session& session, const wire::Me
 void HostSessions::answer_lease(LinkId id, Session& session, const wire::Message& message) {
   auto request = wire::decode<wire::LeaseRequest>(message.body, links_.protocol(id));
   if (!request) return drop(id, "malformed request for a lease");
-  const io::Instant now = host_.clock.now();
   wire::LeaseGrant grant{.sent_ns = request->sent_ns};
-  if (current_at_ && now - *current_at_ < leader_heard_within && session.registration) {
+  if (follows_leader() && session.registration) {
     // A host that waits for its turn, or for the end of another process, would gain nothing by
     // going to another beacon.
     grant.length_ns = static_cast<uint64_t>(io::Duration(limits::lease_length).count());
@@ -160,7 +169,7 @@ void HostSessions::answer_lease(LinkId id, Session& session, const wire::Message
   links_.send(id, {wire::MessageType::lease_grant, 0, encode(grant, links_.protocol(id)), {}});
 }
 
-Status HostSessions::check_command(const Session& session, const map::Command& command) const {
+Status HostSessions::check_command(Session& session, const map::Command& command) {
   const ServiceId service = session.identity.service;
   if (!host_may_propose(*map_, service.node, command)) {
     if (witness != nullptr) witness->refused(*map_, command, service);
@@ -171,6 +180,11 @@ Status HostSessions::check_command(const Session& session, const map::Command& c
     return Error(Code::transient, "this process is not registered as its host; ask again later");
   if (session.commands >= commands_of_host_max || commands_ >= commands_of_hosts_max)
     return Error(Code::transient, "too many commands of hosts wait; ask again later");
+  if (!command.is<map::EnrolKey>()) return {};
+  const io::Instant now = host_.clock.now();
+  if (now < session.key_command_at)
+    return Error(Code::transient, "this host has just enrolled a key; ask again later");
+  session.key_command_at = now + io::Duration(key_commands_interval);
   return {};
 }
 
@@ -241,32 +255,43 @@ void HostSessions::replaced(const map::Map& map) {
 
 // up and down
 
+void HostSessions::send_part(LinkId id, Session& session) {
+  const std::vector<std::byte> bytes =
+      map::encode(session.part.emplace(session.identity.service.node).begin(*map_, 0), false);
+  map_bytes_left_ -= std::max<int64_t>(std::ssize(bytes), host_map_bytes_least);
+  for (wire::Message& piece : map_pieces(host_, 0, map_->index, bytes))
+    links_.send(id, std::move(piece));
+  session.sent_index = map_->index;
+}
+
+// Another process is up as the host. That shows nothing while its beacon is down.
+void HostSessions::wait_for_other(LinkId id, Session& session, const map::ClientHost& row) {
+  const io::Instant now = host_.clock.now();
+  const auto node = map_->nodes.find(row.beacon);
+  if (node == map_->nodes.end() || !node->second.up) session.waits_since = now;
+  if (now - session.waits_since < double_believed_after || std::exchange(session.is_refused, true))
+    return;
+  refuse(id, session,
+         fmt::format("host {} runs at {} already, so this process gets no volumes until it is "
+                     "restarted. If this computer is a copy of that one, see sp-host(8)",
+                     row.id, row.address));
+}
+
 void HostSessions::reconcile(LinkId id, Session& session) {
   const io::Instant now = host_.clock.now();
   const NodeId host = session.identity.service.node;
   const auto row = map_->client_hosts.find(host);
-  if (!session.registration || row == map_->client_hosts.end()) return;
+  // Without a leader, all hosts go from beacon to beacon, and must not delay the election.
+  if (!follows_leader()) session.waits_since = now;
+  if (!follows_leader() || !session.registration || row == map_->client_hosts.end()) return;
   const map::Service* const service = row_of(host);
   const bool is_up = service != nullptr && service->up;
-  if (is_agreed(session) && !session.part && maps_left_ > 0) {
-    --maps_left_;
-    const map::Map part = session.part.emplace(host).begin(*map_, 0);
-    for (wire::Message& piece : map_pieces(host_, 0, map_->index, map::encode(part, false)))
-      links_.send(id, std::move(piece));
-    session.sent_index = map_->index;
-  }
-  if (is_up && !is_agreed(session)) {
-    if (now - session.began > double_believed_after && !std::exchange(session.is_refused, true))
-      refuse(id, session,
-             fmt::format("host {} runs at {} already, so this process gets no volumes. If this "
-                         "computer is a copy of that one, give it a ticket from 'sp-host add'",
-                         host, row->second.address));
+  if (is_agreed(session) && !session.part && map_bytes_left_ > 0) send_part(id, session);
+  if (is_up && !is_agreed(session)) return wait_for_other(id, session, row->second);
+  session.waits_since = now;
+  if (session.is_refused || now < session.propose_at || now - session.heard > host_heard_within ||
+      (is_up && row->second.beacon == self_))
     return;
-  }
-  // As with nodes, a copy that was refused does not take over when the original restarts.
-  if (session.is_refused && links_.peer(id).host != row->second.address) return;
-  session.is_refused = false;
-  if (now < session.propose_at || (is_up && row->second.beacon == self_)) return;
   const map::Service& given = session.registration->service;
   session.propose_at = io::Instant::never();
   propose_(map::encode(map::HostUp{host, given.start_id, self_, links_.peer(id).host, given.version,
@@ -318,7 +343,7 @@ void HostSessions::tick(bool leads) {
   const io::Instant now = host_.clock.now();
   const bool has_hung = now - std::exchange(ticked_, now) > host_tick_late;
   const bool serves = can_serve();
-  maps_left_ = host_maps_per_tick;
+  map_bytes_left_ = std::min<int64_t>(map_bytes_left_, 0) + host_map_bytes_per_tick;
   std::vector<std::pair<LinkId, const char*>> ended;
   for (auto& [id, session] : sessions_) {
     if (has_hung) session.heard = now;

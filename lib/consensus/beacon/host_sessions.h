@@ -51,7 +51,9 @@ class HostSessions {
     std::optional<wire::Register> registration;
     std::optional<ClientMap> part;  // none: it has no map yet
     uint64_t sent_index = 0;
-    io::Instant began, heard;
+    io::Instant heard;
+    io::Instant waits_since;             // for the end of another process of its host
+    io::Instant key_command_at;          // not before
     io::Instant propose_at;              // HostUp; never while one is under way
     std::optional<wire::Report> report;  // that the leader has not got yet
     uint32_t commands = 0;               // under way
@@ -64,6 +66,7 @@ class HostSessions {
   };
 
   bool can_serve() const;
+  bool follows_leader() const;
   const map::Service* row_of(NodeId host) const;
   bool is_agreed(const Session& session) const;
   void end(LinkId id);
@@ -71,10 +74,12 @@ class HostSessions {
   void take_registration(LinkId id, Session& session, const wire::Message& message);
   void answer_lease(LinkId id, Session& session, const wire::Message& message);
   void take_command(LinkId id, Session& session, const wire::Message& message);
-  Status check_command(const Session& session, const map::Command& command) const;
+  Status check_command(Session& session, const map::Command& command);
   void send_changes(LinkId id, Session& session, const std::vector<map::Change>& changes);
   void catch_up(LinkId id, Session& session);
   void refuse(LinkId id, const Session& session, const std::string& why);
+  void send_part(LinkId id, Session& session);
+  void wait_for_other(LinkId id, Session& session, const map::ClientHost& row);
   void reconcile(LinkId id, Session& session);
   void find_absences(bool leads);
   void declare_down(Absence& absence);
@@ -88,7 +93,7 @@ class HostSessions {
   std::map<NodeId, Absence> absences_;
   LinkId reported_last_ = 0;
   uint32_t commands_ = 0;                  // of all hosts, under way
-  uint32_t maps_left_ = 0;                 // that may be sent before the next tick
+  int64_t map_bytes_left_ = 0;             // that may be sent before the next tick
   wire::NodeLeaseGrant grant_;             // the newest from a leader
   std::optional<io::Instant> current_at_;  // the map had all that a leader had confirmed
   io::Instant ticked_, absences_next_;

@@ -24,6 +24,17 @@ bool answers_by_itself(const map::Map& map, ServiceId id) {
   const auto row = map.services.find(id);
   return row != map.services.end() && protocol_of(row->second) == map::Protocol::nfs;
 }
+
+// The management service believes what it reads about disks, and may empty the trash for it. A
+// client may run on a computer that nobody trusts.
+void keep_what_clients_know(wire::Report& report) {
+  report = {.fenced_index = report.fenced_index,
+            .settled_index = report.settled_index,
+            .unreachable = std::move(report.unreachable),
+            .requests_waiting = std::move(report.requests_waiting),
+            .news = {.target = std::move(report.news.target),
+                     .requests = std::move(report.news.requests)}};
+}
 }  // namespace
 
 void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
@@ -36,6 +47,7 @@ void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
   LeaseAsk ask{from, request.sent_ns, now, {}};
   std::map<ServiceId, Service> services;
   for (wire::NodeService& service : request.services) {
+    if (service.service.kind == ServiceKind::client) keep_what_clients_know(service.report);
     if (map::is_host(service.service.node)) {
       hosts_[service.service.node] = {service.start_id, std::move(service.report), now};
       continue;

@@ -89,7 +89,7 @@ Status apply_one(Draft& draft, const map::EnrolKey& command) {
       return Error(Code::refused, "another host has used this ticket");
     row.next_key = command.key;
   }
-  row.keyless = command.keyless.substr(0, keyless_bytes_max);
+  if (!map::is_host(row.node)) row.keyless = command.keyless.substr(0, keyless_bytes_max);
   std::ranges::replace_if(
       row.keyless, [](char c) { return c < ' ' || c > '~'; }, '?');
   put_key_row(draft, row);

@@ -57,13 +57,14 @@ void add_doubles(const std::vector<member::ServiceReport>& reports, Findings& fi
       const std::string host = one.refused.substr(0, one.refused.rfind(':'));
       if (!said.emplace(one.service, host).second) continue;
       const bool node = one.service.kind == ServiceKind::beacon;
-      findings.warn(FindingCode::node_twice,
-                    fmt::format("{} {} at {} and at {}: the second one is refused; was its host "
-                                "copied? Give it a node "
-                                "number of its own, or stop it",
-                                node ? fmt::format("node {}", one.service.node)
-                                     : wire::service_text(one.service),
-                                node ? "answers" : "runs", one.taken, one.refused));
+      findings.warn(
+          FindingCode::node_twice,
+          fmt::format(
+              "{} {} at {} and at {}: the second one is refused; was its host "
+              "copied? Give it {} of its own, or stop it",
+              node ? fmt::format("node {}", one.service.node) : wire::service_text(one.service),
+              node ? "answers" : "runs", one.taken, one.refused,
+              map::is_host(one.service.node) ? "a ticket ('sp-host add')" : "a node number"));
     }
   }
 }

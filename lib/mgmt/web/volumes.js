@@ -19,7 +19,8 @@ import { quotaTiles } from './tenant.js';
 
 const tones = { 'up': 'ok', 'moving': 'note', 'degraded': 'warning', 'read-only': 'critical', 'down': 'critical' };
 const stateOf = (volume, stale) => stale ? badge('unknown', 'unknown') : badge(tones[volume.state], volume.state);
-const nodeName = id => (seesCluster() && layoutFeed().data?.nodes.find(node => node.id === id)?.name) || `node ${id}`;
+const nodeName = id => (seesCluster() && layoutFeed().data?.nodes.find(node => node.id === id)?.name) ||
+  `${id > 63 ? 'host' : 'node'} ${id}`;
 const tagsOf = ({ tags }) => Object.keys(tags).length > 0 &&
   h('span.tags', Object.entries(tags).map(([name, value]) => h('span.tag', `${name}=${value}`)));
 const volumeLink = name => h('a', { href: link('volume', name) }, name);

@@ -78,6 +78,63 @@ TEST_CASE("a host that dies with its beacon is declared down, and its successor 
   rig.verify(host, volume);
 }
 
+TEST_CASE(
+    "a successor is not taken for a copy while the beacon of its predecessor comes and goes") {
+  HostRig rig(10);
+  const HostRig::Ticket ticket = rig.add("one");
+  Hypervisor& host = rig.join(ticket);
+  rig.run_machine(host);
+  Cluster::Node& node = rig.beacon_of(host);
+  rig.cluster.end_beacon(node, Death::silent);
+  host.kill(Death::silent);
+  const Hypervisor& successor = rig.start(ticket);  // with another address
+  rig.cluster.world.run_for(9s);
+  rig.cluster.start_beacon(node);
+  rig.until([&] { return successor.device != nullptr; });
+}
+
+TEST_CASE("a beacon that a host has left in silence does not claim it again") {
+  HostRig rig(11);
+  const Hypervisor& host = rig.join(rig.add("one"));
+  const Cluster::Node& left = rig.beacon_of(host);
+  rig.cluster.world.net().set_link(left.ip, host.process.ip(), false);
+  rig.cluster.world.net().set_link(host.process.ip(), left.ip, false);
+  rig.until([&] { return rig.beacon_of(host).id != left.id; });
+  const io::Instant end = rig.cluster.world.now() + io::Duration(limits::host_silent_after);
+  rig.until([&] { return rig.beacon_of(host).id == left.id || rig.cluster.world.now() >= end; });
+  CHECK_NE(rig.beacon_of(host).id, left.id);
+  CHECK(rig.is_up(host));
+}
+
+// A full disk would have the trash of all tenants emptied.
+TEST_CASE("what a host says about disks does not reach the management service") {
+  HostRig rig(12);
+  const HostRig::Ticket ticket = rig.add("one");
+  member::Options options;
+  options.key = {.is_missing = true, .node_keys = ticket.keys};
+  options.self = {rig.map().cluster.id, 1, map::service_of_host(ticket.host), 1};
+  options.beacons = rig.cluster.standalone_options(1).beacons;
+  const auto liar = member::Member::start(rig.cluster.world.add_host("liar", "10.0.1.9").host(),
+                                          options, {{}, [] {
+                                                      member::Report report;
+                                                      report.disks.emplace_back().disk = 1;
+                                                      report.news.lost.emplace_back();
+                                                      report.news.requests.count = 5;
+                                                      return report;
+                                                    }});
+  rig.cluster.world.run_for(3s);
+  std::vector<member::ServiceReport> reports;
+  rig.cluster.management.processes().front().service->member().reports(
+      [&](Result<std::vector<member::ServiceReport>> all) { reports = std::move(all).value(); });
+  rig.until([&] { return !reports.empty(); });
+  const auto told =
+      std::ranges::find(reports, options.self.service, &member::ServiceReport::service);
+  REQUIRE(told != reports.end());
+  CHECK_EQ(told->report.news.requests.count, 5);
+  CHECK(told->report.disks.empty());
+  CHECK(told->report.news.lost.empty());
+}
+
 TEST_CASE("a copy of a host gets no volume, not even while the original restarts") {
   HostRig rig(4);
   const HostRig::Ticket ticket = rig.add("one");
@@ -85,9 +142,11 @@ TEST_CASE("a copy of a host gets no volume, not even while the original restarts
   const VolumeId volume = rig.run_machine(host);
   const Hypervisor& copy =
       rig.start({ticket.host, std::make_shared<wire::MemoryKeyStore>(*ticket.keys)});
-  stays_up(rig, host, 17s);
+  stays_up(rig, host, 22s);
   CHECK_NE(rig.findings().find("NODE-TWICE: host 3007 runs at 10.0.1.1 and at 10.0.1.2"),
            std::string::npos);
+  for (const Cluster::Node& node : rig.cluster.nodes)  // the copy connects again
+    rig.cluster.world.net().reset_connections(copy.process.ip(), node.ip);
   host.kill(Death::process);
   rig.cluster.world.run_for(2s);
   host.start();
@@ -119,6 +178,7 @@ TEST_CASE("a host sees and changes only what is its own") {
   for (const map::Command& command : std::vector<map::Command>{
            map::Reassign{{{.volume = volume, .read_write = {other.id}}}, true},
            map::AttachmentGone{volume, host.id, rig.map().attachment(volume, host.id)->generation},
+           map::AttachmentReady{volume, other.id, 1, "/dev/\033[2J"},
            map::EnrolKey{host.id, key, "", 1}, map::RemoveHost{host.id, true},
            map::HostDown{host.id, 1, 1}, map::NodeDown{1},
            map::ServiceDown{map::service_of_host(other.id), 1}}) {
@@ -164,7 +224,7 @@ TEST_CASE("the keys of a host and of all nodes rotate under load, and a ticket w
   stays_up(rig, host, 7s);
   CHECK(rig.has_own_key(host));
   CHECK_NE(rig.map().node_keys.at(host.id).key, before);
-  CHECK(ticket.keys->list == wire::TrustList::of(rig.map()));
+  CHECK(ticket.keys->list.nodes == wire::TrustList::of(rig.map()).nodes);
   rig.verify(host, volume);
 
   host.kill(Death::process);
