@@ -1,22 +1,28 @@
 #!/usr/bin/env bash
 # guest_boot.sh: the product as a service of a booted Debian 12 with its own kernel and systemd, in an emulated machine: a volume in /etc/fstab, one mounted by
 # hand, a restart of sp-block, a reboot and a power-off, all under a load (guest_stages.sh, which runs in there). Prints a table of times; needs root.
-# One of the two disks is an NVMe drive behind an IOMMU, which the unit of sp-drive takes. A load on a vhost-user socket runs during the restart.
+# One of the two disks is an NVMe drive behind an IOMMU, which the unit of sp-drive takes. That disk is encrypted in place, and at last served through
+# the kernel. A load on a vhost-user socket runs during the restart.
 #   INSTALLED=FOLDER   what `make install DESTDIR=FOLDER` put there, instead of this tree's
 #   GUEST_CACHE=FOLDER where the installed Debian is kept, 300 MB; it may be deleted (else BUILD/guest)
-#   WAY=fuse           without the kernel's NBD driver
+#   WAY=nbd|fuse|ublk  the driver of the devices (nbd). For ublk the machine gets Debian's kernel 6.12.
 #   TIME_LIMIT=SECONDS of one boot (1800), KEEP=1 keeps the disk and what the machine said
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
-cache=${GUEST_CACHE:-$build/guest} limit=${TIME_LIMIT:-1800}
+cache=${GUEST_CACHE:-$build/guest} limit=${TIME_LIMIT:-1800} way=${WAY:-nbd}
 # shellcheck source=/dev/null
 release=$(. /etc/os-release && echo "$VERSION_CODENAME")
 fail() { echo "guest_boot: $*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "needs root, to install a Debian into a folder"
+case $way in
+  nbd | fuse) kernel=$cache/linux-image-cloud-amd64 ;;
+  ublk) kernel=$cache/linux-image-6.12-cloud-amd64 ;;
+  *) fail "WAY must be nbd, fuse or ublk" ;;
+esac
 
 missing=()
-for package in mmdebstrap qemu-system-x86 busybox-static cpio e2fsprogs; do
+for package in mmdebstrap qemu-system-x86 busybox-static cpio e2fsprogs kmod xz-utils; do
   dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed || missing+=("$package")
 done
 if [ "${#missing[@]}" -gt 0 ]; then
@@ -49,35 +55,36 @@ libraries() {
     done | sort -u
 }
 
-kernel_version() { basename "$(echo "$cache"/root/lib/modules/*)"; }
+kernel_version() { basename "$(echo "$kernel"/lib/modules/*)"; }
 if [ ! -e "$cache/ready" ]; then
   echo "installing a Debian of its own kernel and systemd into $cache (once, some minutes)"
   rm -rf "$cache"
   mkdir -p "$cache"
   packages=$(libraries | paste -sd ,)
-  # The kernel's package without the tools that its dependencies bring: our start of the system is four modules.
   mmdebstrap --quiet --variant=essential --mode=root --include="systemd,systemd-sysv,udev,kmod,e2fsprogs,$packages" \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
     "$release" "$cache/root" 2>"$cache/log" || { tail -n 20 "$cache/log" >&2; fail "mmdebstrap failed"; }
-  apt-cache show linux-image-cloud-amd64 >/dev/null 2>&1 || apt-get update -qq
-  kernel=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
-  mkdir "$cache/package"
-  (cd "$cache/package" && apt-get download -qq "$kernel" 2>/dev/null && dpkg -x ./*.deb .)
-  mkdir -p "$cache/root/usr/lib/modules"
-  cp -a "$cache"/package/lib/modules/* "$cache/root/usr/lib/modules/"
-  cp "$cache"/package/boot/vmlinuz-* "$cache/vmlinuz"
-  rm -rf "$cache/package"
-  chroot "$cache/root" depmod "$(kernel_version)"
   touch "$cache/ready"
+fi
+# The kernel's package without the tools that its dependencies bring: our start of the system is four modules.
+if [ ! -e "$kernel/ready" ]; then
+  apt-cache show "${kernel##*/}" >/dev/null 2>&1 || apt-get update -qq
+  package=$(apt-cache depends "${kernel##*/}" | awk '$1 == "Depends:" { print $2; exit }')
+  rm -rf "$kernel"
+  mkdir "$kernel"
+  (cd "$kernel" && apt-get download -qq "$package" 2>/dev/null && dpkg -x ./*.deb . && rm ./*.deb) || fail "cannot download ${kernel##*/}"
+  depmod -b "$kernel" "$(kernel_version)"
+  touch "$kernel/ready"
 fi
 
 make_start() { # the modules that it takes to see the disk
   local start=$work/start file number=10
   mkdir -p "$start"/{bin,modules,proc,root,dev}
   cp /bin/busybox "$start/bin/"
-  for file in $(for module in virtio_pci virtio_blk; do chroot "$cache/root" modprobe -S "$(kernel_version)" --show-depends "$module"; done |
+  for file in $(for module in virtio_pci virtio_blk; do modprobe -d "$kernel" -S "$(kernel_version)" --show-depends "$module"; done |
     awk '$1 == "insmod" && !seen[$2]++ { print $2 }'); do
-    cp "$cache/root$file" "$start/modules/$((number++)).ko"
+    xz -dcf "$file" >"$start/modules/$number.ko"
+    number=$((number + 1))
   done
   cat >"$start/init" <<'END'
 #!/bin/busybox sh
@@ -95,6 +102,8 @@ END
 make_disk() {
   local root=$work/root unit
   cp -al "$cache/root" "$root"
+  rm -rf "$root/usr/lib/modules"
+  cp -al "$kernel/lib/modules" "$root/usr/lib/"
   cp -a --remove-destination "$installed/." "$root/"
   rm -f "$root"/usr/sbin/sp-sim "$root/etc/machine-id" "$root/etc/hostname" "$root/etc/fstab"
   rm -rf "$root"/usr/share/doc/sp
@@ -112,11 +121,12 @@ END
     e2scrub_all.timer fstrim.timer dpkg-db-backup.timer e2scrub_reap.service; do
     ln -sf /dev/null "$root/etc/systemd/system/$unit"
   done
-  [ "${WAY:-}" != fuse ] || echo 'blacklist nbd' >"$root/etc/modprobe.d/no-nbd.conf"
+  echo "$way" >"$root/etc/guest-way"
+  [ "$way" != fuse ] || echo 'blacklist nbd' >"$root/etc/modprobe.d/no-nbd.conf"
   echo guest >"$root/etc/hostname"
   printf '%032x\n' 1 >"$root/etc/machine-id"
   mkdir -p "$root/var/log/journal"
-  truncate -s 500M "$work/drive"
+  truncate -s 200M "$work/drive"
   truncate -s 1500M "$work/disk"
   mke2fs -q -t ext4 -O ^has_journal -d "$root" "$work/disk"
   rm -rf "$root"
@@ -127,7 +137,7 @@ boot() {
   local begin=$SECONDS
   : >"$work/console"
   timeout "$limit" qemu-system-x86_64 -accel tcg,thread=multi -machine q35 -cpu max,la57=off -m 1024 -smp 2 -nodefaults -nographic -serial stdio -no-reboot \
-    -kernel "$cache/vmlinuz" -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 intel_iommu=on iommu=pt no_timer_check systemd.show_status=no random.trust_cpu=on modprobe.blacklist=kvm,kvm_amd,kvm_intel" \
+    -kernel "$kernel/boot/vmlinuz-$(kernel_version)" -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 intel_iommu=on iommu=pt no_timer_check systemd.show_status=no random.trust_cpu=on modprobe.blacklist=kvm,kvm_amd,kvm_intel" \
     -device intel-iommu,intremap=on,caching-mode=on -drive "file=$work/drive,if=none,id=direct,format=raw,cache=unsafe" -device nvme,serial=DIRECT,drive=direct \
     -drive "file=$work/disk,if=virtio,format=raw,cache=unsafe" -device virtio-rng-pci </dev/null >"$work/console" 2>&1 &
   machine=$!

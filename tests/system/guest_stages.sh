@@ -50,6 +50,19 @@ compare() { # folder, when
 
 logged() { journalctl -b -u "$1" -o cat --no-pager | grep -c "$2" >/dev/null; } # unit, text
 is_direct() { until_true 100 "the direct driver" logged sp-serve@1 "driven directly"; }
+disks_are_up() { [ "$(sp-disk list --format=tsv --no-header --timeout 5s | cut -f 3 | grep -cx -- -1)" = 2 ]; }
+# sp-block takes the next driver if its sandbox denies it the best one.
+has_its_way() {
+  local way
+  way=$(cat /etc/guest-way)
+  [[ $(readlink /dev/storpool/web1) == /dev/${way/fuse/loop}* ]] || wrong "the device is $(readlink /dev/storpool/web1), and not of $way"
+}
+end_stage() {
+  local denied
+  denied=$(journalctl -b -u 'sp-*' -o cat --no-pager | grep -E 'refused: the user|Permission denied|not permitted|Read-only file') &&
+    wrong "a service was denied something: $denied"
+  say "STAGE DONE"
+}
 
 set_up() {
   mkdir -p /etc/sp /srv/disks /srv/state /srv/web1 /srv/byhand
@@ -83,7 +96,7 @@ END
   systemctl enable -q sp-beacon sp-serve@1 sp-mgmt sp-block
   systemctl start sp-beacon sp-serve@1 sp-mgmt sp-block || wrong "services do not start"
   say "services have started"
-  until_true 300 "the disks" sh -c "sp-disk list --format=tsv --no-header --timeout 5s | cut -f 3 | grep -cx -- -1 | grep -qx 2"
+  until_true 300 "the disks" disks_are_up
   is_direct
   sp-placement add all 7 8 || wrong "no placement group"
   sp-template create one --place-all all --copies 1 || wrong "no template"
@@ -93,10 +106,40 @@ END
     mkfs.ext4 -q "/dev/storpool/$name" || wrong "no file system"
   done
   say "two volumes are attached"
+  has_its_way
   echo '/dev/storpool/web1 /srv/web1 ext4 _netdev,nofail 0 2' >/etc/fstab
   systemctl daemon-reload
   systemctl start srv-web1.mount || wrong "the line in /etc/fstab does not mount"
   mount /dev/storpool/byhand /srv/byhand || wrong "no mount by hand"
+}
+
+# The server runs already, and gets root's new secret from sp-grant.
+encrypt() {
+  local begin
+  begin=$(now)
+  yes a-marked-block | head -c 8M >/srv/web1/marked
+  (cd /srv/web1 && sha256sum marked) >>"$state/web1.sums"
+  sync -f /srv/web1
+  sp-encrypt new-recovery-key >/root/recovery.key || wrong "no recovery key"
+  sp-encrypt set-recovery-key --recovery-key /root/recovery.key --timeout 300s || wrong "the recovery key is not set"
+  sp-encrypt new-secret || wrong "no disk secret"
+  sp-encrypt start 8 --wait --timeout 300s || wrong "the direct disk is not encrypted"
+  say "TIME encryption of the direct disk|$(($(now) - begin))"
+}
+
+# Without sp-drive, the server gets the kernel's device from sp-grant.
+fall_back() {
+  umount /srv/byhand /srv/web1 || wrong "the volumes cannot be unmounted"
+  systemctl stop sp-serve@1
+  sp-drive release DIRECT || wrong "the drive is not given back"
+  sp-encrypt adopt --recovery-key /root/recovery.key nvme:DIRECT || wrong "the recovery key does not open the direct disk"
+  ! grep -aq a-marked-block /dev/nvme0n1 || wrong "the drive has data in clear text"
+  systemctl mask -q --runtime --now sp-drive
+  systemctl start sp-serve@1 || wrong "the server does not start without sp-drive"
+  until_true 100 "the kernel's driver" logged sp-serve@1 "driven by the kernel"
+  until_true 300 "the disks" disks_are_up
+  mount /srv/web1 || wrong "no mount through the kernel's driver"
+  compare /srv/web1 "through the kernel's driver"
 }
 
 restart() { # the service, under its users
@@ -106,6 +149,8 @@ restart() { # the service, under its users
   guest=$!
   until_true 100 "a connection to the socket" logged sp-block "virtual machine connected"
   systemctl restart sp-drive || wrong "sp-drive does not start again"
+  until_true 100 "sp-drive to take the drive over" logged sp-drive "taken over"
+  until_true 100 "the health of the direct drive" sh -c "sp-drive list --format=tsv | grep -E '^DIRECT.*direct.*ok$'"
   begin=$(now)
   systemctl restart sp-block || wrong "sp-block does not start again"
   before=$(lines web1)
@@ -128,6 +173,7 @@ after_a_boot() {
     say "TIME end of boot $((stage - 1)): $unit stopped in|$(stopped "$unit")"
   done
   is_direct
+  has_its_way
   mount /dev/storpool/byhand /srv/byhand || wrong "the volume cannot be mounted again"
   for folder in /srv/web1 /srv/byhand; do compare "$folder" "after boot $stage"; done
 }
@@ -135,24 +181,26 @@ after_a_boot() {
 case $stage in
   1)
     set_up
+    encrypt
     say "sp-block: $(journalctl -b -u sp-block -o cat --no-pager | grep -m 1 'way=')"
     for folder in /srv/web1 /srv/byhand; do start_load "$folder"; done
     until_true 200 "a load" grows web1 5
     restart
     until_true 200 "a load" grows byhand 5
-    say "STAGE DONE"
+    end_stage
     systemctl reboot 2>/dev/null # no D-Bus here: it says so, and does it
     ;;
   2)
     after_a_boot
     for folder in /srv/web1 /srv/byhand; do start_load "$folder"; done
     until_true 200 "a load" grows web1 $(($(lines web1) + 10))
-    say "STAGE DONE"
+    end_stage
     systemctl poweroff 2>/dev/null
     ;;
   *)
     after_a_boot
-    say "STAGE DONE"
+    fall_back
+    end_stage
     systemctl poweroff 2>/dev/null
     ;;
 esac
