@@ -3,6 +3,7 @@ load helper
 
 teardown() {
   [ -z "${service:-}" ] || kill "$service"
+  [ -z "${loop:-}" ] || losetup -d "$loop"
   [ -z "${top:-}" ] || rm -rf "$top"
 }
 
@@ -72,6 +73,147 @@ start_grant() {
   assert_output --partial 'has 5 characters'
   run sp-grant list --format=tsv
   assert_line "sp-stat"$'\tread\t'"$top/token.sp-stat"
+}
+
+# A disk of root, and a directory that the services can write.
+make_disk() {
+  sp-disk-init --id 1 --size 256M --sparse "$top/disk"
+  install -d -m 777 "$top/open"
+}
+name_disk() {
+  sed -i '/^\[node.1.server.1]/,$d' "$SP_CONFIG"
+  printf '[node.1.server.1]\ndisks = ["%s"]\n' "$1" >>"$SP_CONFIG"
+}
+is_granted() { name_disk "$1" && as sp-serve "$top/bin/sp-disk-check" "$1"; }
+is_refused() { # path, reason in the log
+  run is_granted "$1"
+  assert_output --partial 'Permission denied'
+  run tail -n 1 "$top/log"
+  assert_output --partial "$2"
+}
+
+@test "a link of a service is followed at no place of a path" {
+  make_node
+  start_grant
+  make_disk
+  for user in sp-serve sp-vcctl sp-proxy sp-watch sp-repl; do
+    as "$user" ln -s .. "$top/open/$user.directory"
+    is_refused "$top/open/$user.directory/disk" "$user.directory\" is a symbolic link"
+    as "$user" ln -s ../disk "$top/open/$user"
+    is_refused "$top/open/$user" "$user\" is a symbolic link"
+  done
+  ln -s open/sp-serve "$top/by-root"
+  is_refused "$top/by-root" 'sp-serve" is a symbolic link'
+}
+
+@test "the links of root are followed" {
+  make_node
+  start_grant
+  make_disk
+  install -d -m 700 "$top/closed" "$top/closed/by-id"
+  ln -s ../../disk "$top/closed/by-id/relative"
+  ln -s "$top/closed/by-id/" "$top/closed/absolute"
+  ln -s circle "$top/closed/circle"
+  is_granted "$top/closed/by-id/relative"
+  is_granted "$top/closed/absolute/relative"
+  is_granted "$top/closed/absolute/.././/by-id/relative"
+  run is_granted "$top/closed/circle"
+  assert_output --partial 'Too many levels of symbolic links'
+  run is_granted "$top/closed/missing"
+  assert_output --partial 'No such file'
+  run is_granted "$top/closed/by-id/relative/"
+  assert_output --partial 'Not a directory'
+}
+
+@test "a file with several names is refused if anybody may create hard links" {
+  make_node
+  make_disk
+  ln "$top/disk" "$top/open/disk"
+  echo 0 >"$top/protected_hardlinks"
+  start_grant
+  nsenter --mount --target "$service" mount --bind "$top/protected_hardlinks" /proc/sys/fs/protected_hardlinks
+  is_refused "$top/open/disk" 'several hard links'
+  echo 1 >"$top/protected_hardlinks"
+  is_granted "$top/open/disk"
+}
+
+@test "a service gets no directory, pipe or character device" {
+  make_node
+  start_grant
+  mkdir -m 700 "$top/directory"
+  mkfifo -m 600 "$top/pipe"
+  mknod -m 600 "$top/null" c 1 3
+  for name in directory pipe null; do is_refused "$top/$name" 'neither a regular file nor a block device'; done
+}
+
+@test "a block device is passed only as a disk" {
+  make_node
+  start_grant
+  make_disk
+  loop=$(losetup --find --show "$top/disk") || skip "needs a loop device"
+  is_granted "$loop"
+  ln -sf "$loop" "$top/token"
+  run as sp-stat "$top/bin/sp-status" --timeout 100ms
+  assert_output --partial 'token: Permission denied'
+}
+
+# Asks as a server does, with this setting of disk_secret.
+ask_for_secret() {
+  sed -i '/^disk_secret/d' "$SP_CONFIG"
+  echo "disk_secret = \"$1\"" >>"$SP_CONFIG"
+  as sp-serve perl -MSocket -e 'socket(S, AF_UNIX, SOCK_SEQPACKET, 0); connect(S, pack_sockaddr_un(shift)) or die;
+    send(S, "disk-secret\0", 0); recv(S, $_, 9999, 0); tr/\0/ /; print' "$top/grant"
+}
+
+@test "the disk secret is not read through a link of a service" {
+  make_node
+  start_grant
+  install -d -m 777 "$top/open"
+  ln -s token "$top/by-root"
+  run ask_for_secret "file:$top/by-root"
+  assert_output --partial 'ok secret-token'
+  as sp-serve ln -s ../token "$top/open/file"
+  as sp-serve ln -s .. "$top/open/directory"
+  for setting in {file,systemd-creds}:"$top"/open/{file,directory/token}; do
+    run ask_for_secret "$setting"
+    assert_output --regexp '^error .* is a symbolic link'
+  done
+  run ask_for_secret "file:$top/missing"
+  assert_output --regexp "^error .*$top/missing: No such file"
+}
+
+@test "root runs no program for the disk secret that a service can replace" {
+  make_node
+  start_grant
+  install -d -m 777 "$top/open"
+  printf '#!/bin/sh\necho from-the-program\n' | install /dev/stdin "$top/program"
+  ln -s program "$top/by-root"
+  run ask_for_secret "program:$top/by-root"
+  assert_output --partial 'ok from-the-program'
+  as sp-serve ln -s ../program "$top/open/link"
+  install "$top/program" "$top/open/program"
+  install -m 777 "$top/program" "$top/writable"
+  install -o 1234 "$top/program" "$top/foreign"
+  for name in open/link open/program writable foreign; do
+    run ask_for_secret "program:$top/$name"
+    assert_output --regexp '^error .*(is a symbolic link|other than root can change)'
+  done
+}
+
+@test "a link of a service does not lead to another state directory" {
+  make_node
+  install -d -m 777 "$top/open"
+  install -d -m 700 "$top/private"
+  as sp-beacon ln -s ../private "$top/open/link"
+  ln -s ../open/link "$top/state/keys"
+  run with_users sp-grant prepare beacon
+  assert_output --partial 'is a symbolic link'
+  sed -i "s,$top/state,$top/open/link," "$SP_CONFIG"
+  run with_users sp-grant prepare beacon
+  assert_output --partial 'is a symbolic link'
+  assert_equal "$(stat -c '%u:%g %a' "$top/private")" '0:0 700'
+  chown -h root "$top/open/link"
+  with_users sp-grant prepare beacon
 }
 
 @test "the beacon gets what root has restored, and nothing else" {

@@ -96,13 +96,14 @@ SecretSource secret_source(const Config& config, const NodeConfig& node) {
   return {SecretSource::Kind::file, folder / fmt::format("disk-secret.{}", node.id)};
 }
 
-Result<std::string> read_disk_secret_text(const Config& config, const NodeConfig& node) {
+Result<std::string> read_disk_secret_text(const Config& config, const NodeConfig& node,
+                                          TextReader read_file) {
   const SecretSource source = secret_source(config, node);
   if (source.kind == SecretSource::Kind::program)
     return run_key_program(
         {source.path, fmt::format("{:016x}", config.cluster_id), std::to_string(node.id)});
-  if (source.kind == SecretSource::Kind::file) return read_text(source.path, Secrecy::secret);
-  SP_TRY(const std::string credential, read_text(source.path, Secrecy::open));
+  if (source.kind == SecretSource::Kind::file) return read_file(source.path, Secrecy::secret);
+  SP_TRY(const std::string credential, read_file(source.path, Secrecy::open));
   return decrypt_credential(credential);
 }
 

@@ -6,6 +6,7 @@
 
 #include "platform/crypto/keys.h"
 #include "tools/cli/config.h"
+#include "tools/cli/text_file.h"
 
 namespace sp::cli {
 
@@ -19,8 +20,10 @@ struct SecretSource {
 std::optional<SecretSource> parse_secret_source(std::string_view setting);
 SecretSource secret_source(const Config& config, const NodeConfig& node);
 
+using TextReader = Result<std::string> (*)(const std::string& path, Secrecy secrecy);
 // Code::not_found: there is no such file. A program gets 20 seconds.
-Result<std::string> read_disk_secret_text(const Config& config, const NodeConfig& node);
+Result<std::string> read_disk_secret_text(const Config& config, const NodeConfig& node,
+                                          TextReader read_file = read_text);
 // One or more secrets. No error quotes a line.
 Result<std::vector<crypto::KeyPair>> parse_disk_secrets(std::string_view text);
 Result<std::vector<crypto::KeyPair>> read_disk_secrets(const Config& config,

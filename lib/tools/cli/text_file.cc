@@ -72,6 +72,12 @@ Result<std::string> read_text(const std::string& path, Secrecy secrecy) {
                                         : Code::failed;
     return Error(code, fmt::format("cannot open {}: {}", path, std::strerror(errno)));
   }
+  Result<std::string> text = read_open_text(fd, path, secrecy);
+  close(fd);
+  return text;
+}
+
+Result<std::string> read_open_text(int fd, const std::string& path, Secrecy secrecy) {
   struct stat status {};
   std::string text;
   Result<std::string> result = std::string();
@@ -94,7 +100,6 @@ Result<std::string> read_text(const std::string& path, Secrecy secrecy) {
     else
       result = text_of(text);
   }
-  close(fd);
   return result;
 }
 

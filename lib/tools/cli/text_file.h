@@ -13,6 +13,8 @@ enum class Secrecy : uint8_t { open, secret };
 
 // The whole of a small file, in UTF-8. One with a secret must not be open to others.
 Result<std::string> read_text(const std::string& path, Secrecy secrecy);
+// The same for a file that the caller has opened, and closes. `path` is for messages.
+Result<std::string> read_open_text(int fd, const std::string& path, Secrecy secrecy);
 std::string text_of(std::string_view bytes);  // the same for what was read
 
 // The first line with something in it, without blanks around it, and its number; 0: there is none.

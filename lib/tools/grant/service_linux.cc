@@ -19,6 +19,7 @@
 #include "tools/cli/disk_secret.h"
 #include "tools/cli/text_file.h"
 #include "tools/grant/rules.h"
+#include "tools/grant/walk_linux.h"
 
 namespace sp::grant {
 
@@ -48,14 +49,47 @@ std::string granted_path(const Rule& rule, const std::string& asked) {
   return rule.kind == Rule::Kind::token && ::lstat(own.c_str(), &status) == 0 ? own : asked;
 }
 
-// The path may be in a directory that a service can write, so the link of a service is not
-// followed.
-int open_for_service(const std::string& path, int flags) {
-  struct stat link {};
-  const bool follows = ::lstat(path.c_str(), &link) == 0 && S_ISLNK(link.st_mode) &&
-                       !io::is_service_user(link.st_uid);
-  return ::open(path.c_str(),
-                flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
+int refuse_open(const std::string& user, const std::string& path, std::string_view why) {
+  fmt::print(stderr, "refused: the user {} may not open {}; {}\n", user, cli::json_quoted(path),
+             why);
+  errno = EACCES;
+  return -1;
+}
+
+// As open(2). The descriptor of a directory would lead out of the sandbox of the service.
+int open_for_service(const Rule& rule, const std::string& path, int flags) {
+  const Walked file = walk(path);
+  if (!file.refusal.empty()) return refuse_open(rule.user, path, file.refusal);
+  if (file.error_number != 0) {
+    errno = file.error_number;
+    return -1;
+  }
+  const bool is_disk = rule.kind == Rule::Kind::disk;
+  if (!S_ISREG(file.status.st_mode) && !(is_disk && S_ISBLK(file.status.st_mode)))
+    return refuse_open(
+        rule.user, path,
+        is_disk ? "it is neither a regular file nor a block device" : "it is not a regular file");
+  return ::open(handle_of(file.fd).c_str(), flags | O_CLOEXEC | O_NONBLOCK);
+}
+
+Result<std::string> read_by_walk(const std::string& path, cli::Secrecy secrecy) {
+  const Walked file = walk(path);
+  SP_CHECK(file.outcome(path));
+  if (!S_ISREG(file.status.st_mode)) return Error(Code::invalid, path + " is not a regular file");
+  const os::Fd readable(::open(handle_of(file.fd).c_str(), O_RDONLY | O_CLOEXEC));
+  if (!readable) return os::system_error("cannot open " + path, errno);
+  return cli::read_open_text(readable.number(), path, secrecy);
+}
+
+// The program is started by its path, so that path must stay what it is now.
+Status check_secret_program(const std::string& path) {
+  const Walked program = walk(path);
+  // Code::not_found would say that the node has no secret.
+  if (const Status found = program.outcome(path); !found.ok())
+    return Error(Code::failed, found.error().message());
+  if (program.is_only_roots) return {};
+  return Error(Code::refused, "a user other than root can change " + path +
+                                  " or a directory above it: correct the owner and the mode");
 }
 
 struct Settings {
@@ -102,7 +136,11 @@ class Service {
       return Error(Code::not_authorised, "the user " + user + " may not have the disk secret");
     const std::shared_ptr<const Settings> settings = present();
     SP_TRY(const cli::NodeConfig node, cluster_.own(settings->config));
-    SP_TRY(const std::string text, cli::read_disk_secret_text(settings->config, node));
+    const cli::SecretSource source = cli::secret_source(settings->config, node);
+    if (source.kind == cli::SecretSource::Kind::program)
+      SP_CHECK(check_secret_program(source.path));
+    SP_TRY(const std::string text,
+           cli::read_disk_secret_text(settings->config, node, read_by_walk));
     return cli::text_of(text);
   }
 
@@ -120,12 +158,9 @@ class Service {
     for (const Rule& rule : settings->rules) {
       const bool is_enough = rule.kind == Rule::Kind::disk || (flags & O_RDWR) == 0;
       if (rule.user == user && is_enough && is_about(rule, path))
-        return open_for_service(granted_path(rule, path), flags);
+        return open_for_service(rule, granted_path(rule, path), flags);
     }
-    fmt::print(stderr, "refused: the user {} may not open {}; see 'sp-grant list'\n", user,
-               cli::json_quoted(path));
-    errno = EACCES;
-    return -1;
+    return refuse_open(user, path, "see 'sp-grant list'");
   }
 
   // An sp.toml that is being edited changes nothing.

@@ -12,6 +12,7 @@
 #include "platform/os/os_linux.h"
 #include "platform/os/program_linux.h"
 #include "tools/cli/config.h"
+#include "tools/grant/walk_linux.h"
 
 namespace sp::grant {
 
@@ -29,24 +30,31 @@ struct Held {
   os::Fd fd;
   std::string path;  // for messages
   struct stat status {};
-  std::string handle() const { return fmt::format("/proc/self/fd/{}", fd.number()); }
+  std::string handle() const { return handle_of(fd); }
 };
 
-Result<Held> hold(int parent, const std::string& name, std::string path, int flags) {
-  Held held{os::Fd(::openat(parent, name.c_str(), O_PATH | O_CLOEXEC | flags)), std::move(path)};
+Result<Held> hold(int parent, const std::string& name, std::string path) {
+  Held held{os::Fd(::openat(parent, name.c_str(), O_PATH | O_CLOEXEC | O_NOFOLLOW)),
+            std::move(path)};
   if (!held.fd || ::fstat(held.fd.number(), &held.status) != 0)
     return os::system_error("open " + held.path, errno);
   return held;
 }
 
+Result<Held> hold_by_walk(int parent, const std::string& name, std::string path) {
+  Walked walked = walk(name, parent);
+  SP_CHECK(walked.outcome(path));
+  return Held{std::move(walked.fd), std::move(path), walked.status};
+}
+
 // An administrator may have moved a part elsewhere, and left a link.
 Result<Held> hold_entry(const Held& parent, const std::string& name) {
-  SP_TRY(Held entry, hold(parent.fd.number(), name, parent.path + '/' + name, O_NOFOLLOW));
+  SP_TRY(Held entry, hold(parent.fd.number(), name, parent.path + '/' + name));
   const mode_t mode = parent.status.st_mode;
   const bool is_protected =
       parent.status.st_uid == 0 && ((mode & S_ISVTX) != 0 || (mode & (S_IWGRP | S_IWOTH)) == 0);
   if (S_ISLNK(entry.status.st_mode) && entry.status.st_uid == 0 && is_protected)
-    return hold(parent.fd.number(), name, entry.path, 0);
+    return hold_by_walk(parent.fd.number(), name, entry.path);
   return entry;
 }
 
@@ -63,12 +71,6 @@ Result<Held> have_directory(const Held& parent, const std::string& name, mode_t 
   SP_TRY(Held directory, hold_entry(parent, name));
   if (S_ISDIR(directory.status.st_mode)) return directory;
   return Error(Code::refused, directory.path + " is not a directory: move it away");
-}
-
-// Otherwise a service could link any file of root into its directory.
-bool are_hard_links_protected() {
-  const auto setting = os::read_small_file("/proc/sys/fs/protected_hardlinks");
-  return setting.ok() && *setting == "1";
 }
 
 // Gives away the entries whose names begin with `prefix`, and all below them. Files get `rights`
@@ -149,9 +151,9 @@ Status prepare_state(const std::string& state_dir, const std::string& service,
   if (failure)
     return Error(Code::not_found, fmt::format("state_dir {}: {}: create or mount the directory",
                                               state_dir, failure.message()));
+  SP_TRY(Held state, hold_by_walk(AT_FDCWD, state_dir + '/', state_dir));
   SP_CHECK(open_way_to(state_dir));
   if (real != state_dir) SP_CHECK(open_way_to(real));
-  SP_TRY(Held state, hold(AT_FDCWD, real, state_dir, O_DIRECTORY));
 
   SP_TRY(Held audit, have_directory(state, "audit", 0700));
   SP_CHECK(set_rights(audit, {0, auditors}, 03770));
