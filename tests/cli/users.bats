@@ -216,6 +216,27 @@ ask_for_secret() {
   with_users sp-grant prepare beacon
 }
 
+@test "every unit that is not root can read an sp.toml of mode 0600" {
+  make_node
+  start_grant
+  chmod 600 "$SP_CONFIG"
+  setting() { sed -n "s/^$1=//p" "$unit" | xargs; }
+  unit=$SP_SOURCE/packaging/systemd/sp-grant.socket
+  with_users chgrp "$(setting SocketGroup)" "$top/grant"
+  chmod "$(setting SocketMode)" "$top/grant"
+  local faults=()
+  for unit in $(grep -l ^User= "$SP_SOURCE"/packaging/systemd/*.service); do
+    user=$(setting User) groups=$(echo "$(setting User) $(setting SupplementaryGroups)" | xargs | tr ' ' ,)
+    with_users setpriv --reuid "$user" --regid "$user" --groups "$groups" "$top/bin/sp-status" --show-config >/dev/null ||
+      faults+=("${unit##*/} cannot read it")
+    for key in Wants After; do
+      [[ " $(setting $key) " == *' sp-grant.service '* ]] || faults+=("${unit##*/} lacks $key=sp-grant.service")
+    done
+    [[ $(setting RestrictAddressFamilies) =~ ^$|AF_UNIX ]] || faults+=("${unit##*/} lacks AF_UNIX")
+  done
+  [ "${#faults[@]}" -eq 0 ] || fail "$(printf '%s\n' "${faults[@]}")"
+}
+
 @test "the beacon gets what root has restored, and nothing else" {
   make_node
   cd "$top/state"
