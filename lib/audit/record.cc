@@ -45,13 +45,20 @@ std::string hash_of(std::string_view text) { return to_hex(crypto::sha256(as_byt
 
 void mask_secrets(std::string& text) {
   constexpr size_t secret_bytes_least = 32;
+  // Linear in the size, since a client chooses the text: a long run of letters is read only once.
   const auto mask = [&text](std::string_view start, const char* letters) {
-    for (size_t at = text.find(start); at != text.npos; at = text.find(start, at + 1)) {
-      const size_t from = at + start.size();
-      const size_t size = std::min(text.find_first_not_of(letters, from), text.size()) - from;
-      const bool has_number = from < text.size() && text[from] >= '0' && text[from] <= '9';
-      if (has_number && size >= secret_bytes_least) text.replace(from, size, "*");
+    std::string masked;
+    size_t copied = 0;
+    for (size_t at = text.find(start); at != text.npos; at = text.find(start, at)) {
+      at += start.size();
+      if (at == text.size() || text[at] < '0' || text[at] > '9') continue;
+      const size_t end = std::min(text.find_first_not_of(letters, at), text.size());
+      if (end - at < secret_bytes_least) continue;
+      masked.append(text, copied, at - copied) += '*';
+      copied = at = end;
     }
+    // The swap also frees the memory of a long text that has become short.
+    if (copied != 0) text.swap(masked.append(text, copied));
   };
   mask("sp_", "0123456789abcdefghijklmnopqrstuvwxyz_");
   mask("DHHC-1:", "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ+/=:");

@@ -26,6 +26,27 @@ TEST_CASE("a token in the wrong place and control characters do not reach a reco
   CHECK(record.object == "sp_*/sp_1_disk");
 }
 
+TEST_CASE("a request that is full of the beginnings of tokens does not hang the masking") {
+  const auto repeated = [](std::string_view part, size_t count) {
+    std::string text;
+    while (count-- > 0) text += part;
+    return text;
+  };
+  const auto masked = [](std::string text) {
+    mask_secrets(text);
+    return text;
+  };
+  // With quadratic work these take hours.
+  const std::string beginnings = repeated("sp_", 2'000'000);
+  CHECK((masked(beginnings) == beginnings));
+  const std::string secret(32, '1');
+  CHECK((masked(repeated("sp_" + secret + " DHHC-1:" + secret + " ", 100'000)) ==
+         repeated("sp_* DHHC-1:* ", 100'000)));
+  CHECK(masked("sp_sp_" + secret) == "sp_sp_*");
+  CHECK(masked("DHHC-1:" + secret + "sp_" + secret) == "DHHC-1:*_*");
+  CHECK(masked("sp_" + secret.substr(1) + " sp_") == "sp_" + secret.substr(1) + " sp_");
+}
+
 TEST_CASE("a command has an author from level 9 on, and only management names a token") {
   map::Map map;
   map::Command command = map::DeleteVolume{1};
