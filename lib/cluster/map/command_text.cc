@@ -4,7 +4,7 @@ namespace sp::map {
 
 namespace {
 
-constexpr size_t described_bytes_max = 4000;
+constexpr size_t described_bytes_max = 4000;  // and the rest of the last value
 
 // "set" has the values for the key-value store. Nobody knows what clients keep there.
 bool is_confidential_field(std::string_view name) {
@@ -14,8 +14,9 @@ bool is_confidential_field(std::string_view name) {
 
 }  // namespace
 
+// No value is cut, because the audit log would not recognise and mask a part of a token.
 void CommandDescriber::add(std::string_view more) {
-  text.arguments += more.substr(0, described_bytes_max - text.arguments.size());
+  if (text.arguments.size() < described_bytes_max) text.arguments += more;
 }
 
 void CommandDescriber::add_number(int64_t value) { add(std::to_string(value)); }

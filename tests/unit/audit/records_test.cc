@@ -47,6 +47,16 @@ TEST_CASE("a request that is full of the beginnings of tokens does not hang the 
   CHECK(masked("sp_" + secret.substr(1) + " sp_") == "sp_" + secret.substr(1) + " sp_");
 }
 
+TEST_CASE("the end of a long command does not leave a part of a token in its record") {
+  const std::string token = "sp_12_" + std::string(64, 'z');
+  for (size_t size = 3900; size < 4000; ++size) {
+    const std::string name = "sp_" + std::string(size, '1') + " " + token;
+    Record record{.arguments = map::describe(map::PutTargetHost{name}).arguments};
+    make_printable(record);
+    REQUIRE(record.arguments.find('z') == std::string::npos);
+  }
+}
+
 TEST_CASE("a command has an author from level 9 on, and only management names a token") {
   map::Map map;
   map::Command command = map::DeleteVolume{1};
