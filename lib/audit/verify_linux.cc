@@ -35,9 +35,16 @@ void count_record(Verdict& verdict, const Record& record,
 Result<Verdict> verify_chain(const ChainFiles& files, const std::vector<std::string>& expected) {
   Verdict verdict;
   BackwardLines lines(files, {});
-  uint64_t faults = 0, oldest_file = 0;
+  const uint64_t newest_file = files.rbegin()->first;
+  uint64_t faults = 0, oldest_file = newest_file;
   const auto complain = [&](const std::string& fault) {
     if (!fault.empty() && faults++ == 0) verdict.fault = files.at(oldest_file) + ": " + fault;
+  };
+  // The newest file may be empty after a crash, but then its number follows the last record.
+  const auto check_end = [&](uint64_t last) {
+    if (newest_file > last + 1 && faults++ == 0)
+      verdict.fault = fmt::format("{}: records {} to {} are missing", files.at(newest_file),
+                                  last + 1, newest_file - 1);
   };
   std::optional<Record> later;
   while (true) {
@@ -53,6 +60,7 @@ Result<Verdict> verify_chain(const ChainFiles& files, const std::vector<std::str
     if (!has_right_hash(lines.line()))
       complain(fmt::format("record {} was changed", record->sequence));
     if (later) complain(fault_between(*record, *later));
+    if (!later) check_end(record->sequence);
     count_record(verdict, *record, expected);
     later = std::move(record);
   }
@@ -62,6 +70,9 @@ Result<Verdict> verify_chain(const ChainFiles& files, const std::vector<std::str
   const uint64_t first = !is_rotated ? 1 : has_oldest ? files.begin()->first : oldest_file;
   if (later && later->sequence != first)
     complain(fmt::format("records before {} are missing", later->sequence));
+  // Without the newest file, the writer has rotated all of the listed files away.
+  if (!later && os::open_fd(files.at(newest_file), O_PATH).ok())
+    check_end(is_rotated && files.begin()->first != 0 ? files.begin()->first - 1 : 0);
   if (faults > 1) verdict.fault += fmt::format(", and {} earlier faults", faults - 1);
   return verdict;
 }

@@ -73,6 +73,26 @@ TEST_CASE("verification finds every changed byte, and removed, moved and forged 
   CHECK(directory.has_fault("record 2 was replaced"));
 }
 
+TEST_CASE("verification finds that the newest files, or all files, were emptied") {
+  const Directory directory;
+  directory.write(1, 100);
+  const ChainFiles files = directory.files();
+  REQUIRE(files.size() >= 3);
+  const uint64_t newest = files.rbegin()->first;
+  // A crash or a full file system leaves the same: a new file without its first record.
+  fs::resize_file(files.at(newest), 0);
+  CHECK(directory.verdict().fault == "");
+  for (auto file = std::next(files.rbegin()); file != files.rend(); ++file) {
+    fs::resize_file(file->second, 0);
+    CHECK(directory.verdict().fault == files.at(newest) + ": records " +
+                                           std::to_string(file->first) + " to " +
+                                           std::to_string(newest - 1) + " are missing");
+  }
+  for (const auto& [first, path] : files)
+    if (first != newest) fs::remove(path);
+  CHECK(directory.has_fault("records 1 to"));
+}
+
 TEST_CASE("a line that a crash has cut off at any byte does not break the chain") {
   const Directory directory;
   directory.write(1, 2);
