@@ -23,6 +23,8 @@ constexpr auto tally_period = std::chrono::seconds(60);
 constexpr auto hanging_after = std::chrono::seconds(30);
 // A beacon that catches up applies commands faster than they are written.
 constexpr size_t burst_factor = 8;
+// Of each chain. A record that names many volumes has 700 KB, and a usual one has 1 KB.
+constexpr size_t waiting_bytes_max = 64u << 20;
 
 int64_t wall_time_ms() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
@@ -35,10 +37,15 @@ struct Lane {
     (void)writer.load();  // the first record meets the same error, and reports it
     last_index = writer.last_index();
   }
+  void push(Record record) {
+    waiting.push_back(std::move(record));
+    waiting_bytes += memory_bytes(waiting.back());
+  }
   ChainWriter writer;  // the thread's
   uint64_t last_index = 0;
   // Under the mutex.
   std::deque<Record> waiting;
+  size_t waiting_bytes = 0;  // also of the record that is being written
   Tally tally;
   Head head;
   std::string why;
@@ -165,12 +172,12 @@ class FileStore final : public Store {
   void enqueue(Lane& lane, Record record) {
     record.node = options_.self.node;
     const size_t most = options_.waiting_records_max * (lane.why.empty() ? burst_factor : 1);
-    if (lane.waiting.size() < most) {
-      lane.waiting.push_back(std::move(record));
+    if (lane.waiting.size() < most && lane.waiting_bytes < waiting_bytes_max) {
+      lane.push(std::move(record));
       has_news_ = true;
       return wake_.notify_one();
     }
-    if (lane.waiting.back().kind != "lost") lane.waiting.push_back(own_record("lost"));
+    if (lane.waiting.empty() || lane.waiting.back().kind != "lost") lane.push(own_record("lost"));
     ++lane.waiting.back().count;
     ++health_.lost;
     if (lane.why.empty())
@@ -193,6 +200,7 @@ class FileStore final : public Store {
       lock.lock();
       note_outcome(lane, written);
       if (!written.ok()) return lane.waiting.push_front(std::move(record));
+      lane.waiting_bytes -= memory_bytes(record);
       lane.head = lane.writer.head();
     }
   }

@@ -75,6 +75,14 @@ void make_printable(Record& record) {
   }
 }
 
+size_t memory_bytes(const Record& record) {
+  size_t bytes = sizeof record + record.volumes.capacity() * sizeof(NamedVolume);
+  for (const auto& [name, member] : text_members) bytes += (record.*member).capacity();
+  for (const NamedVolume& volume : record.volumes)
+    bytes += volume.name.capacity() + volume.id.capacity();
+  return bytes;
+}
+
 std::string time_text(int64_t time_ms) {
   const time_t seconds = time_ms / 1000;
   tm parts{};

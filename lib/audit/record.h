@@ -40,6 +40,7 @@ constexpr size_t named_volumes_max = 1024;  // in one record
 void mask_secrets(std::string& text);
 // Masks secrets, cuts the texts to their bounds, and replaces all but printable ASCII.
 void make_printable(Record& record);
+size_t memory_bytes(const Record& record);  // with all that it has allocated
 std::string to_json(const Record& record);
 Record record_of(const api::Value& object);
 

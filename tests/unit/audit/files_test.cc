@@ -160,5 +160,31 @@ TEST_CASE("records wait while they cannot be written, and the lost ones are coun
   CHECK(read_page(directory.path, {.until_ms = 2})->records.size() == 30 - lost);
 }
 
+TEST_CASE("large records that cannot be written do not fill the memory") {
+  const Directory directory;
+  fs::remove(directory.path);
+  std::ofstream(directory.path) << "no directory";
+  const auto host = io::RealHost::create();
+  REQUIRE(host.ok());
+  auto store = open_store(**host, {directory.path, {ServiceKind::mgmt, 1, 1}, 1 << 30});
+  Record large{.time_ms = 1};
+  large.volumes.assign(named_volumes_max, {std::string(300, 'n'), std::string(300, 'i')});
+  for (int i = 0; i < 200; ++i) store->append(Chain::changes, large);
+  const uint64_t lost = store->health().lost;
+  CHECK(lost >= 90);  // each has 600 KiB
+  CHECK(lost < 150);
+
+  fs::remove(directory.path);
+  const auto is_written = [&] {
+    const Health health = store->health();
+    return health.waiting == 0 && health.why.empty();
+  };
+  while (!is_written()) (*host)->run_until(is_written, std::chrono::milliseconds(10));
+  store->append(Chain::changes, large);
+  CHECK(store->health().lost == lost);
+  store.reset();
+  CHECK(directory.verdict().lost == lost);
+}
+
 }  // namespace
 }  // namespace sp::audit
