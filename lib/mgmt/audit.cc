@@ -19,6 +19,13 @@ bool names_secret(std::string name) {
                              [&](const char* part) { return name.find(part) != name.npos; });
 }
 
+// Before any cut: a part of a token would not be recognised.
+std::string masked_copy(std::string_view text) {
+  std::string copy(text);
+  audit::mask_secrets(copy);
+  return copy;
+}
+
 // Like JSON without quotes, which the log would have to escape.
 void append_arguments(std::string& text, const Value& value, bool is_hidden) {
   if (value.object() != nullptr) {
@@ -26,7 +33,8 @@ void append_arguments(std::string& text, const Value& value, bool is_hidden) {
     text += '{';
     for (const auto& [name, member] : value.members()) {
       if (text.size() > audit_arguments_bytes_max) break;
-      text.append(std::exchange(separator, ",")).append(name, 0, audit_text_bytes_max) += ':';
+      text.append(std::exchange(separator, ","))
+          .append(masked_copy(name), 0, audit_text_bytes_max) += ':';
       append_arguments(text, member, is_hidden || names_secret(name));
     }
     text += '}';
@@ -41,17 +49,17 @@ void append_arguments(std::string& text, const Value& value, bool is_hidden) {
   } else if (is_hidden && value.boolean() == nullptr) {
     text += '*';
   } else {
-    text +=
-        value.text() != nullptr ? value.text()->substr(0, audit_text_bytes_max) : to_json(value);
+    text += value.text() != nullptr ? masked_copy(*value.text()).substr(0, audit_text_bytes_max)
+                                    : to_json(value);
   }
 }
 
 std::string for_one_line(std::string_view text, size_t bytes_max) {
-  std::string line(text.substr(0, bytes_max));
-  audit::mask_secrets(line);
+  std::string line = masked_copy(text);
+  if (line.size() > bytes_max) line = line.substr(0, bytes_max) + "...";
   std::ranges::replace_if(
       line, [](char c) { return c < ' ' || c > '~'; }, '?');
-  return text.size() > bytes_max ? line + "..." : line;
+  return line;
 }
 
 }  // namespace

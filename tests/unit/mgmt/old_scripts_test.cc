@@ -170,6 +170,22 @@ TEST_CASE("the line of a change has no secret, no control character, and an end"
   CHECK_LT(line_of("VolumesReassign", many + "]").size(), 2200);
 }
 
+TEST_CASE("a token at the place where a text is cut is not logged in part") {
+  LogLines lines;
+  const auto is_hidden = [&lines](const std::string& call, const std::string& json) {
+    audit_change(lines.log, {"POST", "/ctrl/1.0/" + call, json, "the-token", "10.0.0.7"},
+                 *parse_json(json), "ok", 12);
+    return lines.all.back().find('z') == std::string::npos;
+  };
+  std::string many;
+  for (int i = 0; i < 850; ++i) many += "0,";
+  const std::string text = std::string(280, '-') + "sp_12_" + std::string(64, 'z');
+  CHECK(is_hidden("VolumeDelete/" + text.substr(13), "{}"));
+  CHECK(is_hidden("VolumeCreate", R"({"name":")" + text + R"("})"));
+  CHECK(is_hidden("VolumeCreate", R"({")" + text + R"(":1})"));
+  CHECK(is_hidden("VolumesReassign", "[" + many + '"' + text + R"("])"));
+}
+
 TEST_CASE("a change that the service drops when it stops is logged with an unknown outcome") {
   LogLines lines;
   Bench bench;
