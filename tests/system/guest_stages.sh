@@ -59,8 +59,9 @@ has_its_way() {
 }
 end_stage() {
   local denied
-  denied=$(journalctl -b -u 'sp-*' -o cat --no-pager | grep -E 'refused: the user|Permission denied|not permitted|Read-only file') &&
+  if denied=$(journalctl -b -u 'sp-*' -o cat --no-pager | grep -E 'refused: the user|Permission denied|not permitted|Read-only file'); then
     wrong "a service was denied something: $denied"
+  fi
   say "STAGE DONE"
 }
 
