@@ -26,6 +26,7 @@
 #include "cluster/map/node_key.h"
 #include "cluster/map/removed_node.h"
 #include "cluster/map/sealing.h"
+#include "cluster/map/system.h"
 #include "cluster/map/table.h"
 #include "cluster/map/target.h"
 #include "cluster/map/template.h"
@@ -206,6 +207,7 @@ struct Map : TargetTables {
   std::map<uint32_t, Token> tokens;
   std::map<std::string, Tenant> tenants;
   std::map<NodeId, ClientHost> client_hosts;
+  MemberList system_members;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "cluster/map/system_rules.h"
+
 namespace sp::state {
 namespace {
 
@@ -144,6 +146,13 @@ bool from_column(std::string_view text, map::Trial& trial) {
 std::string to_column(map::Protocol protocol) { return std::string(name_of(protocol)); }
 bool from_column(std::string_view text, map::Protocol& protocol) {
   return named(text, map::protocol_names, protocol);
+}
+
+std::string to_column(map::MemberState state) { return std::string(map::state_text(state)); }
+bool from_column(std::string_view text, map::MemberState& state) {
+  const auto parsed = map::parse_member_state(text);
+  if (parsed) state = *parsed;
+  return parsed.has_value();
 }
 
 std::string to_column(const std::map<std::string, uint64_t>& keys) {

@@ -123,6 +123,7 @@ constexpr PinnedCommand pinned_commands[] = {
     {"SetRecoveryKey", 165, 9, 16, 0x36b56a049ceba7e2},
     {"EncryptDisks", 166, 9, 13, 0xfa8c567298f591f8},
     {"ReportDiskEncryption", 167, 9, 45, 0x50a557a2c3797cbd},
+    {"ChangeSystem", 175, 9, 84, 0xd32aa9888cd08fbb},
 };
 
 struct PinnedMap {
@@ -139,7 +140,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 1560, 0xbd4cd822a06d1657, 0x35d53090a07487a0},
+    {9, 1622, 0x0b57948ed00846da, 0x25faf84902e08051},
 };
 
 }  // namespace
@@ -191,7 +192,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xbe50a2e1356f8188);
+  CHECK_EQ(crc64(bytes), 0xea6efb58cd96a44d);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);

@@ -42,6 +42,7 @@ inline Map full_map() {
   map.disk_encryption[10] = {10, true, 40, "s", "k", 3, "p"};
   map.client_hosts[1024] = {1024, "h", 1, "::1"};
   map.tenants["t"] = {"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true};
+  map.system_members[7] = {7, "b", 8, MemberState::active, 2, 3, true, false, {4, "a", "k"}};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
@@ -200,6 +201,8 @@ inline std::vector<Command> samples() {
   std::vector<Command> all = storage_samples();
   for (const Command& command : security_samples()) all.push_back(command);
   for (const Command& command : host_samples()) all.push_back(command);
+  all.emplace_back(
+      ChangeSystem{1, {{7, "b", 8, MemberState::left, 2, 3, false, true, {4, "a", "k"}}}, {9}});
   return all;
 }
 
