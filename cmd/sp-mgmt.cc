@@ -6,6 +6,7 @@
 
 #include "audit/file_store_linux.h"
 #include "mgmt/gate.h"
+#include "mgmt/http/member_links.h"
 #include "mgmt/http/other_addresses.h"
 #include "mgmt/http/server.h"
 #include "mgmt/jobs/mover.h"
@@ -157,6 +158,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   const auto certificates = std::make_shared<https::CertificateKeeper>(config, node.id, keyring);
   api::Access access{running->keeper->gate(), config.careful_by_default};
   access.certificate_warnings = [certificates] { return certificates->warnings(); };
+  auto post = [&real = daemon.real()](Callback<void()> work) {
+    real.post_from_other_thread(std::move(work));
+  };
+  access.links = api::make_member_links(keyring, post);
   access.node_keys = options.key.node_keys;
   access.audit = audit::open_store(daemon.real(), {audit::directory_in(node.state_dir),
                                                    options.self.service, config.audit_bytes});
@@ -166,9 +171,6 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
       daemon.host(), *running->service, options,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
   running->memory = std::make_unique<MemoryKeeper>(daemon.host(), running->service->member());
-  auto post = [&real = daemon.real()](Callback<void()> work) {
-    real.post_from_other_thread(std::move(work));
-  };
   auto handle = [service = running->service.get()](api::Request request,
                                                    Callback<void(api::Response)> done) {
     service->handle(std::move(request), std::move(done));

@@ -189,6 +189,8 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
   }
   attempt.result = read_error(index, *error);
   attempt.active = (*error)["active"].text_or_empty();
+  // The service has waited for that cluster already, and the other services know no more.
+  if ((*error)["name"].text_or_empty() == names::cluster_unreachable) return attempt;
   if ((*error)["transient"].boolean_or_false()) attempt.kind = Attempt::Kind::transient;
   return attempt;
 }

@@ -100,7 +100,7 @@ HttpAnswer HttpCall::ask_in_clear(const HttpQuestion& question) {
 }
 
 HttpAnswer HttpCall::ask_by_tls() {
-  const auto trust = transport_->keyring_->trust();
+  const auto trust = transport_->foreign_ ? transport_->foreign_ : transport_->keyring_->trust();
   if (!has_any_key(*trust))
     return distrust("TLS is required, and this host does not have the keys of the nodes");
   if (HttpAnswer connected = connect_tls(); !connected.ok()) return connected;

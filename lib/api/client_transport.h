@@ -59,6 +59,12 @@ class Transport {
   // `peers`: the purpose of the services that are called.
   Transport(std::shared_ptr<Keyring> keyring, Purpose peers, Clear clear = Clear::until_required)
       : keyring_(std::move(keyring)), peers_(peers), clear_(clear) {}
+  // To the management services of another cluster, whose nodes `foreign` lists. Never clear text.
+  Transport(std::shared_ptr<Keyring> keyring, std::shared_ptr<const wire::TrustList> foreign)
+      : keyring_(std::move(keyring)),
+        foreign_(std::move(foreign)),
+        peers_(Purpose::api),
+        clear_(Clear::never) {}
 
   // Reads ClientOptions::token_file again. Set it before the Transport is shared, or never.
   std::function<Result<std::string>()> stored_token;
@@ -70,6 +76,7 @@ class Transport {
   void keep_idle(const io::Address& address, std::shared_ptr<ClientConnection> connection);
 
   const std::shared_ptr<Keyring> keyring_;
+  const std::shared_ptr<const wire::TrustList> foreign_;
   const Purpose peers_;
   const Clear clear_;
   std::mutex mutex_;

@@ -33,6 +33,8 @@ constexpr ErrorKind kinds[] = {
     {names::other_version, Code::stale, 409, false},
     {names::forbidden, Code::not_authorised, 403, false},
     {names::over_quota, Code::no_space, 507, false},
+    {names::cluster_unreachable, Code::unreachable, 503, true},
+    {names::not_member, Code::not_authorised, 403, false},
 };
 
 }  // namespace

@@ -29,7 +29,9 @@ inline constexpr std::string_view invalid_param = "invalidParam",
                                   no_quorum = "noQuorum", try_again = "tryAgain",
                                   timeout = "timeout", in_use = "busy",
                                   other_version = "runIfVersionIsMismatch", forbidden = "forbidden",
-                                  over_quota = "insufficientResources";
+                                  over_quota = "insufficientResources",
+                                  cluster_unreachable = "clusterUnreachable",
+                                  not_member = "notMember";
 }  // namespace names
 
 // {"error":{"name","descr","transient"}}; with `active` (where the active management service

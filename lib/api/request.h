@@ -1,10 +1,22 @@
 // A request to the control API and its response, without HTTP. Plain values.
 #pragma once
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace sp::api {
+
+// What another member of the system states about its request (sp-system(7)).
+struct MemberClaim {
+  uint64_t cluster = 0;
+  uint64_t membership = 0,
+           own_membership = 0;  // in its list: of itself, and of the cluster that it asks
+  // Of its caller. `role` is empty if the request is the member's own.
+  std::string role{}, tenant{}, token_name{};
+  bool is_proven = false;  // a management node of that cluster vouches for the connection
+};
 
 struct Request {
   std::string method;  // GET or POST
@@ -18,8 +30,9 @@ struct Request {
   bool by_default = false;  // it names no rules: those of the cluster decide (settings.h)
   std::string source{};     // the IP address of the client; empty: it is on this host
   std::string relay{};      // that of the management service which passed the request on, or empty
-  bool is_encrypted = false;   // it came by TLS, all the way
-  bool is_local_root = false;  // by the local socket, from root or the service's user
+  bool is_encrypted = false;            // it came by TLS, all the way
+  bool is_local_root = false;           // by the local socket, from root or the service's user
+  std::optional<MemberClaim> member{};  // in the place of `token`
 };
 
 struct Response {

@@ -7,6 +7,7 @@
 
 #include "api/errors.h"
 #include "cluster/map/network.h"
+#include "cluster/map/system_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/token.h"
 #include "platform/base/units.h"
@@ -102,6 +103,29 @@ Admission judge_token(const TokenFacts& facts, const Request& request, bool is_o
             "this management service cannot check the token: the beacons have no "
             "quorum, or cannot be reached"};
   return {names::not_authorised, std::string(no_valid_token)};
+}
+
+// A member that has departed needs no proof to be told so: the list no longer has its keys.
+Admission judge_member(const map::MemberList& list, ClusterId self, const MemberClaim& claim,
+                       bool is_current) {
+  const auto standing =
+      map::standing_of(list, self, {claim.cluster, claim.membership, claim.own_membership});
+  if (standing == map::Standing::departed)
+    return {names::not_member, "the cluster that asks has left the system, or was forgotten"};
+  if (standing == map::Standing::stranger && !is_current)
+    return {names::no_quorum, "its beacons have no quorum, or cannot be reached"};
+  if (standing == map::Standing::stranger)
+    return {names::not_authorised, "it is in no system with the cluster that asks"};
+  if (!claim.is_proven)
+    return {names::not_authorised, "it does not know the key of the node that asks"};
+  const std::string& member = list.at(claim.cluster).name;
+  if (claim.role.empty()) return {.caller = {.name = "@" + member, .role = Role::admin}};
+  const Caller caller{.name = claim.token_name + "@" + member,
+                      .role = map::parse_token_role(claim.role).value_or(Role::host),
+                      .tenant = claim.tenant};
+  if (caller.role != Role::host) return {.caller = caller};
+  return {names::forbidden, fmt::format("token '{}' has no role in this cluster", caller.name),
+          caller};
 }
 
 }  // namespace sp::api

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "api/request.h"
+#include "cluster/map/system.h"
 #include "mgmt/caller.h"
 #include "platform/io/random.h"
 
@@ -38,5 +39,8 @@ struct TokenFacts {
 
 // `is_of_file`: the request carries the content of token_file, or of the second file.
 Admission judge_token(const TokenFacts& facts, const Request& request, bool is_of_file);
+// For the request of another member of the system. Its caller is named TOKEN@MEMBER.
+Admission judge_member(const map::MemberList& list, ClusterId self, const MemberClaim& claim,
+                       bool is_current);
 
 }  // namespace sp::api

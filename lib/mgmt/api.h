@@ -37,6 +37,7 @@ class Servers;
 namespace sp::api {
 
 class Gate;
+class MemberLinks;
 class UsageCount;
 
 // Where SpSeries asks. Port 0: nowhere.
@@ -53,6 +54,7 @@ struct Access {
   std::function<std::vector<std::string>()> certificate_warnings{};
   std::shared_ptr<audit::Store> audit{};        // null: changes go only to the log
   std::shared_ptr<wire::KeyStore> node_keys{};  // null: no sealed secret can be opened
+  std::shared_ptr<MemberLinks> links{};         // null: this cluster cannot be in a system
 };
 
 struct ApiOptions {

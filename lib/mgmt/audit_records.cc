@@ -13,11 +13,12 @@ namespace sp::api {
 
 namespace {
 
+// The prefix of a call that runs elsewhere stays, so that it is not taken for a change here.
 audit::Record record_of_caller(const Request& request, const Caller& caller,
-                               std::string_view outcome) {
+                               std::string_view outcome, bool is_elsewhere = false) {
   std::string_view path = request.path;
   if (path.starts_with(path_prefix)) path.remove_prefix(path_prefix.size());
-  const Prefixes skipped(path);
+  if (!is_elsewhere) const Prefixes skipped(path);
   const size_t slash = path.find('/');
   audit::Record record;
   record.kind = "refusal";
@@ -62,26 +63,36 @@ void add_audited_volumes(audit::Record& record, Context& context) {
       add_audited_volume(record, context, element[member].text_or_empty());
 }
 
-audit::Record record_of_request(Context& context, const std::string& id, std::string_view outcome) {
-  audit::Record record = record_of_caller(context.request(), context.caller(), outcome);
+audit::Record record_of_request(Context& context, const std::string& id, std::string_view outcome,
+                                bool is_elsewhere) {
+  audit::Record record =
+      record_of_caller(context.request(), context.caller(), outcome, is_elsewhere);
   if (outcome != names::forbidden) record.kind = "request";
   record.time_ms = context.host().clock.wall_ms();
   record.request = id;
   record.index = context.map().index;
   record.arguments = arguments_without_secrets(context.request(), context.json());
-  add_audited_volumes(record, context);
+  if (!is_elsewhere) add_audited_volumes(record, context);
   return record;
 }
 
 }  // namespace
 
-void RequestTrail::proposes(Context& context, map::Command& command) {
+void RequestTrail::begins(Context& context) {
   const auto& store = context.core().options.access.audit;
-  if (!store) return;
-  if (id_.empty()) {
-    id_ = fmt::format("{:016x}", context.host().random.number());
-    store->append(audit::Chain::refusals, record_of_request(context, id_, "begun"));
-  }
+  if (!store || !id_.empty()) return;
+  id_ = fmt::format("{:016x}", context.host().random.number());
+  store->append(audit::Chain::refusals, record_of_request(context, id_, "begun", is_elsewhere_));
+}
+
+void RequestTrail::goes_elsewhere(Context& context, bool is_change) {
+  is_elsewhere_ = true;
+  if (is_change) begins(context);
+}
+
+void RequestTrail::proposes(Context& context, map::Command& command) {
+  if (!context.core().options.access.audit) return;
+  begins(context);
   if (context.map().cluster.feature_level < map::level_of_authors) return;
   const audit::Record who = record_of_caller(context.request(), context.caller(), "");
   command.set_author(
@@ -94,7 +105,7 @@ void RequestTrail::ends(Context& context, std::string_view outcome) const {
   if (outcome == names::not_authorised && id_.empty())
     return record_stranger(*store, context.request(), context.caller(), outcome);
   store->append(outcome == "ok" ? audit::Chain::changes : audit::Chain::refusals,
-                record_of_request(context, id_, outcome));
+                record_of_request(context, id_, outcome, is_elsewhere_));
 }
 
 void record_stranger(audit::Store& store, const Request& request, const Caller& caller,

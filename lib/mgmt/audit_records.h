@@ -20,11 +20,16 @@ class RequestTrail {
  public:
   // Before each command. It names the caller in the command, for the logs of the beacons.
   void proposes(Context& context, map::Command& command);
+  // Before the request is passed on to other members of the system.
+  void goes_elsewhere(Context& context, bool is_change);
   // `outcome` is "ok" or the name of an error.
   void ends(Context& context, std::string_view outcome) const;
 
  private:
-  std::string id_;  // empty: the request has proposed nothing
+  void begins(Context& context);
+
+  std::string id_;  // empty: the request has proposed nothing, and passed no change on
+  bool is_elsewhere_ = false;
 };
 
 // A request whose token was not accepted. Any thread.

@@ -17,6 +17,8 @@
 #include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
+#include "mgmt/system/keeper.h"
+#include "mgmt/system/passing.h"
 #include "mgmt/token.h"
 
 namespace sp::api {
@@ -61,6 +63,7 @@ CallRows share_calls();
 CallRows snapshot_calls();
 CallRows space_calls();
 CallRows status_calls();
+CallRows system_calls();
 CallRows target_export_calls();
 CallRows target_list_calls();
 CallRows target_portal_calls();
@@ -88,7 +91,7 @@ constexpr CallRows (*call_files[])() = {
     target_export_calls, target_list_calls, target_portal_calls, template_calls,
     trash_calls,         trial_calls,       vag_calls,           volume_calls,
     volume_change_calls, tenant_calls,      token_calls,         audit_calls,
-    secret_calls,        encryption_calls,
+    secret_calls,        encryption_calls,  system_calls,
 };
 
 std::string_view name_in_path(std::string_view path) { return path.substr(0, path.find('/')); }
@@ -127,6 +130,22 @@ bool matches(std::string_view pattern, std::string_view path, std::vector<std::s
   }
 }
 
+Admission admission_of_member(const map::Map& map, const Request& request, bool is_current) {
+  Admission admission =
+      judge_member(map.system_members, map.cluster.id, *request.member, is_current);
+  if (!admission.error.empty()) return admission;
+  const Caller& caller = admission.caller;
+  if (request.member->role.empty() && request.path != fmt::format("{}{}", path_prefix, news_call))
+    return {names::forbidden, "a member that names no caller may only send news", caller};
+  if (!caller.tenant.empty() && !map.tenants.contains(caller.tenant))
+    return {names::forbidden,
+            fmt::format("token '{}' is of tenant '{}', which does not exist in this member: see "
+                        "sp-system(7)",
+                        caller.name, caller.tenant),
+            caller};
+  return admission;
+}
+
 // The gate may have admitted the request long ago, before a slow body.
 Admission admission_by_map(const Core& core, const Request& request) {
   const map::Map& map = core.member.map();
@@ -134,8 +153,36 @@ Admission admission_by_map(const Core& core, const Request& request) {
   const bool is_of_file = gate ? gate->which(request.token) != Gate::Token::wrong
                                : same_secret(request.token, core.options.token);
   const bool is_current = map.index != 0 && core.host.clock.now() < core.member.lease_until();
+  if (request.member) return admission_of_member(map, request, is_current);
   return judge_token({map.tokens, map.cluster.api_tls_required, core.time_ms(), is_current},
                      request, is_of_file);
+}
+
+// News comes every two seconds. What it changes is recorded as a command.
+bool is_change(const Request& request) {
+  return request.method == "POST" && !(request.member && request.member->role.empty());
+}
+
+// Null: the request has failed.
+const Call* find_call(Context& context, std::string_view path,
+                      std::vector<std::string>& arguments) {
+  const std::string& method = context.request().method;
+  bool other_method = false;
+  const CallRows table = calls();
+  const std::string_view name = name_in_path(path);
+  for (auto call = std::ranges::lower_bound(table, name, {}, name_of_call);
+       call != table.end() && name_of_call(*call) == name; ++call) {
+    if (!matches(call->path, path, arguments)) continue;
+    if (call->method == method) return &*call;
+    other_method = true;
+  }
+  if (other_method)
+    context.fail(names::wrong_method,
+                 fmt::format("{} is not called with {}", path, method.substr(0, 16)));
+  else
+    context.fail(names::no_such_call,
+                 fmt::format("there is no call {}: sp-api(7) lists them", path.substr(0, 200)));
+  return nullptr;
 }
 
 class ApiOverMember : public Api {
@@ -165,6 +212,7 @@ class ApiOverMember : public Api {
   void follow_names(const std::vector<map::Change>& changes) override {
     core_->names.follow(core_->member.map(), changes);
     token_keeper_.follow(changes);
+    system_keeper_.follow(changes);
   }
   void map_changed() override {
     core_->look_at_waits();
@@ -195,7 +243,7 @@ class ApiOverMember : public Api {
 
   // A Context does not answer once the Core is closed, so its callback cannot outlive `this`.
   void run(const std::shared_ptr<Core>& core, Request request, Callback<void(Response)> done) {
-    if (request.method != "POST") return CallRunner::run(core, std::move(request), std::move(done));
+    if (!is_change(request)) return CallRunner::run(core, std::move(request), std::move(done));
     const uint64_t id = ++changes_begun_;
     open_changes_.emplace(id, OpenChange{request, std::move(done)});
     CallRunner::run(core, std::move(request), [this, id](Response response) {
@@ -224,6 +272,7 @@ class ApiOverMember : public Api {
   Emptier emptier_;
   Splitter splitter_;
   TokenKeeper token_keeper_;
+  SystemKeeper system_keeper_{core_};
 };
 
 }  // namespace
@@ -258,29 +307,15 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   path.remove_prefix(path_prefix.size());
   const Prefixes prefixes(path);
 
-  const Call* found = nullptr;
-  bool other_method = false;
-  const CallRows table = calls();
-  const std::string_view name = name_in_path(path);
-  for (auto call = std::ranges::lower_bound(table, name, {}, name_of_call);
-       call != table.end() && name_of_call(*call) == name; ++call) {
-    if (!matches(call->path, path, context->arguments_)) continue;
-    if (call->method == asked.method) {
-      found = &*call;
-      break;
-    }
-    other_method = true;
-  }
-  if (found == nullptr && other_method)
-    return context->fail(names::wrong_method,
-                         fmt::format("{} is not called with {}", path, asked.method.substr(0, 16)));
-  if (found == nullptr)
-    return context->fail(
-        names::no_such_call,
-        fmt::format("there is no call {}: sp-api(7) lists them", path.substr(0, 200)));
+  const Call* const found = find_call(*context, path, context->arguments_);
+  if (found == nullptr) return;
 
-  context->from_anyone_ = found->without_quorum;
-  if (!found->without_quorum && !context->active()) {
+  // The call of another member ends here, whatever its prefixes say.
+  const bool may_pass = !asked.member && access.links;
+  const map::SystemMember* const other = may_pass ? prefixes.other_member(context->map()) : nullptr;
+  const bool is_for_all = may_pass && prefixes.means_several(context->map());
+  context->from_anyone_ = found->without_quorum && other == nullptr && !is_for_all;
+  if (!context->from_anyone_ && !context->active()) {
     const map::Map& map = context->map();
     const auto& active = map.cluster.active_mgmt;
     if (active && *active != core->options.self) {
@@ -293,19 +328,20 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
         names::no_quorum,
         "this management service has no lease: the beacons have no quorum, or cannot be reached");
   }
-  if (const Status ours = prefixes.check_cluster(context->map()); !ours.ok())
+  if (const Status ours = prefixes.check_cluster(context->map()); !ours.ok() && other == nullptr)
     return context->fail(ours.error());
   context->of_all_clusters_ = prefixes.all_clusters;
-  context->is_audited_ = asked.method == "POST";
+  context->is_audited_ = is_change(asked);
   if (!asked.json.empty()) {
     auto json = parse_json(asked.json);
     if (!json.ok()) return context->fail(json.error());
     context->json_ = std::move(json).value();
   }
-  if (refuse_call(*context, *found)) return;
   // Only here, so that a service that is not active still passes on the requests of such a token.
   if (admission.rules == careful_rules) context->request_.careful = true;
-  found->run(context);
+  if (is_for_all) return pass_to_all(context, path);
+  if (other != nullptr) return pass_to_member(context, *other, path);
+  if (!refuse_call(*context, *found)) found->run(context);
 }
 
 }  // namespace sp::api

@@ -18,7 +18,7 @@
 
 namespace sp::api {
 
-// One request on its way. Exactly one of reply, reply_ok, fail ends it.
+// One request on its way. Exactly one of reply, reply_ok, fail, end_elsewhere ends it.
 class Context : public std::enable_shared_from_this<Context> {
  public:
   Context(std::shared_ptr<Core> core, Request request, Callback<void(Response)> done);
@@ -59,6 +59,9 @@ class Context : public std::enable_shared_from_this<Context> {
   void fail(std::string_view name, std::string_view description);
   void fail(const ErrorKind& kind, std::string_view description, std::string_view active = {});
   void fail_command(const Error& error);
+  // Other members run the request. end_elsewhere() ends it with their answer.
+  void begin_elsewhere();
+  void end_elsewhere(Response response);
   void name_stale(std::string_view name) { stale_name_ = name; }  // of commands refused so
 
   using Reports = Result<std::vector<member::ServiceReport>>;
@@ -88,7 +91,7 @@ class Context : public std::enable_shared_from_this<Context> {
  private:
   friend struct Core;
   friend class CallRunner;
-  bool waits_full() const { return core_->waits.size() >= limits::api_waits_max; }
+  bool waits_full() const { return core_->waits.size() + core_->passed >= limits::api_waits_max; }
   void looks_now() { looked_at_ = core_->host.clock.now(); }
   struct Proposal;
   void propose(map::Command command, const std::shared_ptr<Proposal>& proposal);

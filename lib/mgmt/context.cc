@@ -141,6 +141,15 @@ void Context::reply(std::string data) {
   respond(200, std::move(data));
 }
 
+void Context::begin_elsewhere() { trail_.goes_elsewhere(*this, is_audited_); }
+
+void Context::end_elsewhere(Response response) {
+  const auto body = response.status == 200 ? Value() : parse_json(response.body);
+  const std::string error = body.ok() ? (*body)["error"]["name"].text_or_empty() : "";
+  record_outcome(response.status == 200 ? "ok" : error);
+  respond(response.status, std::move(response.body));
+}
+
 std::string Context::move_waits_for(VolumeId volume) const {
   const auto found = core_->moves_waiting.find(volume);
   return found == core_->moves_waiting.end() ? "" : found->second;
@@ -302,7 +311,8 @@ void Context::command_and_confirm(const map::Command& command_in) {
 
 bool Context::may_wait() {
   if (!waits_full() && !has_used_its_waits(*core_, caller_)) return true;
-  fail(names::busy, fmt::format("{} requests wait already: try again", core_->waits.size()));
+  fail(names::busy,
+       fmt::format("{} requests wait already: try again", core_->waits.size() + core_->passed));
   return false;
 }
 

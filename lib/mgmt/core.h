@@ -15,6 +15,7 @@
 namespace sp::api {
 
 class Context;
+class SystemKeeper;
 using ContextPtr = std::shared_ptr<Context>;
 
 // What all requests of one Api share. Contexts hold it, so that a completion of the Member that
@@ -42,6 +43,10 @@ struct Core : std::enable_shared_from_this<Core> {
   // By number, those that are asked of the series; see series_fetch.h.
   std::map<uint64_t, std::shared_ptr<void>> fetches;
   uint64_t fetches_begun = 0;
+  SystemKeeper* system = nullptr;  // until `closed`
+  // Requests that wait for other members (system/passing.h): all, and by member.
+  uint32_t passed = 0;
+  std::map<ClusterId, uint32_t> passed_to;
 
   bool active() const;      // this service is the active one, under a lease
   bool in_place() const;    // it is the active one as far as its map goes

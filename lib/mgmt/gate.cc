@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "api/errors.h"
+#include "mgmt/system/forms.h"
 #include "mgmt/token.h"
 
 namespace sp::api {
@@ -45,6 +46,18 @@ void Gate::set_facts(bool tls_required, int64_t now_ms, bool is_current) {
   is_current_ = is_current;
 }
 
+void Gate::set_members(const map::MemberList& list, ClusterId self) {
+  const std::lock_guard lock(mutex_);
+  members_ = list;
+  self_ = self;
+}
+
+wire::TrustList Gate::trust_in_member(ClusterId member) const {
+  const std::lock_guard lock(mutex_);
+  const auto row = members_.find(member);
+  return trust_in(member, row == members_.end() ? "" : row->second.contact.keys);
+}
+
 void Gate::count(Tallies& tallies, const std::string& from) {
   const bool has_place = tallies.size() < addresses_max || tallies.contains(from);
   ++tallies[has_place ? from : "other addresses"].requests;
@@ -66,6 +79,7 @@ void Gate::note_guess(const Request& request) {
 Admission Gate::admit(const Request& request) {
   const Token of_file = which(request.token);
   const std::lock_guard lock(mutex_);
+  if (request.member) return judge_member(members_, self_, *request.member, is_current_);
   Admission admission =
       judge_token({tokens_, tls_required_, now_ms_, is_current_}, request, of_file != Token::wrong);
   const uint32_t id = admission.caller.token_id;

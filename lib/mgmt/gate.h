@@ -1,5 +1,6 @@
 // Gate: checks the token of a request before its body is read. It has the tokens of the files, and
 // a copy of the tokens of the map (jobs/token_keeper.h). It remembers when each was last used.
+// For requests of other members of the system it has a copy of the member list (system/keeper.h).
 //
 // A second token is valid beside the first while the files are changed. Refused tokens, and uses of
 // the second one, are logged by address: the first at once, the rest as one count a minute. Of more
@@ -18,6 +19,7 @@
 #include <string>
 #include <string_view>
 
+#include "cluster/wire/trust_list.h"
 #include "mgmt/admission.h"
 #include "platform/base/log.h"
 #include "platform/io/clock.h"
@@ -40,6 +42,8 @@ class Gate {
 
   void set_rows(const std::map<uint32_t, map::Token>& tokens);
   void set_facts(bool tls_required, int64_t now_ms, bool is_current);  // see TokenFacts
+  void set_members(const map::MemberList& list, ClusterId self);
+  wire::TrustList trust_in_member(ClusterId member) const;  // without nodes if it is none
 
   // Counts the request for report() and uses().
   Admission admit(const Request& request);
@@ -66,6 +70,8 @@ class Gate {
   mutable std::mutex mutex_;
   std::string first_, second_;
   std::map<uint32_t, map::Token> tokens_;
+  map::MemberList members_;
+  ClusterId self_ = 0;
   bool tls_required_ = false, is_current_ = false;
   int64_t now_ms_ = 0;
   io::Instant now_;

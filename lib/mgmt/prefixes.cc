@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "mgmt/system/forms.h"
 
 namespace sp::api {
 
@@ -24,11 +25,28 @@ Prefixes::Prefixes(std::string_view& path) {
 
 Status Prefixes::check_cluster(const map::Map& map) const {
   const std::string own = "~" + location_id(map.cluster.id);
-  if (!cluster || *cluster == own || *cluster == map.cluster.name) return {};
+  if (!cluster || *cluster == own) return {};
+  const bool is_in_system = !map::peers_of(map.system_members, map.cluster.id).empty();
+  // A name in the system goes before the name in sp.toml, which several members may have.
+  const auto* const member = is_in_system ? find_member(map.system_members, *cluster) : nullptr;
+  if (member != nullptr ? member->id == map.cluster.id : *cluster == map.cluster.name) return {};
+  if (is_in_system)
+    return Error(Code::not_found,
+                 fmt::format("RemoteCommand: the system has no member '{}': see 'sp-system list'",
+                             cluster->substr(0, 64)));
   return Error(Code::not_found,
                fmt::format("RemoteCommand: this is cluster '{}', {}, and it passes no calls on to "
                            "'{}': ask a management service there",
                            map.cluster.name, own, cluster->substr(0, 64)));
+}
+
+const map::SystemMember* Prefixes::other_member(const map::Map& map) const {
+  const auto* const member = cluster ? find_member(map.system_members, *cluster) : nullptr;
+  return member != nullptr && member->id != map.cluster.id && member->stays() ? member : nullptr;
+}
+
+bool Prefixes::means_several(const map::Map& map) const {
+  return all_clusters && !map::peers_of(map.system_members, map.cluster.id).empty();
 }
 
 std::string as_one_of_all(const map::Map& map, std::string_view answer) {

@@ -1,6 +1,6 @@
 // Prefixes: what may stand in front of a call to say which clusters are meant:
-// [RemoteCommand/CLUSTER/][MultiCluster/][AllClusters/]. A location has one cluster here, so all of
-// them mean this one. Pure.
+// [RemoteCommand/CLUSTER/][MultiCluster/][AllClusters/]. In a cluster that is in no system, all of
+// them mean this one. MultiCluster/ always does. Pure.
 #pragma once
 #include <optional>
 #include <string>
@@ -18,6 +18,9 @@ struct Prefixes {
   // Takes them off the front of `path`, and refers to its text.
   explicit Prefixes(std::string_view& path);
   Status check_cluster(const map::Map& map) const;  // Code::not_found: another one is meant
+  // The member of the system that RemoteCommand names, unless that is this cluster; or null.
+  const map::SystemMember* other_member(const map::Map& map) const;
+  bool means_several(const map::Map& map) const;  // AllClusters, in a system
 };
 
 // The answer to AllClusters/, of the whole answer of this cluster.

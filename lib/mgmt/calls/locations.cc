@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/system_rules.h"
 #include "mgmt/calls/sites.h"
 #include "mgmt/views.h"
 
@@ -260,11 +261,24 @@ void location_update(const ContextPtr& context) { edit_sites(context, update_loc
 void location_rename(const ContextPtr& context) { edit_sites(context, rename_location); }
 
 void clusters_list(const ContextPtr& context) {
-  reply_sites(context, "clusters", [](Json& json, const Site& site) {
-    if (site.cluster.empty()) return;
-    json.begin_object().put("id", site.id.substr(site.id.find('.') + 1));
-    json.put("location", site.name).put("name", site.cluster).end_object();
-  });
+  const map::Map& map = context->map();
+  const auto sites = sites_in(map);
+  if (!sites.ok()) return context->fail(sites.error());
+  Json json;
+  const auto put = [&](const std::string& id, const std::string& location,
+                       const std::string& name) -> Json& {
+    json.begin_object().put("id", id.substr(id.find('.') + 1));
+    return json.put("location", location).put("name", name);
+  };
+  json.begin_object().key("clusters").begin_array();
+  for (const auto& [name, site] : *sites)
+    if (!site.cluster.empty()) put(site.id, site.name, site.cluster).end_object();
+  if (!map::peers_of(map.system_members, map.cluster.id).empty()) {
+    for (const auto& [id, row] : map.system_members)
+      if (row.stays())
+        put(location_id(id), row.name, row.name).put("clusterId", location_id(id)).end_object();
+  }
+  context->reply(json.end_array().end_object().take());
 }
 void cluster_add(const ContextPtr& context) { edit_sites(context, add_cluster); }
 void cluster_remove(const ContextPtr& context) { edit_sites(context, remove_cluster); }
@@ -297,7 +311,8 @@ CallRows location_calls() {
       {"POST", "LocationUpdate", location_update,
        "Accept a change of a location, but change nothing.", needs(Role::admin)},
       {"POST", "LocationRename", location_rename, "Rename a location.", needs(Role::admin)},
-      {"GET", "ClustersList", clusters_list, "List the remote clusters that have a name.",
+      {"GET", "ClustersList", clusters_list,
+       "List the remote clusters that have a name, and the members of the system.",
        needs(Role::viewer)},
       {"POST", "ClusterAdd", cluster_add, "Give a name to the single cluster of a location.",
        needs(Role::admin)},

@@ -5,6 +5,8 @@
 
 #include "api/client_forward.h"
 #include "api/http_front.h"
+#include "mgmt/gate.h"
+#include "mgmt/http/member_links.h"
 
 namespace sp::api {
 
@@ -24,9 +26,22 @@ bool is_root_or_self(int socket) {
          (peer.uid == 0 || peer.uid == ::geteuid());
 }
 
+Request from_member(Request asked, const httplib::Request& request, const Gate& gate) {
+  const x509_st* const certificate = HttpFront::visitor().channel.peer_certificate();
+  MemberClaim& claim = asked.member.emplace(read_claim(request.get_header_value(member_header)));
+  claim.is_proven = certificate != nullptr &&
+                    vouching_node(*certificate, Purpose::api, gate.trust_in_member(claim.cluster));
+  asked.is_encrypted = claim.is_proven;
+  const std::string stated = request.get_header_value(passed_on_header);
+  if (!claim.is_proven || !is_ip(stated)) return asked;
+  asked.from = fmt::format("{} by way of {}", stated, request.remote_addr);
+  asked.relay = std::exchange(asked.source, stated);
+  return asked;
+}
+
 }  // namespace
 
-Request origin_of(const httplib::Request& request, Keyring* keyring) {
+Request origin_of(const httplib::Request& request, Keyring* keyring, const Gate* gate) {
   const HttpVisitor& visitor = HttpFront::visitor();
   Request asked{.method = request.method, .path = request.path, .token = token_of(request)};
   if (visitor.peer.ss_family == AF_UNIX) {
@@ -36,6 +51,8 @@ Request origin_of(const httplib::Request& request, Keyring* keyring) {
     return asked;
   }
   asked.from = asked.source = request.remote_addr;
+  if (gate != nullptr && request.has_header(member_header))
+    return from_member(std::move(asked), request, *gate);
   if (!request.has_header(passed_on_header)) {
     asked.is_encrypted = visitor.channel.is_encrypted();
     return asked;

@@ -172,7 +172,7 @@ class LibraryServer : public HttpServer {
   // What is refused before the body is read: the library would read all of it first.
   Handled refuse_unread(const httplib::Request& request, httplib::Response& response) {
     const std::string coding = request.get_header_value("Transfer-Encoding");
-    const Request asked = origin_of(request, options_.tls.keyring.get());
+    const Request asked = origin_of(request, options_.tls.keyring.get(), options_.gate.get());
     const Admission admission = admit(asked);
     if (!admission.error.empty() && options_.audit)
       record_stranger(*options_.audit, asked, admission.caller, admission.error);
@@ -208,13 +208,13 @@ class LibraryServer : public HttpServer {
   // Careful clients know all addresses, and find the active service themselves.
   static bool wants_relay(const httplib::Request& request, const Request& asked,
                           const Response& refusal) {
-    if (request.has_header(passed_on_header)) return false;
+    if (asked.member || request.has_header(passed_on_header)) return false;
     if (request.has_header(forward_header)) return request.get_header_value(forward_header) != "no";
     return asked.is_local_root || (!asked.careful && !refusal.careful);
   }
 
   void serve(const httplib::Request& request, std::string json, httplib::Response& response) {
-    Request asked = origin_of(request, options_.tls.keyring.get());
+    Request asked = origin_of(request, options_.tls.keyring.get(), options_.gate.get());
     asked.json = std::move(json);
     asked.careful = is_careful(request);
     asked.by_default = !asked.careful && !request.has_header(rules_header);

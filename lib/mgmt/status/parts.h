@@ -41,6 +41,9 @@ void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t 
 void split_warnings(const map::Map& map, const Reports& reports, Findings& findings);
 // status/token_warnings.cc
 void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings);
+// status/member_warnings.cc
+void put_members(Json& json, Context& context);                     // into an open object
+void put_system(Json& json, Context& context, Findings& findings);  // nothing in no system
 // status/figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 

@@ -206,6 +206,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
   put_waiting(json, map, known, full, findings);
   const NetworkMatrix networks(map, known);
   networks.put_summary(json);
+  put_system(json, *context, findings);
   if (quorum) {
     networks.find(findings);
     planned_warnings(map, known, now_ms, findings);

@@ -136,6 +136,22 @@ function templateTable(templates) {
   ], templates, row => row.name);
 }
 
+// The summary of a member that does not answer is old, so none of it is shown.
+function systemCard({ members }, stale) {
+  const looks = { ok: ['ok', 'Healthy'], warning: ['warning', 'Warning'], critical: ['critical', 'Critical'] };
+  const summaryOf = row => !stale && row.state === 'active' && row.summary;
+  const figure = (title, text) => ({ title, class: 'number', cell: row => summaryOf(row) ? text(row.summary) : '' });
+  const look = row => stale ? ['unknown', 'Unknown'] : looks[summaryOf(row)?.severity] ?? ['unknown', row.state];
+  return card('system', 'Clusters of the system', null, table([
+    { title: 'Member', cell: row => row.own ? `${row.name} (this one)` : row.name },
+    { title: 'Health', cell: row => badge(...look(row)) },
+    { title: 'Worst finding', class: 'wide', cell: row => summaryOf(row)?.warnings?.[0]?.text ?? '' },
+    figure('Nodes up', ({ nodes }) => `${nodes.up} of ${nodes.all}`),
+    figure('Used', ({ space }) => `${bytes(space.used)} of ${bytes(space.capacity)}`),
+    figure('Volumes', ({ volumes }) => count(volumes.all)),
+  ], members, row => row.clusterId), commands('sp-system list'));
+}
+
 export function overview() {
   const status = whileAgreed(statusFeed()), layout = whileAgreed(layoutFeed());
   const templates = feed('templates', 'VolumeTemplatesStatus', undefined, 30);
@@ -143,6 +159,7 @@ export function overview() {
   return [
     healthCard(),
     status.data && h('.known', { class: status.stale && 'stale' }, tiles(status.data)),
+    status.data?.system && systemCard(status.data.system, status.stale),
     card('load', 'Load', rangeButtons(), curves('cluster', '', ['iops', 'bytes', 'latency'])),
     card('nodes', 'Nodes and disks', null,
       known(layout, ({ nodes }) => h('ul.nodes', nodes.map(node => nodeRow(node, layout.stale)))),

@@ -58,4 +58,5 @@ export const firstCommands = {
   'TARGET-ALONE': 'sp-target portals',
   'TARGET-TROUBLE': 'sp-target exports',
   'SECRET-LOCKED': 'sp-target secrets',
+  'MEMBER-UNREACHABLE': 'sp-system list',
 };

@@ -477,6 +477,16 @@ groups:
           when: 'The secret of an NVMe/TCP or iSCSI host is not sealed to the key of a node that needs it. That node refuses the logins of the host.'
           fix: 'sp-target secrets'
           see: 'SECRET-LOCKED'
+      - alert: MemberUnreachable
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="MEMBER-UNREACHABLE", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'another cluster of the system does not answer'
+          when: 'The management service cannot reach another member of its system, or a cluster was added and has not joined. The volumes of this cluster are not affected.'
+          fix: 'sp-system list'
+          see: 'MEMBER-UNREACHABLE'
       - alert: AuditLost
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="AUDIT-LOST", severity="warning"}[30s])) > 0

@@ -1,0 +1,60 @@
+// The other members of the system, from memory (system/keeper.h).
+#include "api/fields.h"
+#include "mgmt/status/parts.h"
+#include "mgmt/system/keeper.h"
+#include "mgmt/system/passing.h"
+
+namespace sp::api {
+
+namespace {
+
+std::string_view shown_state(const map::SystemMember& member, bool is_unreachable) {
+  if (member.is_lost) return map::state_text(map::MemberState::forgotten);
+  if (member.is_leaving) return "leaving";
+  if (member.state == map::MemberState::active && is_unreachable) return "unreachable";
+  return map::state_text(member.state);
+}
+
+}  // namespace
+
+void put_members(Json& json, Context& context) {
+  const map::MemberList& list = context.map().system_members;
+  const ClusterId self = context.map().cluster.id;
+  SystemKeeper& keeper = *context.core().system;
+  const map::SystemMember* const recorder = map::recorder_of(list);
+  std::multimap<std::string_view, const map::SystemMember*> by_name;
+  if (!map::peers_of(list, self).empty())
+    for (const auto& [id, row] : list)
+      if (row.is_listed()) by_name.emplace(row.name, &row);
+  json.put_number("epoch", by_name.empty() ? 0 : map::epoch_of(list));
+  json.put("recorder", by_name.empty() ? "" : recorder->name).key("members").begin_array();
+  for (const auto& [name, member] : by_name) {
+    json.begin_object().put("name", name).put("clusterId", location_id(member->id));
+    json.put_boolean("own", member->id == self);
+    json.put("state", shown_state(*member, keeper.courier().is_unreachable(*member)));
+    json.put("addresses", member->contact.addresses);
+    if (const SystemKeeper::News* const news = keeper.news_of(*member)) {
+      const io::Duration age = context.host().clock.now() - news->heard;
+      json.key("ageMs").number(std::chrono::duration_cast<std::chrono::milliseconds>(age).count());
+      json.key("summary").raw(to_json(news->summary));
+    }
+    json.end_object();
+  }
+  json.end_array();
+}
+
+void put_system(Json& json, Context& context, Findings& findings) {
+  const auto peers = map::peers_of(context.map().system_members, context.map().cluster.id);
+  if (peers.empty()) return;
+  put_members(json.key("system").begin_object(), context);
+  json.end_object();
+  const Courier& courier = context.core().system->courier();
+  for (const map::SystemMember* const peer : peers) {
+    // The reason is left out. It changes, and would undo an acknowledgement.
+    if (courier.is_unreachable(*peer))
+      findings.warn(FindingCode::member_unreachable,
+                    unreachable_text(*peer, "no answer for more than 5 s"));
+  }
+}
+
+}  // namespace sp::api

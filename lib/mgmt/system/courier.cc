@@ -1,0 +1,128 @@
+#include "mgmt/system/courier.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "api/errors.h"
+#include "api/value.h"
+#include "cluster/map/tenant_rules.h"
+
+namespace sp::api {
+
+namespace {
+
+Value error_in(const MemberAnswer& answer) {
+  if (answer.outcome != MemberAnswer::Outcome::answered || answer.status == 200) return {};
+  auto body = parse_json(answer.text);
+  return body.ok() ? body->take("error") : Value();
+}
+
+}  // namespace
+
+std::string error_name_of(const MemberAnswer& answer) {
+  return error_in(answer)["name"].text_or_empty();
+}
+
+void Courier::expect(const map::SystemMember& member) {
+  routes_[member.membership].heard = clock_.now();
+}
+
+bool Courier::is_unreachable(const map::SystemMember& member) const {
+  const auto route = routes_.find(member.membership);
+  return route != routes_.end() && is_silent(route->second);
+}
+
+std::string Courier::trouble_of(const map::SystemMember& member) const {
+  const auto route = routes_.find(member.membership);
+  const bool is_known = route != routes_.end() && !route->second.trouble.empty();
+  return is_known ? route->second.trouble : "it does not answer";
+}
+
+void Courier::send(const map::SystemMember& to, Request request, bool is_brief, Done done) {
+  routes_.try_emplace(to.membership, Route{clock_.now()});
+  errands_.push_back({to.membership,
+                      {to.id, to.contact.keys, "", std::move(request), is_brief},
+                      std::move(done),
+                      clock_.now(),
+                      map::listed_words(to.contact.addresses)});
+  begin_round(std::prev(errands_.end()));
+}
+
+// The address that has answered last goes first. They are taken from the end.
+void Courier::begin_round(Errands::iterator errand) {
+  errand->untried = errand->addresses;
+  const auto known = std::ranges::find(errand->untried, routes_.at(errand->membership).address);
+  if (known != errand->untried.end()) std::iter_swap(known, std::prev(errand->untried.end()));
+  if (!errand->untried.empty()) try_next(errand);
+}
+
+void Courier::try_next(Errands::iterator errand) {
+  errand->question.address = std::move(errand->untried.back());
+  errand->untried.pop_back();
+  errand->number =
+      links_->ask(errand->question, lifetime_.guard([this, errand](MemberAnswer answer) {
+        take_answer(errand, std::move(answer));
+      }));
+}
+
+void Courier::take_answer(Errands::iterator errand, MemberAnswer answer) {
+  errand->number = 0;
+  Route& route = routes_.at(errand->membership);
+  const MemberQuestion& question = errand->question;
+  const Value error = error_in(answer);
+  const std::string name = error["name"].text_or_empty();
+  const bool is_turned_away =
+      name == names::not_active || name == names::no_quorum || name == names::not_authorised;
+  if (answer.outcome == MemberAnswer::Outcome::answered && !is_turned_away) {
+    route = {clock_.now(), question.address};
+    return finish(errand, std::move(answer));
+  }
+  // A service that only points to the active one knows least.
+  if (name != names::not_active || route.trouble.empty())
+    route.trouble = fmt::format("{}: {}", question.address,
+                                is_turned_away ? error["descr"].text_or_empty() : answer.text);
+  if (answer.outcome == MemberAnswer::Outcome::lost && !question.is_brief &&
+      question.request.method == "POST")
+    return finish(errand, {answer.outcome, 0, route.trouble});
+  if (!errand->untried.empty() && (question.is_brief || !is_silent(route))) return try_next(errand);
+  if (question.is_brief) finish(errand, {.text = route.trouble});
+}
+
+void Courier::finish(Errands::iterator errand, MemberAnswer answer) {
+  const Done done = std::move(errand->done);
+  errands_.erase(errand);
+  done(std::move(answer));
+}
+
+void Courier::tick(const map::MemberList& list) {
+  std::set<uint64_t> used;
+  for (const auto& [id, row] : list)
+    if (row.stays()) used.insert(row.membership);
+  std::vector<Errands::iterator> failed;
+  for (auto errand = errands_.begin(); errand != errands_.end(); ++errand) {
+    const Route& route = routes_.at(errand->membership);
+    const bool is_old = clock_.now() - errand->begun > silence_max;
+    if (errand->number != 0) {
+      // A service that hangs may have a successor. The same service on another network would not
+      // have been asked, unless this way had failed.
+      const bool is_passed_by = is_old && route.address != errand->question.address;
+      if (!errand->question.is_brief && (is_silent(route) || is_passed_by))
+        links_->stop(errand->number);
+    } else if (errand->question.is_brief || is_silent(route) || is_old ||
+               !used.contains(errand->membership)) {
+      failed.push_back(errand);
+    } else {
+      begin_round(errand);
+    }
+  }
+  for (const auto errand : failed) {
+    const std::string& trouble = routes_.at(errand->membership).trouble;
+    finish(errand, {.text = trouble.empty() ? "it does not answer" : trouble});
+  }
+  for (const Errand& errand : errands_) used.insert(errand.membership);
+  std::erase_if(routes_, [&](const auto& route) { return !used.contains(route.first); });
+}
+
+}  // namespace sp::api

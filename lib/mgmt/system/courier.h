@@ -1,0 +1,65 @@
+// Courier: brings a request to the active management service of another member, and remembers when
+// each member has last answered.
+//
+// A change is sent again only where it is known to have done nothing. A member that has been silent
+// for `silence_max` is unreachable: its open requests end, and new ones fail at once. Only brief
+// requests still go out, and the first answer to one of them ends that state.
+// Thread rule: one reactor. Destroying the Courier drops what is open, without an answer.
+#pragma once
+#include <list>
+#include <map>
+
+#include "cluster/map/system.h"
+#include "mgmt/system/links.h"
+#include "platform/base/lifetime.h"
+#include "platform/io/clock.h"
+
+namespace sp::api {
+
+class Courier {
+ public:
+  static constexpr auto silence_max = std::chrono::seconds(5);
+  using Done = std::function<void(MemberAnswer)>;
+
+  Courier(const io::Clock& clock, MemberLinks* links) : clock_(clock), links_(links) {}
+
+  // A brief request tries each address once. `done` never runs inside send().
+  void send(const map::SystemMember& to, Request request, bool is_brief, Done done);
+  void tick(const map::MemberList& list);  // several times a second, and when the list changes
+  void expect(const map::SystemMember& member);  // its silence begins now
+
+  bool is_unreachable(const map::SystemMember& member) const;
+  std::string trouble_of(const map::SystemMember& member) const;  // why it does not answer
+
+ private:
+  struct Route {
+    io::Instant heard;
+    std::string address{}, trouble{};
+  };
+  struct Errand {
+    uint64_t membership = 0;
+    MemberQuestion question;
+    Done done;
+    io::Instant begun;
+    std::vector<std::string> addresses{}, untried{};
+    uint64_t number = 0;  // at the links; 0: it waits for the next tick
+  };
+  using Errands = std::list<Errand>;
+
+  void begin_round(Errands::iterator errand);
+  void try_next(Errands::iterator errand);
+  void take_answer(Errands::iterator errand, MemberAnswer answer);
+  void finish(Errands::iterator errand, MemberAnswer answer);
+  bool is_silent(const Route& route) const { return clock_.now() - route.heard > silence_max; }
+
+  const io::Clock& clock_;
+  MemberLinks* const links_;
+  std::map<uint64_t, Route> routes_;  // by membership
+  Errands errands_;
+  Lifetime lifetime_;
+};
+
+// The name of the API's error in the answer, or an empty text.
+std::string error_name_of(const MemberAnswer& answer);
+
+}  // namespace sp::api

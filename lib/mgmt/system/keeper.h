@@ -1,0 +1,69 @@
+// SystemKeeper: exchanges news with the other members of the system, every two seconds and when the
+// member list changes. News is the list, where the checksums differ, and a summary of the health.
+//
+// The active service applies map/system_rules.h to what it hears. It shows only lists that are in
+// the map, so what it has shown outlives it. Another service only asks for the summaries. The
+// keeper does nothing in an Api without MemberLinks. Thread rule: the reactor's. Core::system
+// points to it.
+#pragma once
+#include <memory>
+#include <vector>
+
+#include "api/value.h"
+#include "cluster/map/system_rules.h"
+#include "mgmt/core.h"
+#include "mgmt/system/courier.h"
+
+namespace sp::api {
+
+inline constexpr std::string_view news_call = "SpSystemNews";
+
+class SystemKeeper {
+ public:
+  struct News {
+    Value summary;
+    io::Instant heard;
+  };
+
+  explicit SystemKeeper(std::shared_ptr<Core> core);
+  void follow(const std::vector<map::Change>& changes);  // none: the map came whole
+  void answer_news(const ContextPtr& context);           // of an admitted member
+
+  // A request of this cluster for `to`, without a caller.
+  Request request_for(const map::SystemMember& to, std::string method, std::string_view call,
+                      std::string json) const;
+  Courier& courier() { return courier_; }
+  const map::ShownLists& shown() const { return shown_; }
+  const News* news_of(const map::SystemMember& member) const;  // also of this cluster; or null
+
+ private:
+  struct Peer {
+    io::Instant ask_at;
+    bool is_asked = false;
+    uint64_t told = 0;  // the checksum that it was last sent
+  };
+
+  const map::MemberList& list() const { return core_->member.map().system_members; }
+  ClusterId self() const { return core_->member.map().cluster.id; }
+  void tick();
+  void look();
+  void make_summary();
+  void ask(const map::SystemMember& member);
+  void take_answer(const map::MemberLink& link, const MemberAnswer& answer);
+  void take_list(ClusterId from, const Value& news, std::function<void()> then);
+  void put_list(Json& json, ClusterId to) const;
+  void propose(const map::MemberList& next, std::function<void()> then);
+
+  std::shared_ptr<Core> core_;
+  Courier courier_;
+  io::Timer timer_, soon_;
+  uint64_t checksum_ = 0;           // of list()
+  std::map<uint64_t, Peer> peers_;  // by membership
+  std::map<uint64_t, News> news_;   // by membership
+  map::ShownLists shown_;
+  io::Instant summary_at_;
+  bool is_recording_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace sp::api

@@ -1,0 +1,159 @@
+#include "mgmt/system/passing.h"
+
+#include <fmt/format.h>
+
+#include "api/fields.h"
+#include "mgmt/system/keeper.h"
+
+namespace sp::api {
+
+namespace {
+
+using Answered = std::function<void(Response)>;
+
+Response passing_error(std::string_view name, const std::string& description) {
+  const ErrorKind& kind = *error_kind(name);
+  return {kind.http_status, error_body(kind, description)};
+}
+
+// Tenants together get half of each limit.
+bool is_share_used(const Context& context, uint32_t used, uint32_t limit) {
+  return used >= (context.caller().is_confined() ? limit / 2 : limit);
+}
+
+Response response_of(const map::SystemMember& member, MemberAnswer answer) {
+  if (answer.outcome == MemberAnswer::Outcome::not_sent)
+    return passing_error(names::cluster_unreachable, unreachable_text(member, answer.text));
+  if (answer.outcome == MemberAnswer::Outcome::lost)
+    return passing_error(
+        names::timeout, fmt::format("the answer of cluster '{}' was lost ({}): the change may have "
+                                    "been made; look before you repeat it",
+                                    member.name, answer.text));
+  const std::string error = error_name_of(answer);
+  if (error == names::not_member)
+    return passing_error(names::cluster_unreachable,
+                         unreachable_text(member, "it says that this cluster is no member"));
+  if (answer.status != 200 && error.empty())
+    return passing_error(
+        error_kind(Code::failed).name,
+        fmt::format("cluster '{}' has answered with HTTP status {}", member.name, answer.status));
+  return {answer.status, std::move(answer.text)};
+}
+
+void ask_member(const ContextPtr& context, const map::SystemMember& member, std::string_view call,
+                const Answered& done) {
+  Core& core = context->core();
+  const Caller& caller = context->caller();
+  Courier& courier = core.system->courier();
+  if (caller.role == Role::host)
+    return done(passing_error(
+        names::forbidden,
+        fmt::format("token '{}' is for a node of this cluster, and is not valid in cluster '{}'",
+                    caller.name, member.name)));
+  if (courier.is_unreachable(member))
+    return done(passing_error(names::cluster_unreachable,
+                              unreachable_text(member, courier.trouble_of(member))));
+  uint32_t& open = core.passed_to[member.id];
+  if (is_share_used(*context, open, passed_per_member_max))
+    return done(passing_error(
+        names::busy,
+        fmt::format("{} requests wait for cluster '{}' already: try again", open, member.name)));
+  ++open;
+  const Request& asked = context->request();
+  Request request = core.system->request_for(member, asked.method, call, asked.json);
+  request.careful = asked.careful;
+  request.source = asked.source;
+  request.member->role = map::role_word(caller.role);
+  request.member->tenant = caller.tenant;
+  request.member->token_name = caller.name;
+  courier.send(member, std::move(request), false, [context, member, done](MemberAnswer answer) {
+    --context->core().passed_to[member.id];
+    done(response_of(member, std::move(answer)));
+  });
+}
+
+// False: the request has failed.
+bool begin_passing(Context& context) {
+  Core& core = context.core();
+  if (is_share_used(context, core.passed, passed_max)) {
+    context.fail(names::busy, fmt::format("{} requests wait for other clusters already: try again",
+                                          core.passed));
+    return false;
+  }
+  if (!context.may_wait()) return false;
+  ++core.passed;
+  context.begin_elsewhere();
+  return true;
+}
+
+struct Gathering {
+  struct Part {
+    ClusterId id = 0;
+    std::string name;
+    Response response{};
+  };
+  std::vector<Part> parts;
+  size_t open = 0;
+
+  std::string json(uint64_t generation) const {
+    Json json;
+    json.begin_object().put_number("generation", generation).key("data").begin_object();
+    json.key("clusters").begin_array();
+    for (const Part& part : parts) {
+      json.begin_object().put("clusterId", location_id(part.id)).put("clusterName", part.name);
+      if (part.response.status == 200)
+        json.key("response").raw(part.response.body);
+      else if (const auto body = parse_json(part.response.body); body.ok())
+        json.key("error").raw(to_json((*body)["error"]));
+      json.end_object();
+    }
+    return json.end_array().end_object().end_object().take();
+  }
+};
+
+}  // namespace
+
+std::string unreachable_text(const map::SystemMember& member, const std::string& trouble) {
+  if (member.state == map::MemberState::joining)
+    return fmt::format(
+        "cluster '{0}' has not joined yet ({1}). Run 'sp-system join' there, or withdraw its "
+        "invitation with 'sp-system leave {0}'",
+        member.name, trouble);
+  return fmt::format("cluster '{}' is unreachable ({})", member.name, trouble);
+}
+
+void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
+                    std::string_view call) {
+  if (!begin_passing(*context)) return;
+  ask_member(context, member, call, [context](Response response) {
+    --context->core().passed;
+    context->end_elsewhere(std::move(response));
+  });
+}
+
+void pass_to_all(const ContextPtr& context, std::string_view call) {
+  if (!begin_passing(*context)) return;
+  const map::MemberList list = context->map().system_members;
+  const ClusterId self = context->map().cluster.id;
+  const auto all = std::make_shared<Gathering>();
+  all->parts.push_back({self, list.at(self).name});
+  for (const map::SystemMember* const peer : map::peers_of(list, self))
+    if (peer->state == map::MemberState::active) all->parts.push_back({peer->id, peer->name});
+  all->open = all->parts.size();
+  const auto into = [&](size_t index) {
+    return [context, all, index](Response response) {
+      all->parts[index].response = std::move(response);
+      if (--all->open > 0) return;
+      --context->core().passed;
+      context->end_elsewhere({200, all->json(context->map().index)});
+    };
+  };
+  for (size_t index = 1; index < all->parts.size(); ++index)
+    ask_member(context, list.at(all->parts[index].id), call, into(index));
+  Request own = context->request();
+  own.path = std::string(path_prefix) + std::string(call);
+  own.by_default = false;
+  CallRunner::run(context->core().shared_from_this(), std::move(own), into(0));
+}
+
+}  // namespace sp::api

@@ -1,0 +1,255 @@
+// One member of a system, whose links lead to a script.
+#include "mgmt/http/member_links.h"
+#include "mgmt/system/forms.h"
+#include "mgmt/system/passing.h"
+#include "token_bench.h"
+
+namespace sp::api::test {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr ClusterId id_of_b = 0xb0b, id_of_c = 0xc0c;
+
+struct ScriptedLinks : MemberLinks {
+  struct Open {
+    MemberQuestion question;
+    std::function<void(MemberAnswer)> done;
+    bool is_stopped = false;
+  };
+  uint64_t ask(MemberQuestion question, std::function<void(MemberAnswer)> done) override {
+    if (!question.is_brief) calls.push_back(question);
+    open[++last] = {std::move(question), std::move(done)};
+    return last;
+  }
+  void stop(uint64_t number) override { open.at(number).is_stopped = true; }
+
+  void answer_all() {
+    for (auto at = open.begin(); at != open.end();) {
+      const Open& one = at->second;
+      const auto answer = one.is_stopped ? MemberAnswer{MemberAnswer::Outcome::lost, 0, "stopped"}
+                                         : script(one.question);
+      if (answer)
+        open.extract(at++).mapped().done(*answer);
+      else
+        ++at;
+    }
+  }
+
+  std::function<std::optional<MemberAnswer>(const MemberQuestion&)> script;  // nothing: it hangs
+  std::map<uint64_t, Open> open;
+  std::vector<MemberQuestion> calls;
+  uint64_t last = 0;
+};
+
+MemberAnswer member_says(std::string_view error = "") {
+  if (error.empty())
+    return {MemberAnswer::Outcome::answered, 200,
+            R"({"generation":1,"data":{"summary":{"severity":"ok"}}})"};
+  const ErrorKind& kind = *error_kind(error);
+  return {MemberAnswer::Outcome::answered, kind.http_status, error_body(kind, "as scripted")};
+}
+
+struct SystemBench : TokenBench {
+  explicit SystemBench(
+      const std::shared_ptr<ScriptedLinks>& links_in = std::make_shared<ScriptedLinks>())
+      : TokenBench({.links = links_in}), links(links_in), self(member.row.cluster.id) {
+    links->script = [](const MemberQuestion&) { return member_says(); };
+    const auto active = map::MemberState::active;
+    change({{self, {self, "a", 1, active, 1, 1}},
+            {id_of_b,
+             {id_of_b, "b", 2, active, 2, 2, false, false, {1, "10.0.0.2:81 10.0.0.1:81", ""}}},
+            {id_of_c, {id_of_c, "c", 3, active, 3, 3, false, false, {1, "10.0.1.1:81", ""}}}});
+    pump();
+    pass(1s);
+  }
+  void change(const map::MemberList& next) {
+    agree(map::change_between(list(), next));
+    member.changed();
+  }
+  const map::MemberList& list() const { return member.row.system_members; }
+  void pump() {
+    timer.arm(10ms, [this] {
+      links->answer_all();
+      pump();
+    });
+  }
+  void pass(io::Duration time) {
+    (void)world.run_until([] { return false; }, time);
+  }
+  Request from_b(const std::string& role, const std::string& line, const std::string& json = "") {
+    Request request = request_of("", line, json);
+    request.member = {id_of_b, 2, 1, role, "", "ann", true};
+    return request;
+  }
+
+  std::shared_ptr<ScriptedLinks> links;
+  ClusterId self;
+  io::Timer timer{host.host().reactor};
+};
+
+}  // namespace
+
+TEST_CASE("a cluster that is in no system shows nothing of one") {
+  TokenBench bench({.links = std::make_shared<ScriptedLinks>()});
+  CHECK(bench.done(bench.first, "GET SpStatus")["system"].is_null());
+  CHECK(to_json(bench.done(bench.first, "GET ClustersList")) == R"({"clusters":[]})");
+  CHECK(bench.done(bench.first, "GET AllClusters/VolumesList")["clusters"].elements().size() == 1);
+  CHECK(bench.outcome(bench.first, "GET AllClusters/Volume/none") == "objectDoesNotExist");
+  CHECK(bench.outcome(bench.first, "POST SpSystemLeave/b") == "objectDoesNotExist");
+}
+
+TEST_CASE("a call is passed on with its role and tenant, and without its token") {
+  SystemBench bench;
+  const std::string acme = bench.tenant("acme");
+  bench.done(acme, "POST RemoteCommand/b/MultiCluster/VolumeCreate", bench.volume("v"));
+  REQUIRE(bench.links->calls.size() == 1);
+  const Request& sent = bench.links->calls[0].request;
+  CHECK(sent.path == "/ctrl/1.0/VolumeCreate");
+  CHECK(sent.token.empty());
+  const MemberClaim claim = read_claim(claim_text(*sent.member));
+  CHECK(std::tie(claim.cluster, claim.membership, claim.own_membership) ==
+        std::tuple(bench.self, 1u, 2u));
+  CHECK(claim.role + " " + claim.tenant + " " + claim.token_name == "volumes acme acme");
+  CHECK(!claim.is_proven);
+  CHECK(bench.member.row.volumes.empty());
+
+  const std::string hypervisor = bench.token("hv", "'role':'host','node':1");
+  CHECK(bench.outcome(hypervisor, "GET RemoteCommand/b/VolumesList") == "forbidden");
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/d/VolumesList") == "objectDoesNotExist");
+  for (const char* here : {"", "MultiCluster/", "RemoteCommand/a/"})
+    bench.done(bench.first, std::string("GET ") + here + "VolumesList");
+  CHECK(bench.links->calls.size() == 1);
+}
+
+TEST_CASE("the call of another member is judged by the role and the tenant that it states") {
+  SystemBench bench;
+  CHECK(bench.outcome(bench.from_b("volumes", "POST VolumeCreate", bench.volume("v"))) == "ok");
+  CHECK(bench.outcome(bench.from_b("viewer", "POST VolumeDelete/v")) == "forbidden");
+  CHECK(bench.said.starts_with("token 'ann@b'"));
+  for (const char* role : {"", "host", "unknown"})
+    CHECK(bench.outcome(bench.from_b(role, "GET VolumesList")) == "forbidden");
+  CHECK(bench.outcome(bench.from_b("admin", "POST SpSystemNews")) == "operationRefused");
+  CHECK(bench.outcome(bench.from_b("admin", "GET RemoteCommand/c/VolumesList")) ==
+        "objectDoesNotExist");
+  Request of_tenant = bench.from_b("volumes", "GET Volume/v");
+  of_tenant.member->tenant = "acme";
+  CHECK(bench.outcome(of_tenant) == "forbidden");
+  bench.tenant("acme");
+  CHECK(bench.outcome(of_tenant) == "objectDoesNotExist");
+}
+
+TEST_CASE("a member needs its key and both memberships, and is refused once it is marked") {
+  SystemBench bench;
+  const Request good = bench.from_b("admin", "GET VolumesList");
+  for (int wrong = 0; wrong < 4; ++wrong) {
+    Request request = good;
+    request.token = bench.first;
+    MemberClaim& claim = *request.member;
+    claim.is_proven = wrong != 0;
+    claim.membership += wrong == 1;
+    claim.own_membership += wrong == 2;
+    if (wrong == 3) claim = read_claim("no claim");
+    CHECK(bench.outcome(request) == "notAuthorized");
+  }
+  CHECK(bench.outcome(bench.first, "POST SpSystemForget/b") == "operationRefused");
+  CHECK(bench.outcome(bench.first, "POST SpSystemForget/b", "{'force':true,'dryRun':true}") ==
+        "ok");
+  CHECK(bench.outcome(good) == "ok");
+  // The script never shows the list, so no epoch records it.
+  CHECK(!bench.done(bench.first, "POST SpSystemForget/b", "{'force':true}")["recorded"]
+             .boolean_or_false());
+  CHECK(bench.outcome(good) == "notMember");
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "objectDoesNotExist");
+}
+
+TEST_CASE("a change goes to the next service only if it has done nothing") {
+  SystemBench bench;
+  MemberAnswer at_first = member_says(names::not_active);
+  bench.links->script = [&](const MemberQuestion& question) {
+    return !question.is_brief && bench.links->calls.size() == 1 ? at_first : member_says();
+  };
+  const auto ask = [&](const char* line) {
+    bench.links->calls.clear();
+    const std::string outcome = bench.outcome(bench.first, line);
+    return outcome + " " + std::to_string(bench.links->calls.size());
+  };
+  CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "ok 2");
+  at_first = {MemberAnswer::Outcome::not_sent};
+  CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "ok 2");
+  at_first = {MemberAnswer::Outcome::lost};
+  CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "timeout 1");
+  CHECK(ask("GET RemoteCommand/b/VolumesList") == "ok 2");
+  at_first = member_says(names::does_not_exist);
+  CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "objectDoesNotExist 1");
+}
+
+TEST_CASE("a member that hangs holds few requests, for five seconds, and harms no other") {
+  SystemBench bench;
+  bool hangs = true;
+  bench.links->script = [&](const MemberQuestion& question) -> std::optional<MemberAnswer> {
+    if (hangs && question.cluster == id_of_c) return std::nullopt;
+    return member_says();
+  };
+  std::map<std::string, uint32_t> errors;
+  for (int i = 0; i < 20; ++i) {
+    const char* const line =
+        i == 0 ? "POST RemoteCommand/c/VolumeDelete/v" : "GET RemoteCommand/c/VolumesList";
+    bench.api->handle(bench.request_of(bench.first, line), [&errors](const Response& response) {
+      ++errors[(*parse_json(response.body))["error"]["name"].text_or_empty()];
+    });
+  }
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
+  CHECK(errors == decltype(errors){{"tooManyRequests", 20 - passed_per_member_max}});
+  bench.pass(5500ms);
+  CHECK(errors["timeout"] == 1);
+  CHECK(errors["clusterUnreachable"] == passed_per_member_max - 1);
+
+  bench.links->calls.clear();
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/c/VolumesList") == "clusterUnreachable");
+  const std::string status = to_json(bench.done(bench.first, "GET SpStatus"));
+  CHECK(status.find("MEMBER-UNREACHABLE") != std::string::npos);
+  CHECK(bench.links->calls.empty());
+  const Value all = bench.done(bench.first, "GET AllClusters/VolumesList")["clusters"];
+  REQUIRE(all.elements().size() == 3);
+  CHECK(all.elements()[0]["response"]["data"].array() != nullptr);
+  CHECK(all.elements()[2]["error"]["name"].text_or_empty() == "clusterUnreachable");
+  CHECK(bench.outcome(bench.first, "POST SpSystemLeave/b") == "clusterUnreachable");
+
+  hangs = false;
+  bench.pass(3s);
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/c/VolumesList") == "ok");
+}
+
+TEST_CASE("a cluster that is told that it has departed is in no system any more") {
+  SystemBench bench;
+  bench.links->script = [](const MemberQuestion&) { return member_says(names::not_member); };
+  bench.pass(3s);
+  CHECK(bench.done(bench.first, "GET SpSystem")["members"].elements().empty());
+  CHECK(bench.outcome(bench.from_b("admin", "GET VolumesList")) == "notAuthorized");
+}
+
+TEST_CASE("malformed cards and member lists are refused") {
+  SystemBench bench;
+  const std::string good = list_json(bench.list());
+  CHECK(*read_list(*parse_json(good)) == bench.list());
+  for (const auto& [from, to] : {std::pair("\"name\":\"b\"", "\"name\":\"c\""),
+                                 {"\"name\":\"b\"", "\"name\":\"b/c\""},
+                                 {"active", "asleep"},
+                                 {"10.0.1.1:81", "/run/socket"},
+                                 {"\"publicKeys\":\"\"", "\"publicKeys\":\"1=00\""},
+                                 {"0000000000000002", "2"},
+                                 {"sp-members-1", "sp-card-1"}}) {
+    std::string text = good;
+    text.replace(text.find(from), std::string_view(from).size(), to);
+    CHECK_MESSAGE(!read_list(*parse_json(text)).ok(), to);
+  }
+  CHECK(bench.outcome(bench.first, "POST SpSystemAdd", "{'card':[]}") == "invalidParam");
+  CHECK(bench.outcome(bench.first, "POST SpSystemJoin", "{'invitation':1}") == "invalidParam");
+  map::ChangeSystem late = map::change_between(bench.list(), bench.list());
+  ++late.before;
+  CHECK(bench.try_to_agree(late).error().code() == Code::stale);
+}
+
+}  // namespace sp::api::test
