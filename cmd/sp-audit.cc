@@ -8,7 +8,7 @@ using namespace sp;
 int main(int argc, char** argv) {
   auditctl::Values v;
   cli::Options options("sp-audit", "Read and verify the audit log of the cluster.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   const auto list = [&] { return auditctl::list(remote, v); };
   options
       .text("--since", "TIME", v.since,

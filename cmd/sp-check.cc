@@ -12,7 +12,7 @@ using namespace sp;
 int main(int argc, char** argv) {
   check::Values v;
   cli::Options options("sp-check", "Check the health of the cluster, for Icinga or cron.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   options.verb_optional()
       .flag("-q,--quiet", v.quiet, "Print nothing if the result is OK.")
       .text("--mail", "ADDRESS", v.mail,

@@ -11,7 +11,7 @@ int main(int argc, char** argv) {
   dr::Values v;
   cli::Options options(
       "sp-dr", "Manage disaster recovery plans, which start virtual machines at another site.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   vcctl::Cluster cluster(remote);
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {

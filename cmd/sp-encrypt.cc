@@ -12,7 +12,7 @@ using namespace sp::encryption;
 int main(int argc, char** argv) {
   Values v;
   cli::Options options("sp-encrypt", "Encrypt the disks of the cluster, and manage their keys.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   const auto verb = [&](const char* name, Status (*work)(cli::Remote&, const Values&),
                         const char* help) -> cli::Options& {
     return options.verb(name, help).run([&, work]() -> int {

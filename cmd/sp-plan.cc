@@ -107,7 +107,7 @@ Status print_cluster_plan(cli::Remote& remote, const Values& v) {
 int main(int argc, char** argv) {
   Values v;
   cli::Options options("sp-plan", "Calculate usable space, survived failures and rebuild times.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   const auto finish = [&](const Status& status) {
     return status.ok() ? 0 : remote.failed(status.error());
   };

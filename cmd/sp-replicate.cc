@@ -13,7 +13,7 @@ using namespace sp;
 int main(int argc, char** argv) {
   station::Values v;
   cli::Options options("sp-replicate", "Replicate recovery points and backups to other sites.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   const char* const site = "Name of the site.";
   const char* const sites =
       "Name of the site (default: all sites that this cluster can connect to).";

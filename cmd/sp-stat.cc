@@ -30,7 +30,7 @@ Status check_values(Values& v) {
 int main(int argc, char** argv) {
   Values v;
   cli::Options options("sp-stat", "Serve the metrics of this node over HTTP, for a scraper.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   const auto outcome = [&](const Status& s) { return s.ok() ? 0 : remote.failed(s.error()); };
   options.text("--listen", "ADDRESS", v.listen,
                "Listen at this IP:PORT (default: the node's address and stat_port).");

@@ -13,7 +13,7 @@ int main(int argc, char** argv) {
   bool multicluster = false;
   cli::Options options(
       "sp-vcctl", "Take and delete recovery points of virtual machines according to policies.");
-  cli::Remote remote(options);
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   vcctl::Cluster cluster(remote);
   const char* const entity = "A virtual machine, such as cvm=UUID, or a volume.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {

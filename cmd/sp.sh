@@ -29,6 +29,7 @@ Health and monitoring:
 Nodes and disks:
   setup       Create a cluster on new servers.
   node        List, add and remove nodes, and plan their maintenance.
+  system      Join several clusters into one system with one management.
   disk        List, drain, eject and forget the disks of the cluster.
   disk-init   Format a device or a file as a disk of the cluster.
   drive       Show the drives of this node and their health.

@@ -49,6 +49,7 @@ _sp_names() { # command, verb
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-encrypt) if [ "$2" = start ]; then _sp_names sp-disk ''; fi ;;
     sp-host) case $2 in invite | rotate-key | remove) sp-host list --format=tsv --no-header --timeout 500ms | cut -f2 ;; esac ;;
+    sp-system) case $2 in leave | forget) sp-system list --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;
@@ -96,6 +97,7 @@ _sp_offer() {
     case ${line#*=} in
       *"|"*) mapfile -t COMPREPLY < <(compgen -W "$(tr '|' ' ' <<<"${line#*=}")" -- "$word") ;;
       TEMPLATE) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-template '')" -- "$word") ;;
+      MEMBER) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-system leave)" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
       TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
       PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
@@ -106,7 +108,7 @@ _sp_offer() {
     mapfile -t COMPREPLY < <(compgen -W "$(sed 's/=.*//' <<<"$options")" -- "$word")
   elif [ -z "$verb" ] && [ -n "${verbs// /}" ]; then
     mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$word")
-  elif [[ $command == sp-disk-* || $command == sp-compare || "$command $verb $previous" == "sp-vcctl config "@(set|check) || ( "$command $verb" == "sp-dr set" && $previous != set ) || "$command $verb" == "sp-snap verify" || "$command $verb" == "sp-volume import" ]]; then
+  elif [[ $command == sp-disk-* || $command == sp-compare || "$command $verb $previous" == "sp-vcctl config "@(set|check) || ( "$command $verb" == "sp-dr set" && $previous != set ) || "$command $verb" == "sp-snap verify" || "$command $verb" == "sp-system "@(add|join) || "$command $verb" == "sp-volume import" ]]; then
     mapfile -t COMPREPLY < <(compgen -f -- "$word")
   else
     mapfile -t COMPREPLY < <(compgen -W "$(_sp_names "$command" "$verb")" -- "$word")

@@ -3,11 +3,11 @@
 _sp_options() { # command, verb: its options, one a line
   case "$1 $2" in
     "sp-api-proxy ") printf '%s\n' '--config=PATH' --help '--listen=ADDRESS' '--node=N' --show-config '--state=FILE' --version ;;
-    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --device --exact --force '--format=table|tsv|json' --help --here '--iscsi=ADDRESS' --json '--libvirt=TARGET' --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' '--wait-for-room=DURATION' ;;
+    "sp-attach ") printf '%s\n' '--client=N' '--config=PATH' --detach --device --exact --force '--format=table|tsv|json' --help --here '--in=MEMBER' '--iscsi=ADDRESS' --json '--libvirt=TARGET' --list --no-header '--node=N' '--nvmf=ADDRESS' --read-only --shared --show-config '--socket=PATH' '--spin=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' '--wait-for-room=DURATION' ;;
     "sp-audit ") printf '%s\n' '--call=NAME' '--config=PATH' '--dir=DIR' --exact '--format=table|tsv|json' --help --json '--limit=N' --no-header '--node=N' --raw --refused --show-config '--since=TIME' '--tenant=NAME' '--timeout=DURATION' '--token=NAME' '--until=TIME' --version '--volume=NAME' ;;
     "sp-audit list") printf '%s\n' --help ;;
     "sp-audit verify") printf '%s\n' '--expect=HASH' --help ;;
-    "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help --wait ;;
     "sp-balance cancel") printf '%s\n' --help ;;
@@ -28,7 +28,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-check sites") printf '%s\n' --help ;;
     "sp-check monitor") printf '%s\n' '--alertmanager=ADDRESS' --help '--vmalert=ADDRESS' ;;
     "sp-compare ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--spin=DURATION' '--timeout=DURATION' --verbose --version ;;
-    "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-disk drain") printf '%s\n' --cancel --force --help --pause --wait ;;
     "sp-disk healing") printf '%s\n' '--after=DURATION' '--heal=on|off' --help '--move-rate=SIZE' '--split=on|off' ;;
     "sp-disk list") printf '%s\n' --help ;;
@@ -79,7 +79,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-grant serve") printf '%s\n' --help ;;
     "sp-grant prepare") printf '%s\n' --help '--user=NAME' ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
-    "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
     "sp-kv get") printf '%s\n' --help ;;
     "sp-kv set") printf '%s\n' --help '--if-version=N' ;;
@@ -88,7 +88,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-kv delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-mgmt ") printf '%s\n' '--config=PATH' --help --is-active '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-nfs ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
-    "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-node list") printf '%s\n' --help ;;
     "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote ;;
     "sp-node remove") printf '%s\n' --dry-run --help --yes ;;
@@ -106,7 +106,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node invite") printf '%s\n' '--for=DURATION' --help '--roles=ROLES' ;;
     "sp-node join") printf '%s\n' --help ;;
     "sp-nvmf ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
-    "sp-placement ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-placement ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-placement list") printf '%s\n' --help ;;
     "sp-placement show") printf '%s\n' --help ;;
     "sp-placement add") printf '%s\n' --force --help ;;
@@ -128,12 +128,12 @@ _sp_options() { # command, verb: its options, one a line
     "sp-replicate serve") printf '%s\n' --help ;;
     "sp-replicate authorized-keys") printf '%s\n' --help ;;
     "sp-replicate receive") printf '%s\n' --help ;;
-    "sp-scrub ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-scrub ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-scrub start") printf '%s\n' --help --wait ;;
     "sp-scrub pause") printf '%s\n' --help ;;
     "sp-scrub continue") printf '%s\n' --help ;;
     "sp-scrub status") printf '%s\n' --help ;;
-    "sp-security ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-security ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-security status") printf '%s\n' --help ;;
     "sp-security check") printf '%s\n' --help ;;
     "sp-security settings") printf '%s\n' --help ;;
@@ -142,14 +142,14 @@ _sp_options() { # command, verb: its options, one a line
     "sp-security encrypt-data") printf '%s\n' --help ;;
     "sp-security cipher") printf '%s\n' --help ;;
     "sp-serve ") printf '%s\n' '--config=PATH' --help '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
-    "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
     "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --read-only --trust-content '--volume=VOLUME' ;;
     "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
     "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
     "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' --help '--jobs=N' --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
-    "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-snap create") printf '%s\n' --bind '--delete-after=DURATION' '--freeze=COMMAND' --help '--tag=NAME=VALUE' ;;
     "sp-snap list") printf '%s\n' --help ;;
     "sp-snap space") printf '%s\n' --help ;;
@@ -175,8 +175,15 @@ _sp_options() { # command, verb: its options, one a line
     "sp-state diff") printf '%s\n' --help ;;
     "sp-state rebuild") printf '%s\n' '--from=PLACE' --help --outdated --overwrite '--plan=PLAN' '--sole-voter=N' ;;
     "sp-state apply") printf '%s\n' --help --yes ;;
-    "sp-status ") printf '%s\n' '--acknowledge=CODE' '--config=PATH' --exact '--for=DURATION' '--format=table|tsv|json' --help --json --no-header '--node=N' --quiet --requests --show-config '--timeout=DURATION' --version '--wait=healthy' ;;
-    "sp-target ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-status ") printf '%s\n' '--acknowledge=CODE' '--config=PATH' --exact '--for=DURATION' '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --quiet --requests --show-config '--timeout=DURATION' --version '--wait=healthy' ;;
+    "sp-system ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-system list") printf '%s\n' --help ;;
+    "sp-system card") printf '%s\n' --help ;;
+    "sp-system add") printf '%s\n' '--as=NAME' --dry-run --help ;;
+    "sp-system join") printf '%s\n' --dry-run --help ;;
+    "sp-system leave") printf '%s\n' --dry-run --help ;;
+    "sp-system forget") printf '%s\n' --dry-run --force --help --yes ;;
+    "sp-target ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-target add-group") printf '%s\n' '--address=ADDRESS' --help '--protocol=nvmf|iscsi' ;;
     "sp-target delete-group") printf '%s\n' --help ;;
     "sp-target add-portal") printf '%s\n' --fixed --help '--instance=N' '--node=N' ;;
@@ -196,7 +203,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-target hosts") printf '%s\n' --help ;;
     "sp-target exports") printf '%s\n' --help ;;
     "sp-target sessions") printf '%s\n' --help --refused ;;
-    "sp-template ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-template ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-template list") printf '%s\n' --help ;;
     "sp-template status") printf '%s\n' --help ;;
     "sp-template show") printf '%s\n' --help ;;
@@ -205,7 +212,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template sets") printf '%s\n' --help ;;
     "sp-template split") printf '%s\n' --help ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;
-    "sp-tenant ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-tenant ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-tenant list") printf '%s\n' --help ;;
     "sp-tenant volumes") printf '%s\n' --help ;;
     "sp-tenant create") printf '%s\n' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
@@ -213,7 +220,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-tenant delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-tenant assign") printf '%s\n' --help ;;
     "sp-tenant release") printf '%s\n' --help ;;
-    "sp-token ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-token ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-token list") printf '%s\n' --all --help ;;
     "sp-token whoami") printf '%s\n' --help ;;
     "sp-token create") printf '%s\n' '--expires=DURATION' --help '--host=N' '--networks=LIST' '--output=PATH' --overwrite '--plain-http=yes|no' '--role=viewer|host|volumes|operator|admin' '--rules=default|careful|driver' '--tenant=NAME' '--volumes=LIST' ;;
@@ -243,7 +250,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl revert") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl clone") printf '%s\n' --dry-run --help '--suffix=TEXT' ;;
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
-    "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-volume list") printf '%s\n' --help ;;
     "sp-volume show") printf '%s\n' --help ;;
     "sp-volume status") printf '%s\n' --help ;;
@@ -288,6 +295,7 @@ _sp_verbs() { # command: its verbs
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets ;;
     sp-state) echo save show diff rebuild apply ;;
+    sp-system) echo list card add join leave forget ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name secrets recover-secrets groups portals hosts exports sessions ;;
     sp-template) echo list status show create update sets split delete ;;
     sp-tenant) echo list volumes create update delete assign release ;;
@@ -323,6 +331,7 @@ _sp_names() { # command, verb
     sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-encrypt) if [ "$2" = start ]; then _sp_names sp-disk ''; fi ;;
+    sp-system) case $2 in leave | forget) sp-system list --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;
@@ -370,6 +379,7 @@ _sp_offer() {
     case ${line#*=} in
       *"|"*) mapfile -t COMPREPLY < <(compgen -W "$(tr '|' ' ' <<<"${line#*=}")" -- "$word") ;;
       TEMPLATE) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-template '')" -- "$word") ;;
+      MEMBER) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-system leave)" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
       TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
       PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
@@ -380,7 +390,7 @@ _sp_offer() {
     mapfile -t COMPREPLY < <(compgen -W "$(sed 's/=.*//' <<<"$options")" -- "$word")
   elif [ -z "$verb" ] && [ -n "${verbs// /}" ]; then
     mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$word")
-  elif [[ $command == sp-disk-* || $command == sp-compare || "$command $verb $previous" == "sp-vcctl config "@(set|check) || ( "$command $verb" == "sp-dr set" && $previous != set ) || "$command $verb" == "sp-snap verify" || "$command $verb" == "sp-volume import" ]]; then
+  elif [[ $command == sp-disk-* || $command == sp-compare || "$command $verb $previous" == "sp-vcctl config "@(set|check) || ( "$command $verb" == "sp-dr set" && $previous != set ) || "$command $verb" == "sp-snap verify" || "$command $verb" == "sp-system "@(add|join) || "$command $verb" == "sp-volume import" ]]; then
     mapfile -t COMPREPLY < <(compgen -f -- "$word")
   else
     mapfile -t COMPREPLY < <(compgen -W "$(_sp_names "$command" "$verb")" -- "$word")
@@ -410,4 +420,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <set>
 #include <thread>
@@ -91,6 +92,22 @@ std::string tasks_text(const api::Value& tasks) {
                         columns, stripes_done, stripes);
   if (moves > 0) text += fmt::format("{}{} volumes are moved", text.empty() ? "" : "; ", moves);
   return text.empty() ? "none" : text;
+}
+
+std::string member_text(const api::Value& member, const OutputOptions& output) {
+  const api::Value& summary = member["summary"];
+  const std::string name = member["name"].text_or_empty(), state = member["state"].text_or_empty();
+  if (state != "active" || summary.is_null()) return fmt::format("{}: {}", name, state);
+  std::vector<std::string> codes;
+  for (const auto& warning : summary["warnings"].elements())
+    if (const std::string code = warning["code"].text_or_empty();
+        std::ranges::count(codes, code) == 0)
+      codes.push_back(code);
+  return fmt::format(
+      "{}: {}{}, {} nodes up, {} of {} used, {} volumes", name, summary["severity"].text_or_empty(),
+      codes.empty() ? "" : fmt::format(" ({})", fmt::join(codes, ", ")), counts(summary["nodes"]),
+      bytes(summary["space"]["used"], output), bytes(summary["space"]["capacity"], output),
+      summary["volumes"]["all"].integer_or_zero());
 }
 
 std::string as_tsv(const api::Value& status) {
@@ -186,6 +203,9 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
       text += fmt::format(" (see sp-recovery(7), {})", code);
     text += "\n";
   }
+  for (const auto& member : status["system"]["members"].elements())
+    if (!member["own"].boolean_or_false())
+      text += fmt::format("{:<12}{}\n", "member", member_text(member, output));
   return text;
 }
 

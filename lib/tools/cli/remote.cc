@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "cluster/map/system_rules.h"
 #include "platform/base/units.h"
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
@@ -161,8 +162,20 @@ void Confirmation::add(Options& verb, const std::string& name) {
   });
 }
 
-Remote::Remote(Options& options) : options_(options) {
+Remote::Remote(Options& options, Reach reach) : options_(options) {
   cluster_.add(options);
+  if (reach == Reach::any_member) {
+    // Unlike text(), list() shows an empty value. A script must not fall back to this cluster.
+    const auto given = std::make_shared<std::vector<std::string>>();
+    options.list("--in", "MEMBER", *given,
+                 "Act on this member of the system (default: this cluster).");
+    options.check([this, given]() -> Status {
+      if (given->empty()) return {};
+      member_ = given->front();
+      if (given->size() > 1) return Error(Code::invalid, "--in takes one member");
+      return map::check_member_name(member_.substr(member_.starts_with('~') ? 1 : 0));
+    });
+  }
   options.duration("--timeout", given_timeout_,
                    "How long to retry a request and wait for its result (default 60s).");
   options.check([this]() -> Status {
@@ -177,6 +190,23 @@ std::chrono::milliseconds Remote::patience() const {
 }
 
 int Remote::failed(const Error& error) const { return fail(options_.program(), error); }
+
+Status Remote::check_own_cluster() const {
+  if (member_.empty()) return {};
+  return Error(Code::invalid,
+               fmt::format("this needs the files or the servers of a cluster, so it does not work "
+                           "with --in. Run it on a node of '{}'",
+                           member_));
+}
+
+Result<Config> Remote::config() const {
+  SP_CHECK(check_own_cluster());
+  return cluster_.load();
+}
+
+std::string Remote::routed(const std::string& call) const {
+  return member_.empty() ? call : fmt::format("RemoteCommand/{}/{}", api::path_part(member_), call);
+}
 
 Result<api::Client*> Remote::client() {
   if (!client_) {
@@ -195,12 +225,12 @@ Result<api::Client*> Remote::client() {
 
 Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
   SP_TRY(api::Client * client, this->client());
-  return client->get(call, members);
+  return client->get(routed(call), members);
 }
 
 Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
   SP_TRY(api::Client * client, this->client());
-  auto answer = client->post(call, json);
+  auto answer = client->post(routed(call), json);
   if (!answer.ok()) return without_element_number(answer.error());
   return answer;
 }

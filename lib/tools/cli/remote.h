@@ -32,7 +32,12 @@ struct Confirmation {
 
 class Remote {
  public:
-  explicit Remote(Options& options);
+  // With `any_member` the command has --in, which sends its calls to another member of the system.
+  enum class Reach { any_member, own_cluster };
+  explicit Remote(Options& options, Reach reach = Reach::any_member);
+  void set_member(std::string name) { member_ = std::move(name); }  // as --in does
+  // Code::invalid with --in: for what needs more of a cluster than its API.
+  Status check_own_cluster() const;
 
   // Prints the objects of an answer: an array, an object of objects, or one object. `chosen`: those
   // to print, by members that have a column.
@@ -73,7 +78,7 @@ class Remote {
                              const Error& exists);
   int told(const Result<api::Value>& data, const std::string& done) const;  // as change() ends
   int failed(const Error& error) const;
-  Result<Config> config() const { return cluster_.load(); }
+  Result<Config> config() const;  // fails as check_own_cluster() does
   Result<NodeConfig> own(const Config& config) const { return cluster_.own(config); }
 
   OutputOptions output;
@@ -84,9 +89,11 @@ class Remote {
 
  private:
   Result<api::Client*> client();
+  std::string routed(const std::string& call) const;
 
   Options& options_;
   ClusterOptions cluster_;
+  std::string member_;  // empty: this cluster
   std::chrono::milliseconds given_timeout_{-1};
   std::optional<api::Client> client_;
 };

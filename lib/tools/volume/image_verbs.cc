@@ -67,6 +67,7 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
 }  // namespace
 
 void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v) {
+  const auto is_here = [&remote] { return remote.check_own_cluster(); };
   auto& out = options.verb("export", "Write the content of a volume or snapshot to a raw image.");
   out.argument("NAME", v.name, "Name of the volume or snapshot, or ~ID.");
   out.optional_argument("FILE", v.file, "File to write, or - for standard output (the default).");
@@ -79,7 +80,7 @@ void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v)
     if (v.map.empty() || v.skip_damaged) return {};
     return Error(Code::invalid, "--map is for --skip-damaged");
   });
-  out.run([&] { return export_image(remote, v); });
+  out.check(is_here).run([&] { return export_image(remote, v); });
   auto& in = options.verb("import", "Create a volume from a raw image.");
   in.argument("NAME", v.name, "Name of the new volume.");
   in.optional_argument("FILE", v.file, "Image to read, or - for standard input (the default).");
@@ -89,9 +90,10 @@ void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v)
   in.flag("--raw", v.raw,
           "Import the bytes as they are, even if the file looks like another image format.");
   in.check([&v] { return cli::checked_name(api::NameKind::volume, v.name); });
-  in.run([&] { return import_image(remote, v); });
+  in.check(is_here).run([&] { return import_image(remote, v); });
   options.verb("sparsify", "Free the space of blocks that contain only zeros.")
       .argument("NAME", v.name, "Name of the volume, or ~ID.")
+      .check(is_here)
       .run([&] { return sparsify(remote, v.name); });
 }
 

@@ -66,19 +66,20 @@ Result<Snapshot> find_snapshot(cli::Remote& remote, const std::string& name, boo
 }
 
 void add_stream_verbs(cli::Options& options, cli::Remote& remote, StreamValues& v) {
+  const auto is_here = [&remote] { return remote.check_own_cluster(); };
   auto& comparing = options.verb(
       "diff", "List the ranges that hold data in a snapshot, or that changed since it.");
   comparing.argument("SNAPSHOT", v.snapshot, "Name of a snapshot, or ~ID.");
   comparing.optional_argument("LATER", v.other, "Snapshot or volume to compare with SNAPSHOT.");
   comparing.flag("--total", v.total, "Print only the totals.");
-  comparing.run([&] { return diff(remote, v); });
+  comparing.check(is_here).run([&] { return diff(remote, v); });
 
   auto& sending = options.verb("send", "Write a snapshot to standard output as a stream.");
   sending.optional_argument("SNAPSHOT", v.snapshot, "Name of the snapshot, or ~ID.");
   sending.text("--from", "SNAPSHOT", v.other, "Send only the differences from this snapshot.");
   sending.text("--resume", "TOKEN", v.token,
                "Resume an interrupted stream, with the token that the receiver printed.");
-  sending.check([&] { return check_send(v); }).run([&] { return send(remote, v); });
+  sending.check(is_here).check([&] { return check_send(v); }).run([&] { return send(remote, v); });
 
   auto& receiving =
       options.verb("receive", "Create a snapshot from a stream of 'send' on standard input.");
@@ -92,7 +93,7 @@ void add_stream_verbs(cli::Options& options, cli::Remote& remote, StreamValues& 
                  "Print the token that resumes an interrupted stream, and receive nothing.");
   receiving.check([&] { return cli::check_tags(v.tags); });
   receiving.check([&] { return cli::checked_name(api::NameKind::snapshot, v.snapshot); });
-  receiving.run([&] { return receive(remote, v); });
+  receiving.check(is_here).run([&] { return receive(remote, v); });
 
   auto& verifying =
       options.verb("verify", "Check that a stream is complete and intact. Needs no cluster.");

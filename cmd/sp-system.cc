@@ -1,0 +1,47 @@
+// sp-system: joins clusters into one system with one management.
+//   sp-system list | card | add FILE [--as NAME] | join FILE | leave NAME | forget NAME NAME
+// Exit codes: sp(7).
+#include "cluster/map/system_rules.h"
+#include "tools/admin/system_verbs.h"
+
+using namespace sp;
+
+int main(int argc, char** argv) {
+  cli::SystemValues v;
+  cli::Options options("sp-system", "List, add and remove the clusters of a system.");
+  cli::Remote remote(options);
+  const auto verb = [&](const char* name, const char* help) -> cli::Options& {
+    return options.verb(name, help)
+        .flag("--dry-run", v.dry_run, "Print what would be done, and change nothing.");
+  };
+  const auto check_name = [&]() -> Status {
+    if (v.name.empty()) return Error(Code::invalid, "NAME must not be empty");
+    return {};
+  };
+  options.verb("list", "List the members, with their health and space.").run([&] {
+    return cli::list_members(remote);
+  });
+  options.verb("card", "Print the public facts that 'add' needs about this cluster.").run([&] {
+    return cli::print_card(remote);
+  });
+  verb("add", "Add the cluster of a card to this system, and print its invitation.")
+      .argument("FILE", v.file, "The output of 'card', or - for standard input.")
+      .text("--as", "NAME", v.as, "Its name in the system (default: the name of the cluster).")
+      .check([&] { return v.as.empty() ? Status() : map::check_member_name(v.as); })
+      .run([&] { return cli::add_member(remote, v); });
+  verb("join", "Join the system of an invitation. Its administrators can then manage this cluster.")
+      .argument("FILE", v.file, "The output of 'add', or - for standard input.")
+      .run([&] { return cli::join_system(remote, v); });
+  verb("leave", "Take a member out of the system, or withdraw its invitation.")
+      .argument("NAME", v.name, "Name of the member.")
+      .check(check_name)
+      .run([&] { return cli::leave_system(remote, v); });
+  auto& forgetting =
+      options.verb("forget", "Permanently remove a member that is lost.")
+          .argument("NAME", v.name, "Name of the member.")
+          .flag("--force", v.force, "Forget it even if it answers, or has not joined.")
+          .check(check_name);
+  v.confirmation.add(forgetting, v.name);
+  forgetting.run([&] { return cli::forget_member(remote, v); });
+  return options.execute(argc, argv);
+}

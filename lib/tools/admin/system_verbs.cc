@@ -1,0 +1,134 @@
+#include "tools/admin/system_verbs.h"
+
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "tools/cli/exit_code.h"
+#include "tools/cli/text_file.h"
+
+namespace sp::cli {
+
+namespace {
+
+constexpr char member_columns[] =
+    "name NAME, state STATE, health=summary.severity HEALTH, nodesUp NODES_UP number, "
+    "nodes NODES number, used USED size, capacity CAPACITY size, volumes VOLUMES number, "
+    "findings=summary.findings FINDINGS number, ageMs AGE milliseconds, clusterId ID, own OWN "
+    "boolean";
+
+// `what`: "a card", for errors.
+Result<std::string> read_document(const std::string& path, const char* what) {
+  const bool is_input = path == "-";
+  std::FILE* const file = is_input ? stdin : std::fopen(path.c_str(), "re");
+  if (file == nullptr)
+    return Error(Code::invalid, fmt::format("cannot open {}: {}", path, std::strerror(errno)));
+  std::string bytes(limits::api_json_bytes_max, '\0');
+  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
+  if (!is_input) std::fclose(file);
+  const auto json = api::parse_json(text_of(bytes));
+  if (json.ok() && json->object() != nullptr) return api::to_json(*json);
+  return Error(Code::invalid,
+               fmt::format("{} {} {}", is_input ? "standard input" : path,
+                           bytes.empty() ? "is empty. Give" : "does not hold", what));
+}
+
+int tell_change(const Remote& remote, const Result<api::Value>& data, bool dry_run,
+                const char* would, const char* done) {
+  if (!data.ok()) return remote.failed(data.error());
+  const std::string name = (*data)["name"].text_or_empty();
+  if (dry_run) return remote.told(data, fmt::format("would do: {} '{}'", would, name));
+  if (!(*data)["recorded"].boolean_or_false())
+    fmt::print(stderr,
+               "note: not all members have answered. The change is complete when they do: see "
+               "'sp-system list'\n");
+  return remote.told(data, fmt::format("{} '{}'", done, name));
+}
+
+}  // namespace
+
+int list_members(Remote& remote) {
+  auto data = remote.get("SpSystem");
+  if (!data.ok()) return remote.failed(data.error());
+  api::Value members = data->take("members");
+  if (members.elements().empty() && remote.output.format == Format::table)
+    fmt::print(stderr, "this cluster is in no system: see sp-system(7)\n");
+  if (members.array() != nullptr && remote.output.format != Format::json) {
+    for (api::Value& row : *members.array()) {
+      const api::Value summary = row["summary"];
+      const auto add = [&](const char* key, const api::Value& value) {
+        row.object()->emplace_back(key, value.is_null() ? api::Value(std::string("-")) : value);
+      };
+      add("nodesUp", summary["nodes"]["up"]);
+      add("nodes", summary["nodes"]["all"]);
+      add("used", summary["space"]["used"]);
+      add("capacity", summary["space"]["capacity"]);
+      add("volumes", summary["volumes"]["all"]);
+      if (summary.is_null()) add("ageMs", summary);
+    }
+  }
+  return remote.print(members, member_columns);
+}
+
+int print_card(Remote& remote) {
+  const auto card = remote.get("SpSystemCard");
+  return remote.told(card, card.ok() ? api::to_json(*card) : "");
+}
+
+int add_member(Remote& remote, const SystemValues& values) {
+  const auto card = read_document(values.file, "the output of 'sp-system card'");
+  if (!card.ok()) return remote.failed(card.error());
+  const auto system = remote.get("SpSystem");
+  if (!system.ok()) return remote.failed(system.error());
+  // A member that is unreachable because its keys have changed may be the recorder itself.
+  const bool is_renewal =
+      (*api::parse_json(*card))["membership"].text_or_empty() != std::string(16, '0');
+  if (!is_renewal) remote.set_member((*system)["recorder"].text_or_empty());
+  api::Json json;
+  json.begin_object().key("card").raw(*card).put_boolean("dryRun", values.dry_run);
+  if (!values.as.empty()) json.put("as", values.as);
+  const auto data = remote.post("SpSystemAdd", json.end_object().take());
+  if (!data.ok() || values.dry_run) return tell_change(remote, data, true, "add member", "");
+  fmt::print("{}\n", api::to_json((*data)["invitation"]));
+  fmt::print(stderr, "{} member '{}'\n",
+             is_renewal ? "renewed the addresses and keys of" : "invited",
+             (*data)["name"].text_or_empty());
+  return exit_done;
+}
+
+int join_system(Remote& remote, const SystemValues& values) {
+  const auto invitation = read_document(values.file, "the output of 'sp-system add'");
+  if (!invitation.ok()) return remote.failed(invitation.error());
+  api::Json json;
+  json.begin_object().key("invitation").raw(*invitation).put_boolean("dryRun", values.dry_run);
+  const auto data = remote.post("SpSystemJoin", json.end_object().take());
+  std::vector<std::string> others;
+  const auto list = api::parse_json(*invitation);
+  for (const api::Value& member : (*list)["members"].elements()) {
+    const std::string name = member["name"].text_or_empty();
+    if (data.ok() && member["state"].text_or_empty() == "active" &&
+        name != (*data)["name"].text_or_empty())
+      others.push_back("'" + name + "'");
+  }
+  const std::string system = fmt::format("the system of {} as", fmt::join(others, ", "));
+  return tell_change(remote, data, values.dry_run, ("join " + system).c_str(),
+                     ("joined " + system).c_str());
+}
+
+int leave_system(Remote& remote, const SystemValues& values) {
+  const auto data = remote.post("SpSystemLeave/" + api::path_part(values.name),
+                                fmt::format(R"({{"dryRun":{}}})", values.dry_run));
+  return tell_change(remote, data, values.dry_run, "remove member", "removed member");
+}
+
+int forget_member(Remote& remote, const SystemValues& values) {
+  const bool dry_run = values.confirmation.dry_run;
+  const auto data =
+      remote.post("SpSystemForget/" + api::path_part(values.name),
+                  fmt::format(R"({{"dryRun":{},"force":{}}})", dry_run, values.force));
+  return tell_change(remote, data, dry_run, "forget member", "forgot member");
+}
+
+}  // namespace sp::cli
