@@ -243,7 +243,7 @@ TEST_CASE("malformed cards and member lists are refused") {
                                  {"sp-members-1", "sp-card-1"}}) {
     std::string text = good;
     text.replace(text.find(from), std::string_view(from).size(), to);
-    CHECK_MESSAGE(!read_list(*parse_json(text)).ok(), to);
+    CHECK_MESSAGE(!read_list(*parse_json(text)).ok(), text);
   }
   CHECK(bench.outcome(bench.first, "POST SpSystemAdd", "{'card':[]}") == "invalidParam");
   CHECK(bench.outcome(bench.first, "POST SpSystemJoin", "{'invitation':1}") == "invalidParam");
