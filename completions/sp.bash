@@ -78,6 +78,13 @@ _sp_options() { # command, verb: its options, one a line
     "sp-grant list") printf '%s\n' --help ;;
     "sp-grant serve") printf '%s\n' --help ;;
     "sp-grant prepare") printf '%s\n' --help '--user=NAME' ;;
+    "sp-host ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-host list") printf '%s\n' --help ;;
+    "sp-host add") printf '%s\n' '--for=DURATION' --help '--id=N' ;;
+    "sp-host join") printf '%s\n' --help --replace ;;
+    "sp-host invite") printf '%s\n' '--for=DURATION' --help ;;
+    "sp-host rotate-key") printf '%s\n' --help ;;
+    "sp-host remove") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-kv list") printf '%s\n' --help ;;
@@ -284,6 +291,7 @@ _sp_verbs() { # command: its verbs
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;
     sp-grant) echo list serve prepare ;;
+    sp-host) echo list add join invite rotate-key remove ;;
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload keys roles rotate-key revoke invite join ;;
     sp-placement) echo list show add remove rename delete ;;
@@ -331,6 +339,7 @@ _sp_names() { # command, verb
     sp-drive) case $2 in list | advise | serve) ;; *) sp-drive list --format=tsv --no-header --timeout 500ms | cut -f1 | grep -xE '[[:alnum:]_.~-]+' ;; esac ;;
     sp-plan) if [ "$2" = cluster ]; then _sp_names sp-placement ''; fi ;;
     sp-encrypt) if [ "$2" = start ]; then _sp_names sp-disk ''; fi ;;
+    sp-host) case $2 in invite | rotate-key | remove) sp-host list --format=tsv --no-header --timeout 500ms | cut -f2 ;; esac ;;
     sp-system) case $2 in leave | forget) sp-system list --format=tsv --no-header --timeout 500ms ;; esac ;;
     sp-scrub) _sp_names sp-disk '' ;;
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
@@ -420,4 +429,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

@@ -32,14 +32,14 @@ class HostRig {
     }
   }
 
-  // Repeats the call until its outcome is known.
+  // Repeats the call until its outcome is known and final.
   Management::Answer call(const Management::Call& request) {
     std::optional<Management::Answer> answer;
     for (int tries = 0; tries < 10; ++tries) {
       answer.reset();
       cluster.management.call(request, 100, [&](const auto& given) { answer = given; });
       REQUIRE(cluster.world.run_until([&] { return answer.has_value(); }, std::chrono::minutes(5)));
-      if (answer->kind != Management::Answer::Kind::unknown) break;
+      if (answer->kind != Management::Answer::Kind::unknown && !may_succeed_later(*answer)) break;
     }
     return answer.value_or(Management::Answer());
   }

@@ -123,6 +123,10 @@ constexpr PinnedCommand pinned_commands[] = {
     {"SetRecoveryKey", 165, 9, 16, 0x36b56a049ceba7e2},
     {"EncryptDisks", 166, 9, 13, 0xfa8c567298f591f8},
     {"ReportDiskEncryption", 167, 9, 45, 0x50a557a2c3797cbd},
+    {"AddHost", 170, 9, 22, 0x0ca2881239483f90},
+    {"RemoveHost", 171, 9, 5, 0x6254ded3f1c7961c},
+    {"HostUp", 172, 9, 34, 0xf17763908b4cb0cc},
+    {"HostDown", 173, 9, 14, 0x9c3b8b7f0e86391b},
     {"ChangeSystem", 175, 9, 84, 0xd32aa9888cd08fbb},
 };
 
@@ -140,7 +144,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 1622, 0x0b57948ed00846da, 0x25faf84902e08051},
+    {9, 1642, 0x53330294f0ef0e40, 0xe28ae3e16bc8339a},
 };
 
 }  // namespace
@@ -192,7 +196,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xea6efb58cd96a44d);
+  CHECK_EQ(crc64(bytes), 0xa554deb5cfa4b969);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);
