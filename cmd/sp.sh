@@ -15,6 +15,7 @@ Volumes and snapshots:
   snap        Create, list, roll back, send and receive snapshots.
   template    Define how volumes are stored: copies, erasure coding, limits.
   attach      Attach volumes to a node as block devices, or detach them.
+  host        Add and remove hosts that use volumes and are no nodes.
   target      Export volumes over NVMe/TCP or iSCSI.
   share       Share volumes as file systems over NFS.
 

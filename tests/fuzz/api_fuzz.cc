@@ -7,10 +7,12 @@
 
 #include "api/value.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/system_rules.h"
 #include "cluster/wire/memory_key_store.h"
 #include "fuzz/parsers.h"
 #include "mgmt/api.h"
 #include "mgmt/calls.h"
+#include "mgmt/system/links.h"
 #include "unit/mgmt/target_rules.h"
 
 namespace {
@@ -36,6 +38,23 @@ size_t call_of(std::string_view method, std::string_view path) {
   return best;
 }
 
+// News comes from another member of the system, and has no token.
+std::shared_ptr<std::optional<Response>> start(api::test::Bench& bench, const std::string& method,
+                                               const std::string& path, const std::string& json) {
+  const map::Map& map = bench.member.row;
+  const auto peers = map::peers_of(map.system_members, map.cluster.id);
+  if (path != "SpSystemNews" || peers.empty()) return bench.start(method, path, json);
+  Request news{.method = method, .path = std::string(path_prefix) + path, .json = json};
+  news.member = {.cluster = peers.front()->id,
+                 .membership = peers.front()->membership,
+                 .own_membership = map.system_members.at(map.cluster.id).membership,
+                 .is_proven = true};
+  auto answer = std::make_shared<std::optional<Response>>();
+  bench.api->handle(std::move(news),
+                    [answer](Response response) { *answer = std::move(response); });
+  return answer;
+}
+
 void request(api::test::Bench& bench, std::string_view input) {
   const size_t line_end = std::min(input.find('\n'), input.size());
   const std::string_view line = input.substr(0, line_end);
@@ -44,7 +63,7 @@ void request(api::test::Bench& bench, std::string_view input) {
   const std::string path(space < line.size() ? line.substr(space + 1) : "");
   const std::string json(line_end < input.size() ? input.substr(line_end + 1) : "");
 
-  const auto answer = bench.start(method, path, json);
+  const auto answer = start(bench, method, path, json);
   // As sp-replicate would: what is wished of other sites is done.
   if (!bench.world.run_until([&] { return answer->has_value(); }, std::chrono::seconds(1)) &&
       bench.member.row.buckets.erase(wishes_bucket) != 0)
@@ -59,18 +78,32 @@ void request(api::test::Bench& bench, std::string_view input) {
   require(success || !(*value)["error"]["name"].text_or_empty().empty());
 }
 
-// The first command about tokens or tenants raises the feature level.
+// The first command about tokens, tenants, hosts or members raises the feature level.
 void use_rules_of_tokens(api::test::FakeMember& member) {
   member.other_rules =
       [&member, others = member.other_rules](const map::Command& command) -> std::optional<Status> {
     using namespace map;
     if (!command.is<CreateToken, UpdateToken, RotateToken, RevokeToken, PutTenant, DeleteTenant,
-                    SetVolumeTenant>())
+                    SetVolumeTenant, AddHost, RemoveHost, ChangeSystem>())
       return others(command);
     member.row.cluster.feature_level = level_of_tokens;
     return api::test::apply_really(member.row, command);
   };
 }
+
+// No other member answers.
+class DeadLinks final : public MemberLinks {
+ public:
+  explicit DeadLinks(io::SimWorld& world) : world_(world) {}
+  uint64_t ask(MemberQuestion, std::function<void(MemberAnswer)> done) override {
+    world_.at(std::chrono::milliseconds(1), [done = std::move(done)] { done({}); });
+    return 1;
+  }
+  void stop(uint64_t) override {}
+
+ private:
+  io::SimWorld& world_;
+};
 
 // The secrets are sealed, and no node can open their key until a request gives it back.
 std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
@@ -99,6 +132,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   options.keep_deleted = std::chrono::hours(1);
   if (input.starts_with("POST SpSecretKeyRecover"))
     options.access.node_keys = lose_secret_key(bench.member.row);
+  if (input.starts_with("GET SpSystem")) {
+    bench.member.row.cluster.feature_level = map::level_of_systems;
+    bench.member.row.node_keys[1] = {.node = 1, .key = std::string(128, 'a')};
+    options.access.links = std::make_shared<DeadLinks>(bench.world);
+  }
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));
   for (size_t i = 0; i < requests_max && (i == 0 || !input.empty()); ++i) {
     constexpr std::string_view between = "\n;\n";
