@@ -125,6 +125,18 @@ is_refused() { # path, reason in the log
   assert_output --partial 'Not a directory'
 }
 
+@test "the links of ordinary users are followed, as when the services ran as root" {
+  make_node
+  start_grant
+  make_disk
+  install -d -m 1777 "$top/shared"
+  ln -s disk "$top/by-user"
+  ln -s ../disk "$top/shared/by-user"
+  chown -h 1234 "$top/by-user" "$top/shared/by-user"
+  is_granted "$top/by-user"
+  is_refused "$top/shared/by-user" 'in a directory that all may write'
+}
+
 @test "a file with several names is refused if anybody may create hard links" {
   make_node
   make_disk

@@ -1,8 +1,10 @@
 #include "tools/grant/walk_linux.h"
 
 #include <fmt/format.h>
+#include <pwd.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <climits>
 
@@ -44,6 +46,23 @@ bool can_only_root_change(const struct stat& status) {
   return status.st_uid == 0 && (is_sticky || (status.st_mode & (S_IWGRP | S_IWOTH)) == 0);
 }
 
+// A lookup that fails counts as a service.
+bool is_service_user(uid_t user) {
+  passwd entry{};
+  passwd* found = nullptr;
+  std::array<char, 16384> texts{};
+  if (::getpwuid_r(user, &entry, texts.data(), texts.size(), &found) != 0) return true;
+  return found != nullptr && std::string_view(found->pw_name).starts_with("sp-");
+}
+
+// Empty if the link is followed. The second rule is that of fs.protected_symlinks.
+std::string why_not_follow(const struct stat& link, const struct stat& directory) {
+  if (link.st_uid == 0) return "";
+  if (is_service_user(link.st_uid)) return "who runs a service";
+  const bool is_shared = (directory.st_mode & (S_ISVTX | S_IWOTH)) == (S_ISVTX | S_IWOTH);
+  return is_shared && directory.st_uid != link.st_uid ? "in a directory that all may write" : "";
+}
+
 }  // namespace
 
 Status Walked::outcome(const std::string& path) const {
@@ -70,9 +89,10 @@ Walked walk(const std::string& path, int directory) {
       at.is_only_roots = at.is_only_roots && can_only_root_change(status);
       continue;
     }
-    if (status.st_uid != 0)
-      return failed_walk(EACCES, fmt::format("{} is a symbolic link of user {}, and not of root",
-                                             cli::json_quoted(name), status.st_uid));
+    if (const std::string why = why_not_follow(status, at.status); !why.empty())
+      return failed_walk(EACCES, fmt::format("{} is a symbolic link of user {}, {}",
+                                             cli::json_quoted(name), status.st_uid, why));
+    at.is_only_roots = at.is_only_roots && status.st_uid == 0;
     if (++links > followed_links_max) return failed_walk(ELOOP);
     std::string target(PATH_MAX, '\0');
     const ssize_t size = ::readlinkat(next.number(), "", target.data(), target.size());

@@ -1,5 +1,5 @@
-// Resolves a path one name at a time, and follows only the symbolic links that root owns. Any other
-// link may come from a service, which would so choose the file that root opens. Each step holds a
+// Resolves a path one name at a time, and follows no symbolic link that the user of a service
+// owns. The service would so choose the file that root opens. Each step holds a
 // descriptor, so a name that is exchanged meanwhile cannot get around the check.
 // Thread rule: any thread. The functions block.
 #pragma once
