@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "api/volume_names.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/units.h"
@@ -281,6 +282,32 @@ std::string location_id(ClusterId cluster) { return map::location_text(cluster);
 std::string global_id(ClusterId cluster, VolumeId volume) {
   return map::global_id_text(cluster, volume);
 }
+std::string global_id(const map::Map& map, VolumeId volume) {
+  return map::global_id_text(map, volume);
+}
+
+std::optional<map::GlobalId> parse_global_id(std::string_view name) {
+  const std::string lower = map::lower_case(name);  // digits of ids have no case
+  const size_t middle = lower.find(".b.");
+  uint64_t cluster = 0, serial = 0;
+  if (!lower.starts_with('~') || middle == std::string::npos ||
+      !from_base32(lower.substr(1, middle - 1), cluster) ||
+      !from_base32(lower.substr(middle + 3), serial) || serial > UINT32_MAX)
+    return std::nullopt;
+  return map::GlobalId{cluster, static_cast<VolumeId>(serial)};
+}
+
+const map::Volume* find_any_row(const map::Map& map, VolumeNames& names, std::string_view name) {
+  if (!name.starts_with('~')) return names.find(map, name);
+  const auto id = parse_global_id(name);
+  if (!id) return nullptr;
+  const auto row = map.volumes.find(id->serial);
+  const bool is_born_so = row != map.volumes.end() && map::born_of(map, id->serial) == *id;
+  if (is_born_so && row->second.transit == 0) return &row->second;
+  // It may have come back before its first row was freed.
+  const map::Volume* const moved = map.system_members.empty() ? nullptr : names.find(map, *id);
+  return moved == nullptr && is_born_so ? &row->second : moved;
+}
 
 namespace {
 
@@ -291,20 +318,21 @@ Result<const map::Volume*> find_row(const map::Map& map, VolumeNames& names, std
   const auto missing = [&] {
     return Error(Code::not_found, fmt::format("{} '{}' does not exist", what, name.substr(0, 200)));
   };
+  const map::Volume* const row = find_any_row(map, names, name);
+  if (row != nullptr && map::has_departed(map, *row))
+    return Error(Code::transient,
+                 fmt::format("{} '{}' is changing to another member: try again", what, name));
+  if (row != nullptr) {
+    if (row->transit != 0 || map::is_in_trash(map, row->id)) return missing();
+    return row;
+  }
   if (name.starts_with('~')) {
     const std::string prefix = "~" + location_id(map.cluster.id) + ".";
-    uint64_t id = 0;
-    const std::string lower = map::lower_case(name);  // digits of ids have no case
-    if (!lower.starts_with(prefix))
-      return Error(Code::not_found,
-                   fmt::format("'{}' is not a {} of this cluster: its ids begin with {}",
-                               name.substr(0, 200), what, prefix));
-    if (!from_base32(lower.substr(prefix.size()), id) || id > UINT32_MAX) return missing();
-    const auto at = map.volumes.find(static_cast<VolumeId>(id));
-    if (at == map.volumes.end() || map::is_in_trash(map, at->first)) return missing();
-    return &at->second;
+    if (map::lower_case(name).starts_with(prefix) || !map.system_members.empty()) return missing();
+    return Error(Code::not_found,
+                 fmt::format("'{}' is not a {} of this cluster: its ids begin with {}",
+                             name.substr(0, 200), what, prefix));
   }
-  if (const map::Volume* const row = names.find(map, name)) return row;
   if (const std::string why = check_name(kind, name); !why.empty())
     return Error(Code::invalid, why);
   return missing();
@@ -337,11 +365,11 @@ Result<const map::Volume*> find_snapshot(const map::Map& map, VolumeNames& names
 }
 
 std::string shown_name(const map::Map& map, const map::Volume& volume) {
-  return volume.name.empty() ? "~" + global_id(map.cluster.id, volume.id) : volume.name;
+  return volume.name.empty() ? "~" + global_id(map, volume.id) : volume.name;
 }
 
 bool is_shown(const map::Map& map, VolumeId volume) {
-  if (map::is_in_trash(map, volume)) return false;
+  if (map::is_in_trash(map, volume) || map::is_in_transit(map, volume)) return false;
   return !map::is_snapshot(map, volume) || !map::in_open_cut(map, volume);
 }
 

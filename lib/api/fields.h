@@ -68,6 +68,11 @@ class Fields {
 // As map/global_id.h says.
 std::string location_id(ClusterId cluster);                 // "location.b"
 std::string global_id(ClusterId cluster, VolumeId volume);  // without '~'
+std::string global_id(const map::Map& map, VolumeId volume);
+// Of "~GLOBALID", in any case of letters; nothing for another text.
+std::optional<map::GlobalId> parse_global_id(std::string_view name);
+// The row with this name or "~GLOBALID", also if it is hidden or in the trash; or null.
+const map::Volume* find_any_row(const map::Map& map, VolumeNames& names, std::string_view name);
 // Finds a volume by its name or "~GLOBALID". Code::not_found (also for a snapshot: the text says
 // that it is one), Code::invalid.
 Result<const map::Volume*> find_volume(const map::Map& map, VolumeNames& names,

@@ -1,11 +1,13 @@
 #include "api/volume_names.h"
 
+#include <algorithm>
+
 #include "cluster/map/field_codec.h"
 
 namespace sp::api {
 
 bool VolumeNames::has_many_old(const map::Map& map) const {
-  return known_.size() > 2 * map.volumes.size() + 1000;
+  return std::max(known_.size(), moved_.size()) > 2 * map.volumes.size() + 1000;
 }
 
 const map::Volume* VolumeNames::look(const map::Map& map, const std::string& name) const {
@@ -17,7 +19,33 @@ const map::Volume* VolumeNames::look(const map::Map& map, const std::string& nam
 
 void VolumeNames::learn_all(const map::Map& map) {
   known_.clear();
-  for (const auto& [id, volume] : map.volumes) known_.emplace(volume.name, id);
+  moved_.clear();
+  for (const auto& [id, volume] : map.volumes) {
+    known_.emplace(volume.name, id);
+    learn_id(map, volume);
+  }
+}
+
+void VolumeNames::learn_id(const map::Map& map, const map::Volume& row) {
+  if (row.moves == 0) return;
+  const map::GlobalId id{row.born_in, row.born_as};
+  for (auto at = moved_.lower_bound(id); at != moved_.end() && at->first == id;) {
+    const bool is_old = at->second == row.id || !map.volumes.contains(at->second);
+    at = is_old ? moved_.erase(at) : std::next(at);
+  }
+  moved_.emplace(id, row.id);
+}
+
+// A volume that comes back has two rows for a moment. The one that has moved more often counts.
+const map::Volume* VolumeNames::find(const map::Map& map, const map::GlobalId& id) {
+  if (!is_followed_) learn_all(map);
+  const map::Volume* found = nullptr;
+  for (auto at = moved_.lower_bound(id); at != moved_.end() && at->first == id; ++at) {
+    const auto row = map.volumes.find(at->second);
+    if (row == map.volumes.end() || map::born_of(map, row->first) != id) continue;
+    if (found == nullptr || row->second.moves > found->moves) found = &row->second;
+  }
+  return found;
 }
 
 void VolumeNames::follow(const map::Map& map, const std::vector<map::Change>& changes) {
@@ -26,7 +54,9 @@ void VolumeNames::follow(const map::Map& map, const std::vector<map::Change>& ch
   for (const map::Change& change : changes) {
     if (change.table != map::Table::volume) continue;
     const auto row = map.volumes.find(map::decode_value<VolumeId>(change.key).value_or(0));
-    if (row != map.volumes.end()) known_[row->second.name] = row->first;
+    if (row == map.volumes.end()) continue;
+    known_[row->second.name] = row->first;
+    learn_id(map, row->second);
   }
 }
 

@@ -17,7 +17,7 @@ namespace {
 void name_volume(Record& record, const map::Map& map, VolumeId id) {
   const auto row = map.volumes.find(id);
   const NamedVolume named{row == map.volumes.end() ? "" : row->second.name,
-                          map::global_id_text(map.cluster.id, id)};
+                          map::global_id_text(map, id)};
   const bool is_known = std::ranges::any_of(record.volumes, [&named](const NamedVolume& other) {
     return other.id == named.id && (named.name.empty() || other.name == named.name);
   });

@@ -29,6 +29,9 @@ struct ClientHost {
   std::string name;
   NodeId beacon = 0;    // the node at which it registered last; 0: it never has
   std::string address;  // the IP address from which it did so
+  // Of a guest (map/guest.h): the member that it belongs to, and its number there.
+  ClusterId home = 0;
+  ClientId home_client = 0;
 };
 
 template <class V, class R>
@@ -38,6 +41,8 @@ void fields(V& v, R& row) {
   v("name", row.name);
   v("beacon", row.beacon);
   v("address", row.address);
+  v.since(9, "home", row.home);
+  v.since(9, "home_client", row.home_client);
 }
 
 // Commands of an administrator

@@ -2,6 +2,7 @@
 // each table a count and its rows in the order of their keys. A table that came with a feature
 // level is only there from that level on, so that nobody older meets it.
 #include "cluster/map/command.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/field_codec.h"
 #include "cluster/map/host_secrets.h"
 #include "platform/base/assert.h"
@@ -24,9 +25,13 @@ static_assert(tables_are_in_order(), "tables.def: each number is one more than t
 
 // Readers of these rows divide by k, and go through both lists by one position.
 bool is_scheme(size_t data) { return data == 2 || data == 4 || data == 8; }
+using map::is_sound;
 bool is_sound(const Coding& row) { return is_scheme(row.data); }
 bool is_sound(const Band& row) {
   return is_scheme(row.columns.size() - parity_columns) && row.wanted.size() == row.columns.size();
+}
+bool is_sound(const Departure& row) {
+  return row.pass.empty() || row.pass.size() == row.volumes.size();
 }
 template <class Row>
 bool is_sound(const Row&) {
@@ -74,7 +79,7 @@ void put_map(Encoder& encoder, const Map& map, bool with_buckets, bool with_secr
   for_each_row_type([&]<class Row>(std::type_identity<Row>) {
     if (!has_table<Row>(map)) return;
     const auto& rows = Rows<Row>::in(map);
-    const bool left_out = (std::is_same_v<Row, KeyValueBucket> && !with_buckets) ||
+    const bool left_out = (goes_with_buckets(Rows<Row>::table) && !with_buckets) ||
                           (std::is_same_v<Row, HostSecret> && !with_secrets);
     encoder.put(static_cast<uint32_t>(left_out ? 0 : rows.size()));
     if (left_out) return;

@@ -166,6 +166,10 @@ void fields(V& v, R& row) {
   fields(v, row.limits);
   v("tags", row.tags);
   v.since(9, "tenant", row.tenant);
+  v.since(9, "born_in", row.born_in);
+  v.since(9, "born_as", row.born_as);
+  v.since(9, "moves", row.moves);
+  v.since(9, "transit", row.transit);
 }
 
 template <class V, SameRow<Attachment> R>
@@ -177,6 +181,7 @@ void fields(V& v, R& row) {
   v("generation", row.generation);
   v("position", row.position);
   v("device", row.device);
+  v.since(9, "device_generation", row.device_generation);
 }
 
 template <class V, SameRow<KeyValueBucket> R>

@@ -35,6 +35,17 @@ const Volume* Map::find_volume(std::string_view name) const {
   return nullptr;
 }
 
+GlobalId born_of(const Map& map, VolumeId volume) {
+  const auto row = map.volumes.find(volume);
+  if (row == map.volumes.end() || row->second.moves == 0) return {map.cluster.id, volume};
+  return {row->second.born_in, row->second.born_as};
+}
+
+std::string global_id_text(const Map& map, VolumeId volume) {
+  const GlobalId born = born_of(map, volume);
+  return global_id_text(born.cluster, born.serial);
+}
+
 ServiceId Map::service_of(ClientId client) const {
   return is_host(client) && client_hosts.contains(client) ? service_of_host(client)
                                                           : service_of_client(client);

@@ -12,13 +12,18 @@
 #include <string>
 #include <vector>
 
+#include "cluster/map/arrival.h"
 #include "cluster/map/audit.h"
 #include "cluster/map/client_host.h"
 #include "cluster/map/clock.h"
 #include "cluster/map/coding.h"
+#include "cluster/map/departure.h"
+#include "cluster/map/directory.h"
 #include "cluster/map/disk_care.h"
 #include "cluster/map/disk_encryption.h"
 #include "cluster/map/era.h"
+#include "cluster/map/global_id.h"
+#include "cluster/map/guest.h"
 #include "cluster/map/lineage.h"
 #include "cluster/map/loss.h"
 #include "cluster/map/maintenance.h"
@@ -141,6 +146,12 @@ struct Volume {
   Limits limits;
   std::map<std::string, std::string> tags;
   std::string tenant{};  // empty: none
+  // Its global id, if it has moved between members (map/global_id.h), and how often it has.
+  ClusterId born_in = 0;
+  VolumeId born_as = 0;
+  uint32_t moves = 0;
+  // Not 0: the row is hidden, and belongs to this departure or arrival (map/departure.h).
+  MoveId transit = 0;
 };
 
 enum class Rights : uint8_t { read_only = 1, read_write = 2 };
@@ -155,6 +166,11 @@ struct Attachment {
   uint32_t generation = 0;  // requests that carry another one are refused (fencing)
   uint16_t position = 0;    // 0..1023 on its client
   std::string device;       // path on the client once it is ready
+  // Not 0: the attachment came from another member, and its device was made under this generation.
+  uint32_t device_generation = 0;
+  uint32_t generation_of_device() const {
+    return device_generation != 0 ? device_generation : generation;
+  }
   bool leaves() const { return state >= AttachmentState::detaching; }
 };
 
@@ -208,6 +224,13 @@ struct Map : TargetTables {
   std::map<std::string, Tenant> tenants;
   std::map<NodeId, ClientHost> client_hosts;
   MemberList system_members;
+  std::map<std::pair<ClientId, ClusterId>, Visit> visits;
+  std::map<MoveId, Departure> departures;
+  std::map<std::pair<VolumeId, ClientId>, Forward> forwards;
+  std::map<MoveId, Arrival> arrivals;
+  std::map<std::pair<DirectoryKey, ClusterId>, DirectoryEntry> directory;
+  std::map<ClusterId, DirectoryShare> directory_shares;
+  std::map<std::string, Shadow> shadows;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown
@@ -229,6 +252,11 @@ struct Change {
   std::vector<std::byte> key;
   std::optional<std::vector<std::byte>> row;
 };
+
+// Large tables that only management reads, and that servers keep in their copies of the state.
+constexpr bool goes_with_buckets(Table table) {
+  return table == Table::bucket || table == Table::directory_entry || table == Table::shadow;
+}
 
 // Map codec. decode fails (nullopt / false) on anything malformed and bounds every count before it
 // allocates.

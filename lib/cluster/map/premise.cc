@@ -69,8 +69,8 @@ Seen seen_of(const Map& map, VolumeId volume) {
 Status check_premise(const Map& map, const Premise& premise) {
   for (const Seen& seen : premise.volumes)
     if (const std::string_view news = news_of(map, seen); !news.empty())
-      return Error(Code::stale, "~" + global_id_text(map.cluster.id, seen.volume) + " " +
-                                    std::string(news) + " meanwhile; look again");
+      return Error(Code::stale, "~" + global_id_text(map, seen.volume) + " " + std::string(news) +
+                                    " meanwhile; look again");
   if (SP_PLANTED_BUG(map_ignores_premise)) return {};
   for (const auto& [name, version] : premise.buckets) {
     const auto bucket = map.buckets.find(name);

@@ -9,7 +9,8 @@ bool is_audited(const Command& command) {
                      SetPromote, SetEvict, RetargetSets, SplitSets, ColumnFilled, CloseCut,
                      SpliceLayers, BeginPass, NotePass, AttachmentReady, AttachmentKept,
                      SetReservation, ReturnHome, ReportDiskEncryption, NoteTokenUse, NoteAuditLoss,
-                     NoteWiped>();
+                     NoteWiped, SetVisits, ReadForDeparture, BeginDeparturePass, EndDeparturePass,
+                     DropForwards, BeginCopy, EndCopy, PrepareArrival, ChangeDirectory>();
 }
 
 std::optional<std::vector<std::byte>> with_author(const Command& command, const Map& map,

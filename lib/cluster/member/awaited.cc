@@ -42,6 +42,9 @@ Awaited awaited_of(const map::Map& before, const std::vector<map::Change>& chang
   for (const map::Change& change : changes) {
     switch (change.table) {
       case map::Table::bucket:
+      case map::Table::directory_entry:
+      case map::Table::directory_share:
+      case map::Table::shadow:
       case map::Table::clock: break;
       case map::Table::cluster:
         if (changes_settings(before, change)) return all;

@@ -15,7 +15,7 @@ void BeaconMember::start_as_host() {
       [this](const map::Command& change, Callback<void(Result<uint64_t>)> done) {
         command(change, std::move(done));
       });
-  keys_->start();
+  if (!options_.is_guest) keys_->start();
   options_.registration.up = true;
   draw_beacon();
 }
@@ -58,7 +58,7 @@ void BeaconMember::tick_as_host() {
   const io::Instant now = host_.clock.now();
   if (now - served_ > limits::beacon_silent_after + limits::host_report_interval)
     return drop_connection("the beacon follows no leader");
-  if (map_.index != 0) keys_->tick(map_, "", false);
+  if (map_.index != 0 && !options_.is_guest) keys_->tick(map_, "", false);
   if (now - reported_ >= limits::host_report_interval) send_lease_request();
 }
 

@@ -46,6 +46,7 @@ struct Options {
   bool with_buckets = false;         // mgmt only
   // Clients that need no other volumes than their own. The beacon may still send the whole map.
   std::optional<wire::MapPart> part{};
+  bool is_guest = false;  // of another member (map/guest.h), which looks after its keys
   // A host that is no node stores its keys with this. Null: the reactor waits for the files.
   std::function<void(std::function<Status()> work, Callback<void(Status)> done)> run_blocking{};
 };

@@ -43,6 +43,7 @@ struct VolumeFigures {
   uint64_t is_open = 0, in_flight = 0, oldest_ms = 0;
   uint64_t discards = 0, errors = 0;
   Traffic reads, writes;
+  uint64_t born_in = 0, born_as = 0;  // its global id; 0: it is `volume` of the own cluster
 };
 
 struct DiskFigures {
@@ -75,7 +76,7 @@ struct ServiceFigures {
   uint64_t path_moves = 0, segments_resent = 0;
 };
 
-static_assert(sizeof(VolumeFigures) == 152 && sizeof(DiskFigures) == 272 &&
+static_assert(sizeof(VolumeFigures) == 168 && sizeof(DiskFigures) == 272 &&
               sizeof(ServiceFigures) == 616);
 
 struct Snapshot {

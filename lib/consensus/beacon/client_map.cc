@@ -39,6 +39,12 @@ map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
   }
   if (const auto own = map.client_hosts.find(client_); own != map.client_hosts.end())
     part.client_hosts.insert(*own);
+  for (const auto& [key, row] : map.visits) {
+    if (row.client == client_) part.visits.emplace(key, row);
+  }
+  for (const auto& [key, row] : map.forwards) {
+    if (row.client == client_) part.forwards.emplace(key, row);
+  }
   volumes_.insert(named);
   for (const auto& [key, row] : map.attachments) {
     if (row.client != client_) continue;
@@ -61,6 +67,12 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
       part.push_back(change);
     } else if (const auto owner = owner_of_row(change)) {
       if (needs_rows_of(*owner)) part.push_back(change);
+    } else if (change.table == map::Table::visit) {
+      if (map::decode_value<map::Rows<map::Visit>::Key>(change.key)->first == client_)
+        part.push_back(change);
+    } else if (change.table == map::Table::forward) {
+      if (map::decode_value<map::AttachmentKey>(change.key)->second == client_)
+        part.push_back(change);
     } else if (change.table == map::Table::volume) {
       const VolumeId id = *map::decode_value<VolumeId>(change.key);
       if (volumes_.contains(id)) due.insert(id);

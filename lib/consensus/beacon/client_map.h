@@ -1,5 +1,6 @@
 // ClientMap: the part of the map that one client gets when it asks for no more (wire::MapPart). The
 // part has the cluster's hardware and disk sets, the client's attachments, and their volumes.
+// It also has the client's visits and forwards.
 // It has nothing about other hosts that are no nodes.
 //
 // Invariant: each row of the part is the row of the whole map at the same index. A volume stays in

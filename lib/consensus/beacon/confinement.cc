@@ -80,10 +80,12 @@ Status check_origin(const map::Map& map, NodeId origin, const map::Command& comm
 }
 
 bool host_may_propose(const map::Map& map, NodeId host, const map::Command& command) {
+  const auto row = map.client_hosts.find(host);
+  const bool is_guest = row != map.client_hosts.end() && row->second.home != 0;
   return command.author() == nullptr && subject_of(map, command) == host &&
          has_plain_device(command) &&
-         command.is<map::EnrolKey, map::FinishRotation, map::AttachmentReady, map::AttachmentGone,
-                    map::AttachmentKept>();
+         (command.is<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>() ||
+          (command.is<map::EnrolKey, map::FinishRotation>() && !is_guest));
 }
 
 bool confined_may_send(const wire::Message& message) {

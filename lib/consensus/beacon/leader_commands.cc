@@ -48,7 +48,7 @@ bool adds_to_state(const map::Command& command) {
   if (const auto* update = command.get_if<map::UpdateVolume>()) return has_value(update->tags);
   return command.is<map::CreateBucket>() || command.is<map::CreateVolume>() ||
          command.is<map::CloneVolume>() || command.is<map::OpenCut>() ||
-         command.is<map::MoveVolume>();
+         command.is<map::MoveVolume>() || command.is<map::BeginCopy>();
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 // sets are settled, so that no write to the copy can still appear.
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/field_codec.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/beacon/leader.h"
@@ -27,6 +28,18 @@ namespace {
 constexpr auto propose_again_after = std::chrono::milliseconds(500);
 // What is left to copy at the end of a move takes much less. Writes of the volume wait meanwhile.
 constexpr auto held_max = std::chrono::seconds(3);
+
+map::MovePhase phase_of_cut(const map::Map& map, const map::Cut& cut) {
+  if (!cut.snapshots.empty()) return map::MovePhase::settling;
+  const auto move = map.moves.find(cut.volumes.front());
+  return move != map.moves.end() ? move->second.phase : map::MovePhase::held;  // of a departure
+}
+
+io::Duration longest_hold(const map::Map& map, const map::Cut& cut) {
+  const map::Departure* const departure = map::departure_with_cut(map, cut.id);
+  if (departure == nullptr) return held_max;
+  return std::min<io::Duration>(std::chrono::milliseconds(departure->hold_ms), held_max);
+}
 
 bool may_change_primaries(const map::Change& change) {
   if (change.table == map::Table::service) {
@@ -73,8 +86,7 @@ void Leader::close_cuts() {
   const io::Instant now = host_.clock.now();
   std::erase_if(cuts_, [&](const auto& known) { return map.cuts.count(known.first) == 0; });
   for (const auto& [id, cut] : map.cuts) {
-    const bool moves = cut.snapshots.empty();
-    const auto phase = moves ? map.moves.at(cut.volumes.front()).phase : map::MovePhase::settling;
+    const auto phase = phase_of_cut(map, cut);
     CutWatch& watch = cuts_[id];
     if (watch.phase != phase) watch = {phase, now, io::Instant{INT64_MIN / 2}};
     if (now - watch.proposed < propose_again_after) continue;
@@ -93,7 +105,9 @@ void Leader::close_cuts() {
 std::optional<bool> Leader::verdict(const map::Cut& cut, const CutWatch& watch) {
   const io::Duration open = host_.clock.now() - watch.seen;
   switch (watch.phase) {
-    case map::MovePhase::held: return open < held_max ? std::nullopt : std::optional(false);
+    case map::MovePhase::held:
+      return open < longest_hold(consensus_.state().map(), cut) ? std::nullopt
+                                                                : std::optional(false);
     case map::MovePhase::switched: {
       const bool over = confirmed_ >= cut_floor_ || SP_PLANTED_BUG(leader_forgets_old_sets);
       return over && is_settled(cut) ? std::optional(true) : std::nullopt;

@@ -107,7 +107,7 @@ size_t view_of(const wire::Register& registration) {
 std::vector<std::byte> changes_in_view(const std::vector<map::Change>& changes, size_t view) {
   Writer out;
   for (const map::Change& change : changes) {
-    if (change.table == map::Table::bucket && (view & view_buckets) == 0) continue;
+    if (map::goes_with_buckets(change.table) && (view & view_buckets) == 0) continue;
     if (change.table == map::Table::host_secret && (view & view_secrets) == 0) continue;
     map::encode(out, change);
   }

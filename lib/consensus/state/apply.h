@@ -49,6 +49,8 @@ map::Limits wanted_limits(const Draft& draft, const map::Limits& wanted,
                           const map::Limits& inherited);
 // Neither is it being moved, nor needed for moving another one.
 Status check_not_moving(const Draft& draft, const std::string& who, VolumeId volume);
+// Code::transient while a disk set of the group cannot decide writes.
+Status check_sets_decide(const Draft& draft, const std::string& who, GroupId group);
 // One more volume in this cut, or in a new one when that is 0: makes the rows of the snapshot.
 Status add_to_cut(Draft& draft, const map::Volume& source, const map::OpenCut::Item& item,
                   int64_t opened_ms, VolumeId& cut);

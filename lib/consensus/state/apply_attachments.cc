@@ -148,6 +148,7 @@ Status attach(Draft& draft, VolumeId volume, ClientId client, Rights rights, boo
   row.position = position;
   row.device.clear();
   row.generation = next_generation(draft);
+  row.device_generation = 0;
   return {};
 }
 
@@ -157,10 +158,12 @@ void fence(Draft& draft, const Reassignment& change) {
   for (const Attachment& row : attachments_of(draft, change.volume)) {
     if (contains(change.read_write, row.client) || contains(change.read_only, row.client)) continue;
     const Key key(change.volume, row.client);
-    if (row.rights == Rights::read_write)
+    if (row.rights == Rights::read_write) {
       draft.erase<Attachment>(key);
-    else
-      draft.edit<Attachment>(key).generation = next_generation(draft);
+      continue;
+    }
+    draft.edit<Attachment>(key).generation = next_generation(draft);
+    draft.edit<Attachment>(key).device_generation = 0;
   }
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "consensus/state/apply.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/tenants.h"
 #include "platform/base/client_id.h"
 
@@ -24,27 +25,16 @@ std::string printable_host_text(const std::string& given) {
   return text;
 }
 
-bool is_free_for_host(const Draft& draft, NodeId number) {
-  return draft.find<map::ClientHost>(number) == nullptr &&
-         draft.find<map::Service>(service_of_client(number)) == nullptr &&
-         draft.attachments_at(number).empty();
+// Another member may still have volumes attached to a host that was removed here.
+bool visits_others(const map::Map& map, NodeId number) {
+  const auto visit = map.visits.lower_bound({number, 0});
+  return visit != map.visits.end() && visit->first.first == number;
 }
 
-Result<NodeId> number_for_host(const Draft& draft, NodeId wanted) {
-  if (wanted == 0) {
-    for (NodeId number = map::host_number_last; number >= map::host_number_first; --number) {
-      if (is_free_for_host(draft, number)) return number;
-    }
-    return Error(Code::no_space,
-                 fmt::format("all {} numbers for hosts are in use; remove a host first",
-                             map::client_hosts_max));
-  }
-  if (!map::is_host(wanted))
-    return Error(Code::invalid, fmt::format("the number of a host is {} to {}",
-                                            map::host_number_first, map::host_number_last));
-  if (!is_free_for_host(draft, wanted))
-    return Error(Code::exists, fmt::format("client {} exists; choose another number", wanted));
-  return wanted;
+bool is_free_for_host(const Draft& draft, NodeId number) {
+  return draft.find<map::ClientHost>(number) == nullptr && !visits_others(draft.map(), number) &&
+         draft.find<map::Service>(service_of_client(number)) == nullptr &&
+         draft.attachments_at(number).empty();
 }
 
 Status check_client_host_name(const map::Map& map, const std::string& name) {
@@ -66,6 +56,23 @@ Status check_client_host_name(const map::Map& map, const std::string& name) {
 
 }  // namespace
 
+Result<NodeId> number_for_host(const Draft& draft, NodeId wanted) {
+  if (wanted == 0) {
+    for (NodeId number = map::host_number_last; number >= map::host_number_first; --number) {
+      if (is_free_for_host(draft, number)) return number;
+    }
+    return Error(Code::no_space,
+                 fmt::format("all {} numbers for hosts are in use; remove a host first",
+                             map::client_hosts_max));
+  }
+  if (!map::is_host(wanted))
+    return Error(Code::invalid, fmt::format("the number of a host is {} to {}",
+                                            map::host_number_first, map::host_number_last));
+  if (!is_free_for_host(draft, wanted))
+    return Error(Code::exists, fmt::format("client {} exists; choose another number", wanted));
+  return wanted;
+}
+
 Status apply_one(Draft& draft, const map::AddHost& command) {
   SP_CHECK(check_client_host_name(draft.map(), command.name));
   SP_TRY(const NodeId number, number_for_host(draft, command.host));
@@ -85,6 +92,15 @@ Status apply_one(Draft& draft, const map::RemoveHost& command) {
                              row->name,
                              attached.size() == 1 ? id_text(draft, attached.front().volume)
                                                   : fmt::format("{} volumes", attached.size())));
+  map::DropForwards forwards;
+  for (const auto& [key, forward] : draft.map().forwards)
+    if (forward.client == host) forwards.keys.push_back(key);
+  if ((!forwards.keys.empty() || visits_others(draft.map(), host)) && !command.force)
+    return Error(Code::refused,
+                 fmt::format("host '{}' may have volumes of other members attached; detach them "
+                             "and wait 10 minutes, or use force",
+                             row->name));
+  SP_CHECK(apply_one(draft, forwards));
   for (const map::Attachment& attachment : attached)
     draft.erase<map::Attachment>({attachment.volume, host});
   // Another computer may get the number.

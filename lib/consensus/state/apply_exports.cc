@@ -119,7 +119,7 @@ constexpr uint32_t level_of_kept_target_names = 9;
 
 // The volume's id is in the name of the tag, so it means nothing on a copy that has the same tags.
 std::string target_name_tag(const Draft& draft, VolumeId volume) {
-  return "sp-iqn." + global_id_text(draft.map().cluster.id, volume);
+  return "sp-iqn." + global_id_text(draft.map(), volume);
 }
 
 void remember_target_name(Draft& draft, VolumeId volume) {

@@ -1,6 +1,7 @@
 // Moves of volumes to other disk sets (map/move.h).
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -50,19 +51,6 @@ size_t writers_of(const Draft& draft, VolumeId volume) {
   return count;
 }
 
-// Else the writes of a volume would wait for a set that is degraded already.
-Status check_sets_decide(const Draft& draft, const std::string& who, GroupId group) {
-  const Map& map = draft.map();
-  const uint32_t min_copies = map.groups.at(group).min_copies;
-  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
-       ++at) {
-    if (!may_decide(at->second, min_copies))
-      return Error(Code::transient, who + " has to wait: " + text(at->first) +
-                                        " has too few copies just now, or is changing");
-  }
-  return {};
-}
-
 // The volume is made of what the copy was made of.
 void take_over(Draft& draft, const Move& move) {
   const Volume copy = *draft.find<Volume>(move.copy);
@@ -90,7 +78,24 @@ Error stale_pass(const Draft& draft, VolumeId volume) {
 
 }  // namespace
 
+// Else the writes of a volume would wait for a set that is degraded already.
+Status check_sets_decide(const Draft& draft, const std::string& who, GroupId group) {
+  const Map& map = draft.map();
+  const uint32_t min_copies = map.groups.at(group).min_copies;
+  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
+       ++at) {
+    if (!may_decide(at->second, min_copies))
+      return Error(Code::transient, who + " has to wait: " + text(at->first) +
+                                        " has too few copies just now, or is changing");
+  }
+  return {};
+}
+
 Status check_not_moving(const Draft& draft, const std::string& who, VolumeId volume) {
+  if (departure_of(draft.map(), volume) != nullptr)
+    return Error(Code::refused, who +
+                                    " is being moved to another member; wait for that, or cancel "
+                                    "it ('sp-volume move NAME --cancel')");
   if (draft.map().moves.empty()) return {};
   if (draft.find<Move>(volume) != nullptr)
     return Error(Code::refused, who +

@@ -4,6 +4,7 @@
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
 #include "consensus/state/layers.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/trash.h"
 
 namespace sp::state {
@@ -76,6 +77,7 @@ Status add_to_cut(Draft& draft, const Volume& source, const OpenCut::Item& item,
   Volume& row = draft.edit<Volume>(id);
   row = source;
   row.id = id;
+  row.born_in = row.born_as = row.moves = 0;
   row.name = item.name;
   row.created_ms = opened_ms;
   row.tags.clear();
@@ -137,7 +139,13 @@ Status apply_one(Draft& draft, const CloseCut& command) {
   if (found == nullptr)
     return Error(Code::not_found, "no cut " + std::to_string(command.cut) + " is open");
   const Cut cut = *found;
-  if (cut.snapshots.empty()) return close_cut_of_move(draft, cut, command.taken);
+  if (cut.snapshots.empty() && draft.find<Move>(cut.volumes.front()) != nullptr)
+    return close_cut_of_move(draft, cut, command.taken);
+  if (cut.snapshots.empty()) {
+    if (command.taken) return Error(Code::stale, "the volumes are held already");
+    close_cut_of_departure(draft, cut, false);
+    return {};
+  }
   for (size_t i = 0; i < cut.volumes.size(); ++i) {
     const VolumeId volume = cut.volumes[i], snapshot = cut.snapshots[i];
     Lineage& lineage = draft.edit<Lineage>(volume);
@@ -158,7 +166,7 @@ Status apply_one(Draft& draft, const CloseCut& command) {
     }
   }
   draft.erase<Cut>(command.cut);
-  pass_was_cut(draft, cut, command.taken);
+  if (!close_cut_of_departure(draft, cut, command.taken)) pass_was_cut(draft, cut, command.taken);
   return {};
 }
 
@@ -181,6 +189,7 @@ Status apply_one(Draft& draft, const CloneVolume& command) {
   Volume& row = draft.edit<Volume>(id);
   row = source;
   row.id = id;
+  row.born_in = row.born_as = row.moves = 0;
   row.name = command.name;
   row.size_bytes = size_bytes;
   row.created_ms = command.created_ms;

@@ -8,6 +8,7 @@
 
 #include "cluster/map/command_visit.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/trash.h"
 #include "platform/base/probe.h"
 
@@ -103,12 +104,15 @@ void see_volumes(const Command& command, const See& see) {
 
 Status check_not_in_trash(const Draft& draft, const Command& command) {
   const Map& map = draft.map();
-  if (map.trash.empty()) return {};
-  VolumeId found = 0;
+  if (map.trash.empty() && map.departures.empty() && map.arrivals.empty()) return {};
+  Status status;
   see_volumes(command, [&](VolumeId id) {
-    if (is_in_trash(map, id)) found = id;
+    if (is_in_trash(map, id))
+      status = no_volume(draft, id);
+    else if (status.ok())
+      status = check_not_in_transit(draft, id);
   });
-  return found == 0 ? Status() : Status(no_volume(draft, found));
+  return status;
 }
 
 bool drop_oldest_trashed(Draft& draft) {

@@ -2,6 +2,7 @@
 #include "cluster/map/global_id.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/targets.h"
 #include "consensus/state/trash.h"
 
@@ -14,7 +15,7 @@ Error no_template(const std::string& name) {
 }
 
 std::string id_text(const Draft& draft, VolumeId id) {
-  return "~" + global_id_text(draft.map().cluster.id, id);
+  return "~" + global_id_text(draft.map(), id);
 }
 
 Error no_volume(const Draft& draft, VolumeId id) {
@@ -46,6 +47,7 @@ Status check_name_of_new(const Draft& draft, const std::string& name) {
 Status check_detached(Draft& draft, const std::string& who, VolumeId volume) {
   SP_CHECK(check_not_exported(draft, who, volume));
   drop_abandoned(draft, volume);
+  detach_mover(draft, volume);
   const auto& attachments = draft.map().attachments;
   const auto first = attachments.lower_bound({volume, 0});
   if (first == attachments.end() || first->first.first != volume) return {};
@@ -148,7 +150,7 @@ Status apply_one(Draft& draft, const LimitVolumes& command) {
   std::vector<VolumeId> volumes;
   for (const auto& [id, row] : draft.map().volumes) {
     const bool one_of_them = row.template_name == command.template_name && row.limits != limits &&
-                             !is_in_trash(draft.map(), id);
+                             !is_in_trash(draft.map(), id) && row.transit == 0;
     if (one_of_them && !is_snapshot(draft.map(), id) && move_that_needs(draft.map(), id) == nullptr)
       volumes.push_back(id);
   }
@@ -160,6 +162,7 @@ Status check_deletable(Draft& draft, VolumeId volume) {
   const Volume* const known = draft.find<Volume>(volume);
   if (known == nullptr) return no_volume(draft, volume);
   const std::string who = volume_text(draft, *known);
+  SP_CHECK(check_not_in_transit(draft, volume));
   SP_CHECK(check_not_in_cut(draft, who, volume));
   SP_CHECK(check_not_moving(draft, who, volume));
   return check_detached(draft, who, volume);

@@ -12,6 +12,9 @@ constexpr std::string_view kinds[] = {"", "beacon", "server", "client", "mgmt"};
 constexpr std::string_view rights_names[] = {"", "ro", "rw"};
 constexpr std::string_view state_names[] = {"", "requested", "ready", "detaching", "offered"};
 constexpr std::string_view phase_names[] = {"", "copying", "settling", "held", "switched"};
+constexpr std::string_view departure_names[] = {"",     "copying",     "settling",
+                                                "held", "handed over", "cancelled"};
+constexpr std::string_view arrival_names[] = {"", "expected", "arrived", "dropped"};
 constexpr std::string_view drain_names[] = {"", "off", "on", "paused"};
 constexpr std::string_view trial_names[] = {"", "none", "out", "retired"};
 
@@ -130,6 +133,18 @@ std::string to_column(map::MovePhase phase) {
 }
 bool from_column(std::string_view text, map::MovePhase& phase) {
   return named(text, phase_names, phase);
+}
+std::string to_column(map::DeparturePhase phase) {
+  return std::string(departure_names[static_cast<size_t>(phase)]);
+}
+bool from_column(std::string_view text, map::DeparturePhase& phase) {
+  return named(text, departure_names, phase);
+}
+std::string to_column(map::ArrivalPhase phase) {
+  return std::string(arrival_names[static_cast<size_t>(phase)]);
+}
+bool from_column(std::string_view text, map::ArrivalPhase& phase) {
+  return named(text, arrival_names, phase);
 }
 std::string to_column(map::Drain drain) {
   return std::string(drain_names[static_cast<size_t>(drain)]);

@@ -11,7 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 5;
+constexpr int schema_version = 6;
 constexpr char from_schema_2[] =
     "BEGIN;"
     "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
@@ -37,7 +37,12 @@ constexpr char from_schema_2[] =
     "ALTER TABLE codings ADD COLUMN thawed INTEGER DEFAULT 0;"
     "ALTER TABLE groups ADD COLUMN sets_wanted INTEGER DEFAULT 0;"
     "ALTER TABLE volumes ADD COLUMN tenant TEXT DEFAULT '';"
-    "UPDATE meta SET value = '5' WHERE name = 'schema_version';"
+    "ALTER TABLE volumes ADD COLUMN born_in INTEGER DEFAULT 0;"
+    "ALTER TABLE volumes ADD COLUMN born_as INTEGER DEFAULT 0;"
+    "ALTER TABLE volumes ADD COLUMN moves INTEGER DEFAULT 0;"
+    "ALTER TABLE volumes ADD COLUMN transit INTEGER DEFAULT 0;"
+    "ALTER TABLE attachments ADD COLUMN device_generation INTEGER DEFAULT 0;"
+    "UPDATE meta SET value = '6' WHERE name = 'schema_version';"
     "COMMIT";
 
 template <class F>
@@ -90,7 +95,8 @@ struct KeyBinder {
     bind("", id.group);
     bind("", id.index);
   }
-  void operator()(const AttachmentKey& key) {
+  template <class A, class B>
+  void operator()(const std::pair<A, B>& key) {
     bind("", key.first);
     bind("", key.second);
   }

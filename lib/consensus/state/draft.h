@@ -28,7 +28,7 @@ class Draft {
   // The volume of this name before the command, or 0. (Map::find_volume looks through all of them.)
   VolumeId volume_named(std::string_view name) const {
     const auto found = names_.find(name);
-    return found == names_.end() ? 0 : found->second;
+    return name.empty() || found == names_.end() ? 0 : found->second;
   }
 
   // The attachments that a client has at this moment, by volume.

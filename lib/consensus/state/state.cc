@@ -150,7 +150,9 @@ class SqliteState final : public State {
       if (change.table != map::Table::volume) continue;
       const VolumeId id = *map::decode_value<VolumeId>(change.key);
       if (const auto old = name_of_.find(id); old != name_of_.end()) {
-        volume_names_.erase(old->second);
+        // Two rows may exchange their names in one command.
+        const auto named = volume_names_.find(old->second);
+        if (named != volume_names_.end() && named->second == id) volume_names_.erase(named);
         name_of_.erase(old);
       }
       if (change.row) name_volume(id, map_.volumes.at(id).name);

@@ -35,13 +35,15 @@ Status check_growth(const Map& map, const Tenant& tenant, const TenantUsage& add
 Status check_tenant_quotas(const Draft& draft, const Command& command) {
   // One purge applies up to a thousand of these to one draft.
   if (command.is<DeleteVolume, TrashVolume>()) return {};
+  // PrepareArrival has reserved the quota, and what was handed over cannot be refused.
+  if (command.is<Arrive, BeginCopy>()) return {};
   const Map& map = draft.map();
   std::map<std::string, TenantUsage> added;
   for (const auto& [id, before] : draft.rows_before().of<Volume>()) {
     const Volume* const row = draft.find<Volume>(id);
     if (row == nullptr || row->tenant.empty()) continue;
     // Clients may tag the volumes that they write to.
-    if (before && !is_work_volume(*before) && is_work_volume(*row))
+    if (before && before->transit == 0 && !is_work_volume(*before) && is_work_volume(*row))
       return Error(Code::refused, "this tag would hide the volume from its tenant; use another");
     if (!before || before->tenant != row->tenant || command.is<RestoreVolume>())
       added[row->tenant].add(map, *row);

@@ -7,6 +7,7 @@
 namespace sp::state {
 
 // Code::not_found for a command about what is in the trash, unless it takes it out of there.
+// Code::transient for a command about a row that a move between members hides.
 Status check_not_in_trash(const Draft& draft, const map::Command& command);
 bool drop_oldest_trashed(Draft& draft);  // for good; false: there is none
 void drop_trash_of(Draft& draft, GroupId group);

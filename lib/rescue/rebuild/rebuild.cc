@@ -79,6 +79,7 @@ class Work {
     skip_ids();
     forget_node_keys(voter);
     suspend_tokens();
+    doubt_moves();
     begin_era();
     if (!map_.attachments.empty())
       remark("attachments", fmt::format("{} stay as they are; sp-attach --list shows them",
@@ -366,6 +367,18 @@ class Work {
       remark("node keys",
              "the nodes enrol again with a cluster key, and plain HTTP works again: see "
              "REBUILDING in sp-node-keys(7) before you start the beacons");
+  }
+
+  // The state may be from before a hand-over or an arrival, and lacks the newest keys of others.
+  void doubt_moves() {
+    for (auto& [id, row] : map_.departures) row.is_in_doubt = row.is_open();
+    for (auto& [id, row] : map_.arrivals)
+      row.is_in_doubt = row.phase == map::ArrivalPhase::expected;
+    for (auto& [owner, share] : map_.directory_shares) share.epoch = 0;
+    if (map_.system_members.size() > 1)
+      remark("system",
+             "volumes that have moved to another member since this state are listed here again: "
+             "see REBUILDING A MEMBER in sp-system(7) before you start sp-block");
   }
 
   // The state may be from before a revocation or a rotation.

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
+#include "platform/base/planted.h"
 
 namespace sp::serve {
 
@@ -15,8 +17,10 @@ VolumeFacts find_facts(const map::Map& map, const map::Volume& row) {
   VolumeFacts facts;
   facts.exists = true;
   facts.is_snapshot = map::is_snapshot(map, row.id);
-  facts.is_held = map::in_open_cut(map, row.id);
-  facts.is_switched = map::is_switched(map, row.id);
+  const bool is_in_doubt =
+      map::is_in_doubt(map, row.id) && !SP_PLANTED_BUG(departure_serves_in_doubt);
+  facts.is_held = map::in_open_cut(map, row.id) || is_in_doubt;
+  facts.is_switched = map::is_switched(map, row.id) || is_in_doubt;
   facts.striping = map::striping_of(map, row);
   facts.root = row.root;
   facts.guaranteed_iops = row.limits.guaranteed_iops;
@@ -104,6 +108,7 @@ void MapFacts::map_changed(const map::Map& map, const std::vector<map::Change>& 
         if (const auto key = map::decode_value<map::AttachmentKey>(change.key))
           volumes_.erase(key->first);
         break;
+      case map::Table::departure:
       case map::Table::group:
       case map::Table::loss: volumes_.clear(); break;
       case map::Table::service: starts_.clear(); break;

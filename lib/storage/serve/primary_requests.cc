@@ -44,6 +44,8 @@ bool Primary::refuse_bad(ClientRequest& request) {
   if (!attached && !SP_PLANTED_BUG(serve_takes_fenced_writes)) {
     if (id.generation > context_.map().cluster.generation_last)
       return refuse(DataStatus::not_ready, "the attachment is newer than this server's map");
+    if (context_.map().forwards.contains({object.volume, id.client}))
+      return refuse(DataStatus::not_ready, "the volume has moved to another member");
     return refuse(DataStatus::fenced, "the volume is not attached with this generation any more");
   }
   // A copy of the client's host has its number and its attachments; a process that was replaced has

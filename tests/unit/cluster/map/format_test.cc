@@ -128,6 +128,25 @@ constexpr PinnedCommand pinned_commands[] = {
     {"HostUp", 172, 9, 34, 0xf17763908b4cb0cc},
     {"HostDown", 173, 9, 14, 0x9c3b8b7f0e86391b},
     {"ChangeSystem", 175, 9, 84, 0xd32aa9888cd08fbb},
+    {"AddGuests", 176, 9, 16, 0xf8849b0957ece369},
+    {"SetGuestKeys", 177, 9, 27, 0xc410d0ab150dc075},
+    {"SetVisits", 178, 9, 28, 0x20f529b4267c02b4},
+    {"BeginDeparture", 180, 9, 100, 0x6540be864a8020eb},
+    {"CancelDeparture", 181, 9, 10, 0x27b2aa68809f2455},
+    {"ReadForDeparture", 182, 9, 20, 0xeba0e10759d0e611},
+    {"BeginDeparturePass", 183, 9, 22, 0xe154a1610acd220d},
+    {"EndDeparturePass", 184, 9, 14, 0xd4fb77465bf3350d},
+    {"HandOver", 185, 9, 30, 0x43df6ce4c7a04b95},
+    {"EndDeparture", 186, 9, 11, 0x7c4c88b1783a3f9e},
+    {"DropForwards", 187, 9, 12, 0x9b816d34dda40438},
+    {"ExpectArrival", 190, 9, 32, 0x5d117cadfdf839be},
+    {"BeginCopy", 191, 9, 57, 0x1063460fddc1a2fa},
+    {"EndCopy", 192, 9, 34, 0x084f4dbe1b7a8eb2},
+    {"PrepareArrival", 193, 9, 141, 0xf1282cd671093fea},
+    {"Arrive", 194, 9, 145, 0x19dea3a104632f76},
+    {"EndArrival", 195, 9, 19, 0x2ba2fb0807d49091},
+    {"ChangeDirectory", 200, 9, 58, 0x43c91202d31a6b16},
+    {"ChangeShadows", 201, 9, 28, 0xc2fd9d19d42d300f},
 };
 
 struct PinnedMap {
@@ -144,7 +163,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 1642, 0x53330294f0ef0e40, 0xe28ae3e16bc8339a},
+    {9, 1982, 0x64e815efd48e1b2b, 0x19df79326d091ed3},
 };
 
 }  // namespace
@@ -196,7 +215,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xa554deb5cfa4b969);
+  CHECK_EQ(crc64(bytes), 0xba6960074cbb7f60);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);

@@ -7,6 +7,10 @@
 
 namespace sp::map {
 
+inline Departure departure_sample() {
+  return {5, 7, DeparturePhase::held, {3}, 0, "e", "t", {1, 2}, 8, 9, 10, {11}, {12}, 12, 13, true};
+}
+
 inline Map full_map() {
   Map map;
   map.index = 77;
@@ -43,6 +47,13 @@ inline Map full_map() {
   map.client_hosts[1024] = {1024, "h", 1, "::1"};
   map.tenants["t"] = {"t", "t-", 1, 2, 3, "a b", true, {4}, {5}, {6}, true};
   map.system_members[7] = {7, "b", 8, MemberState::active, 2, 3, true, false, {4, "a", "k"}};
+  map.visits[{1, 7}] = {1, 7, 1024, "a", "k"};
+  map.departures[5] = departure_sample();
+  map.forwards[{3, 1}] = {3, 1, 7, 8, 9, 10, true, false, 11, "d"};
+  map.arrivals[6] = {6, 7, ArrivalPhase::expected, {1}, {2}, {3}, {4}, {5}, {6}, true, 8};
+  map.directory[{9, 7}] = {9, 7, 10};
+  map.directory_shares[7] = {7, 1, 2, 3, 4};
+  map.shadows["n"] = {"n", 7};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
@@ -197,12 +208,36 @@ inline std::vector<Command> host_samples() {
           HostDown{1024, 2, 3}};
 }
 
+inline std::vector<Command> member_samples() {
+  const Manifest manifest{{{1, 2, 3, true, 4, 5, 6, "n", 7, "t", 8, 9, {1, 2}, {{"k", "v"}}, "a"}},
+                          {{1, {2, 3}, true, false, 4, "d"}}};
+  return {ChangeSystem{1, {{7, "b", 8, MemberState::left, 2, 3, false, true, {4, "a", "k"}}}, {9}},
+          AddGuests{{{7, 1}}},
+          SetGuestKeys{7, {{1, "k", "n", true}}},
+          SetVisits{7, "a", "k", {{1, 1024}}},
+          BeginDeparture{departure_sample()},
+          CancelDeparture{5},
+          ReadForDeparture{5, 1, {2}},
+          BeginDeparturePass{5, 1, 2},
+          EndDeparturePass{5, 1},
+          HandOver{5, 1, {2}, 3},
+          EndDeparture{5, true},
+          DropForwards{{{1, 2}}},
+          ExpectArrival{5, 7, {{7, 1}}},
+          BeginCopy{5, 1, {2, 3}, {{4, 5, 6, 7, "t"}}},
+          EndCopy{5, {{1, 2, 3, 4}}},
+          PrepareArrival{5, manifest},
+          Arrive{5, manifest, 1},
+          EndArrival{5, 7, true},
+          ChangeDirectory{7, 1, 2, 3, {4}, {5}},
+          ChangeShadows{{{"n", 7}}, {"m"}}};
+}
+
 inline std::vector<Command> samples() {
   std::vector<Command> all = storage_samples();
   for (const Command& command : security_samples()) all.push_back(command);
   for (const Command& command : host_samples()) all.push_back(command);
-  all.emplace_back(
-      ChangeSystem{1, {{7, "b", 8, MemberState::left, 2, 3, false, true, {4, "a", "k"}}}, {9}});
+  for (const Command& command : member_samples()) all.push_back(command);
   return all;
 }
 

@@ -1,0 +1,290 @@
+// Moves to other members, at their source (map/departure.h).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/map/departure_rules.h"
+#include "consensus/state/apply.h"
+#include "consensus/state/layers.h"
+#include "consensus/state/system_ties.h"
+#include "consensus/state/targets.h"
+#include "platform/base/client_id.h"
+#include "platform/base/planted.h"
+
+namespace sp::state {
+namespace {
+
+using namespace sp::map;
+
+Error stale_departure() {
+  return {Code::stale, "that step of the move is over, or has not begun; look at the map"};
+}
+
+// Of one that is open and in no doubt; or null.
+const Departure* running_departure(const Draft& draft, MoveId id) {
+  const Departure* const row = draft.find<Departure>(id);
+  return row != nullptr && row->is_open() && !row->is_in_doubt ? row : nullptr;
+}
+
+Status check_free_to_depart(const Draft& draft, VolumeId id, bool as_snapshot) {
+  const Volume* const row = draft.find<Volume>(id);
+  if (row == nullptr || is_in_trash(draft.map(), id)) return no_volume(draft, id);
+  const std::string who = volume_text(draft, *row);
+  SP_CHECK(check_not_in_transit(draft, id));
+  if (is_snapshot(draft.map(), id) != as_snapshot)
+    return Error(Code::invalid, who + " cannot move in this way");
+  SP_CHECK(check_not_moving(draft, who, id));
+  SP_CHECK(check_not_trimmed(draft, who, id));
+  return as_snapshot ? check_not_in_cut(draft, who, id) : Status();
+}
+
+Status check_no_obstacle(const Draft& draft, const std::vector<VolumeId>& ids) {
+  for (const VolumeId id : ids) {
+    if (const std::string why = obstacle_of(draft.map(), id); !why.empty())
+      return Error(Code::refused, volume_text(draft, *draft.find<Volume>(id)) + " " + why);
+  }
+  return {};
+}
+
+// Writes go on. A pass that is still being cut is given up.
+void end_cut_of_departure(Draft& draft, MoveId id) {
+  const VolumeId cut = draft.find<Departure>(id)->cut;
+  if (cut == 0) return;
+  const Status closed = apply_one(draft, CloseCut{cut, false});
+  SP_ASSERT(closed.ok());
+}
+
+void drop_pass_snapshots(Draft& draft, std::vector<VolumeId>& snapshots) {
+  for (const VolumeId id : std::exchange(snapshots, {})) drop_hidden_volume(draft, id);
+}
+
+void end_reading(Draft& draft, const Departure& departure) {
+  for (const VolumeId id : snapshots_along(draft.map(), departure)) detach_mover(draft, id);
+  for (const VolumeId id : departure.pass) detach_mover(draft, id);
+}
+
+void give_up_departure(Draft& draft, MoveId id) {
+  end_cut_of_departure(draft, id);
+  Departure& row = draft.edit<Departure>(id);
+  end_reading(draft, row);
+  drop_pass_snapshots(draft, row.base);
+  drop_pass_snapshots(draft, row.pass);
+  row.phase = DeparturePhase::cancelled;
+}
+
+void forward_attachments(Draft& draft, VolumeId id, ClusterId to) {
+  const GlobalId born = born_of(draft.map(), id);
+  for (const Attachment& row : attachments_of(draft, id)) {
+    if (!SP_PLANTED_BUG(departure_keeps_attachments)) draft.erase<Attachment>({id, row.client});
+    if (draft.map().service_of(row.client).instance != 1) continue;
+    draft.edit<Forward>({id, row.client}) = {id,
+                                             row.client,
+                                             to,
+                                             born.cluster,
+                                             born.serial,
+                                             draft.find<Volume>(id)->moves + 1,
+                                             row.rights == Rights::read_write,
+                                             row.state == AttachmentState::detaching,
+                                             row.generation_of_device(),
+                                             row.device};
+  }
+}
+
+void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
+  end_cut_of_departure(draft, id);
+  Departure& departure = draft.edit<Departure>(id);
+  end_reading(draft, departure);
+  drop_pass_snapshots(draft, departure.base);
+  rows.insert(rows.end(), departure.volumes.begin(), departure.volumes.end());
+  for (const VolumeId row : rows) {
+    forward_attachments(draft, row, departure.to);
+    draft.edit<Volume>(row).transit = id;
+  }
+  departure.phase = DeparturePhase::handed_over;
+}
+
+// The rebuild has lost the hand-over. The destination has said that it has the volumes and these
+// snapshots, so there is no hold and no manifest to compare.
+Status hand_over_again(Draft& draft, const Departure& departure, const HandOver& command) {
+  if (command.hold != 0 || command.checksum != 0 || !departure.is_open() ||
+      !std::ranges::is_sorted(command.snapshots) ||
+      !std::ranges::includes(snapshots_along(draft.map(), departure), command.snapshots) ||
+      (departure.snapshot != 0 && command.snapshots.empty()))
+    return stale_departure();
+  for (const VolumeId id : departure.volumes) {
+    if (departure.cut == 0) SP_CHECK(check_not_in_cut(draft, id_text(draft, id), id));
+    drop_export(draft, id);
+  }
+  hand_rows_over(draft, departure.id, command.snapshots);
+  draft.edit<Departure>(departure.id).is_in_doubt = false;
+  return {};
+}
+
+}  // namespace
+
+Status apply_one(Draft& draft, const BeginDeparture& command) {
+  const Departure& asked = command.row;
+  const bool is_ascending =
+      std::ranges::adjacent_find(asked.volumes, std::greater_equal()) == asked.volumes.end();
+  if (asked.id == 0 || !is_ascending || asked.volumes.empty() == (asked.snapshot == 0) ||
+      draft.find<Departure>(asked.id) != nullptr || draft.find<Arrival>(asked.id) != nullptr)
+    return Error(Code::invalid, "this is no valid move");
+  SP_CHECK(check_other_member(draft, asked.to));
+  if (asked.volumes.size() > departure_volumes_max)
+    return Error(Code::refused, fmt::format("at most {} volumes move together, and these are {}",
+                                            departure_volumes_max, asked.volumes.size()));
+  if (draft.map().departures.size() >= departures_max)
+    return Error(Code::transient,
+                 fmt::format("{} moves are under way; wait for some of them", departures_max));
+  for (const VolumeId id : asked.volumes) SP_CHECK(check_free_to_depart(draft, id, false));
+  if (asked.snapshot != 0) SP_CHECK(check_free_to_depart(draft, asked.snapshot, true));
+  draft.edit<Departure>(asked.id) = {.id = asked.id,
+                                     .to = asked.to,
+                                     .volumes = asked.volumes,
+                                     .snapshot = asked.snapshot,
+                                     .entity = asked.entity,
+                                     .template_name = asked.template_name,
+                                     .pace = asked.pace,
+                                     .started_ms = asked.started_ms,
+                                     .begun_index = draft.map().index};
+  return {};
+}
+
+Status apply_one(Draft& draft, const CancelDeparture& command) {
+  const Departure* const row = draft.find<Departure>(command.id);
+  if (row == nullptr) return Error(Code::not_found, "that move is over");
+  if (row->phase == DeparturePhase::cancelled) return {};
+  if (row->is_in_doubt)
+    return Error(Code::transient, "the other member has to say first whether that move is over");
+  if (!row->is_open() && !SP_PLANTED_BUG(departure_cancelled_after_hand_over))
+    return Error(Code::refused, "it has moved already; move it back");
+  if (!row->is_open())
+    for (const VolumeId id : row->volumes) draft.edit<Volume>(id).transit = 0;
+  give_up_departure(draft, command.id);
+  return {};
+}
+
+Status apply_one(Draft& draft, const ReadForDeparture& command) {
+  const Departure* const found = running_departure(draft, command.id);
+  if (found == nullptr) return stale_departure();
+  if (draft.find<Node>(service_of_client(command.client).node) == nullptr ||
+      draft.map().service_of(command.client).instance == 1)
+    return Error(Code::invalid, fmt::format("client {} is no mover", command.client));
+  const std::vector<VolumeId> along = snapshots_along(draft.map(), *found);
+  end_reading(draft, *found);
+  for (const VolumeId id : command.snapshots) {
+    const bool is_of_pass =
+        found->phase != DeparturePhase::settling && std::ranges::count(found->pass, id) != 0;
+    if (!is_of_pass && !std::ranges::binary_search(along, id)) return stale_departure();
+    if (auto attached = attach_mover(draft, id, command.client, Rights::read_only); !attached.ok())
+      return std::move(attached).error();
+  }
+  draft.edit<Departure>(command.id).reader = command.client;
+  return {};
+}
+
+Status apply_one(Draft& draft, const BeginDeparturePass& command) {
+  const Departure* const found = running_departure(draft, command.id);
+  if (found == nullptr || !found->pass.empty() || found->volumes.empty()) return stale_departure();
+  if (command.hold_ms != 0) SP_CHECK(check_no_obstacle(draft, found->volumes));
+  VolumeId cut = 0;
+  for (const VolumeId id : found->volumes) {
+    const Volume volume = *draft.find<Volume>(id);
+    const std::string who = volume_text(draft, volume);
+    SP_CHECK(check_not_in_cut(draft, who, id));
+    SP_CHECK(check_sets_decide(draft, who, volume.group));
+    SP_CHECK(add_to_cut(draft, volume, {id, "", {}, 0}, command.begun_ms, cut));
+    Volume& snapshot = draft.edit<Volume>(draft.map().cluster.volume_last);
+    snapshot.limits = {};
+    snapshot.tenant.clear();
+    snapshot.transit = command.id;
+  }
+  Departure& row = draft.edit<Departure>(command.id);
+  row.phase = DeparturePhase::settling;
+  row.pass = draft.find<Cut>(cut)->snapshots;
+  row.cut = cut;
+  row.hold_ms = command.hold_ms;
+  return {};
+}
+
+bool close_cut_of_departure(Draft& draft, const Cut& cut, bool taken) {
+  const Departure* const found = departure_with_cut(draft.map(), cut.id);
+  if (found == nullptr) return false;
+  Departure& row = draft.edit<Departure>(found->id);
+  const bool holds = taken && row.hold_ms != 0;
+  if (!taken && !cut.snapshots.empty()) row.pass.clear();
+  // The mover asks again for an attachment that it lacks.
+  if (taken && row.reader != 0)
+    for (const VolumeId id : row.pass) (void)attach_mover(draft, id, row.reader, Rights::read_only);
+  for (const VolumeId id : row.volumes) lineage_of(draft, id).cut = holds ? cut.id : 0;
+  if (holds) {
+    draft.edit<Cut>(cut.id) = {cut.id, cut.opened_ms, row.volumes, {}};
+    row.phase = DeparturePhase::held;
+    return true;
+  }
+  draft.erase<Cut>(cut.id);
+  row.phase = DeparturePhase::copying;
+  row.cut = row.hold_ms = 0;
+  return true;
+}
+
+Status apply_one(Draft& draft, const EndDeparturePass& command) {
+  const Departure* const found = running_departure(draft, command.id);
+  if (found == nullptr || found->phase == DeparturePhase::settling || found->pass.empty() ||
+      found->pass.front() != command.cut)
+    return stale_departure();
+  end_cut_of_departure(draft, command.id);
+  Departure& row = draft.edit<Departure>(command.id);
+  end_reading(draft, row);
+  drop_pass_snapshots(draft, row.base);
+  row.base = std::exchange(row.pass, {});
+  return {};
+}
+
+Status apply_one(Draft& draft, const HandOver& command) {
+  if (const Departure* const row = draft.find<Departure>(command.id);
+      row != nullptr && row->is_in_doubt)
+    return hand_over_again(draft, *row, command);
+  const Departure* const found = running_departure(draft, command.id);
+  if (found == nullptr) return stale_departure();
+  const bool still_holds = found->phase == DeparturePhase::held && found->cut == command.hold;
+  if (!found->volumes.empty() && !still_holds && !SP_PLANTED_BUG(departure_ignores_end_of_hold))
+    return Error(Code::stale, "the writes could not be held for so long");
+  const std::vector<VolumeId> along = snapshots_along(draft.map(), *found);
+  if (!std::ranges::is_sorted(command.snapshots) ||
+      !std::ranges::includes(along, command.snapshots) ||
+      (found->snapshot != 0 && command.snapshots.empty()))
+    return Error(Code::stale, "a snapshot has changed meanwhile");
+  SP_CHECK(check_no_obstacle(draft, found->volumes));
+  SP_CHECK(check_no_obstacle(draft, command.snapshots));
+  if (checksum_of(manifest_of(draft.map(), *found, command.snapshots)) != command.checksum &&
+      !SP_PLANTED_BUG(departure_ignores_manifest))
+    return Error(Code::stale, "a volume has changed meanwhile");
+  hand_rows_over(draft, command.id, command.snapshots);
+  return {};
+}
+
+Status apply_one(Draft& draft, const EndDeparture& command) {
+  const Departure* const found = draft.find<Departure>(command.id);
+  if (found == nullptr || (found->is_open() && command.has_arrived)) return stale_departure();
+  if (found->is_open()) give_up_departure(draft, command.id);
+  if (found->phase == DeparturePhase::handed_over) {
+    std::vector<VolumeId> rows = snapshots_along(draft.map(), *found);
+    rows.insert(rows.end(), found->volumes.begin(), found->volumes.end());
+    drop_pass_snapshots(draft, draft.edit<Departure>(command.id).pass);
+    for (const VolumeId id : rows) {
+      // The name goes on meaning this volume, which is elsewhere now.
+      if (command.has_arrived) draft.erase<Shadow>(draft.find<Volume>(id)->name);
+      command.has_arrived ? drop_hidden_volume(draft, id) : salvage(draft, id, "complete");
+    }
+  }
+  draft.erase<Departure>(command.id);
+  return {};
+}
+
+Status apply_one(Draft& draft, const DropForwards& command) {
+  for (const auto& key : command.keys) draft.erase<Forward>(key);
+  return {};
+}
+
+}  // namespace sp::state
