@@ -70,7 +70,7 @@ Result<os::Fd> BlockServiceOptions::use_sockets(Log& log, const std::string& fol
   return lock;
 }
 
-Result<Drivers> BlockService::start_drivers(io::RealHost& real, const member::Options& member,
+Result<Drivers> BlockService::start_drivers(io::RealHost& real,
                                             const BlockServiceOptions& options) {
   constexpr uint32_t cpus_per_thread = 16;
   uint32_t count =
@@ -83,7 +83,7 @@ Result<Drivers> BlockService::start_drivers(io::RealHost& real, const member::Op
 
   DriverOptions shared = options.drivers;
   shared.store = make_store(shared);
-  WorkerOptions worker{.key = member.key, .self = member.self, .poll = options.poll};
+  WorkerOptions worker{.poll = options.poll};
   if (worker.poll == io::Duration(0)) worker.poll = real.pollers().spin();  // that of --spin
   worker.make_drivers = [&](io::RealHost& host, uint8_t lane) {
     shared.lane = lane;
@@ -105,7 +105,7 @@ Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
                                                           const BlockServiceOptions& options,
                                                           Ready ready) {
   std::shared_ptr<BlockService> service(new BlockService(real));
-  SP_TRY(auto drivers, service->start_drivers(real, member, options));
+  SP_TRY(auto drivers, service->start_drivers(real, options));
   const Way way = drivers.front()->way();
   real.host().log.info("new devices are made", {{"way", way_name(way)}});
   if (const std::string weakness = weakness_of(way); !weakness.empty())

@@ -57,7 +57,6 @@ class BlockService {
  private:
   explicit BlockService(io::RealHost& real);
   Result<std::vector<std::unique_ptr<Driver>>> start_drivers(io::RealHost& real,
-                                                             const member::Options& member,
                                                              const BlockServiceOptions& options);
   void look();
   void unmount(const std::string& node);

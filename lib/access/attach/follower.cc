@@ -1,9 +1,9 @@
 #include "access/attach/follower.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "access/attach/sectors.h"
-#include "platform/base/client_id.h"
 
 namespace sp::attach {
 
@@ -20,6 +20,11 @@ constexpr auto look_soon = 100ms;
 
 struct Follower::Entry {
   Presenter::Item item;
+  map::GlobalId born;
+  // Its attachment at the present owner.
+  ClusterId owner = 0;
+  VolumeId serial = 0;
+  ClientId client = 0;
   uint32_t generation = 0;
   uint64_t size_bytes = 0;
   std::string path;      // empty until presented
@@ -30,6 +35,17 @@ struct Follower::Entry {
   bool complained_of_size = false;
   bool complained = false;                // of being in use, or of failing to appear: once
   std::optional<io::Instant> open_since;  // of an attachment that is offered to go
+
+  void note_owner(const Owners::Attached& attached) {
+    owner = attached.owner->self.cluster;
+    serial = attached.row->volume;
+    client = attached.row->client;
+    generation = attached.row->generation;
+  }
+  bool is_made_for(const Owners::Attached& attached) const {
+    return born == attached.born && item.generation == attached.row->generation_of_device() &&
+           item.read_only == (attached.row->rights == map::Rights::read_only);
+  }
 };
 
 Follower::Follower(io::Host& host, member::Options options, Presenter& presenter, IdText id_text,
@@ -38,25 +54,15 @@ Follower::Follower(io::Host& host, member::Options options, Presenter& presenter
       presenter_(presenter),
       id_text_(id_text),
       writes_(writes),
-      client_(client_of(options.self.service.node, options.self.service.instance)),
-      self_(options.self),
-      volumes_(std::move(volumes)),
-      retry_(host.reactor) {
-  if (!volumes_) volumes_ = std::make_shared<LocalVolumes>(host, options.key, options.self);
-  options.part = wire::MapPart{};
-  member::Member::Events events;
-  events.map_changed = [this](const std::vector<map::Change>& changes) {
-    volumes_->map_changed(*member_, changes);
-    look_at_all();
-  };
-  events.make_report = [this] { return report(); };
-  member_ = member::Member::start(host, std::move(options), std::move(events));
+      volumes_(volumes ? std::move(volumes) : std::make_shared<LocalVolumes>(host)),
+      retry_(host.reactor),
+      owners_(host, std::move(options), *volumes_, [this] { look_at_all(); }) {
   retry_.arm(retry_interval, [this] { look_again(); });
 }
 
 Follower::~Follower() { *alive_ = false; }
 
-void Follower::describe(meter::Snapshot& snapshot) const { volumes_->describe(*member_, snapshot); }
+void Follower::describe(meter::Snapshot& snapshot) const { volumes_->describe(snapshot); }
 
 size_t Follower::presented() const {
   size_t count = 0;
@@ -65,70 +71,96 @@ size_t Follower::presented() const {
 }
 
 std::optional<size_t> Follower::missing() const {
-  if (!map_is_current_) return std::nullopt;
-  size_t count = 0;
-  for (const auto& [key, row] : member_->map().attachments) {
-    if (row.client != client_ || row.leaves()) continue;
-    const auto at = entries_.find(row.volume);
-    count += at == entries_.end() || !at->second->told;
+  if (!owners_.knows_home()) return std::nullopt;
+  size_t count = owners_.silent_count();
+  for (const auto& [id, one] : owners_.attached()) {
+    const auto at = entries_.find(id);
+    count += !one.row->leaves() && (at == entries_.end() || !at->second->told);
   }
   return count;
 }
 
+const Owners::Attached* Follower::attached(DeviceId id) const {
+  if (!owners_.knows_home()) return nullptr;
+  const auto found = owners_.attached().find(id);
+  return found == owners_.attached().end() ? nullptr : &found->second;
+}
+
 void Follower::look_again() {
+  std::set<ClusterId> in_use;
+  for (const auto& [id, entry] : entries_) in_use.insert(entry->owner);
+  owners_.drop_ended(in_use);
   look_at_all();
   retry_.arm(retry_interval, [this] { look_again(); });
 }
 
-bool Follower::map_is_current() {
-  if (map_is_current_) return true;
-  const auto& services = member_->map().services;
-  const auto self = services.find(self_.service);
-  map_is_current_ = self != services.end() && self->second.start_id == self_.start_id;
-  return map_is_current_;
-}
-
 void Follower::look_at_all() {
-  if (member_ == nullptr || member_->map().index == 0 || !map_is_current()) return;
-  std::vector<VolumeId> ids;
-  for (const auto& [key, row] : member_->map().attachments) {
-    if (row.client == client_) ids.push_back(row.volume);
-  }
-  for (const auto& [id, entry] : entries_) {
-    if (member_->map().attachment(id, client_) == nullptr) ids.push_back(id);
-  }
-  const std::set<VolumeId> attached(ids.begin(), ids.end());
-  for (const VolumeId id : ids) look(id);
-  presenter_.settled(attached);
+  if (!owners_.knows_home()) return;
+  std::set<DeviceId> ids = owners_.forwarded();
+  for (const auto& [id, one] : owners_.attached()) ids.insert(id);
+  for (const auto& [id, entry] : entries_) ids.insert(id);
+  for (const DeviceId id : ids) look(id);
+  // What an earlier process has left may belong to a member that has not answered yet.
+  if (owners_.silent_count() == 0) presenter_.settled(ids);
 }
 
-void Follower::look(VolumeId id) {
-  const map::Map& map = member_->map();
-  const map::Attachment* row = map.attachment(id, client_);
-  const auto volume = map.volumes.find(id);
+void Follower::look(DeviceId id) {
+  if (!owners_.knows_home()) return;
+  const Owners::Attached* const now = attached(id);
   auto at = entries_.find(id);
+  // Also while it is busy, because making a device may read the volume.
+  if (at != entries_.end() && now != nullptr) follow_owner(*at->second, *now);
   if (leaving_.count(id) != 0 || (at != entries_.end() && at->second->busy)) return;
-  const bool wanted = row != nullptr && volume != map.volumes.end() && !row->leaves();
   if (at == entries_.end()) {
-    const bool in_use = row != nullptr && volume != map.volumes.end() && presenter_.left_behind(id);
-    if (wanted || in_use) return open(*row, volume->second);
+    if (now == nullptr) return;
+    if (!now->row->leaves() || presenter_.left_behind(id)) return open(id, *now);
     // Nothing is presented here, so nobody can have it open.
-    if (row != nullptr) leave(*row);
-    return;
+    return leave(id, *now);
   }
   Entry& entry = *at->second;
-  const bool stale = row == nullptr || row->generation != entry.generation || entry.fenced ||
-                     (row->rights == map::Rights::read_only) != entry.item.read_only;
-  if (stale) return withdraw(entry, true);
-  if (!wanted) return withdraw(entry, false);
+  if (now == nullptr && !entry.fenced && owners_.forwarded().contains(id)) return;
+  if (now == nullptr || entry.fenced || !entry.is_made_for(*now)) return withdraw(entry, true);
+  if (now->row->leaves()) return withdraw(entry, false);
   entry.open_since.reset();
-  if (!entry.told || row->state == map::AttachmentState::requested) tell_ready(at->second);
-  follow_changes(entry, volume->second);
+  if (!entry.told || now->row->state == map::AttachmentState::requested) tell_ready(at->second);
+  follow_changes(entry, *now->volume);
+}
+
+void Follower::follow_owner(Entry& entry, const Owners::Attached& attached) {
+  const bool has_moved =
+      entry.owner != attached.owner->self.cluster || entry.serial != attached.row->volume;
+  if (!has_moved || entry.fenced || !entry.is_made_for(attached)) return;
+  entry.note_owner(attached);
+  entry.told = entry.telling = false;
+  volumes_->follow(*attached.owner, entry.item.volume, options_of(*attached.row));
+  host_.log.info("a volume has moved to another member",
+                 {{"volume", entry.item.name}, {"to", attached.owner->view->map().cluster.name}});
+}
+
+client::VolumeOptions Follower::options_of(const map::Attachment& row) const {
+  return {.volume = row.volume,
+          .generation = row.generation,
+          .read_only = row.rights == map::Rights::read_only,
+          .room_wait = writes_.room_wait,
+          .direct_writes = writes_.direct_writes};
+}
+
+// Volumes of two members may have the same name. The second one is shown under its id.
+std::string Follower::name_for(DeviceId id, const map::Volume& volume,
+                               const std::string& id_text) const {
+  const ClusterId owner = attached(id)->owner->self.cluster;
+  const bool is_taken = std::ranges::any_of(entries_, [&](const auto& other) {
+    return other.second->owner != owner && other.first != id &&
+           other.second->item.name == volume.name;
+  });
+  return volume.name.empty() || is_taken ? id_text : volume.name;
 }
 
 // A new name or size of a volume that stays.
 void Follower::follow_changes(Entry& entry, const map::Volume& volume) {
-  const std::string name = volume.name.empty() ? entry.item.id_text : volume.name;
+  const std::string name = volume.name == entry.item.name
+                               ? volume.name
+                               : name_for(entry.item.volume, volume, entry.item.id_text);
   if (name != entry.item.name) {
     entry.busy = true;
     presenter_.rename(entry.item, name,
@@ -166,34 +198,29 @@ void Follower::follow_changes(Entry& entry, const map::Volume& volume) {
   }
 }
 
-void Follower::open(const map::Attachment& row, const map::Volume& volume) {
+void Follower::open(DeviceId id, const Owners::Attached& attached) {
+  const map::Attachment& row = *attached.row;
+  const map::Volume& volume = *attached.volume;
   const auto made = std::make_shared<Entry>();
   Entry& entry = *made;
-  entry.item = {.volume = volume.id,
-                .name = volume.name,
-                .id_text = id_text_(member_->map().cluster.id, volume.id),
+  entry.item = {.volume = id,
+                .id_text = id_text_(attached.born.cluster, attached.born.serial),
                 .read_only = row.rights == map::Rights::read_only,
-                .generation = row.generation,
-                .sector_bytes = sector_bytes_of(member_->map(), volume)};
-  if (entry.item.name.empty()) entry.item.name = entry.item.id_text;
-  entry.item.guest = guest_view(entry.item.id_text, volume.tags, row.generation);
+                .generation = row.generation_of_device(),
+                .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume)};
+  entry.item.name = name_for(id, volume, entry.item.id_text);
+  entry.item.guest = guest_view(entry.item.id_text, volume.tags, entry.item.generation);
   entry.item.guest.name = entry.item.name;
-  entry.generation = row.generation;
+  entry.born = attached.born;
+  entry.note_owner(attached);
   entry.size_bytes = volume.size_bytes;
   entry.busy = true;
-  entries_[volume.id] = made;
-  const client::VolumeOptions options{.volume = volume.id,
-                                      .generation = row.generation,
-                                      .read_only = entry.item.read_only,
-                                      .room_wait = writes_.room_wait,
-                                      .direct_writes = writes_.direct_writes};
-  auto opened = volumes_->open(*member_, options,
-                               [this, alive = alive_, id = volume.id, generation = row.generation] {
-                                 if (!*alive) return;
-                                 const auto at = entries_.find(id);
-                                 if (at == entries_.end() || at->second->generation != generation)
-                                   return;
-                                 at->second->fenced = true;
+  entries_[id] = made;
+  auto opened = volumes_->open(*attached.owner, id, options_of(row),
+                               [this, alive = alive_, id, weak = std::weak_ptr(made)] {
+                                 const auto fenced = weak.lock();
+                                 if (!*alive || !fenced) return;
+                                 fenced->fenced = true;
                                  // In a turn of its own: withdrawing destroys the volume that is
                                  // calling.
                                  host_.reactor.post([this, alive, id] {
@@ -201,8 +228,7 @@ void Follower::open(const map::Attachment& row, const map::Volume& volume) {
                                  });
                                });
   presenter_.present(
-      entry.item, std::move(opened),
-      [this, alive = alive_, id = volume.id](Result<std::string> path) {
+      entry.item, std::move(opened), [this, alive = alive_, id](Result<std::string> path) {
         if (!*alive) return;
         Entry& presented = *entries_.at(id);
         presented.busy = false;
@@ -228,8 +254,8 @@ void Follower::withdraw(Entry& entry, bool force) {
         Entry& withdrawn = *entries_.at(id);
         withdrawn.busy = false;
         if (!status.ok()) {
-          const map::Attachment* const row = member_->map().attachment(id, client_);
-          if (row != nullptr && row->state == map::AttachmentState::offered &&
+          const Owners::Attached* const now = attached(id);
+          if (now != nullptr && now->row->state == map::AttachmentState::offered &&
               status.error().code() == Code::refused)
             return decline(withdrawn, status.error());
           if (!std::exchange(withdrawn.complained, true))
@@ -252,33 +278,35 @@ void Follower::decline(Entry& entry, const Error& why) {
   host_.log.info("a volume stays attached", {{"volume", entry.item.name}, {"why", why.message()}});
   entry.open_since.reset();
   entry.busy = true;
-  member_->command(map::AttachmentKept{entry.item.volume, client_, entry.generation},
-                   [this, alive = alive_, id = entry.item.volume](const Result<uint64_t>& result) {
-                     if (!*alive) return;
-                     entries_.at(id)->busy = false;
-                     if (result.ok()) look(id);
-                   });
+  owners_.command(entry.owner, map::AttachmentKept{entry.serial, entry.client, entry.generation},
+                  [this, alive = alive_, id = entry.item.volume](const Result<uint64_t>& result) {
+                    if (!*alive) return;
+                    entries_.at(id)->busy = false;
+                    if (result.ok()) look(id);
+                  });
 }
 
 // Until the answer is there nothing is presented anew: the word of its leaving could come after.
-void Follower::leave(const map::Attachment& row) {
-  const VolumeId id = row.volume;
+void Follower::leave(DeviceId id, const Owners::Attached& attached) {
+  const map::Attachment& row = *attached.row;
   leaving_.insert(id);
-  member_->command(map::AttachmentGone{id, client_, row.generation},
-                   [this, alive = alive_, id](const Result<uint64_t>& result) {
-                     if (!*alive) return;
-                     leaving_.erase(id);
-                     // It is to stay after all. Else the map says what is next.
-                     if (!result.ok() && result.error().code() == Code::stale) look(id);
-                   });
+  owners_.command(attached.owner->self.cluster,
+                  map::AttachmentGone{row.volume, row.client, row.generation},
+                  [this, alive = alive_, id](const Result<uint64_t>& result) {
+                    if (!*alive) return;
+                    leaving_.erase(id);
+                    // It is to stay after all. Else the map says what is next.
+                    if (!result.ok() && result.error().code() == Code::stale) look(id);
+                  });
 }
 
 // One word at a time: else each change of the map would repeat all that are on their way.
 void Follower::tell_ready(const std::shared_ptr<Entry>& entry) {
   if (std::exchange(entry->telling, true)) return;
   entry->told = true;
-  member_->command(
-      map::AttachmentReady{entry->item.volume, client_, entry->generation, entry->path},
+  owners_.command(
+      entry->owner,
+      map::AttachmentReady{entry->serial, entry->client, entry->generation, entry->path},
       [this, alive = alive_, entry](const Result<uint64_t>& result) {
         if (!*alive) return;
         entry->telling = false;
@@ -287,12 +315,6 @@ void Follower::tell_ready(const std::shared_ptr<Entry>& entry) {
         const Code code = result.error().code();
         if (code != Code::stale && code != Code::not_found) entry->told = false;
       });
-}
-
-member::Report Follower::report() const {
-  member::Report report = volumes_->report();
-  report.fenced_index = member_->map().index;
-  return report;
 }
 
 }  // namespace sp::attach

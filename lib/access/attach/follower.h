@@ -10,6 +10,7 @@
 // - One that is only offered is declined when somebody has the volume open for a second.
 // - Nothing is done before the map shows this very process: an older one may not know of what an
 // earlier process presented.
+// - A volume that moves to another member of the system keeps its device (owners.h).
 // - Failures to present are logged and tried again every second; they do not touch other volumes.
 // Thread rule: one reactor. Destroying it leaves what the Presenter presents to a successor (as far
 // as that can).
@@ -21,7 +22,7 @@
 #include <string>
 
 #include "access/attach/guest_view.h"
-#include "access/attach/volumes.h"
+#include "access/attach/owners.h"
 #include "cluster/member/member.h"
 #include "cluster/meter/snapshot.h"
 
@@ -32,8 +33,8 @@ class Presenter {
   using Presented = Callback<void(Result<std::string>)>;  // the path under which users find it
   using Done = Callback<void(Status)>;
   struct Item {
-    VolumeId volume = 0;
-    std::string name;  // never empty: the volume's name, or its id
+    DeviceId volume = 0;  // its serial, for every client but sp-block
+    std::string name;     // never empty: the volume's name, or its id
     std::string id_text;
     bool read_only = false;
     uint32_t generation = 0;    // of the attachment
@@ -71,7 +72,7 @@ class Follower {
   Follower(io::Host& host, member::Options member_options, Presenter& presenter, IdText id_text,
            WriteOptions writes = {}, std::shared_ptr<Volumes> volumes = nullptr);
   ~Follower();
-  const member::Member& member() const { return *member_; }
+  const member::Member& member() const { return owners_.home(); }
   size_t presented() const;  // volumes that are ready
   // Volumes that should be, and are not; none before the cluster has told of them.
   std::optional<size_t> missing() const;
@@ -81,29 +82,28 @@ class Follower {
   struct Entry;
   void look_again();
   void look_at_all();
-  void look(VolumeId id);
-  void open(const map::Attachment& row, const map::Volume& volume);
+  void look(DeviceId id);
+  client::VolumeOptions options_of(const map::Attachment& row) const;
+  std::string name_for(DeviceId id, const map::Volume& volume, const std::string& id_text) const;
+  void open(DeviceId id, const Owners::Attached& attached);
+  void follow_owner(Entry& entry, const Owners::Attached& attached);
   void withdraw(Entry& entry, bool force);
   void decline(Entry& entry, const Error& why);
   void follow_changes(Entry& entry, const map::Volume& volume);
   void tell_ready(const std::shared_ptr<Entry>& entry);
-  void leave(const map::Attachment& row);
-  bool map_is_current();
-  member::Report report() const;
+  void leave(DeviceId id, const Owners::Attached& attached);
+  const Owners::Attached* attached(DeviceId id) const;
 
   io::Host& host_;
   Presenter& presenter_;
   IdText id_text_;
   WriteOptions writes_;
-  NodeId client_ = 0;
-  wire::Identity self_;
-  bool map_is_current_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::map<VolumeId, std::shared_ptr<Entry>> entries_;
-  std::set<VolumeId> leaving_;  // the cluster is being told that they are gone from here
+  std::map<DeviceId, std::shared_ptr<Entry>> entries_;
+  std::set<DeviceId> leaving_;  // their owners are being told that they are gone from here
   std::shared_ptr<Volumes> volumes_;
   io::Timer retry_;
-  std::unique_ptr<member::Member> member_;
+  Owners owners_;
 };
 
 }  // namespace sp::attach

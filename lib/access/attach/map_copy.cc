@@ -30,6 +30,8 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
       update.rows.volumes.insert(*row);
     if (const map::Attachment* const row = map.attachment(id, client))
       update.rows.attachments[{id, client}] = *row;
+    if (const auto row = map.forwards.find({id, client}); row != map.forwards.end())
+      update.rows.forwards.insert(*row);
   }
   return update;
 }
@@ -48,6 +50,7 @@ void MapCopy::apply(Update update) {
   map_.cluster = update.rows.cluster;
   map_.volumes = std::move(update.rows.volumes);
   map_.attachments = std::move(update.rows.attachments);
+  map_.forwards = std::move(update.rows.forwards);
 }
 
 }  // namespace sp::attach

@@ -157,9 +157,9 @@ uint32_t sector_bytes_of(const map::Map& map, const map::Volume& volume) {
   if (const uint32_t tagged = sector_bytes_of(volume.tags); tagged != 0) return tagged;
   if (map.cluster.feature_level < map::level_of_eras) return large_sectors_if_possible;
   const auto first = map.eras.find(1);
-  const bool is_older = first != map.eras.end() && first->second.incarnation == 1 &&
-                        first->second.index > entries_of_a_new_cluster &&
-                        volume.created_ms < first->second.begun_ms;
+  const bool is_older =
+      volume.moves == 0 && first != map.eras.end() && first->second.incarnation == 1 &&
+      first->second.index > entries_of_a_new_cluster && volume.created_ms < first->second.begun_ms;
   return is_older ? large_sectors_if_possible : 0;
 }
 

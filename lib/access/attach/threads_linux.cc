@@ -19,9 +19,9 @@ constexpr auto figures_patience = std::chrono::milliseconds(50);
 
 class Unopened final : public client::BlockDevice {
  public:
-  Unopened(const client::VolumeOptions& the_options, Callback<void()> on_fenced)
-      : options(the_options), fenced(std::move(on_fenced)) {}
-  bool read_only() const override { return options.read_only; }
+  Unopened(bool only_reads, Callback<void()> on_fenced)
+      : is_read_only(only_reads), fenced(std::move(on_fenced)) {}
+  bool read_only() const override { return is_read_only; }
   uint64_t size_bytes() const override { SP_UNREACHABLE(); }
   void read(uint64_t, MutableBytes, Done) override { SP_UNREACHABLE(); }
   void write(uint64_t, Bytes, Done) override { SP_UNREACHABLE(); }
@@ -29,7 +29,7 @@ class Unopened final : public client::BlockDevice {
   void discard(uint64_t, uint64_t, Done) override { SP_UNREACHABLE(); }
   void flush(Done) override { SP_UNREACHABLE(); }
 
-  client::VolumeOptions options;
+  bool is_read_only;
   Callback<void()> fenced;
 };
 
@@ -48,23 +48,19 @@ void add_report(member::Report& sum, const member::Report& part) {
   requests.is_told = true;
 }
 
-void add_latencies(meter::Latencies& sum, const meter::Latencies& part) {
-  for (size_t i = 0; i < sum.buckets.size(); ++i) sum.buckets[i] += part.buckets[i];
-  sum.sum_ns += part.sum_ns;
-}
-
 }  // namespace
 
 struct Threads::Lane {
-  std::set<VolumeId> volumes;
-  bool has_map = false;
+  uint8_t number = 0;
+  std::set<DeviceId> volumes;
+  std::set<ClusterId> has_map;
   uint64_t cpu_ns = 0, recent_cpu_ns = 0;
   uint64_t load() const { return recent_cpu_ns + volumes.size() * volume_load_ns; }
 
   std::mutex mutex;  // for the figures, which the Worker writes
   std::condition_variable answered;
   bool is_asked = false;
-  member::Report report;
+  std::map<ClusterId, member::Report> reports;
   meter::Snapshot snapshot;
 
   std::unique_ptr<Worker> worker;  // last: it uses the others
@@ -91,7 +87,7 @@ class Threads::Forwarder final : public Driver {
     serve(&Driver::take_over, spec, static_cast<Unopened&>(*device), std::move(created));
   }
   void destroy(uint64_t id, bool force, Done done) override {
-    const auto volume = static_cast<VolumeId>(id);
+    const auto volume = static_cast<DeviceId>(id);
     const auto ended = on_main([this, volume, done = std::move(done)](Status status) mutable {
       if (status.ok()) threads_.served_.erase(volume);
       done.call_once(std::move(status));
@@ -101,7 +97,7 @@ class Threads::Forwarder final : public Driver {
     });
   }
   void resized(uint64_t id, Done done) override {
-    Lane& lane = threads_.lane_of(static_cast<VolumeId>(id));
+    Lane& lane = threads_.lane_of(static_cast<DeviceId>(id));
     lane.worker->post([index = index_, id, ended = on_main(std::move(done))](Worker::Parts& parts) {
       parts.drivers[index]->resized(id, ended);
     });
@@ -139,20 +135,26 @@ class Threads::Forwarder final : public Driver {
 
   void serve(decltype(&Driver::create) how, const DeviceSpec& spec, Unopened& unopened,
              Created created) {
-    const client::VolumeOptions options = unopened.options;
+    const auto device = static_cast<DeviceId>(spec.id);
+    const auto opened = threads_.opened_.find(device);
     const auto fenced = on_main(std::move(unopened.fenced));
     const auto ended =
-        on_main([this, options, created = std::move(created)](Result<std::string> node) mutable {
-          if (!node.ok()) threads_.served_.erase(options.volume);
+        on_main([this, device, created = std::move(created)](Result<std::string> node) mutable {
+          if (!node.ok()) threads_.served_.erase(device);
           created.call_once(std::move(node));
         });
-    threads_.served_.insert(options.volume);
-    Lane& lane = threads_.lane_of(options.volume);
+    if (opened == threads_.opened_.end())
+      return ended(Result<std::string>(Error(Code::closed, "it was detached meanwhile")));
+    threads_.served_.insert(device);
+    Lane& lane = threads_.lane_of(device);
     const std::vector<map::Change> no_changes;
-    threads_.send_map(lane, &no_changes);
-    lane.worker->post([index = index_, how, spec, options, fenced, ended](Worker::Parts& parts) {
+    threads_.send_map(lane, opened->second.owner, &no_changes);
+    lane.worker->post([index = index_, how, spec, cluster = opened->second.owner.self.cluster,
+                       options = opened->second.options, device, fenced,
+                       ended](Worker::Parts& parts) {
       Driver& driver = *parts.drivers[index];
-      (driver.*how)(spec, parts.volumes.open(parts.map, options, fenced), ended);
+      const Owner& owner = parts.clusters.at(cluster).owner;
+      (driver.*how)(spec, parts.volumes.open(owner, device, options, fenced), ended);
     });
   }
 
@@ -161,20 +163,19 @@ class Threads::Forwarder final : public Driver {
   const Way way_;
 };
 
-Threads::Threads(io::RealHost& main, ClientId client)
-    : main_(main), client_(client), load_timer_(main.host().reactor) {}
+Threads::Threads(io::RealHost& main) : main_(main), load_timer_(main.host().reactor) {}
 Threads::~Threads() = default;
 
 Result<std::unique_ptr<Threads>> Threads::start(io::RealHost& main, WorkerOptions options,
                                                 uint32_t count, const std::vector<uint32_t>& cpus) {
   SP_ASSERT(count >= 1 && count <= limits::lanes_max && (cpus.empty() || cpus.size() >= count));
-  const ServiceId self = options.self.service;
-  std::unique_ptr<Threads> threads(new Threads(main, client_of(self.node, self.instance)));
+  std::unique_ptr<Threads> threads(new Threads(main));
   std::vector<Way> first_ways;
   for (uint32_t index = 0; index < count; ++index) {
-    options.self.lane = static_cast<uint8_t>(index);
+    options.lane = static_cast<uint8_t>(index);
     if (!cpus.empty()) options.cpu = cpus[index];
     Lane& lane = *threads->lanes_.emplace_back(std::make_unique<Lane>());
+    lane.number = options.lane;
     SP_TRY(lane.worker, Worker::start(main.host().log, options));
     std::vector<Way> ways;
     lane.worker->call([&](Worker::Parts& parts) {
@@ -197,20 +198,26 @@ Drivers Threads::drivers() {
   return forwarders;
 }
 
-std::unique_ptr<client::BlockDevice> Threads::open(const member::View& view,
+std::unique_ptr<client::BlockDevice> Threads::open(const Owner& owner, DeviceId device,
                                                    const client::VolumeOptions& options,
                                                    Callback<void()> fenced) {
-  view_ = &view;
-  return std::make_unique<Unopened>(options, std::move(fenced));
+  opened_.insert_or_assign(device, Opened{owner, options});
+  return std::make_unique<Unopened>(options.read_only, std::move(fenced));
 }
 
-Threads::Lane& Threads::lane_of(VolumeId volume) {
-  const bool may_spread =
-      view_ != nullptr && view_->map().cluster.feature_level >= wire::level_of_lanes;
+void Threads::follow(const Owner& owner, DeviceId device, const client::VolumeOptions& options) {
+  opened_.insert_or_assign(device, Opened{owner, options});
+  if (!served_.contains(device)) return;
+  Lane& lane = lane_of(device);
+  const std::vector<map::Change> no_changes;
+  send_map(lane, owner, &no_changes, device);
+}
+
+Threads::Lane& Threads::lane_of(DeviceId volume) {
   Lane* least_busy = lanes_.front().get();
   for (const auto& lane : lanes_) {
     if (lane->volumes.contains(volume)) return *lane;
-    if (may_spread && lane->load() < least_busy->load()) least_busy = lane.get();
+    if (may_spread_ && lane->load() < least_busy->load()) least_busy = lane.get();
   }
   least_busy->volumes.insert(volume);
   return *least_busy;
@@ -224,38 +231,72 @@ void Threads::measure_load() {
   load_timer_.arm(load_interval, [this] { measure_load(); });
 }
 
-void Threads::map_changed(const member::View& view, const std::vector<map::Change>& changes) {
-  view_ = &view;
+void Threads::map_changed(const Owner& owner, const std::vector<map::Change>& changes) {
+  const map::Map& map = owner.view->map();
+  may_spread_ = may_spread_ || map.cluster.feature_level >= wire::level_of_lanes;
+  const ClientId client = client_of(owner.self.service.node, owner.self.service.instance);
+  std::erase_if(opened_, [&](const auto& entry) {
+    const VolumeId serial = entry.second.options.volume;
+    return entry.second.owner.self.cluster == owner.self.cluster &&
+           !served_.contains(entry.first) && map.attachment(serial, client) == nullptr &&
+           !map.forwards.contains({serial, client});
+  });
   for (const auto& lane : lanes_) {
-    std::erase_if(lane->volumes, [&](VolumeId id) {
-      return !served_.contains(id) && view.map().attachment(id, client_) == nullptr;
-    });
-    send_map(*lane, changes.empty() ? nullptr : &changes);
+    std::erase_if(lane->volumes,
+                  [this](DeviceId id) { return !served_.contains(id) && !opened_.contains(id); });
+    send_map(*lane, owner, changes.empty() ? nullptr : &changes);
   }
 }
 
-void Threads::send_map(Lane& lane, const std::vector<map::Change>* changes) {
-  if (!std::exchange(lane.has_map, true)) changes = nullptr;
+// The follower changes over in the same turn. Else it could find its former attachment missing in
+// this map, if the volume has come back to the same cluster.
+void Threads::send_map(Lane& lane, const Owner& owner, const std::vector<map::Change>* changes,
+                       DeviceId follower) {
+  if (lane.has_map.insert(owner.self.cluster).second) changes = nullptr;
+  std::set<VolumeId> serials;
+  for (const DeviceId id : lane.volumes) {
+    const auto opened = opened_.find(id);
+    if (opened != opened_.end() && opened->second.owner.self.cluster == owner.self.cluster)
+      serials.insert(opened->second.options.volume);
+  }
+  const ClientId client = client_of(owner.self.service.node, owner.self.service.instance);
   const auto update =
-      std::make_shared<MapCopy::Update>(MapCopy::update(*view_, changes, lane.volumes, client_));
-  lane.worker->post([update](Worker::Parts& parts) {
-    parts.map.apply(std::move(*update));
-    parts.volumes.map_changed(parts.map, {});
+      std::make_shared<MapCopy::Update>(MapCopy::update(*owner.view, changes, serials, client));
+  const auto options = follower != 0 ? opened_.at(follower).options : client::VolumeOptions();
+  lane.worker->post([update, owner, number = lane.number, follower, options](Worker::Parts& parts) {
+    Worker::Parts::Cluster& cluster = parts.clusters[owner.self.cluster];
+    cluster.map.apply(std::move(*update));
+    cluster.owner = {&cluster.map, owner.key, owner.self};
+    cluster.owner.self.lane = number;
+    if (follower != 0) parts.volumes.follow(cluster.owner, follower, options);
+    parts.volumes.map_changed(cluster.owner, {});
   });
 }
 
-void Threads::collect(bool with_snapshot) {
+void Threads::forget(ClusterId owner) {
+  std::erase_if(opened_,
+                [owner](const auto& entry) { return entry.second.owner.self.cluster == owner; });
+  for (const auto& lane : lanes_) {
+    lane->has_map.erase(owner);
+    lane->worker->post([owner](Worker::Parts& parts) {
+      parts.volumes.forget(owner);
+      parts.clusters.erase(owner);
+    });
+  }
+}
+
+void Threads::collect(std::optional<ClusterId> report_for) {
   std::vector<Lane*> asked;
   for (const auto& each : lanes_) {
     Lane* const lane = each.get();
     if (const std::lock_guard lock(lane->mutex); std::exchange(lane->is_asked, true)) continue;
     asked.push_back(lane);
-    lane->worker->post([lane, with_snapshot](Worker::Parts& parts) {
+    lane->worker->post([lane, report_for](Worker::Parts& parts) {
       const std::lock_guard lock(lane->mutex);
-      if (with_snapshot)
-        parts.volumes.describe(parts.map, lane->snapshot = {});
-      else
-        lane->report = parts.volumes.report();
+      if (!report_for)
+        parts.volumes.describe(lane->snapshot = {});
+      else if (const auto known = parts.clusters.find(*report_for); known != parts.clusters.end())
+        lane->reports[*report_for] = parts.volumes.report(known->second.owner);
       lane->is_asked = false;
       lane->answered.notify_one();
     });
@@ -267,45 +308,24 @@ void Threads::collect(bool with_snapshot) {
   }
 }
 
-member::Report Threads::report() {
-  collect(false);
+member::Report Threads::report(const Owner& owner) {
+  collect(owner.self.cluster);
   member::Report sum;
   for (const auto& lane : lanes_) {
     const std::lock_guard lock(lane->mutex);
-    add_report(sum, lane->report);
+    add_report(sum, lane->reports[owner.self.cluster]);
   }
   return sum;
 }
 
-void Threads::describe(const member::View& /*view*/, meter::Snapshot& snapshot) {
+void Threads::describe(meter::Snapshot& snapshot) {
   static_assert(std::tuple_size_v<decltype(snapshot.service.thread_cpu_ns)> == limits::lanes_max);
-  collect(true);
-  meter::ServiceFigures& sum = snapshot.service;
-  std::map<uint64_t, meter::Snapshot::Volume> volumes;
+  collect(std::nullopt);
   for (const auto& lane : lanes_) {
     const std::lock_guard lock(lane->mutex);
-    const meter::ServiceFigures& part = lane->snapshot.service;
-    sum.thread_cpu_ns[sum.threads++] = lane->worker->cpu_ns();
-    sum.messages_garbled += part.messages_garbled;
-    for (size_t network = 0; network < limits::networks_max; ++network) {
-      sum.network_bytes_sent[network] += part.network_bytes_sent[network];
-      sum.network_bytes_received[network] += part.network_bytes_received[network];
-    }
-    sum.path_moves += part.path_moves;
-    sum.segments_resent += part.segments_resent;
-    sum.bytes_read += part.bytes_read;
-    sum.bytes_written += part.bytes_written;
-    add_latencies(sum.read_latencies, part.read_latencies);
-    add_latencies(sum.write_latencies, part.write_latencies);
-    // Another thread may still have the counters of an earlier attachment.
-    for (const meter::Snapshot::Volume& volume : lane->snapshot.volumes) {
-      meter::Snapshot::Volume& kept = volumes[volume.figures.volume];
-      if (std::tie(volume.figures.is_open, volume.figures.since_ms) >=
-          std::tie(kept.figures.is_open, kept.figures.since_ms))
-        kept = volume;
-    }
+    snapshot.service.thread_cpu_ns[snapshot.service.threads++] = lane->worker->cpu_ns();
+    add_figures(snapshot, lane->snapshot);
   }
-  for (auto& [id, volume] : volumes) snapshot.volumes.push_back(std::move(volume));
 }
 
 }  // namespace sp::attach

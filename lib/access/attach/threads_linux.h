@@ -8,6 +8,7 @@
 #pragma once
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -28,27 +29,34 @@ class Threads final : public Volumes {
 
   // The device only stands for the volume. The Worker opens the volume when a driver gets the
   // device.
-  std::unique_ptr<client::BlockDevice> open(const member::View& view,
+  std::unique_ptr<client::BlockDevice> open(const Owner& owner, DeviceId device,
                                             const client::VolumeOptions& options,
                                             Callback<void()> fenced) override;
-  void map_changed(const member::View& view, const std::vector<map::Change>& changes) override;
-  member::Report report() override;
-  void describe(const member::View& view, meter::Snapshot& snapshot) override;
+  void follow(const Owner& owner, DeviceId device, const client::VolumeOptions& options) override;
+  void map_changed(const Owner& owner, const std::vector<map::Change>& changes) override;
+  void forget(ClusterId owner) override;
+  member::Report report(const Owner& owner) override;
+  void describe(meter::Snapshot& snapshot) override;
 
  private:
   class Forwarder;
   struct Lane;
+  struct Opened {
+    Owner owner;
+    client::VolumeOptions options;
+  };
 
-  Threads(io::RealHost& main, ClientId client);
-  Lane& lane_of(VolumeId volume);
-  void send_map(Lane& lane, const std::vector<map::Change>* changes);
+  explicit Threads(io::RealHost& main);
+  Lane& lane_of(DeviceId device);
+  void send_map(Lane& lane, const Owner& owner, const std::vector<map::Change>* changes,
+                DeviceId follower = 0);
   void measure_load();
-  void collect(bool with_snapshot);
+  void collect(std::optional<ClusterId> report_for);  // nothing: the snapshot
 
   io::RealHost& main_;
-  const ClientId client_;
-  const member::View* view_ = nullptr;
-  std::set<VolumeId> served_;  // by a driver
+  bool may_spread_ = false;
+  std::map<DeviceId, Opened> opened_;
+  std::set<DeviceId> served_;  // by a driver
   io::Timer load_timer_;
   Lifetime lifetime_;
   std::vector<std::unique_ptr<Lane>> lanes_;  // last: the Workers use the others

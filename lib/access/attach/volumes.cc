@@ -1,5 +1,7 @@
 #include "access/attach/volumes.h"
 
+#include <tuple>
+
 #include "access/client/servers.h"
 
 namespace sp::attach {
@@ -7,13 +9,11 @@ namespace sp::attach {
 // Owned by the presenter. It removes the volume from the list when it dies.
 class LocalVolumes::Handle final : public client::BlockDevice {
  public:
-  Handle(VolumeId id, std::unique_ptr<client::Volume> volume, std::shared_ptr<Open> open)
-      : id_(id), volume_(std::move(volume)), open_(std::move(open)) {
-    (*open_)[id_] = volume_.get();
-  }
+  Handle(DeviceId id, std::unique_ptr<client::Volume> volume, std::shared_ptr<Open> open)
+      : id_(id), volume_(std::move(volume)), open_(std::move(open)) {}
   ~Handle() override {
     const auto listed = open_->find(id_);
-    if (listed != open_->end() && listed->second == volume_.get()) open_->erase(listed);
+    if (listed != open_->end() && listed->second.volume == volume_.get()) open_->erase(listed);
   }
   uint64_t size_bytes() const override { return volume_->size_bytes(); }
   bool read_only() const override { return volume_->read_only(); }
@@ -42,40 +42,91 @@ class LocalVolumes::Handle final : public client::BlockDevice {
   client::Inventory* inventory() override { return volume_->inventory(); }
 
  private:
-  VolumeId id_;
+  DeviceId id_;
   std::unique_ptr<client::Volume> volume_;
   std::shared_ptr<Open> open_;
 };
 
-LocalVolumes::LocalVolumes(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self)
-    : host_(host), servers_(client::make_servers(host, key, self)) {}
+const std::shared_ptr<client::Servers>& LocalVolumes::servers_of(const Owner& owner) {
+  Link& link = links_[owner.self.cluster];
+  if (!link.servers) link = {owner.view, client::make_servers(host_, owner.key, owner.self)};
+  return link.servers;
+}
 
-std::unique_ptr<client::BlockDevice> LocalVolumes::open(const member::View& view,
+std::unique_ptr<client::BlockDevice> LocalVolumes::open(const Owner& owner, DeviceId device,
                                                         const client::VolumeOptions& options,
                                                         Callback<void()> fenced) {
-  auto volume = client::Volume::open(host_, view, servers_, options);
+  auto volume = client::Volume::open(host_, *owner.view, servers_of(owner), options);
   volume->on_fenced(std::move(fenced));
-  return std::make_unique<Handle>(options.volume, std::move(volume), open_);
+  (*open_)[device] = {volume.get(), owner.self.cluster, options.volume};
+  return std::make_unique<Handle>(device, std::move(volume), open_);
 }
 
-void LocalVolumes::map_changed(const member::View& /*view*/,
-                               const std::vector<map::Change>& /*changes*/) {
-  for (const auto& [id, volume] : *open_) volume->map_changed();
+void LocalVolumes::follow(const Owner& owner, DeviceId device,
+                          const client::VolumeOptions& options) {
+  const auto found = open_->find(device);
+  if (found == open_->end()) return;
+  found->second.owner = owner.self.cluster;
+  found->second.serial = options.volume;
+  found->second.volume->follow(*owner.view, servers_of(owner), options);
 }
 
-member::Report LocalVolumes::report() {
+void LocalVolumes::map_changed(const Owner& owner, const std::vector<map::Change>& /*changes*/) {
+  for (const auto& [id, open] : *open_) {
+    if (open.owner == owner.self.cluster) open.volume->map_changed();
+  }
+}
+
+member::Report LocalVolumes::report(const Owner& owner) {
+  client::Servers& servers = *servers_of(owner);
   member::Report report;
-  report.unreachable = servers_->unreachable();
-  report.news.requests = servers_->meters().requests();
-  for (const auto& [id, volume] : *open_) {
-    if (const uint64_t age_ms = volume->counters().oldest_request_ms; age_ms > 0)
-      report.requests_waiting.emplace_back(id, age_ms);
+  report.unreachable = servers.unreachable();
+  report.news.requests = servers.meters().requests();
+  for (const auto& [id, open] : *open_) {
+    if (open.owner != owner.self.cluster) continue;
+    if (const uint64_t age_ms = open.volume->counters().oldest_request_ms; age_ms > 0)
+      report.requests_waiting.emplace_back(open.serial, age_ms);
   }
   return report;
 }
 
-void LocalVolumes::describe(const member::View& view, meter::Snapshot& snapshot) {
-  servers_->meters().describe(view.map(), snapshot);
+void LocalVolumes::describe(meter::Snapshot& snapshot) {
+  for (const auto& [cluster, link] : links_) {
+    meter::Snapshot part;
+    link.servers->meters().describe(link.view->map(), part);
+    add_figures(snapshot, part);
+  }
+}
+
+void add_figures(meter::Snapshot& sum, const meter::Snapshot& part) {
+  const auto add_latencies = [](meter::Latencies& all, const meter::Latencies& more) {
+    for (size_t i = 0; i < all.buckets.size(); ++i) all.buckets[i] += more.buckets[i];
+    all.sum_ns += more.sum_ns;
+  };
+  meter::ServiceFigures& service = sum.service;
+  service.messages_garbled += part.service.messages_garbled;
+  for (size_t network = 0; network < limits::networks_max; ++network) {
+    service.network_bytes_sent[network] += part.service.network_bytes_sent[network];
+    service.network_bytes_received[network] += part.service.network_bytes_received[network];
+  }
+  service.path_moves += part.service.path_moves;
+  service.segments_resent += part.service.segments_resent;
+  service.bytes_read += part.service.bytes_read;
+  service.bytes_written += part.service.bytes_written;
+  add_latencies(service.read_latencies, part.service.read_latencies);
+  add_latencies(service.write_latencies, part.service.write_latencies);
+
+  std::map<std::pair<uint64_t, uint64_t>, meter::Snapshot::Volume> volumes;
+  for (const meter::Snapshot* const each : {&std::as_const(sum), &part}) {
+    for (const meter::Snapshot::Volume& volume : each->volumes) {
+      meter::Snapshot::Volume& kept = volumes[{volume.figures.born_in, volume.figures.born_as}];
+      if (std::tie(volume.figures.is_open, volume.figures.since_ms) >=
+          std::tie(kept.figures.is_open, kept.figures.since_ms))
+        kept = volume;
+    }
+  }
+  sum.volumes.clear();
+  for (auto& [id, volume] : volumes) sum.volumes.push_back(std::move(volume));
 }
 
 }  // namespace sp::attach

@@ -10,39 +10,70 @@
 
 namespace sp::attach {
 
+// The number of a device on this host. It stays when its volume moves to another member.
+using DeviceId = uint32_t;
+
+// A cluster as this client reaches it: its own, or a member at which it is a guest.
+struct Owner {
+  const member::View* view = nullptr;  // the same in every call, until Volumes::forget
+  wire::ClusterKey key;
+  wire::Identity self;
+};
+
 class Volumes {
  public:
   virtual ~Volumes() = default;
-  // A volume is open at most once. The device may outlive this object, but is not used then.
-  // `fenced` is as of client::Volume. Every call gives the same `view`.
-  virtual std::unique_ptr<client::BlockDevice> open(const member::View& view,
+  // A device is open at most once. It may outlive this object, but is not used then.
+  // `fenced` is as of client::Volume.
+  virtual std::unique_ptr<client::BlockDevice> open(const Owner& owner, DeviceId device,
                                                     const client::VolumeOptions& options,
                                                     Callback<void()> fenced) = 0;
+  // The volume of the device has moved to this owner.
+  virtual void follow(const Owner& owner, DeviceId device,
+                      const client::VolumeOptions& options) = 0;
   // `changes` is empty if the whole map is new.
-  virtual void map_changed(const member::View& view, const std::vector<map::Change>& changes) = 0;
+  virtual void map_changed(const Owner& owner, const std::vector<map::Change>& changes) = 0;
+  virtual void forget(ClusterId owner) = 0;  // no device has its volume there
   // Has only the unreachable servers and the requests that wait.
-  virtual member::Report report() = 0;
-  virtual void describe(const member::View& view, meter::Snapshot& snapshot) = 0;
+  virtual member::Report report(const Owner& owner) = 0;
+  virtual void describe(meter::Snapshot& snapshot) = 0;
 };
 
 class LocalVolumes final : public Volumes {
  public:
-  LocalVolumes(io::Host& host, const wire::ClusterKey& key, const wire::Identity& self);
+  explicit LocalVolumes(io::Host& host) : host_(host) {}
 
-  std::unique_ptr<client::BlockDevice> open(const member::View& view,
+  std::unique_ptr<client::BlockDevice> open(const Owner& owner, DeviceId device,
                                             const client::VolumeOptions& options,
                                             Callback<void()> fenced) override;
-  void map_changed(const member::View& view, const std::vector<map::Change>& changes) override;
-  member::Report report() override;
-  void describe(const member::View& view, meter::Snapshot& snapshot) override;
+  void follow(const Owner& owner, DeviceId device, const client::VolumeOptions& options) override;
+  void map_changed(const Owner& owner, const std::vector<map::Change>& changes) override;
+  void forget(ClusterId owner) override { links_.erase(owner); }
+  member::Report report(const Owner& owner) override;
+  void describe(meter::Snapshot& snapshot) override;
 
  private:
   class Handle;
-  using Open = std::map<VolumeId, client::Volume*>;
+  struct Link {
+    const member::View* view = nullptr;
+    std::shared_ptr<client::Servers> servers;
+  };
+  struct OpenVolume {
+    client::Volume* volume = nullptr;
+    ClusterId owner = 0;
+    VolumeId serial = 0;
+  };
+  using Open = std::map<DeviceId, OpenVolume>;
+
+  const std::shared_ptr<client::Servers>& servers_of(const Owner& owner);
 
   io::Host& host_;
-  std::shared_ptr<client::Servers> servers_;
+  std::map<ClusterId, Link> links_;
   std::shared_ptr<Open> open_ = std::make_shared<Open>();
 };
+
+// Adds the traffic and the volumes of a part of a service. Of a volume that both have, the counters
+// of the newer attachment stay.
+void add_figures(meter::Snapshot& sum, const meter::Snapshot& part);
 
 }  // namespace sp::attach

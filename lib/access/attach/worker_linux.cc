@@ -29,15 +29,15 @@ Result<std::unique_ptr<Worker>> Worker::start(const Log& log, const WorkerOption
 // The arguments are valid only until `started` is called.
 Status Worker::run(const Log& log, const WorkerOptions& options,
                    const std::function<void()>& started) {
-  ::pthread_setname_np(::pthread_self(), ("sp-block/" + std::to_string(options.self.lane)).c_str());
+  ::pthread_setname_np(::pthread_self(), ("sp-block/" + std::to_string(options.lane)).c_str());
   if (options.cpu) {
     if (Status pinned = io::pin_to_cpu(*options.cpu); !pinned.ok())
       return std::move(pinned).error().with("block_cpus");
   }
   SP_TRY(const auto host, io::RealHost::create({.spin = options.poll}));
   host->host().log = log;
-  Parts parts{LocalVolumes(host->host(), options.key, options.self)};
-  SP_TRY(parts.drivers, options.make_drivers(*host, options.self.lane));
+  Parts parts{LocalVolumes(host->host())};
+  SP_TRY(parts.drivers, options.make_drivers(*host, options.lane));
   host_ = host.get();
   parts_ = &parts;
   started();

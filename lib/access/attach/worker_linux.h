@@ -1,8 +1,9 @@
-// Worker: one thread of sp-block that serves volumes. It has its own reactor, map, drivers and
+// Worker: one thread of sp-block that serves volumes. It has its own reactor, maps, drivers and
 // connections to the servers, so the path of a block takes no lock. Thread rule: the main thread
 // calls the Worker; only posted work touches the Parts.
 #pragma once
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,8 +23,7 @@ namespace sp::attach {
 using Drivers = std::vector<std::unique_ptr<Driver>>;
 
 struct WorkerOptions {
-  wire::ClusterKey key;
-  wire::Identity self;  // with the lane of this thread
+  uint8_t lane = 0;
   std::optional<uint32_t> cpu;
   io::Duration poll{0};
   std::function<Result<Drivers>(io::RealHost&, uint8_t lane)> make_drivers;
@@ -33,7 +33,11 @@ class Worker {
  public:
   struct Parts {
     LocalVolumes volumes;
-    MapCopy map;
+    struct Cluster {
+      MapCopy map;
+      Owner owner;  // with that map, and the lane of this thread
+    };
+    std::map<ClusterId, Cluster> clusters;
     Drivers drivers;
   };
 

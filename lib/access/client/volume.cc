@@ -55,7 +55,7 @@ std::unique_ptr<Volume> Volume::open(io::Host& host, const member::View& member,
 VolumeImpl::VolumeImpl(io::Host& host, const member::View& member, std::shared_ptr<Servers> servers,
                        const VolumeOptions& options, ClientId client)
     : host_(host),
-      member_(member),
+      member_(&member),
       servers_(std::move(servers)),
       options_(options),
       client_(client),
@@ -65,15 +65,15 @@ VolumeImpl::VolumeImpl(io::Host& host, const member::View& member, std::shared_p
   // predecessor, or its writes would pass for repeated ones: they start at the time of day. The
   // cluster knows it also where a host without a battery begins with the same time at each start.
   constexpr int numbers_per_ms_bits = 20;
-  const int64_t now_ms = std::max(host_.clock.wall_ms(), member_.time().now_ms);
+  const int64_t now_ms = std::max(host_.clock.wall_ms(), member_->time().now_ms);
   next_number_ = (static_cast<uint64_t>(now_ms) << numbers_per_ms_bits) + 1;
   oldest_open_ = next_number_;
-  servers_->follow_addresses(member_.map());
+  servers_->follow_addresses(member_->map());
   follow_moves();
 }
 
 const VolumeImpl::VolumeRow& VolumeImpl::volume() const {
-  const map::Map& map = member_.map();
+  const map::Map& map = member_->map();
   if (volume_.map_index == map.index) return volume_;
   volume_.map_index = map.index;
   const auto found = map.volumes.find(options_.volume);
@@ -87,9 +87,9 @@ const VolumeImpl::VolumeRow& VolumeImpl::volume() const {
 uint64_t VolumeImpl::size_bytes() const { return volume().size_bytes; }
 
 map::Limits VolumeImpl::limits() const {
-  const auto row = member_.map().volumes.find(options_.volume);
-  return row == member_.map().volumes.end() ? map::Limits{}
-                                            : row->second.limits.for_size(row->second.size_bytes);
+  const auto row = member_->map().volumes.find(options_.volume);
+  return row == member_->map().volumes.end() ? map::Limits{}
+                                             : row->second.limits.for_size(row->second.size_bytes);
 }
 
 void VolumeImpl::read(uint64_t offset, MutableBytes into, Done done) {
@@ -132,10 +132,23 @@ void VolumeImpl::flush(Done done) {
 
 void VolumeImpl::open(const VolumeHandle& handle) {
   meter_ = &servers_->meters().open(options_.volume, handle);
+  const map::GlobalId born = map::born_of(member_->map(), options_.volume);
+  meter_->figures.born_in = born.cluster;
+  meter_->figures.born_as = born.serial;
+}
+
+void VolumeImpl::close_meter(const VolumeHandle& handle) {
+  servers_->meters().close(*std::exchange(meter_, nullptr), handle);
+}
+
+std::shared_ptr<VolumeImpl> VolumeImpl::still_at(const std::weak_ptr<VolumeImpl>& weak,
+                                                 uint32_t owners) {
+  std::shared_ptr<VolumeImpl> self = weak.lock();
+  return self && !self->closed_ && self->owners_ == owners ? self : nullptr;
 }
 
 void VolumeImpl::close(const VolumeHandle& handle) {
-  servers_->meters().close(*std::exchange(meter_, nullptr), handle);
+  close_meter(handle);
   closed_ = true;
   pieces_.clear();
   waiting_.clear();
@@ -278,7 +291,7 @@ VolumeImpl::Piece* VolumeImpl::oldest_of(SetId set) {
 
 bool VolumeImpl::route(const Piece& piece, Route& route) const {
   if (!volume().exists) return false;
-  const map::Map& map = member_.map();
+  const map::Map& map = member_->map();
   route.set = volume().striping.set_of(piece.object.index);
   const auto agreed = map.sets.find(route.set);
   const map::DiskSet* row = agreed == map.sets.end() ? nullptr : &agreed->second;
@@ -309,11 +322,11 @@ void VolumeImpl::send(Piece& piece) {
           "set " + std::to_string(to.set.index) + " epoch " + std::to_string(to.epoch) +
               " server " + std::to_string(to.server->id.node));
   if (options_.direct_writes && send_direct(piece, to)) return;
-  servers_->request(*to.server, options_.volume, make_request(piece, to),
-                    [weak = weak_from_this(), id = piece.id](Result<wire::Message> message) {
-                      const auto self = weak.lock();
-                      if (self && !self->closed_) self->replied(id, std::move(message));
-                    });
+  servers_->request(
+      *to.server, options_.volume, make_request(piece, to),
+      [weak = weak_from_this(), owners = owners_, id = piece.id](Result<wire::Message> message) {
+        if (const auto self = still_at(weak, owners)) self->replied(id, std::move(message));
+      });
 }
 
 wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
@@ -449,7 +462,7 @@ void VolumeImpl::wake() {
 }
 
 void VolumeImpl::map_changed() {
-  servers_->map_changed(member_.map());
+  servers_->map_changed(member_->map());
   follow_moves();
   check_attachment();
   if (closed_ || fenced_) return;

@@ -14,6 +14,7 @@
 // a bounded backoff; they are never errors.
 // - A write that a full disk has no room for waits until there is some (room_queue.h), for as long
 // as VolumeOptions say. Reads, discards, and writes elsewhere go on.
+// - A volume that was handed over to another member waits for follow().
 // - fenced ends the device: all requests from then on fail with Code::closed.
 #pragma once
 #include <memory>
@@ -70,6 +71,10 @@ class Volume : public BlockDevice, public Inventory {
                                       const VolumeOptions& options);
   Inventory* inventory() final { return this; }
   virtual void map_changed() = 0;
+  // The volume has moved to another member of the system, where it has this attachment. What is
+  // open is sent again there. The arguments are as of open().
+  virtual void follow(const member::View& member, std::shared_ptr<Servers> servers,
+                      const VolumeOptions& options) = 0;
   // The owner gives the attachment back: that it is gone is nothing to warn of then.
   virtual void detaching() = 0;
   virtual VolumeCounters counters() const = 0;

@@ -25,7 +25,7 @@ std::optional<Reply> body_of(const Result<wire::Message>& message, wire::Message
 }  // namespace
 
 bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
-  const map::Map& map = member_.map();
+  const map::Map& map = member_->map();
   const std::vector<DiskId>& acting = to.row->acting;
   if (!changes(piece.operation->kind) || piece.discards ||
       piece.block_count > limits::direct_blocks_max || piece.attempts > 0)
@@ -53,9 +53,10 @@ bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
     body.copy = i == 0 ? DiskId{0} : acting[i];
     if (i != 0 && SP_BUGGIFY(client_leaves_copy_out, host_) != 0) continue;
     servers_->request(*servers[i], options_.volume, message_of(body, piece.data),
-                      [weak = weak_from_this(), id = piece.id, i](Result<wire::Message> message) {
-                        const auto self = weak.lock();
-                        if (!self || self->closed_) return;
+                      [weak = weak_from_this(), owners = owners_, id = piece.id,
+                       i](Result<wire::Message> message) {
+                        const auto self = still_at(weak, owners);
+                        if (!self) return;
                         if (i == 0) return self->primary_replied(id, std::move(message));
                         self->copy_replied(id, message);
                       });
@@ -65,10 +66,10 @@ bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
 
 void VolumeImpl::ask_for_grant(Piece& piece, const Route& to) {
   const wire::DirectWrite body{make_write(piece, to)};
-  auto answered = [weak = weak_from_this(), id = piece.id, set = to.set,
+  auto answered = [weak = weak_from_this(), owners = owners_, id = piece.id, set = to.set,
                    epoch = to.epoch](Result<wire::Message> message) {
-    const auto self = weak.lock();
-    if (!self || self->closed_) return;
+    const auto self = still_at(weak, owners);
+    if (!self) return;
     const auto reply = body_of<wire::DirectReply>(message, wire::MessageType::direct_reply);
     const GrantNumber number = reply ? reply->grant : 0;
     if (HeldGrant* const grant = self->grant_at(set, epoch))

@@ -88,6 +88,14 @@ void VolumeHandle::map_changed() {
   let_go();
 }
 
+void VolumeHandle::follow(const member::View& member, std::shared_ptr<Servers> servers,
+                          const VolumeOptions& options) {
+  engine_->close_meter(*this);
+  engine_->follow(member, std::move(servers), options);
+  engine_->open(*this);
+  map_changed();
+}
+
 uint64_t VolumeHandle::operations_open() const { return held_.size() + engine_->operations_open(); }
 
 VolumeCounters VolumeHandle::counters() const {

@@ -32,6 +32,8 @@ class VolumeHandle final : public Volume {
   void look_up(uint32_t object, VolumeId since, ObjectBlocks& into, Done done) override;
   void list(uint32_t object, VolumeId since, ObjectList& into, Done done) override;
   void map_changed() override;
+  void follow(const member::View& member, std::shared_ptr<Servers> servers,
+              const VolumeOptions& options) override;
   void detaching() override;
   VolumeCounters counters() const override;
   uint64_t operations_open() const;  // reads, writes and discards, also those held back

@@ -43,6 +43,9 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void look_up(uint32_t object, VolumeId since, ObjectBlocks& into, Done done) override;
   void list(uint32_t object, VolumeId since, ObjectList& into, Done done) override;
   void map_changed() override;
+  void follow(const member::View& member, std::shared_ptr<Servers> servers,
+              const VolumeOptions& options) override;
+  void close_meter(const VolumeHandle& handle);
   void detaching() override { detaching_ = true; }
   VolumeCounters counters() const override;
   std::string waits_for() const override;
@@ -171,13 +174,18 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   bool take_read(Piece& piece, const wire::ReadReply& reply, const Buffer& data);
   void finish(Piece& piece, std::optional<Error> error);
   void follow_moves();
+  void number_all_again();
+  // Null if the volume is closed, or has followed another owner since.
+  static std::shared_ptr<VolumeImpl> still_at(const std::weak_ptr<VolumeImpl>& weak,
+                                              uint32_t owners);
   void check_attachment();
   void fence(const std::string& why);
   std::string wait_text(const Piece& piece) const;
   static std::string state_text(const Piece& piece);
 
   io::Host& host_;
-  const member::View& member_;
+  const member::View* member_;
+  uint32_t owners_ = 0;  // counts the calls of follow(); replies of an earlier owner are dropped
   std::shared_ptr<Servers> servers_;
   VolumeOptions options_;
   ClientId client_;

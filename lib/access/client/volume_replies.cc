@@ -6,6 +6,7 @@
 #include "access/client/volume_impl.h"
 #include "cluster/wire/handshake.h"
 #include "platform/base/checksum.h"
+#include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -19,7 +20,7 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
     if (message.error().code() == Code::refused)
       return finish(piece, std::move(message).error());  // by no server of that version
     SP_PROBE(client_loses_connection_with_requests_open);
-    servers_->look_for_others(member_.map());
+    servers_->look_for_others(member_->map());
     return rest(piece, piece.attempts == 0, message.error().message());
   }
   if (piece.operation->kind == Kind::look_up) return take_answer(piece, *message);
@@ -91,8 +92,8 @@ void VolumeImpl::write_garbled(Piece& piece, const std::string& why) {
 bool VolumeImpl::is_beyond_end(const Piece& piece) const {
   const uint64_t end = uint64_t{piece.object.index} * limits::object_bytes +
                        (uint64_t{piece.first_block} + piece.block_count) * limits::block_bytes;
-  const auto volume = member_.map().volumes.find(options_.volume);
-  return volume != member_.map().volumes.end() && end > volume->second.end();
+  const auto volume = member_->map().volumes.find(options_.volume);
+  return volume != member_->map().volumes.end() && end > volume->second.end();
 }
 
 // Into the caller's memory if every block is what its writer made it.
@@ -159,9 +160,13 @@ void VolumeImpl::forget_number(uint64_t number) {
 // may have been told, for other objects, that all with its number are answered. If it was applied
 // where the volume was, it is applied a second time, which does no harm (open_writes.h).
 void VolumeImpl::follow_moves() {
-  const auto row = member_.map().volumes.find(options_.volume);
-  if (row == member_.map().volumes.end() || row->second.root == root_) return;
+  const auto row = member_->map().volumes.find(options_.volume);
+  if (row == member_->map().volumes.end() || row->second.root == root_) return;
   if (std::exchange(root_, row->second.root) == 0 || SP_PLANTED_BUG(client_keeps_numbers)) return;
+  number_all_again();
+}
+
+void VolumeImpl::number_all_again() {
   for (auto& [id, piece] : pieces_) {
     if (piece.number == 0) continue;
     SP_PROBE(client_write_open_when_moved);
@@ -171,11 +176,36 @@ void VolumeImpl::follow_moves() {
   renumbered_.clear();
 }
 
+// The former owner orders no write any more, and the new one has all that it has ordered.
+void VolumeImpl::follow(const member::View& member, std::shared_ptr<Servers> servers,
+                        const VolumeOptions& options) {
+  ++owners_;
+  member_ = &member;
+  servers_ = std::move(servers);
+  options_ = options;
+  client_ = client_of(servers_->self().service.node, servers_->self().service.instance);
+  servers_->follow_addresses(member.map());
+  volume_.map_index = ~uint64_t{0};
+  root_ = 0;
+  newer_rows_.clear();
+  grants_.clear();
+  number_all_again();
+  for (auto& [id, piece] : pieces_) {
+    piece.object.volume = options.volume;
+    piece.direct.reset();
+    piece.checksum_failed = false;
+    piece.attempts = std::min(piece.attempts, 1u);
+    if (piece.state == PieceState::sent) piece.state = PieceState::resting;
+  }
+}
+
 void VolumeImpl::check_attachment() {
-  const map::Map& map = member_.map();
+  const map::Map& map = member_->map();
   if (fenced_ || map.index == 0) return;
   if (options_.generation > map.cluster.generation_last)
     return;  // our map is older than our attachment
+  if (map.forwards.contains({options_.volume, client_}) && !SP_PLANTED_BUG(client_ignores_forward))
+    return;
   const map::Attachment* row = map.attachment(options_.volume, client_);
   if (row == nullptr || row->generation != options_.generation)
     fence("the volume is not attached here any more");

@@ -19,7 +19,10 @@ void add_slow(Samples& out, const Labels& labels, const meter::Traffic& traffic)
 void add_volume(Samples& out, const Labels& service, ClusterId cluster,
                 const meter::Snapshot::Volume& volume) {
   const meter::VolumeFigures& figures = volume.figures;
-  const std::string id = map::global_id_text(cluster, static_cast<VolumeId>(figures.volume));
+  const std::string id =
+      figures.born_in != 0
+          ? map::global_id_text(figures.born_in, static_cast<VolumeId>(figures.born_as))
+          : map::global_id_text(cluster, static_cast<VolumeId>(figures.volume));
   const Labels labels = service.with("id", id);
   if (figures.is_open != 0)
     out.add(Metric::volume_open, labels.with("name", volume.name.empty() ? "~" + id : volume.name),

@@ -36,7 +36,7 @@ class Hypervisor : public attach::Presenter {
     options.key = known_.key;
     options.self = {known_.cluster, 1, {ServiceKind::client, id, 1}, ++start_id_};
     options.beacons = known_.beacons;
-    follower_.emplace(host_, options, *this, api::global_id);
+    follower_.emplace(host_, options, *this, attach::Follower::IdText{api::global_id});
   }
   void kill(io::SimHost::Death death) {
     process.kill(death);

@@ -1,0 +1,77 @@
+// Owners: the clusters whose volumes one client uses, and what they have attached to it. These are
+// its own cluster, and for sp-block each member at which it is a guest (map/guest.h).
+//
+// Their maps differ in age. So of the rows about one volume, that with the most moves counts.
+// Thread rule: one reactor. The Volumes outlive this object.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "access/attach/volumes.h"
+#include "cluster/member/member.h"
+
+namespace sp::attach {
+
+class Owners {
+ public:
+  // An attachment of this client. The rows are valid until a map changes.
+  struct Attached {
+    const Owner* owner = nullptr;
+    const map::Attachment* row = nullptr;
+    const map::Volume* volume = nullptr;
+    map::GlobalId born;
+  };
+
+  // `changed` runs after each change of a map, once the own cluster's map shows this process.
+  Owners(io::Host& host, member::Options home, Volumes& volumes, std::function<void()> changed);
+
+  const member::Member& home() const { return *home_->member; }
+  // False also while a map that did not decode is fetched again. attached() is not valid then.
+  bool knows_home() const;
+  size_t silent_count() const;  // of the other members: those that have not sent their map yet
+
+  const std::map<DeviceId, Attached>& attached() const { return attached_; }
+  // Devices whose volumes are on their way to another owner.
+  const std::set<DeviceId>& forwarded() const { return forwarded_; }
+
+  void command(ClusterId owner, const map::Command& command,
+               std::function<void(const Result<uint64_t>&)> done);
+  // Ends the ties to members at which this client is no guest any more, except to those `in_use`.
+  // These lose their attachments first.
+  void drop_ended(const std::set<ClusterId>& in_use);
+
+ private:
+  struct Tie {
+    Owner owner;
+    std::unique_ptr<member::Member> member;
+    map::Visit visit;
+    bool is_current = false;  // its map has shown this process
+    bool has_ended = false;
+    std::optional<io::Instant> unlisted_since;
+    uint32_t commands = 0;  // under way
+  };
+
+  Tie& start(member::Options options);
+  void follow_visits();
+  void index_attachments();
+  void note_moves(const map::GlobalId& born, uint32_t moves);
+  bool is_newest(const map::GlobalId& born, uint32_t moves) const;
+  DeviceId device_of(const map::GlobalId& born, VolumeId serial) const;
+
+  io::Host& host_;
+  const member::Options home_options_;
+  Volumes& volumes_;
+  const std::function<void()> changed_;
+  std::map<DeviceId, Attached> attached_;
+  std::set<DeviceId> forwarded_;
+  std::map<map::GlobalId, uint32_t> moves_seen_;
+  std::set<ClusterId> complained_;
+  std::set<DeviceId> collided_;
+  std::map<ClusterId, Tie> ties_;
+  Tie* home_ = nullptr;
+};
+
+}  // namespace sp::attach
