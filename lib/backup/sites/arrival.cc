@@ -132,9 +132,10 @@ void Arrival::make_volume() {
                 fmt::format("'{}' is a difference to a snapshot that is not here", head.name)));
     json.put("parent", home_.path_of(base->id));
   }
-  put_pairs(json, "tags",
-            {{replicate::token_tag, Token{head.snapshot, head.base, 0}.text()},
-             {api::site_tag::from, intake_.site}});
+  Pairs tags{{replicate::token_tag, Token{head.snapshot, head.base, 0}.text()},
+             {api::site_tag::from, intake_.site}};
+  if (!intake_.sender.empty()) tags[api::site_tag::sender] = intake_.sender;
+  put_pairs(json, "tags", tags);
   home_.post("VolumeCreate", json.end_object().take(), life_.guard([this](const Status& made) {
     if (!made.ok()) return end(Error(made.error()).with("make a volume to receive in"));
     fit_volume();

@@ -28,6 +28,8 @@ struct Intake {
   std::function<Status(const replicate::Head& head, bool is_new)> admit;
   // Before content is written; none: there is room. `done` may run inside the call.
   std::function<void(const std::string& template_name, uint64_t bytes, Done done)> pay;
+  std::string
+      sender{};  // for api::site_tag::sender; empty: the cluster that the site names in `id`
 };
 
 class Arrival {

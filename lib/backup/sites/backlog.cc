@@ -53,9 +53,8 @@ class Planner {
   // Snapshots of one volume, and of those that took its place.
   Family family_of(const map::Volume& snapshot) const {
     const std::string_view key = api::tag_of(snapshot, care::tag::volume);
-    return {
-        snapshot.root, snapshot.group,
-        key.empty() ? api::global_id(map_.cluster.id, source_of(snapshot.id)) : std::string(key)};
+    return {snapshot.root, snapshot.group,
+            key.empty() ? api::global_id(map_, source_of(snapshot.id)) : std::string(key)};
   }
 
   void find_common() {
@@ -196,7 +195,7 @@ class Planner {
       if (common_.contains(id)) {
         backlog_.tags[id][to] = "";
       } else if (sources.insert(source_of(id)).second) {
-        Shipment shipment{.entity = "volume=" + api::global_id(map_.cluster.id, source_of(id)),
+        Shipment shipment{.entity = "volume=" + api::global_id(map_, source_of(id)),
                           .label = api::shown_name(map_, row),
                           .lag_s = in_.now_s - row.created_ms / 1000,
                           .objective_s = backup_objective_s};

@@ -35,9 +35,7 @@ Done unless_gone(Done done) {
 Home::Home(io::Host& host, CallApi api) : host_(host), api_(std::move(api)), again_(host.reactor) {}
 
 std::string Home::id() const { return api::location_id(map().cluster.id); }
-std::string Home::path_of(VolumeId volume) const {
-  return "~" + api::global_id(map().cluster.id, volume);
-}
+std::string Home::path_of(VolumeId volume) const { return "~" + api::global_id(map(), volume); }
 
 void Home::get(const std::string& call, Gives<api::Value> answered) {
   api_(call, std::nullopt, life_.guard(std::move(answered)));
@@ -195,7 +193,7 @@ care::Row row_of(const map::Map& map, const map::Volume& volume) {
   const auto lineage = map.lineages.find(volume.id);
   return {.serial = volume.id,
           .name = api::shown_name(map, volume),
-          .global_id = api::global_id(map.cluster.id, volume.id),
+          .global_id = api::global_id(map, volume.id),
           .template_name = volume.template_name,
           .size_bytes = volume.size_bytes,
           .created_s = std::max<int64_t>(volume.created_ms, 0) / 1000,

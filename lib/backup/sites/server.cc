@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "backup/sites/dr_talk.h"
 #include "platform/base/planted.h"
 
@@ -82,13 +84,14 @@ Status Server::hello(const Question& question) {
   const auto asked = std::make_shared<Question>(question);
   home_.read_site(site_.name, life_.guard([this, asked](Result<api::Site> site) {
     if (!site.ok()) return reply(asked->number, site.error());
-    if (site->id != asked->text("from"))
+    if (!site->has_id(asked->text("from")))
       return reply(asked->number,
                    Error(Code::refused,
                          fmt::format("site {} is known there as cluster {}, not {}: if it was made "
                                      "anew, change 'id' in its section there",
                                      site_.name, site->id, care::in_quotes(asked->text("from")))));
     site_ = std::move(site).value();
+    caller_id_ = asked->text("from");
     // Policies that cannot be read are no reason to refuse copies.
     home_.read_policies(life_.guard([this, asked](const Result<care::Config>& config) {
       welcome(*asked, config.ok() ? *config : care::Config());
@@ -153,7 +156,14 @@ Result<const map::Volume*> Server::shared(const std::string& identity) {
 }
 
 bool Server::is_callers(std::string_view identity) const {
-  return identity.starts_with(site_.id + ".");
+  const auto is_of = [identity](const std::string& id) { return identity.starts_with(id + "."); };
+  return is_of(site_.id) || std::ranges::any_of(site_.members, is_of);
+}
+
+// A caller abandons the partial transfers that it is told of and does not know.
+bool Server::is_sent_by_caller(const map::Volume& landing) const {
+  const std::string_view sender = api::tag_of(landing, api::site_tag::sender);
+  return (sender.empty() ? site_.id : sender) == caller_id_;
 }
 
 Status Server::check_slot() const {

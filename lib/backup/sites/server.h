@@ -39,6 +39,7 @@ class Server {
   void wind_up(io::Instant deadline);
   Result<const map::Volume*> shared(const std::string& identity);
   bool is_callers(std::string_view identity) const;
+  bool is_sent_by_caller(const map::Volume& landing) const;
   Status check_slot() const;
 
   // server.cc
@@ -63,6 +64,7 @@ class Server {
 
   Home& home_;
   api::Site site_;
+  std::string caller_id_;  // of its cluster
   Done done_;
   std::string ticket_;
   Lanes lanes_;

@@ -46,7 +46,8 @@ Status Server::have(const Question& question) {
     ++rows;
     if (map::is_snapshot(map, row.id))
       json.text(api::identity_of(map, row));
-    else if (const auto token = api::tag_of(row, replicate::token_tag); is_callers(token))
+    else if (const auto token = api::tag_of(row, replicate::token_tag);
+             is_callers(token) && is_sent_by_caller(row))
       partial.emplace_back(token);
   }
   json.end_array().key("partial").begin_array();
@@ -60,7 +61,9 @@ Status Server::admit(const replicate::Head& head, bool is_new) {
   // Else it could stand in for a snapshot of this cluster, or of a third one.
   if (!is_callers(head.snapshot) && !SP_PLANTED_BUG(sites_believes_identity))
     return Error(Code::refused,
-                 fmt::format("'{}' was not taken at site {}", head.name, site_.name));
+                 fmt::format("'{}' was not taken at site {}: if it has moved there from another "
+                             "member, add that member's id to 'members' of the site",
+                             head.name, site_.name));
   const bool of_point = is_of_point(head.tags);
   const std::string policy = of_point ? value_in(head.tags, care::tag::policy) : "";
   if (of_point && policy.empty()) return Error(Code::invalid, "a point without a policy");
@@ -76,6 +79,7 @@ Status Server::receive(const Question& question) {
   auto source = link_.source(question.number);
   SP_CHECK(check_slot());
   Intake intake{.site = site_.name, .template_name = site_.template_name};
+  if (caller_id_ != site_.id) intake.sender = caller_id_;
   const auto taken = std::make_shared<Quota::Stream>();
   intake.admit = [this, taken](const replicate::Head& head, bool is_new) {
     taken->head = head;

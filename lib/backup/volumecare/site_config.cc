@@ -114,6 +114,10 @@ void read_intake(care::Keys& keys, Site& site) {
 
 }  // namespace
 
+bool Site::has_id(std::string_view cluster_id) const {
+  return id == cluster_id || std::ranges::count(members, cluster_id) != 0;
+}
+
 Result<Site> parse_site(const std::string& name, std::string_view text, std::string_view file) {
   if (!care::is_plain_name(name))
     return Error(Code::invalid,
@@ -136,6 +140,10 @@ Result<Site> parse_site(const std::string& name, std::string_view text, std::str
   site.id = keys.text("id").value_or("");
   if (!site.id.empty() && (!is_dotted_id(site.id, 2) || site.id.size() > 20))
     keys.fault("id", "give what 'sp-replicate key' prints at that site, like 2gq.b");
+  site.members = keys.words("members");
+  for (const std::string& id : site.members)
+    if (!is_dotted_id(id, 2) || id.size() > 20)
+      keys.fault("members", care::in_quotes(id) + " is not the id of a cluster, like 2gq.b");
   site.cluster = keys.text("cluster").value_or("");
   read_way(keys, site);
   read_intake(keys, site);
@@ -153,15 +161,18 @@ Result<Sites> parse_sites(const std::map<std::string, std::string>& bucket) {
 }
 
 Status check_among(const Site& site, const Sites& others, std::string_view own_id) {
-  if (site.id == own_id)
+  if (site.has_id(own_id))
     return Error(Code::invalid,
                  fmt::format("{} is the id of this cluster: give that of the other one, and let "
                              "each cluster have an id of its own in sp.toml",
-                             site.id));
+                             own_id));
   for (const auto& [name, other] : others) {
     if (name == site.name) continue;
-    if (other.id == site.id)
-      return Error(Code::exists, fmt::format("site {} has the id {} already", name, site.id));
+    std::vector<std::string> ids = site.members;
+    ids.push_back(site.id);
+    for (const std::string& id : ids)
+      if (other.has_id(id))
+        return Error(Code::exists, fmt::format("site {} has the id {} already", name, id));
     if (!site.cluster.empty() && other.cluster == site.cluster)
       return Error(Code::exists, fmt::format("site {} has a cluster of that name", name));
     if (std::find_first_of(site.keys.begin(), site.keys.end(), other.keys.begin(),
@@ -208,7 +219,7 @@ std::string_view tag_of(const map::Volume& row, const std::string& key) {
 std::string identity_of(const map::Map& map, const map::Volume& snapshot) {
   const std::string_view origin = tag_of(snapshot, site_tag::origin);
   if (!origin.empty()) return std::string(origin);
-  return fmt::format("{}.{}", global_id(map.cluster.id, snapshot.id),
+  return fmt::format("{}.{}", global_id(map, snapshot.id),
                      std::max<int64_t>(snapshot.created_ms, 0) / 1000);
 }
 

@@ -37,7 +37,9 @@ struct Site {
   uint32_t at_once = 8;
   int64_t min_delete_delay_s = 0;  // 0: the site may wish for no deletion
   care::Section section;
+  std::vector<std::string> members{};  // ids of other clusters that send as this site
 
+  bool has_id(std::string_view cluster_id) const;
   bool can_be_called() const { return !via.empty() || !addresses.empty(); }
 };
 using Sites = std::map<std::string, Site>;
@@ -57,6 +59,7 @@ Result<SshAddress> parse_ssh_address(std::string_view text);  // [USER@]HOST[:PO
 
 namespace site_tag {
 constexpr char origin[] = "sp-origin", from[] = "sp-from", fetched[] = "sp-fetched";
+constexpr char sender[] = "sp-sender";  // of a partial transfer: the id of the member that sends it
 // Of a snapshot here, with the name of a site behind them.
 constexpr char to[] = "sp-to.";            // a backup that has yet to go there
 constexpr char sent[] = "sp-sent.";        // it was offered there
