@@ -92,7 +92,7 @@ sp_module(backup/stream USES api client)
 sp_module(backup/volumecare USES api)
 sp_module(backup/sites USES stream volumecare)
 
-sp_module(mgmt USES audit stream volumecare LIBRARIES cpp-httplib Threads::Threads)
+sp_module(mgmt USES audit sites stream volumecare LIBRARIES cpp-httplib Threads::Threads)
 
 sp_module(rescue/rebuild USES beacon store)
 sp_module(rescue/extract USES stream store)

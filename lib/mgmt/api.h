@@ -36,6 +36,7 @@ class Servers;
 
 namespace sp::api {
 
+struct Core;
 class Gate;
 class MemberLinks;
 class UsageCount;
@@ -78,6 +79,7 @@ class Api {
   virtual void handle(Request request, Callback<void(Response)> done) = 0;
   // Why the move of a volume cannot go on just now, for who asks; empty: it does.
   virtual void move_waits(VolumeId volume, const std::string& why) = 0;
+  virtual Core& core() = 0;        // for what works beside the Api
   virtual void map_changed() = 0;  // to be called after each change of the Member's map
   // Likewise, before map_changed(). If nobody calls it, an unknown name takes a search of all rows.
   virtual void follow_names(const std::vector<map::Change>& changes) = 0;

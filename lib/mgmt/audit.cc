@@ -75,7 +75,10 @@ std::string arguments_without_secrets(const Request& request, const Value& json)
 void audit_change(Log& log, const Request& request, const Value& json, std::string_view outcome,
                   uint64_t generation, std::string_view token) {
   if (!log.enabled(LogLevel::info)) return;
-  const std::string_view call = std::string_view(request.path).substr(path_prefix.size());
+  std::string_view call = std::string_view(request.path).substr(path_prefix.size());
+  // The commands always send it.
+  if (constexpr std::string_view prefix = "MultiCluster/"; call.starts_with(prefix))
+    call.remove_prefix(prefix.size());
   const std::string arguments = arguments_without_secrets(request, json);
   log.info(
       "change",

@@ -39,7 +39,7 @@ void add_audited_volume(audit::Record& record, Context& context, const std::stri
   auto found = find_volume(map, context.volume_names(), name);
   if (!found.ok()) found = find_snapshot(map, context.volume_names(), name);
   if (found.ok())
-    record.volumes.push_back({(*found)->name, map::global_id_text(map.cluster.id, (*found)->id)});
+    record.volumes.push_back({(*found)->name, map::global_id_text(map, (*found)->id)});
   else if (name.starts_with('~'))
     record.volumes.push_back({"", name.substr(1)});
   else

@@ -16,6 +16,8 @@ struct Caller {
   Role role = Role::host;
   std::string tenant;  // empty: none
   NodeId node = 0;     // of the role host
+  // Of a call across members: the member that was asked, and has checked the use of its clients.
+  ClusterId asker = 0;
 
   // It sees only a part of the cluster (scope.h).
   bool is_confined() const { return role == Role::host || !tenant.empty(); }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/directory_rules.h"
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/gate.h"
@@ -17,8 +18,12 @@
 #include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
+#include "mgmt/system/guest_keeper.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
+#include "mgmt/system/publisher.h"
+#include "mgmt/system/routing.h"
 #include "mgmt/token.h"
 
 namespace sp::api {
@@ -135,8 +140,9 @@ Admission admission_of_member(const map::Map& map, const Request& request, bool 
       judge_member(map.system_members, map.cluster.id, *request.member, is_current);
   if (!admission.error.empty()) return admission;
   const Caller& caller = admission.caller;
-  if (request.member->role.empty() && request.path != fmt::format("{}{}", path_prefix, news_call))
-    return {names::forbidden, "a member that names no caller may only send news", caller};
+  if (request.member->role.empty() && request.path != fmt::format("{}{}", path_prefix, news_call) &&
+      !request.path.starts_with(fmt::format("{}{}/", path_prefix, step_call)))
+    return {names::forbidden, "a member that names no caller may only send news and steps", caller};
   if (!caller.tenant.empty() && !map.tenants.contains(caller.tenant))
     return {names::forbidden,
             fmt::format("token '{}' is of tenant '{}', which does not exist in this member: see "
@@ -185,6 +191,21 @@ const Call* find_call(Context& context, std::string_view path,
   return nullptr;
 }
 
+void run_call(const ContextPtr& context, const Call& call, const Prefixes& prefixes,
+              std::string_view path, bool is_own_part) {
+  const bool is_across = (prefixes.multi_cluster && !prefixes.all_clusters) || prefixes.at_owner;
+  // The token of a node is valid only in its own cluster.
+  if (!is_across || call.without_quorum || !context->core().options.access.links ||
+      context->caller().role == Role::host)
+    return call.run(context);
+  const auto& member = context->request().member;
+  const ClusterId self = context->map().cluster.id;
+  if (prefixes.at_owner)
+    return run_at_owner(context, call, member && !is_own_part ? member->cluster : self);
+  if (map::directory_members(context->map()).empty()) return call.run(context);
+  route_call(context, call, path);
+}
+
 class ApiOverMember : public Api {
  public:
   ApiOverMember(io::Host& host, member::Member& member, ApiOptions options)
@@ -200,6 +221,7 @@ class ApiOverMember : public Api {
     core_->drop_waits();
     core_->changes.clear();
     core_->fetches.clear();
+    core_->delayed.clear();
     core_->options.usage.reset();
   }
   void handle(Request request, Callback<void(Response)> done) override {
@@ -213,7 +235,10 @@ class ApiOverMember : public Api {
     core_->names.follow(core_->member.map(), changes);
     token_keeper_.follow(changes);
     system_keeper_.follow(changes);
+    publisher_.follow(changes);
+    guest_keeper_.follow(changes);
   }
+  Core& core() override { return *core_; }
   void map_changed() override {
     core_->look_at_waits();
     if (core_->options.usage) core_->options.usage->map_changed();
@@ -273,6 +298,8 @@ class ApiOverMember : public Api {
   Splitter splitter_;
   TokenKeeper token_keeper_;
   SystemKeeper system_keeper_{core_};
+  Publisher publisher_{core_};
+  GuestKeeper guest_keeper_{core_};
 };
 
 }  // namespace
@@ -287,7 +314,7 @@ std::unique_ptr<Api> Api::make(io::Host& host, member::Member& member, ApiOption
 }
 
 void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
-                     Callback<void(Response)> done) {
+                     Callback<void(Response)> done, bool is_own_part) {
   const Access& access = core->options.access;
   if (request.by_default)
     request.careful = access.careful_by_default.value_or(has_careful_past(core->member.map()));
@@ -305,12 +332,12 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   if (!path.starts_with(path_prefix))
     return context->fail(names::no_such_call, fmt::format("calls are found under {}", path_prefix));
   path.remove_prefix(path_prefix.size());
-  const Prefixes prefixes(path);
+  const Prefixes prefixes(path, asked.member || is_own_part);
 
   const Call* const found = find_call(*context, path, context->arguments_);
   if (found == nullptr) return;
 
-  // The call of another member ends here, whatever its prefixes say.
+  // The call of another member goes on only to the owner of its volume.
   const bool may_pass = !asked.member && access.links;
   const map::SystemMember* const other = may_pass ? prefixes.other_member(context->map()) : nullptr;
   const bool is_for_all = may_pass && prefixes.means_several(context->map());
@@ -340,8 +367,10 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   // Only here, so that a service that is not active still passes on the requests of such a token.
   if (admission.rules == careful_rules) context->request_.careful = true;
   if (is_for_all) return pass_to_all(context, path);
-  if (other != nullptr) return pass_to_member(context, *other, path);
-  if (!refuse_call(*context, *found)) found->run(context);
+  if (other != nullptr)
+    return pass_to_member(context, *other,
+                          fmt::format("{}{}", prefixes.multi_cluster ? "MultiCluster/" : "", path));
+  if (!refuse_call(*context, *found)) run_call(context, *found, prefixes, path, is_own_part);
 }
 
 }  // namespace sp::api

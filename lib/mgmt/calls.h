@@ -18,6 +18,8 @@
 
 namespace sp::api {
 
+struct Call;
+
 // One request on its way. Exactly one of reply, reply_ok, fail, end_elsewhere ends it.
 class Context : public std::enable_shared_from_this<Context> {
  public:
@@ -62,6 +64,13 @@ class Context : public std::enable_shared_from_this<Context> {
   // Other members run the request. end_elsewhere() ends it with their answer.
   void begin_elsewhere();
   void end_elsewhere(Response response);
+  // For calls across members (system/routing.h).
+  void run(const Call& call);
+  void set_json(Value json) { json_ = std::move(json); }
+  void set_asker(ClusterId member) { caller_.asker = member; }
+  void hold(std::shared_ptr<void> claim) { claims_.push_back(std::move(claim)); }  // to the end
+  // If the request would fail, has changed nothing, and `has_moved` holds, `again` runs instead.
+  void if_moved(std::function<bool()> has_moved, std::function<void()> again);
   void name_stale(std::string_view name) { stale_name_ = name; }  // of commands refused so
 
   using Reports = Result<std::vector<member::ServiceReport>>;
@@ -112,6 +121,11 @@ class Context : public std::enable_shared_from_this<Context> {
   std::string_view stale_name_;
   RequestTrail trail_;
   std::string note_;
+  std::vector<std::shared_ptr<void>> claims_;
+  std::vector<map::DirectoryKey> new_keys_;  // of the names that its commands give
+  std::function<bool()> has_moved_;
+  std::function<void()> route_again_;
+  bool is_elsewhere_ = false;
   bool is_audited_ = false;   // a change that has reached its call (audit.h)
   bool from_anyone_ = false;  // see Call::without_quorum
 };
@@ -133,8 +147,9 @@ CallRows calls();
 // Takes a request from its path to the function that answers it.
 class CallRunner {
  public:
-  static void run(const std::shared_ptr<Core>& core, Request request,
-                  Callback<void(Response)> done);
+  // `is_own_part`: it is this cluster's part of a call across members, with the prefix AtOwner/.
+  static void run(const std::shared_ptr<Core>& core, Request request, Callback<void(Response)> done,
+                  bool is_own_part = false);
 };
 
 // The disk that the path names, or the request has failed.

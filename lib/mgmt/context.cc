@@ -5,6 +5,7 @@
 #include "api/fields.h"
 #include "api/findings.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/directory_rules.h"
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/calls.h"
@@ -12,6 +13,7 @@
 #include "mgmt/prefixes.h"
 #include "mgmt/scope.h"
 #include "mgmt/sealing.h"
+#include "mgmt/system/publisher.h"
 #include "mgmt/trash_watch.h"
 #include "platform/base/planted.h"
 
@@ -21,6 +23,22 @@ namespace {
 
 constexpr auto moment_max = std::chrono::seconds(5);
 constexpr auto moment_pause = std::chrono::milliseconds(100);
+
+constexpr auto claim_outlasts_timeout = std::chrono::seconds(10);
+constexpr auto new_name_listed_within = std::chrono::seconds(1);
+
+// The directory keys of the names that the command gives.
+void add_name_keys(const map::Command& command, std::vector<map::DirectoryKey>& keys) {
+  const auto add = [&keys](const std::string& name) {
+    if (!name.empty()) keys.push_back(map::directory_key(name));
+  };
+  if (const auto* c = command.get_if<map::CreateVolume>()) add(c->name);
+  if (const auto* c = command.get_if<map::CloneVolume>()) add(c->name);
+  if (const auto* c = command.get_if<map::RestoreVolume>()) add(c->name);
+  if (const auto* c = command.get_if<map::UpdateVolume>()) add(c->rename.value_or(""));
+  if (const auto* c = command.get_if<map::OpenCut>())
+    for (const map::OpenCut::Item& item : c->items) add(item.name);
+}
 
 // One tenant or hypervisor may hold a third of the waits, and all of them together two thirds.
 bool has_used_its_waits(const Core& core, const Caller& caller) {
@@ -43,6 +61,17 @@ Result<const map::Volume*> find_seen(Context& context, decltype(&find_volume) fi
   empty.cluster.id = context.map().cluster.id;
   VolumeNames no_names;
   return find(empty, no_names, name);
+}
+
+// For people, who have just seen the name in a list of the whole system.
+Result<const map::Volume*> with_extent(Context& context, Result<const map::Volume*> found) {
+  if (found.ok() || found.error().code() != Code::not_found || !context.careful() ||
+      context.caller().asker != 0 || !found.error().message().ends_with("does not exist") ||
+      map::directory_members(context.map()).empty())
+    return found;
+  return Error(Code::not_found, found.error().message() +
+                                    " in this member, and this request sees no other member; "
+                                    "'sp-volume list' and 'sp-snap list' show where it is");
 }
 
 }  // namespace
@@ -86,11 +115,11 @@ bool Context::sees(VolumeId volume) const { return is_seen_by(map(), caller_, vo
 
 Result<const map::Volume*> Context::volume(std::string_view name) {
   if (caller_.is_confined()) return find_seen(*this, find_volume, name);
-  return find_volume(map(), core_->names, name);
+  return with_extent(*this, find_volume(map(), core_->names, name));
 }
 Result<const map::Volume*> Context::snapshot(std::string_view name) {
   if (caller_.is_confined()) return find_seen(*this, find_snapshot, name);
-  auto found = find_snapshot(map(), core_->names, name);
+  auto found = with_extent(*this, find_snapshot(map(), core_->names, name));
   if (found.ok() || !name.starts_with('~') || found.error().code() != Code::not_found) return found;
   // A snapshot has one id at all sites.
   const std::vector<const map::Volume*> copies = copies_of(map(), name.substr(1));
@@ -112,6 +141,7 @@ void Context::respond(int status, std::string body, std::string_view active) {
   if (core_->closed) return;
   SP_ASSERT(done_);
   end_turn();
+  claims_.clear();
   Response response{status, std::move(body), std::string(active), careful()};
   if (!active.empty() && map().cluster.active_mgmt) {
     for (const io::Address& address : wire::addresses_of(map(), *map().cluster.active_mgmt))
@@ -138,10 +168,42 @@ void Context::reply(std::string data) {
   data.insert(0, fmt::format(R"({{"generation":{},"data":)", map().index));
   data += '}';
   if (of_all_clusters_) data = as_one_of_all(map(), data);
-  respond(200, std::move(data));
+  if (new_keys_.empty() || core_->closed || !core_->options.access.links)
+    return respond(200, std::move(data));
+  // So that the caller finds its new names from other members too. It never fails for that.
+  end_turn();
+  core_->publisher->when_listed(
+      std::move(new_keys_),
+      [self = shared_from_this(), body = std::move(data)](bool) { self->respond(200, body); },
+      new_name_listed_within);
 }
 
-void Context::begin_elsewhere() { trail_.goes_elsewhere(*this, is_audited_); }
+void Context::begin_elsewhere() {
+  if (!std::exchange(is_elsewhere_, true)) trail_.goes_elsewhere(*this, is_audited_);
+}
+
+// The request may have waited for other members.
+void Context::run(const Call& call) {
+  looks_now();
+  if (active()) return call.run(shared_from_this());
+  fail(names::try_again, "this management service has ceased to be the active one meanwhile");
+}
+
+void Context::if_moved(std::function<bool()> has_moved, std::function<void()> again) {
+  has_moved_ = std::move(has_moved);
+  route_again_ = std::move(again);
+}
+
+void Core::after(io::Duration delay, std::function<void()> work) {
+  delayed.emplace_back(std::piecewise_construct, std::forward_as_tuple(host.reactor),
+                       std::forward_as_tuple(std::move(work)));
+  const auto at = std::prev(delayed.end());
+  at->first.arm(delay, [this, at] {
+    const std::function<void()> due = std::move(at->second);
+    delayed.erase(at);
+    due();
+  });
+}
 
 void Context::end_elsewhere(Response response) {
   const auto body = response.status == 200 ? Value() : parse_json(response.body);
@@ -170,6 +232,17 @@ void Context::fail(std::string_view name, std::string_view description) {
 }
 
 void Context::fail(const ErrorKind& kind, std::string_view description, std::string_view active) {
+  const bool is_curable = kind.code == Code::not_found || kind.code == Code::transient;
+  if (is_curable && has_moved_ && !has_changed_ && !core_->closed && has_moved_()) {
+    has_moved_ = nullptr;
+    claims_.clear();
+    end_turn();
+    return core_->after({},
+                        [self = shared_from_this(), again = std::move(route_again_)] { again(); });
+  }
+  // The command may still be agreed.
+  if (kind.code == Code::timed_out && !claims_.empty() && !core_->closed)
+    core_->after(claim_outlasts_timeout, [kept = claims_] {});
   record_outcome(kind.name);
   respond(kind.http_status, error_body(kind, description, active), active);
 }
@@ -248,9 +321,11 @@ void Context::propose(map::Command command, const std::shared_ptr<Proposal>& pro
     }
   }
   trail_.proposes(*this, command);
+  if (!map().system_members.empty()) add_name_keys(command, new_keys_);
   core_->member.command(command, [self = shared_from_this(), proposal](Result<uint64_t> result) {
     if (self->core_->closed) return;
-    const bool for_a_moment = !result.ok() && result.error().code() == Code::transient;
+    const bool for_a_moment = !result.ok() && result.error().code() == Code::transient &&
+                              !(self->has_moved_ && self->has_moved_());
     if (for_a_moment && proposal->again && self->host().clock.now() < proposal->until &&
         self->active() && !self->waits_full() && !has_used_its_waits(*self->core_, self->caller_))
       return self->wait([] { return false; }, moment_pause,

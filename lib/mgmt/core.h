@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -15,6 +16,7 @@
 namespace sp::api {
 
 class Context;
+class Publisher;
 class SystemKeeper;
 using ContextPtr = std::shared_ptr<Context>;
 
@@ -47,11 +49,21 @@ struct Core : std::enable_shared_from_this<Core> {
   // Requests that wait for other members (system/passing.h): all, and by member.
   uint32_t passed = 0;
   std::map<ClusterId, uint32_t> passed_to;
+  Publisher* publisher = nullptr;           // until `closed`
+  std::map<std::string, ClusterId> owners;  // where names were found last (system/locator.h)
+  // What the mover says about a departure, for people.
+  struct Departing {
+    std::string waits_for;
+    std::map<VolumeId, uint64_t> positions;  // by volume
+  };
+  std::map<map::MoveId, Departing> departures;
+  std::list<std::pair<io::Timer, std::function<void()>>> delayed;
 
   bool active() const;      // this service is the active one, under a lease
   bool in_place() const;    // it is the active one as far as its map goes
   int64_t time_ms() const;  // as Context::time_ms
   void pass_turn();         // changes[0] has ended
+  void after(io::Duration delay, std::function<void()> work);  // unless it is closed by then
   void look_at_waits();
   void drop_waits();  // without an answer
 };

@@ -305,6 +305,13 @@ Status Forecast::check_move(VolumeId volume, VolumeId parent, GroupId group) {
   return judge({.comes = spread(group, content_of(row->second, parent))}, false);
 }
 
+Status Forecast::check_addition(const std::map<GroupId, uint64_t>& bytes) {
+  Shift shift;
+  for (const auto& [group, count] : bytes)
+    for (const auto& [disk, part] : spread(group, count)) shift.comes[disk] += part;
+  return judge(shift, false);
+}
+
 Result<uint64_t> Forecast::allowance(const map::Move& move) {
   const auto copy = map_.volumes.find(move.copy);
   if (copy == map_.volumes.end()) return UINT64_MAX;

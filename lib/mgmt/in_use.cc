@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/target_views.h"
 #include "mgmt/views.h"
@@ -45,7 +46,9 @@ bool is_abandoned(const map::Map& map, const map::Attachment& row) {
 const map::Attachment* user_of(const map::Map& map, VolumeId volume) {
   for (auto at = map.attachments.lower_bound({volume, 0});
        at != map.attachments.end() && at->first.first == volume; ++at) {
-    if (!is_abandoned(map, at->second)) return &at->second;
+    // A move to another member does without a snapshot that is deleted.
+    const bool gives_way = at->second.device == map::mover_device && !map.departures.empty();
+    if (!is_abandoned(map, at->second) && !gives_way) return &at->second;
   }
   return nullptr;
 }

@@ -1,5 +1,6 @@
 #include "mgmt/moving.h"
 
+#include "cluster/map/departure_rules.h"
 #include "mgmt/space_check.h"
 
 namespace sp::api {
@@ -17,7 +18,23 @@ const std::string& destination_of(const map::Map& map, const map::Volume& volume
   return copy == map.volumes.end() ? volume.template_name : copy->second.template_name;
 }
 
+void when_not_departing(const ContextPtr& context, VolumeId volume,
+                        const std::function<void()>& then) {
+  const map::Departure* const departure = map::departure_of(context->map(), volume);
+  if (departure == nullptr || context->careful()) return then();
+  context->command_or(
+      map::CancelDeparture{departure->id}, [then](uint64_t) { then(); },
+      [then](const Error& error) {
+        // It was handed over meanwhile, and the next command says so.
+        const bool late = error.code() == Code::refused || error.code() == Code::not_found;
+        if (late) then();
+        return late;
+      });
+}
+
 void when_at_rest(const ContextPtr& context, VolumeId volume, std::function<void()> then) {
+  if (map::departure_of(context->map(), volume) != nullptr)
+    return when_not_departing(context, volume, then);
   if (context->careful() || !context->map().moves.contains(volume)) return then();
   if (!context->may_wait()) return;
   // The Context outlives the wait.

@@ -16,6 +16,10 @@ const std::string& destination_of(const map::Map& map, const map::Volume& volume
 // careful request cancels nothing: the command that follows is refused then.
 void when_at_rest(const ContextPtr& context, VolumeId volume, std::function<void()> then);
 
+// The same, but only for a move to another member.
+void when_not_departing(const ContextPtr& context, VolumeId volume,
+                        const std::function<void()>& then);
+
 // Proposes the move, and runs `then` when it has begun. The mover lets one that is `forced` go on
 // though it may not fit (mgmt/forecast.h). `copes`: as of Context::command_or.
 void propose_move(const ContextPtr& context, const map::MoveVolume& move, bool forced,

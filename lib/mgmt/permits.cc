@@ -91,6 +91,20 @@ class TenantPermits {
     return "may not make this change";
   }
 
+  // The answer does not depend on whether the name is taken.
+  std::string why_not_name(const std::string& name) const {
+    if (name.empty()) return "";
+    const std::string& prefix = tenant_of(map_, caller_)->prefix;
+    if (!name.starts_with(prefix)) return fmt::format("must begin each name with '{}'", prefix);
+    const auto is_of_other = [&](const auto& row) {
+      return row.first != caller_.tenant && !row.second.prefix.empty() &&
+             name.starts_with(row.second.prefix);
+    };
+    if (name.find("@vc-") != std::string::npos || std::ranges::any_of(map_.tenants, is_of_other))
+      return "may not use this name, which is reserved: choose another";
+    return "";
+  }
+
  private:
   // The state has the right answer for a volume that was deleted meanwhile.
   std::string why_not_use(VolumeId id) const {
@@ -105,20 +119,6 @@ class TenantPermits {
         return "may not change or delete a recovery point";
     }
     return why_not_use(id);
-  }
-
-  // The answer does not depend on whether the name is taken.
-  std::string why_not_name(const std::string& name) const {
-    if (name.empty()) return "";
-    const std::string& prefix = tenant_of(map_, caller_)->prefix;
-    if (!name.starts_with(prefix)) return fmt::format("must begin each name with '{}'", prefix);
-    const auto is_of_other = [&](const auto& row) {
-      return row.first != caller_.tenant && !row.second.prefix.empty() &&
-             name.starts_with(row.second.prefix);
-    };
-    if (name.find("@vc-") != std::string::npos || std::ranges::any_of(map_.tenants, is_of_other))
-      return "may not use this name, which is reserved: choose another";
-    return "";
   }
 
   static std::string why_not_tags(const Pairs& changes, const Pairs& before) {
@@ -253,6 +253,10 @@ bool refuse_command(Context& context, const map::Command& command) {
   if (!caller.is_confined() || command.is<Reassign, ReassignBeside, OfferDetach>()) return false;
   if (caller.role == Role::host) return forbid(context, "may only attach and detach");
   return forbid(context, TenantPermits(context).why_not(command));
+}
+
+bool may_give_name(const Context& context, const std::string& name) {
+  return context.caller().tenant.empty() || TenantPermits(context).why_not_name(name).empty();
 }
 
 bool refuse_reassignment(Context& context, const map::ReassignBeside& wish) {

@@ -9,7 +9,7 @@
 
 namespace sp::api {
 
-Prefixes::Prefixes(std::string_view& path) {
+Prefixes::Prefixes(std::string_view& path, bool is_of_member) {
   const auto take = [&path](std::string_view prefix) {
     const bool there = path.starts_with(prefix);
     if (there) path.remove_prefix(prefix.size());
@@ -19,7 +19,8 @@ Prefixes::Prefixes(std::string_view& path) {
     cluster = path.substr(0, path.find('/'));
     path.remove_prefix(std::min(cluster->size() + 1, path.size()));
   }
-  take("MultiCluster/");
+  multi_cluster = take("MultiCluster/");
+  at_owner = is_of_member && !multi_cluster && take("AtOwner/");
   all_clusters = take("AllClusters/");
 }
 

@@ -1,6 +1,6 @@
 // Prefixes: what may stand in front of a call to say which clusters are meant:
 // [RemoteCommand/CLUSTER/][MultiCluster/][AllClusters/]. In a cluster that is in no system, all of
-// them mean this one. MultiCluster/ always does. Pure.
+// them mean this one. Between members, AtOwner/ takes the place of MultiCluster/. Pure.
 #pragma once
 #include <optional>
 #include <string>
@@ -13,10 +13,10 @@ namespace sp::api {
 
 struct Prefixes {
   std::optional<std::string_view> cluster;  // of RemoteCommand: a name, or ~ID
-  bool all_clusters = false;
+  bool multi_cluster = false, at_owner = false, all_clusters = false;
 
   // Takes them off the front of `path`, and refers to its text.
-  explicit Prefixes(std::string_view& path);
+  explicit Prefixes(std::string_view& path, bool is_of_member = true);
   Status check_cluster(const map::Map& map) const;  // Code::not_found: another one is meant
   // The member of the system that RemoteCommand names, unless that is this cluster; or null.
   const map::SystemMember* other_member(const map::Map& map) const;

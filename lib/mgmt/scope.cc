@@ -55,6 +55,10 @@ bool sees_target_host(const map::Map& map, const Caller& caller, const map::Targ
 
 bool may_attach_at(const map::Map& map, const Caller& caller, ClientId client) {
   const NodeId node = map.service_of(client).node;
+  const auto guest = map.client_hosts.find(client);
+  if (guest != map.client_hosts.end() && guest->second.home != 0 &&
+      guest->second.home == caller.asker)
+    return true;
   if (caller.role == Role::host) return node == caller.node;
   const map::Tenant* const tenant = tenant_of(map, caller);
   return tenant == nullptr || tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;

@@ -127,7 +127,7 @@ void put_exports(Json& json, const map::Map& map, const std::vector<VolumeId>& v
     const auto protocol = protocol_of_export(map, row);
     const bool nvme = protocol == map::Protocol::nvmf;
     json.begin_object().put("volume", shown_name(map, map.volumes.at(volume)));
-    json.put("globalId", global_id(map.cluster.id, volume)).put("group", row.group);
+    json.put("globalId", global_id(map, volume)).put("group", row.group);
     json.put("protocol", protocol ? map::name_of(*protocol) : "");
     json.put("name", nvme ? map::subsystem_name(map, row.group) : row.name);
     json.put_number("number", nvme ? row.number : 0);

@@ -29,8 +29,7 @@ TrashWatch::TrashWatch(const map::Map& map, const map::Command& command) {
 std::string TrashWatch::gone(const map::Map& map) const {
   std::vector<std::string> names;
   for (const auto& [id, name] : before_)
-    if (!map.volumes.contains(id))
-      names.push_back(name.empty() ? "~" + global_id(map.cluster.id, id) : name);
+    if (!map.volumes.contains(id)) names.push_back(name.empty() ? "~" + global_id(map, id) : name);
   if (names.empty()) return "";
   return fmt::format("gone from the trash for good: {}", some_of(names));
 }

@@ -190,7 +190,7 @@ uint64_t highest_parent_layer(const map::Map& map, VolumeId volume) {
 }  // namespace
 
 std::string rebase_tag(const map::Map& map, VolumeId snapshot) {
-  return rebase_tag_prefix + global_id(map.cluster.id, snapshot);
+  return rebase_tag_prefix + global_id(map, snapshot);
 }
 
 std::string Parents::of(VolumeId volume) const {
@@ -214,7 +214,7 @@ namespace {
 std::string name_or_id(const map::Map& map, const Parents& parents, VolumeId id) {
   const auto row = map.volumes.find(id);
   if (row != map.volumes.end() && parents.is_seen(id)) return shown_name(map, row->second);
-  return "~" + global_id(map.cluster.id, id);
+  return "~" + global_id(map, id);
 }
 
 // Why a snapshot could not be deleted now, or, when it is bound, is not.
@@ -261,7 +261,7 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   if (map.cluster.name.size() <= 64) json.put("clusterName", map.cluster.name);
   json.put_number("creationTimestamp",
                   static_cast<uint64_t>(std::max<int64_t>(volume.created_ms, 0)) / 1000);
-  json.put("globalId", global_id(map.cluster.id, volume.id)).put("name", shown_name(map, volume));
+  json.put("globalId", global_id(map, volume.id)).put("name", shown_name(map, volume));
   json.put_number("objectsCount", objects_of(volume)).put("parentName", parents.of(volume.id));
   json.put("placeAll", row.place_all)
       .put("placeHead", policy_group(row.place_head, row))

@@ -38,12 +38,13 @@ size_t call_of(std::string_view method, std::string_view path) {
   return best;
 }
 
-// News comes from another member of the system, and has no token.
+// News and steps come from another member of the system, and have no token.
 std::shared_ptr<std::optional<Response>> start(api::test::Bench& bench, const std::string& method,
                                                const std::string& path, const std::string& json) {
   const map::Map& map = bench.member.row;
   const auto peers = map::peers_of(map.system_members, map.cluster.id);
-  if (path != "SpSystemNews" || peers.empty()) return bench.start(method, path, json);
+  const bool is_of_member = path == "SpSystemNews" || path.starts_with("SpSystemStep/");
+  if (!is_of_member || peers.empty()) return bench.start(method, path, json);
   Request news{.method = method, .path = std::string(path_prefix) + path, .json = json};
   news.member = {.cluster = peers.front()->id,
                  .membership = peers.front()->membership,
@@ -84,7 +85,7 @@ void use_rules_of_tokens(api::test::FakeMember& member) {
       [&member, others = member.other_rules](const map::Command& command) -> std::optional<Status> {
     using namespace map;
     if (!command.is<CreateToken, UpdateToken, RotateToken, RevokeToken, PutTenant, DeleteTenant,
-                    SetVolumeTenant, AddHost, RemoveHost, ChangeSystem>())
+                    SetVolumeTenant, AddHost, RemoveHost, ChangeSystem, ChangeShadows>())
       return others(command);
     member.row.cluster.feature_level = level_of_tokens;
     return api::test::apply_really(member.row, command);
@@ -135,6 +136,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (input.starts_with("GET SpSystem")) {
     bench.member.row.cluster.feature_level = map::level_of_systems;
     bench.member.row.node_keys[1] = {.node = 1, .key = std::string(128, 'a')};
+    bench.member.row.shadows["twice"] = {"twice", 0xb0};
     options.access.links = std::make_shared<DeadLinks>(bench.world);
   }
   bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/reassign.h"
@@ -24,10 +25,11 @@ void put_attachment(Json& json, const map::Map& map, const map::Attachment& row)
       .put_number("pos", row.position)
       .put("rights", row.rights == map::Rights::read_write ? "rw" : "ro");
   json.put_boolean("snapshot", map::is_snapshot(map, row.volume))
-      .put("volume", volume == map.volumes.end() ? "~" + global_id(map.cluster.id, row.volume)
+      .put("volume", volume == map.volumes.end() ? "~" + global_id(map, row.volume)
                                                  : shown_name(map, volume->second));
-  json.put("globalId", global_id(map.cluster.id, row.volume))
-      .put("clusterId", location_id(map.cluster.id));
+  json.put("globalId", global_id(map, row.volume)).put("clusterId", location_id(map.cluster.id));
+  if (const auto client = map::system_client(map, row.client); client.home != map.cluster.id)
+    json.put("guestOf", location_id(client.home)).put_number("guestClient", client.client);
   json.key("tags").begin_object();
   if (volume != map.volumes.end()) {
     for (const auto& [name, value] : volume->second.tags) json.put(name, value);
@@ -173,6 +175,12 @@ std::string unsettled_text(const map::Map& map, const Plan& asked) {
   return "not all attachments are as asked";
 }
 
+bool has_moved_away(const map::Map& map, const Plan& asked) {
+  return std::ranges::any_of(asked.volumes, [&](const map::Reassignment& item) {
+    return map::is_in_transit(map, item.volume);
+  });
+}
+
 bool gone_again(const map::Map& map, const Plan& asked) {
   for (const auto& item : asked.volumes) {
     for (const auto* list : {&item.read_write, &item.read_only}) {
@@ -203,7 +211,9 @@ void attachments_list(const ContextPtr& context) {
   Json json;
   json.begin_array();
   for (const auto& [key, row] : context->map().attachments) {
-    if (!is_held_by(context->map(), context->caller(), row.volume)) continue;
+    if (!is_held_by(context->map(), context->caller(), row.volume) ||
+        row.device == map::mover_device)
+      continue;
     json.begin_object();
     put_attachment(json, context->map(), row);
     json.end_object();
@@ -218,7 +228,8 @@ void attachments_detailed(const ContextPtr& context) {
   Json json;
   json.begin_array();
   for (const auto& [key, row] : map.attachments)
-    if (is_held_by(map, context->caller(), row.volume)) put_detailed(json, map, row);
+    if (is_held_by(map, context->caller(), row.volume) && row.device != map::mover_device)
+      put_detailed(json, map, row);
   const auto put_unserved = [&](VolumeId volume, bool read_only) {
     if (map::owner_of(map, volume) == 0 && is_held_by(map, context->caller(), volume))
       put_detailed(json, map,
@@ -259,6 +270,10 @@ void volumes_reassign_wait(const ContextPtr& context) {
                     if (!over)
                       return raw->fail(names::timeout, unsettled_text(raw->map(), *asked) +
                                                            "; the request stays in force");
+                    if (has_moved_away(raw->map(), *asked))
+                      return raw->fail(names::timeout,
+                                       "the volume has moved to another member meanwhile; the "
+                                       "request stays in force");
                     if (gone_again(raw->map(), *asked))
                       return raw->fail(names::refused,
                                        "the volume was detached by another request meanwhile");

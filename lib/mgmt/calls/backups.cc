@@ -4,8 +4,10 @@
 #include <set>
 
 #include "api/fields.h"
+#include "cluster/map/system_rules.h"
 #include "mgmt/calls/sites.h"
 #include "mgmt/snapshot_names.h"
+#include "mgmt/system/departing.h"
 #include "mgmt/take_snapshots.h"
 #include "mgmt/views.h"
 
@@ -46,7 +48,7 @@ Result<map::OpenCut> read_backup(Context& context, bool is_group) {
 // The id is the same at both sites: find_snapshot() knows a copy by that of its origin.
 void reply_backup(Context& context, const std::vector<VolumeId>& ids) {
   const map::Map& map = context.map();
-  const std::string id = global_id(map.cluster.id, ids.front());
+  const std::string id = global_id(map, ids.front());
   Json json;
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   json.put("autoName", map.volumes.at(ids.front()).name).put("globalId", id).put("remoteId", id);
@@ -60,7 +62,7 @@ void reply_group_backup(Context& context, const std::vector<VolumeId>& ids) {
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   json.key("backups").begin_object();
   for (size_t i = 0; i < ids.size(); ++i) {
-    const std::string id = global_id(map.cluster.id, ids[i]);
+    const std::string id = global_id(map, ids[i]);
     json.key(names.at(i).text_or_empty()).begin_object();
     json.put("remoteId", id).put("snapshotGlobalId", id).end_object();
   }
@@ -170,7 +172,7 @@ void exports_list(const ContextPtr& context) {
   context->reply(json.end_array().end_object().take());
 }
 
-// No volume is shared with another cluster, so none can be in these lists.
+// No volume needs an export to another cluster, so none can be in these lists.
 void volume_exports_list(const ContextPtr& context) { context->reply(R"({"exports":[]})"); }
 void volumes_remote_list(const ContextPtr& context) { context->reply(R"({"volumes":[]})"); }
 
@@ -178,6 +180,39 @@ void refuse_shared_volumes(const ContextPtr& context) {
   context->fail(names::not_supported,
                 "a volume or snapshot belongs to one cluster, and only copies of snapshots go to "
                 "others: use VolumeBackup or SnapshotExport here, and VolumeFromRemote there");
+}
+
+bool is_in_system(const Context& context) {
+  return !map::peers_of(context.map().system_members, context.map().cluster.id).empty();
+}
+
+// Every member may attach every volume, so there is nothing to do.
+void volume_export(const ContextPtr& context) {
+  if (!is_in_system(*context)) return refuse_shared_volumes(context);
+  const auto volume = context->volume(context->argument(0));
+  volume.ok() ? context->reply_ok() : context->fail(volume.error());
+}
+
+void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) {
+  if (!is_in_system(*context)) return refuse_shared_volumes(context);
+  Fields fields(context->json());
+  const auto name = fields.text("cluster"), id = fields.text("clusterId");
+  if (name.has_value() == id.has_value()) fields.fault("give either cluster or clusterId");
+  const std::string others =
+      fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
+  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
+  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  const auto row = ((*context).*find)(context->argument(0));
+  if (!row.ok()) return context->fail(row.error());
+  if (const auto* const member = named_member(*context, name.value_or(id.value_or(""))))
+    begin_departure(context, {.volume = (*row)->id,
+                              .to = member->id,
+                              .is_dry_run = is_dry_run,
+                              .on_attached = others.empty() ? "fail" : others});
+}
+void volume_move_to_remote(const ContextPtr& context) { move_to_remote(context, &Context::volume); }
+void snapshot_move_to_remote(const ContextPtr& context) {
+  move_to_remote(context, &Context::snapshot);
 }
 
 void sites_space(const ContextPtr& context) {
@@ -209,15 +244,17 @@ CallRows backup_calls() {
       {"GET", "SpSitesSpace", sites_space,
        "Report how many bytes each other site stores in this cluster.", needs(Role::viewer)},
       {"GET", "VolumeExportsList", volume_exports_list,
-       "Return an empty list, because no volume is shared between clusters.", needs(Role::viewer)},
+       "Return an empty list, because no volume needs an export to another cluster.",
+       needs(Role::viewer)},
       {"GET", "VolumesRemoteList", volumes_remote_list,
-       "Return an empty list, because no volume is shared between clusters.", needs(Role::viewer)},
-      {"POST", "VolumeExport/{volume}", refuse_shared_volumes, "Always fails with notSupported.",
-       needs(Role::volumes)},
-      {"POST", "VolumeMoveToRemote/{volume}", refuse_shared_volumes,
-       "Always fails with notSupported.", needs(Role::volumes)},
-      {"POST", "SnapshotMoveToRemote/{snapshot}", refuse_shared_volumes,
-       "Always fails with notSupported.", needs(Role::volumes)},
+       "Return an empty list, because no volume needs an export to another cluster.",
+       needs(Role::viewer)},
+      {"POST", "VolumeExport/{volume}", volume_export,
+       "Succeed in a system, where every member may attach the volume.", needs(Role::volumes)},
+      {"POST", "VolumeMoveToRemote/{volume}", volume_move_to_remote,
+       "Move a volume to another member of the system.", needs(Role::volumes)},
+      {"POST", "SnapshotMoveToRemote/{snapshot}", snapshot_move_to_remote,
+       "Move a snapshot to another member of the system.", needs(Role::volumes)},
   };
   return rows;
 }

@@ -75,23 +75,6 @@ void reply_host_ticket(const ContextPtr& context, const std::string& name, int64
   context->reply(json.put("trust", wire::TrustList::of(context->map()).text()).end_object().take());
 }
 
-// A host has no cluster key, so it can talk only to services that have node keys.
-bool refuse_keyless_nodes(Context& context) {
-  const map::Map& map = context.map();
-  if (map.cluster.feature_level < map::level_of_client_hosts) return false;  // the leader refuses
-  for (const auto& [id, node] : map.nodes) {
-    const auto row = map.node_keys.find(id);
-    const bool has_key = row != map.node_keys.end() && !row->second.key.empty();
-    if (!node.up || (has_key && row->second.keyless.empty())) continue;
-    context.fail(names::refused,
-                 fmt::format("a host needs node keys on all nodes, and {} has none; "
-                             "see 'sp-node keys'",
-                             has_key ? row->second.keyless : fmt::format("node {}", id)));
-    return true;
-  }
-  return false;
-}
-
 void client_host_add(const ContextPtr& context) {
   Fields fields(context->json());
   fields.require("name");
@@ -100,7 +83,8 @@ void client_host_add(const ContextPtr& context) {
   const map::AddHost add{static_cast<NodeId>(number.value_or(0)), fields.text("name").value_or(""),
                          fields.text("publicKey").value_or(""), ticket_end_ms(*context, fields)};
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (refuse_keyless_nodes(*context)) return;
+  if (const Status keys = check_keys_of_nodes(context->map()); !keys.ok())
+    return context->fail(keys.error());
   context->command(add, [context, name = add.name, until_ms = add.until_ms](uint64_t) {
     reply_host_ticket(context, name, until_ms);
   });
@@ -139,6 +123,20 @@ void client_host_remove(const ContextPtr& context) {
 }
 
 }  // namespace
+
+Status check_keys_of_nodes(const map::Map& map) {
+  if (map.cluster.feature_level < map::level_of_client_hosts) return {};  // the leader refuses
+  for (const auto& [id, node] : map.nodes) {
+    const auto row = map.node_keys.find(id);
+    const bool has_key = row != map.node_keys.end() && !row->second.key.empty();
+    if (!node.up || (has_key && row->second.keyless.empty())) continue;
+    return Error(Code::refused,
+                 fmt::format("a host needs node keys on all nodes, and {} has none; "
+                             "see 'sp-node keys'",
+                             has_key ? row->second.keyless : fmt::format("node {}", id)));
+  }
+  return {};
+}
 
 CallRows client_host_calls() {
   static constexpr Call rows[] = {

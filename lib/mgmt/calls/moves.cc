@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/moving.h"
 #include "mgmt/policy.h"
 #include "mgmt/space_check.h"
+#include "mgmt/system/departing.h"
 
 namespace sp::api {
 
@@ -29,7 +31,7 @@ void put_move(Json& json, const map::Map& map, const map::Move& move, const std:
       copy == map.volumes.end() ? volume.template_name : copy->second.template_name;
   const auto snapshot = map.volumes.find(move.parent);
   json.begin_object().put("volume", shown_name(map, volume));
-  json.put("globalId", global_id(map.cluster.id, volume.id)).put("templateName", target);
+  json.put("globalId", global_id(map, volume.id)).put("templateName", target);
   json.put("parentName", snapshot == map.volumes.end() ? "" : shown_name(map, snapshot->second));
   json.put("phase", phase_text(move.phase)).put_number("size", volume.size_bytes);
   // Of the first pass, which is the long one.
@@ -54,10 +56,26 @@ void volumes_moving(const ContextPtr& context) {
   json.begin_array();
   for (const auto& [id, move] : context->map().moves)
     put_move(json, context->map(), move, context->move_waits_for(id));
+  put_departures(json, *context);
   context->reply(json.end_array().take());
 }
 
+void move_to_member(const ContextPtr& context) {
+  Fields fields(context->json());
+  const std::string to = fields.text("to").value_or("");
+  DepartureWish wish{.template_name = fields.name("template", NameKind::template_).value_or(""),
+                     .pace = LimitsWish(fields).on({}),
+                     .is_dry_run = fields.boolean("dryRun").value_or(false)};
+  const map::Volume* const volume = named_volume(*context, fields);
+  const map::SystemMember* const member = volume != nullptr ? named_member(*context, to) : nullptr;
+  if (member == nullptr) return;
+  wish.volume = volume->id;
+  wish.to = member->id;
+  begin_departure(context, wish);
+}
+
 void volume_move(const ContextPtr& context) {
+  if (!context->json()["to"].is_null()) return move_to_member(context);
   Fields fields(context->json());
   map::MoveVolume move{.started_ms = context->time_ms()};
   if (const auto* row = choose_template(fields, context->map(), Policy(fields)))
@@ -72,8 +90,13 @@ void volume_move(const ContextPtr& context) {
 
 void volume_move_cancel(const ContextPtr& context) {
   Fields fields(context->json());
-  const map::Volume* const volume = named_volume(*context, fields);
+  const auto snapshot = context->snapshot(context->argument(0));
+  const bool is_departing =
+      snapshot.ok() && map::departure_of(context->map(), (*snapshot)->id) != nullptr;
+  const map::Volume* const volume = is_departing ? *snapshot : named_volume(*context, fields);
   if (volume == nullptr) return;
+  if (const map::Departure* const departure = map::departure_of(context->map(), volume->id))
+    return context->command_and_confirm(map::CancelDeparture{departure->id});
   context->command_and_confirm(map::CancelMove{volume->id});
 }
 
@@ -102,8 +125,8 @@ CallRows move_calls() {
   static constexpr Call rows[] = {
       {"GET", "SpVolumesMoving", volumes_moving, "List the moves in progress.",
        needs(Role::viewer)},
-      {"POST", "SpVolumeMove/{volume}", volume_move, "Move a volume to another template.",
-       needs(Role::volumes)},
+      {"POST", "SpVolumeMove/{volume}", volume_move,
+       "Move a volume to another template, or to another member.", needs(Role::volumes)},
       {"POST", "SpVolumeMoveCancel/{volume}", volume_move_cancel, "Cancel a move.",
        needs(Role::volumes)},
       {"POST", "VolumeRebase/{volume}", volume_rebase,

@@ -13,5 +13,7 @@ const map::Node* node_named(Context& context, const std::string& given);
 std::string_view key_state(const map::NodeKey& row);
 // By the argument validSeconds.
 int64_t ticket_end_ms(Context& context, Fields& fields);
+// A host or a guest has no cluster key, so it can talk only to services that have node keys.
+Status check_keys_of_nodes(const map::Map& map);
 
 }  // namespace sp::api

@@ -6,19 +6,27 @@
 
 #include "api/fields.h"
 #include "mgmt/calls.h"
+#include "mgmt/system/departing.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
 
 namespace {
 
-// What is not here is in no other cluster of this location either.
+// With MultiCluster/ the call runs at the owner, and moves the volume to the member that was asked.
 void volume_acquire(const ContextPtr& context) {
   Fields fields(context->json());
-  fields.choice("onRemoteAttached", {"fail", "detach", "detachForce", "export"});
+  const std::string others =
+      fields.choice("onRemoteAttached", {"fail", "detach", "detachForce", "export"});
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto volume = context->volume(context->argument(0));
-  volume.ok() ? context->reply_ok() : context->fail(volume.error());
+  if (!volume.ok()) return context->fail(volume.error());
+  const ClusterId asker = context->caller().asker;
+  if (asker == 0) return context->reply_ok();
+  begin_departure(context, {.volume = (*volume)->id,
+                            .to = asker,
+                            .on_attached = others.empty() ? "fail" : others,
+                            .may_stay = true});
 }
 
 // A snapshot needs the layers below it, not their snapshots: each of those can be deleted at any
@@ -55,7 +63,7 @@ void snapshot_rebase(const ContextPtr& context) {
 CallRows otherwise_calls() {
   static constexpr Call rows[] = {
       {"POST", "VolumeAcquire/{volume}", volume_acquire,
-       "Succeed if the volume is in this cluster.", needs(Role::volumes, Scope::tenants)},
+       "Move a volume of the system to this cluster.", needs(Role::volumes, Scope::tenants)},
       {"POST", "SnapshotRebase/{snapshot}", snapshot_rebase, "Set the parent of a snapshot.",
        needs(Role::volumes)},
   };

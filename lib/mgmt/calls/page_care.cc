@@ -56,15 +56,14 @@ care::Estate estate_in(const map::Map& map, care::Config config) {
     const bool snapshot = map::is_snapshot(map, id);
     if (snapshot && !volume.tags.contains(entity_key)) continue;
     (snapshot ? snapshots : volumes)
-        .push_back({id, shown_name(map, volume), global_id(map.cluster.id, id),
-                    volume.template_name, volume.size_bytes, volume.created_ms / 1000,
+        .push_back({id, shown_name(map, volume), global_id(map, id), volume.template_name,
+                    volume.size_bytes, volume.created_ms / 1000,
                     snapshot ? std::max<int64_t>(map.lineages.at(id).delete_at_s, 0) : 0,
                     care::Tags(volume.tags.begin(), volume.tags.end())});
   }
   care::Estate estate =
       care::estate_of(std::move(config), std::move(volumes), std::move(snapshots));
-  for (const auto& [key, row] : map.attachments)
-    estate.attached.insert(global_id(map.cluster.id, row.volume));
+  for (const auto& [key, row] : map.attachments) estate.attached.insert(global_id(map, row.volume));
   for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs)
     if (const auto site = parse_site(name, text, name); site.ok())
       estate.delays_s[name] = site->min_delete_delay_s;

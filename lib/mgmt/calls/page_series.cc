@@ -89,7 +89,7 @@ Result<std::string> selector_of(Context& context, std::string_view curve, const 
   const std::string cluster = "cluster=" + Json().text(map.cluster.name).take();
   if (curve.starts_with("volume.")) {
     SP_TRY(const map::Volume* const volume, context.volume(of));
-    return fmt::format(R"({},id="{}")", cluster, global_id(map.cluster.id, volume->id));
+    return fmt::format(R"({},id="{}")", cluster, global_id(map, volume->id));
   }
   if (curve.starts_with("disk.")) {
     const auto disk = parse_number(of, UINT16_MAX);

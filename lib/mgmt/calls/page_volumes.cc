@@ -55,7 +55,7 @@ struct ListedVolume {
 
 void put_listed(Json& json, const map::Map& map, const VolumeFacts& facts,
                 const map::Volume& volume) {
-  json.put("name", shown_name(map, volume)).put("globalId", global_id(map.cluster.id, volume.id));
+  json.put("name", shown_name(map, volume)).put("globalId", global_id(map, volume.id));
   json.put_number("size", volume.size_bytes).put("templateName", volume.template_name);
   json.put("tenant", volume.tenant);
   json.key("creationTimestamp").number(volume.created_ms / 1000);
@@ -73,7 +73,7 @@ void put_listed(Json& json, const map::Map& map, const VolumeFacts& facts,
 
 std::string searched_text(const map::Map& map, const ListedVolume& row) {
   std::string text = row.name + ' ' + row.volume->template_name + ' ' + row.volume->tenant;
-  text += " ~" + global_id(map.cluster.id, row.volume->id);
+  text += " ~" + global_id(map, row.volume->id);
   for (const auto& [name, value] : row.volume->tags) text.append(" " + name).append("=" + value);
   return text;
 }
@@ -102,7 +102,7 @@ void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const
   for (size_t i = first; i < end; ++i) {
     const map::Volume& row = map.volumes.at(all[i]->volume);
     json.begin_object().put("name", shown_name(map, row)).put_number("size", row.size_bytes);
-    json.put("globalId", global_id(map.cluster.id, row.id));
+    json.put("globalId", global_id(map, row.id));
     json.key("creationTimestamp").number(row.created_ms / 1000);
     json.key("targetDeleteDate").number(std::max<int64_t>(all[i]->delete_at_s, 0));
     if (const auto entity = row.tags.find(care::tag::entity); entity != row.tags.end())

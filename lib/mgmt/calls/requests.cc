@@ -78,7 +78,7 @@ void put_request(Json& json, const map::Map& map, const ToldRequest& told, bool 
   if (volume != map.volumes.end())
     json.put("volume", shown_name(map, volume->second));
   else if (always_volume || request.volume != 0)
-    json.put("volume", "~" + global_id(map.cluster.id, request.volume));
+    json.put("volume", "~" + global_id(map, request.volume));
   json.put_number("msecActive", told.age_us() / 1000).put("kind", kind);
   json.put_numbers("waitsForDisks", request.peers).put("waitsFor", request.waits_for);
 }

@@ -66,7 +66,7 @@ void reply_taken(Context& context, VolumeId id) {
   Json json;
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   if (is_made_name(name)) json.put("autoName", name);
-  json.put("snapshotGlobalId", global_id(map.cluster.id, id));
+  json.put("snapshotGlobalId", global_id(map, id));
   context.reply(json.put_number("snapshotVisibleVolumeId", id).end_object().take());
 }
 
@@ -76,12 +76,12 @@ void reply_group_taken(Context& context, const std::vector<VolumeId>& ids) {
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   json.key("snapshots").begin_array();
   for (const VolumeId id : ids) {
-    const std::string global = global_id(map.cluster.id, id);
+    const std::string global = global_id(map, id);
     const VolumeId of = map.lineages.at(id).source;
     const auto volume = map.volumes.find(of);
     json.begin_object().put("snapshot", map.volumes.at(id).name).put("snapshotGlobalId", global);
-    json.put("remoteId", global).put("volumeGlobalId", global_id(map.cluster.id, of));
-    json.put("volume", volume == map.volumes.end() ? "~" + global_id(map.cluster.id, of)
+    json.put("remoteId", global).put("volumeGlobalId", global_id(map, of));
+    json.put("volume", volume == map.volumes.end() ? "~" + global_id(map, of)
                                                    : shown_name(map, volume->second));
     json.end_object();
   }
@@ -198,7 +198,7 @@ bool is_snapshot_of(const map::Map& map, const map::Volume& snapshot, const map:
   if (map.lineages.at(snapshot.id).source == volume.id) return true;
   const std::string_view inherited = tag_of(volume, care::tag::id);
   return tag_of(snapshot, care::tag::volume) ==
-         (inherited.empty() ? global_id(map.cluster.id, volume.id) : std::string(inherited));
+         (inherited.empty() ? global_id(map, volume.id) : std::string(inherited));
 }
 
 // A person who names a snapshot of quite another volume has made a mistake.
@@ -344,9 +344,12 @@ void volume_revert(const ContextPtr& context) {
     reverted.confirm(reverted.map().index,
                      [self = reverted.shared_from_this()] { self->reply_ok(); });
   };
-  when_detached(context, grow.volume, [context, revert, volume = grow.volume, keeps, finish] {
+  const auto roll_back = [context, revert, volume = grow.volume, keeps, finish] {
     if (keeps) return revert_and_keep(*context, volume, revert, finish);
     context->command(revert, [context, finish](uint64_t) { finish(*context); });
+  };
+  when_detached(context, grow.volume, [context, volume = grow.volume, roll_back] {
+    when_not_departing(context, volume, roll_back);
   });
 }
 

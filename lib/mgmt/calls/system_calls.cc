@@ -6,6 +6,7 @@
 #include "mgmt/system/forms.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -142,11 +143,35 @@ void system_join(const ContextPtr& context) {
   });
 }
 
+// By the summaries, which may be two seconds old. What begins later loses no data, but is fenced.
+Status check_no_ties(Context& context, const map::SystemMember& leaver) {
+  for (const auto& [id, member] : context.map().system_members) {
+    if (!member.stays()) continue;
+    std::set<std::string> tied;
+    if (id == context.map().cluster.id) {
+      tied = tied_members(context.map());
+    } else if (const auto* const news = context.core().system->news_of(member)) {
+      for (const Value& name : news->summary["tiedTo"].elements())
+        tied.insert(name.text_or_empty());
+    }
+    if (id == leaver.id ? tied.empty() : !tied.contains(leaver.name)) continue;
+    return Error(
+        Code::refused,
+        fmt::format("'{}' has volumes that are attached in '{}', or a move between the two "
+                    "is not over: detach or move them first",
+                    member.name, id == leaver.id ? *tied.begin() : leaver.name));
+  }
+  return {};
+}
+
 Status check_end(Context& context, const map::SystemMember& member, bool is_lost, bool force) {
   const bool is_own = member.id == context.map().cluster.id;
   const bool is_joining = member.state == map::MemberState::joining;
-  if (!is_lost)
-    return !member.stays() || (is_joining && !is_own) ? Status() : check_all_answer(context);
+  if (!is_lost) {
+    if (!member.stays() || (is_joining && !is_own)) return {};
+    SP_CHECK(check_all_answer(context));
+    return check_no_ties(context, member);
+  }
   if (is_own)
     return Error(Code::refused,
                  fmt::format("'{0}' is this cluster: use 'sp-system leave {0}'", member.name));
@@ -205,6 +230,35 @@ void system_news(const ContextPtr& context) {
   context->core().system->answer_news(context);
 }
 
+void system_step(const ContextPtr& context) {
+  const auto& claim = context->request().member;
+  if (!claim || !claim->role.empty())
+    return context->fail(names::refused, "only the management service of a member asks for steps");
+  run_step(context->argument(0), {context->core().shared_from_this(), claim->cluster,
+                                  context->json(), [context](Result<std::string> json) {
+                                    if (json.ok()) return context->reply(std::move(json).value());
+                                    context->fail_command(json.error());
+                                  }});
+}
+
+void system_names(const ContextPtr& context) {
+  const map::Map& map = context->map();
+  Json json;
+  json.begin_array();
+  for (const auto& [name, row] : map.shadows) {
+    json.begin_object().put("name", name).put("alsoIn", member_name(map, row.other));
+    json.put_boolean("here", context->volume_names().find(map, name) != nullptr).end_object();
+  }
+  context->reply(json.end_array().take());
+}
+
+void system_name_clear(const ContextPtr& context) {
+  if (const Status status = Fields(context->json()).finish(); !status.ok())
+    return context->fail(status.error());
+  context->command(map::ChangeShadows{.removed = {context->argument(0)}},
+                   [context](uint64_t) { context->reply_ok(); });
+}
+
 }  // namespace
 
 CallRows system_calls() {
@@ -224,6 +278,12 @@ CallRows system_calls() {
        "Permanently remove a member that is lost.", needs(Role::admin)},
       {"POST", "SpSystemNews", system_news,
        "Exchange the member list and a summary with another member.", needs(Role::admin)},
+      {"POST", "SpSystemStep/{step}", system_step,
+       "Answer another member about the directory, guests or a move.", needs(Role::admin)},
+      {"GET", "SpSystemNames", system_names,
+       "List the names that were seen both here and in another member.", needs(Role::viewer)},
+      {"POST", "SpSystemNameClear/{name}", system_name_clear,
+       "Let such a name mean the volume of another member again.", needs(Role::operator_)},
   };
   return rows;
 }

@@ -54,7 +54,7 @@ Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
 
 std::string quoted_volume(const map::Map& map, VolumeId volume) {
   const auto row = map.volumes.find(volume);
-  return fmt::format("'{}'", row == map.volumes.end() ? "~" + global_id(map.cluster.id, volume)
+  return fmt::format("'{}'", row == map.volumes.end() ? "~" + global_id(map, volume)
                                                       : shown_name(map, row->second));
 }
 

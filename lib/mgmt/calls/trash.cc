@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/directory_rules.h"
 #include "mgmt/holdings.h"
 #include "mgmt/in_use.h"
 #include "mgmt/moving.h"
@@ -17,7 +18,7 @@ namespace sp::api {
 namespace {
 
 std::string text_of(const map::Map& map, VolumeId id, const std::string& name) {
-  return name.empty() ? "~" + global_id(map.cluster.id, id) : name;
+  return name.empty() ? "~" + global_id(map, id) : name;
 }
 
 void say(Context& context, const char* what, const std::string& name, const std::string& from) {
@@ -31,7 +32,7 @@ void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const
     return static_cast<uint64_t>(std::max<int64_t>(ms, 0)) / 1000;
   };
   json.begin_object().put("name", text_of(map, row.volume, row.name));
-  json.put("globalId", global_id(map.cluster.id, row.volume));
+  json.put("globalId", global_id(map, row.volume));
   json.put_boolean("snapshot", map::is_snapshot(map, row.volume));
   json.put_number("size", volume.size_bytes).put("templateName", volume.template_name);
   if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
@@ -63,7 +64,7 @@ void undelete(const ContextPtr& context) {
       const auto row = map.volumes.find(restore.volume);
       Json json;
       json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-      json.put("globalId", global_id(map.cluster.id, restore.volume));
+      json.put("globalId", global_id(map, restore.volume));
       if (row != map.volumes.end()) json.put("name", shown_name(map, row->second));
       context->reply(json.end_object().take());
     });
@@ -144,7 +145,7 @@ Result<const map::Trashed*> find_deleted(const Context& context, std::string_vie
   std::string ids;
   size_t count = 0;
   for (const auto& [id, row] : map.trash) {
-    const std::string own = "~" + global_id(map.cluster.id, id);
+    const std::string own = "~" + global_id(map, id);
     const bool snapshot = map::is_snapshot(map, id);
     if (kind != Kind::any && snapshot != (kind == Kind::snapshot)) continue;
     if (own != name && (row.name != name || name.empty())) continue;
@@ -161,8 +162,11 @@ Result<const map::Trashed*> find_deleted(const Context& context, std::string_vie
                              count, name.substr(0, 200), ids));
   return Error(Code::not_found,
                fmt::format("no deleted {} '{}' can be had back: it was deleted for good, its time "
-                           "is over, or its room was needed",
-                           what, name.substr(0, 200)));
+                           "is over, or its room was needed{}",
+                           what, name.substr(0, 200),
+                           map::directory_members(map).empty()
+                               ? ""
+                               : ". If it was in another member, name that with --in"));
 }
 
 namespace {

@@ -79,8 +79,7 @@ void make_volume(Context& context, Create create, const std::string& snapshot,
       return self->fail(names::timeout, "the volume was created and is gone again");
     Json json;
     json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-    json.put("globalId", global_id(map.cluster.id, volume->id))
-        .put("name", shown_name(map, *volume));
+    json.put("globalId", global_id(map, volume->id)).put("name", shown_name(map, *volume));
     if (!snapshot.empty()) json.put("autoName", snapshot);
     std::string answer = json.end_object().take();
     if (volume->template_name == home) return self->reply(std::move(answer));

@@ -31,7 +31,7 @@ const map::Volume* argument(Context& context, Find find) {
 // rows each minute, and nothing else is answered meanwhile.
 void put_short_row(Json& json, const map::Map& map, const map::Volume& volume) {
   json.key("creationTimestamp").number(std::max<int64_t>(volume.created_ms, 0) / 1000);
-  json.put("globalId", global_id(map.cluster.id, volume.id)).put("name", shown_name(map, volume));
+  json.put("globalId", global_id(map, volume.id)).put("name", shown_name(map, volume));
   json.put_number("size", volume.size_bytes).key("tags").begin_object();
   for (const auto& [name, value] : volume.tags) json.put(name, value);
   json.end_object().put("templateName", volume.template_name);

@@ -141,7 +141,7 @@ void Emptier::remove(VolumeId volume, const char* why) {
   const std::string& name = map.trash.at(volume).name;
   core_->host.log.info(
       "what was deleted goes for good",
-      {{"name", name.empty() ? "~" + global_id(map.cluster.id, volume) : name}, {"why", why}});
+      {{"name", name.empty() ? "~" + global_id(map, volume) : name}, {"why", why}});
   purger_.propose(map::PurgeVolumes{{{map::seen_of(map, volume)}, {}}},
                   [this, volume, alive = std::weak_ptr<char>(alive_)] {
                     if (!alive.expired()) going_.erase(volume);

@@ -353,7 +353,8 @@ Mover::Mover(io::Host& host, api::MgmtService& service, const member::Options& o
       service_(service),
       member_(service.member()),
       self_(options.self),
-      claim_(std::move(claim)) {
+      claim_(std::move(claim)),
+      departures_(service.api().core(), options, [this] { return claim_(); }) {
   attach_.key = options.key;
   attach_.cluster = options.self.cluster;
   attach_.node = options.self.service.node;
@@ -395,6 +396,7 @@ void Mover::end(VolumeId volume) {
 }
 
 void Mover::map_changed() {
+  departures_.map_changed();
   const auto& moves = member_.map().moves;
   if (moves.empty() && works_.empty()) return;
   std::vector<VolumeId> over;

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "access/client/standalone.h"
+#include "mgmt/jobs/departures.h"
 #include "mgmt/mgmt_service.h"
 
 namespace sp::replicate {
@@ -57,6 +58,7 @@ class Mover {
   std::map<VolumeId, std::unique_ptr<Work>> works_;
   std::map<VolumeId, uint64_t> waits_since_;  // moves that have given up their place, in order
   uint64_t given_up_ = 0;
+  Departures departures_;  // the moves to other members
 };
 
 }  // namespace sp::replicate

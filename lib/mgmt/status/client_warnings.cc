@@ -27,7 +27,7 @@ void client_host_warnings(const map::Map& map, Findings& findings) {
   for (const auto& [key, row] : map.attachments) {
     const auto volume = map.volumes.find(row.volume);
     if (map.client_hosts.contains(row.client) && !is_up(map, row.client) &&
-        volume != map.volumes.end())
+        volume != map.volumes.end() && volume->second.transit == 0)
       waiting[row.client].push_back(shown_name(map, volume->second));
   }
   std::vector<std::string> hosts, volumes;

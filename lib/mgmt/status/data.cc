@@ -256,8 +256,8 @@ void put_waiting(Json& json, const map::Map& map, const Reports& reports, const 
     for (const auto& [id, age_ms] : service.report.requests_waiting) {
       if (age_ms < waiting_request_ms_worth_saying) continue;
       const auto volume = map.volumes.find(id);
-      const std::string name = volume == map.volumes.end() ? "~" + global_id(map.cluster.id, id)
-                                                           : shown_name(map, volume->second);
+      const std::string name =
+          volume == map.volumes.end() ? "~" + global_id(map, id) : shown_name(map, volume->second);
       json.begin_object()
           .put("where", service_text(service.service))
           .put("what", "requests of volume " + name);

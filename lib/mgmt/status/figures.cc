@@ -101,11 +101,10 @@ void space_figures(const ContextPtr& context) {
     json.begin_object().put_boolean("whole", usage.missing.empty()).key("volumes").begin_array();
     for (const auto& [id, volume] : map.volumes) {
       if (!is_shown(map, id)) continue;
-      json.begin_object().put("id", global_id(map.cluster.id, id));
+      json.begin_object().put("id", global_id(map, id));
       json.put("name", shown_name(map, volume)).put("template", volume.template_name);
       if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
-      if (map::is_snapshot(map, id))
-        json.put("of", global_id(map.cluster.id, map.lineages.at(id).source));
+      if (map::is_snapshot(map, id)) json.put("of", global_id(map, map.lineages.at(id).source));
       json.put_number("size", volume.size_bytes);
       if (usage.missing.empty()) json.put_number("stored", holdings.of(id).stored);
       json.key("tags").begin_object();

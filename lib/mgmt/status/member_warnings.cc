@@ -1,8 +1,11 @@
 // The other members of the system, from memory (system/keeper.h).
+#include <fmt/format.h>
+
 #include "api/fields.h"
 #include "mgmt/status/parts.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -13,6 +16,23 @@ std::string_view shown_state(const map::SystemMember& member, bool is_unreachabl
   if (member.is_leaving) return "leaving";
   if (member.state == map::MemberState::active && is_unreachable) return "unreachable";
   return map::state_text(member.state);
+}
+
+// Only those whose volumes cannot be used meanwhile.
+void add_waiting_moves(Context& context, Findings& findings) {
+  const map::Map& map = context.map();
+  std::map<ClusterId, std::vector<std::string>> waiting;
+  for (const auto& [id, row] : map.departures) {
+    const bool is_handed_over = row.phase == map::DeparturePhase::handed_over;
+    if (!row.is_in_doubt && !(is_handed_over && is_silent(context.core(), row.to))) continue;
+    for (const VolumeId volume : row.volumes)
+      waiting[row.to].push_back(shown_name(map, map.volumes.at(volume)));
+  }
+  for (const auto& [member, names] : waiting)
+    findings.critical(FindingCode::move_waits,
+                      fmt::format("{} cannot be used until cluster '{}' answers, because it may be "
+                                  "the new owner: start that cluster",
+                                  some_of(names), member_name(map, member)));
 }
 
 }  // namespace
@@ -55,6 +75,7 @@ void put_system(Json& json, Context& context, Findings& findings) {
       findings.warn(FindingCode::member_unreachable,
                     unreachable_text(*peer, "no answer for more than 5 s"));
   }
+  add_waiting_moves(context, findings);
 }
 
 }  // namespace sp::api

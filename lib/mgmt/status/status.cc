@@ -6,6 +6,7 @@
 
 #include "api/acknowledged.h"
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/drive_states.h"
@@ -115,7 +116,7 @@ void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& fin
 void put_volumes(Json& json, const map::Map& map) {
   uint64_t snapshots = 0, size = 0;
   for (const auto& [id, volume] : map.volumes) {
-    if (map::is_in_trash(map, id)) continue;
+    if (map::is_in_trash(map, id) || map::is_in_transit(map, id)) continue;
     const bool snapshot = map::is_snapshot(map, id);
     snapshots += snapshot;
     if (!snapshot) size += volume.size_bytes;

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "api/findings.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "cluster/map/tenant_rules.h"
 #include "cluster/wire/route.h"
@@ -16,6 +17,7 @@ namespace {
 
 constexpr std::string_view card_format = "sp-card-1", list_format = "sp-members-1";
 constexpr size_t summary_findings_max = 5, summary_text_bytes_max = 300;
+constexpr size_t summary_templates_max = 64;
 
 std::optional<std::pair<NodeId, crypto::Key>> read_node_key(std::string_view word) {
   const size_t equal = word.find('=');
@@ -156,11 +158,31 @@ Result<map::MemberList> read_list(const Value& json) {
   return list;
 }
 
+std::set<std::string> tied_members(const map::Map& map) {
+  std::set<ClusterId> ids;
+  for (const auto& [id, row] : map.departures) ids.insert(row.to);
+  for (const auto& [id, row] : map.arrivals)
+    if (row.phase == map::ArrivalPhase::expected) ids.insert(row.from);
+  for (const auto& [key, row] : map.attachments)
+    if (map::is_host(row.client)) ids.insert(map::system_client(map, row.client).home);
+  std::set<std::string> names;
+  for (const auto* const peer : map::peers_of(map.system_members, map.cluster.id))
+    if (ids.contains(peer->id)) names.insert(peer->name);
+  return names;
+}
+
 // Without the findings about other members, which each member has for itself.
-Value summary_of(const Value& status) {
+Value summary_of(const Value& status, const map::Map& map) {
   Json json;
   json.begin_object();
   for (const char* part : {"nodes", "space", "volumes"}) json.key(part).raw(to_json(status[part]));
+  json.key("templates").begin_array();
+  size_t templates = 0;
+  for (const auto& [name, row] : map.templates)
+    if (++templates <= summary_templates_max) json.text(name);
+  json.end_array().key("tiedTo").begin_array();
+  for (const std::string& name : tied_members(map)) json.text(name);
+  json.end_array();
   std::string severity = "ok";
   size_t count = 0;
   json.key("warnings").begin_array();

@@ -1,5 +1,6 @@
 // What members of a system tell each other, as JSON: cards, member lists and summaries. Pure.
 #pragma once
+#include <set>
 #include <string>
 
 #include "api/value.h"
@@ -24,7 +25,9 @@ Result<map::MemberList> read_list(const Value& json);
 std::string hex_text(uint64_t number);
 std::optional<uint64_t> read_hex(const Value& text);
 
-// At most 4 KiB, of the data of SpStatus.
-Value summary_of(const Value& status);
+// A few KiB, of the data of SpStatus.
+Value summary_of(const Value& status, const map::Map& map);
+// The names of the members that this cluster has a move with, or whose clients use its volumes.
+std::set<std::string> tied_members(const map::Map& map);
 
 }  // namespace sp::api

@@ -84,7 +84,8 @@ void SystemKeeper::make_summary() {
         summary_at_ = now + news_every;
         const auto body = parse_json(response.body);
         if (response.status == 200 && body.ok())
-          news_[list().at(self()).membership] = {summary_of((*body)["data"]), now};
+          news_[list().at(self()).membership] = {summary_of((*body)["data"], core_->member.map()),
+                                                 now};
       }));
 }
 

@@ -41,7 +41,7 @@ Response response_of(const map::SystemMember& member, MemberAnswer answer) {
 }
 
 void ask_member(const ContextPtr& context, const map::SystemMember& member, std::string_view call,
-                const Answered& done) {
+                std::string json, const Answered& done) {
   Core& core = context->core();
   const Caller& caller = context->caller();
   Courier& courier = core.system->courier();
@@ -60,7 +60,7 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
         fmt::format("{} requests wait for cluster '{}' already: try again", open, member.name)));
   ++open;
   const Request& asked = context->request();
-  Request request = core.system->request_for(member, asked.method, call, asked.json);
+  Request request = core.system->request_for(member, asked.method, call, std::move(json));
   request.careful = asked.careful;
   request.source = asked.source;
   request.member->role = map::role_word(caller.role);
@@ -73,7 +73,7 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
 }
 
 // False: the request has failed.
-bool begin_passing(Context& context) {
+bool take_place(Context& context) {
   Core& core = context.core();
   if (is_share_used(context, core.passed, passed_max)) {
     context.fail(names::busy, fmt::format("{} requests wait for other clusters already: try again",
@@ -82,6 +82,11 @@ bool begin_passing(Context& context) {
   }
   if (!context.may_wait()) return false;
   ++core.passed;
+  return true;
+}
+
+bool begin_passing(Context& context) {
+  if (!take_place(context)) return false;
   context.begin_elsewhere();
   return true;
 }
@@ -125,10 +130,61 @@ std::string unreachable_text(const map::SystemMember& member, const std::string&
 void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
                     std::string_view call) {
   if (!begin_passing(*context)) return;
-  ask_member(context, member, call, [context](Response response) {
+  ask_member(context, member, call, context->request().json, [context](Response response) {
     --context->core().passed;
     context->end_elsewhere(std::move(response));
   });
+}
+
+std::shared_ptr<void> wait_for_members(Context& context) {
+  if (!take_place(context)) return nullptr;
+  return {&context, [core = context.core().shared_from_this()](void*) { --core->passed; }};
+}
+
+void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call, std::string json,
+               const Answered& done) {
+  Core& core = context->core();
+  const auto later = [&core, done](Response response) {
+    core.after({}, [done, kept = std::move(response)]() mutable { done(std::move(kept)); });
+  };
+  const auto member = context->map().system_members.find(owner);
+  if (owner != context->map().cluster.id) {
+    if (member != context->map().system_members.end() && member->second.stays())
+      return ask_member(context, member->second, fmt::format("AtOwner/{}", call), std::move(json),
+                        later);
+    return later(passing_error(names::try_again, "the members of the system have changed"));
+  }
+  Request own = context->request();
+  own.path = fmt::format("{}AtOwner/{}", path_prefix, call);
+  own.json = std::move(json);
+  own.by_default = false;
+  CallRunner::run(
+      core.shared_from_this(), std::move(own),
+      [kept = std::make_shared<Answered>(later)](Response response) {
+        (*kept)(std::move(response));
+      },
+      true);
+}
+
+void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view call,
+                   std::string json, const Answered& done) {
+  if (!begin_passing(*context)) return;
+  if (context->request().json.empty()) json.clear();
+  ask_owner(context, owner, call, std::move(json), [context, done](Response response) {
+    --context->core().passed;
+    done(std::move(response));
+  });
+}
+
+void fail_for_member(Context& context, const Error& error) {
+  if (error.code() == Code::unreachable)
+    return context.fail(names::cluster_unreachable, error.message());
+  context.fail(error);
+}
+
+std::string error_name_in(const Response& response) {
+  return error_name_of({MemberAnswer::Outcome::answered, response.status,
+                        response.status == 200 ? "" : response.body});
 }
 
 void pass_to_all(const ContextPtr& context, std::string_view call) {
@@ -149,7 +205,7 @@ void pass_to_all(const ContextPtr& context, std::string_view call) {
     };
   };
   for (size_t index = 1; index < all->parts.size(); ++index)
-    ask_member(context, list.at(all->parts[index].id), call, into(index));
+    ask_member(context, list.at(all->parts[index].id), call, context->request().json, into(index));
   Request own = context->request();
   own.path = std::string(path_prefix) + std::string(call);
   own.by_default = false;

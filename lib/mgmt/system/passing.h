@@ -2,7 +2,7 @@
 //
 // The member that runs a call judges it by the role and the tenant of its caller. A call that is
 // passed on holds a thread of HTTP, so it counts as a wait, and each member has a share of these.
-// A call is passed on once: a member that gets it runs it itself.
+// A member that gets a call passes it on only to the owner of its volume (routing.h).
 // Thread rule: the reactor's.
 #pragma once
 #include <string_view>
@@ -17,6 +17,18 @@ constexpr uint32_t passed_per_member_max = 8, passed_max = 32;
 void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
                     std::string_view call);
 void pass_to_all(const ContextPtr& context, std::string_view call);
+
+// The call runs at `owner` with the prefix AtOwner/ (routing.h). `owner` may be this cluster.
+// `done` gets the answer, and ends the request. ask_owner() needs a place of wait_for_members();
+// pass_to_owner() takes its own, and fails the request if there is none.
+void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call, std::string json,
+               const std::function<void(Response)>& done);
+void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view call,
+                   std::string json, const std::function<void(Response)>& done);
+// The request counts as waiting for other members while the result lives. Null: it has failed.
+std::shared_ptr<void> wait_for_members(Context& context);
+void fail_for_member(Context& context, const Error& error);  // an error of peers.h
+std::string error_name_in(const Response& response);         // empty for a success
 
 // Why a call for this member fails, and what to do about it.
 std::string unreachable_text(const map::SystemMember& member, const std::string& trouble);

@@ -59,4 +59,5 @@ export const firstCommands = {
   'TARGET-TROUBLE': 'sp-target exports',
   'SECRET-LOCKED': 'sp-target secrets',
   'MEMBER-UNREACHABLE': 'sp-system list',
+  'MOVE-WAITS': 'sp-volume moving',
 };

@@ -25,12 +25,14 @@ struct StateBench : Bench {
 
   void agree(const map::Command& command) { REQUIRE(try_to_agree(command).ok()); }
   Status try_to_agree(const map::Command& command) {
-    const Status status = agreed.apply(command).status;
+    const state::Applied applied = agreed.apply(command);
+    changes.insert(changes.end(), applied.changes.begin(), applied.changes.end());
     const uint64_t index = member.row.index;
     member.row = agreed.map();
     member.row.index = index;
-    return status;
+    return applied.status;
   }
+  std::vector<map::Change> changes;  // of the commands; a bench that needs them clears it
   void activate_sets() {
     for (const auto& [id, set] : agreed.map().sets)
       if (!set.activated) agreed.done(map::SetActivated{id, set.epoch});

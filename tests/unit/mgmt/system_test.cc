@@ -12,6 +12,11 @@ using namespace std::chrono_literals;
 
 constexpr ClusterId id_of_b = 0xb0b, id_of_c = 0xc0c;
 
+// Not what the management services say to each other by themselves.
+bool is_call(const MemberQuestion& question) {
+  return !question.is_brief && question.request.path.find("SpSystemStep/") == std::string::npos;
+}
+
 struct ScriptedLinks : MemberLinks {
   struct Open {
     MemberQuestion question;
@@ -19,7 +24,7 @@ struct ScriptedLinks : MemberLinks {
     bool is_stopped = false;
   };
   uint64_t ask(MemberQuestion question, std::function<void(MemberAnswer)> done) override {
-    if (!question.is_brief) calls.push_back(question);
+    if (is_call(question)) calls.push_back(question);
     open[++last] = {std::move(question), std::move(done)};
     return last;
   }
@@ -56,6 +61,10 @@ struct SystemBench : TokenBench {
       const std::shared_ptr<ScriptedLinks>& links_in = std::make_shared<ScriptedLinks>())
       : TokenBench({.links = links_in}), links(links_in), self(member.row.cluster.id) {
     links->script = [](const MemberQuestion&) { return member_says(); };
+    member.changed = [this] {
+      api->follow_names(std::exchange(changes, {}));
+      api->map_changed();
+    };
     const auto active = map::MemberState::active;
     change({{self, {self, "a", 1, active, 1, 1}},
             {id_of_b,
@@ -106,7 +115,7 @@ TEST_CASE("a call is passed on with its role and tenant, and without its token")
   bench.done(acme, "POST RemoteCommand/b/MultiCluster/VolumeCreate", bench.volume("v"));
   REQUIRE(bench.links->calls.size() == 1);
   const Request& sent = bench.links->calls[0].request;
-  CHECK(sent.path == "/ctrl/1.0/VolumeCreate");
+  CHECK(sent.path == "/ctrl/1.0/MultiCluster/VolumeCreate");
   CHECK(sent.token.empty());
   const MemberClaim claim = read_claim(claim_text(*sent.member));
   CHECK(std::tie(claim.cluster, claim.membership, claim.own_membership) ==
@@ -118,8 +127,9 @@ TEST_CASE("a call is passed on with its role and tenant, and without its token")
   const std::string hypervisor = bench.token("hv", "'role':'host','node':1");
   CHECK(bench.outcome(hypervisor, "GET RemoteCommand/b/VolumesList") == "forbidden");
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/d/VolumesList") == "objectDoesNotExist");
-  for (const char* here : {"", "MultiCluster/", "RemoteCommand/a/"})
+  for (const char* here : {"", "RemoteCommand/a/"})
     bench.done(bench.first, std::string("GET ") + here + "VolumesList");
+  bench.done(bench.first, "GET MultiCluster/DisksList");
   CHECK(bench.links->calls.size() == 1);
 }
 
@@ -168,7 +178,7 @@ TEST_CASE("a change goes to the next service only if it has done nothing") {
   SystemBench bench;
   MemberAnswer at_first = member_says(names::not_active);
   bench.links->script = [&](const MemberQuestion& question) {
-    return !question.is_brief && bench.links->calls.size() == 1 ? at_first : member_says();
+    return is_call(question) && bench.links->calls.size() == 1 ? at_first : member_says();
   };
   const auto ask = [&](const char* line) {
     bench.links->calls.clear();

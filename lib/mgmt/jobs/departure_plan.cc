@@ -1,0 +1,89 @@
+#include "mgmt/jobs/departure_plan.h"
+
+#include <algorithm>
+#include <set>
+
+#include "cluster/map/departure_rules.h"
+
+namespace sp::replicate {
+
+namespace {
+
+constexpr size_t copies_at_once_max = 16;
+
+using Originals = std::set<VolumeId>;
+
+Originals originals_of(const map::Arrival& arrival) {
+  Originals originals;
+  for (size_t i = 0; i < arrival.originals.size(); ++i) {
+    if (arrival.snapshots[i] != 0) originals.insert(arrival.originals[i]);
+  }
+  return originals;
+}
+
+bool can_compare_with(const map::Map& map, const map::Volume& target, VolumeId since) {
+  const auto row = map.volumes.find(since);
+  return row != map.volumes.end() && row->second.root == target.root &&
+         row->second.group == target.group;
+}
+
+// Nothing if the copy is beyond this snapshot.
+std::optional<CopyStep> step_to(const map::Map& map, const map::Departure& departure,
+                                const map::Arrival& arrival, const Originals& originals,
+                                VolumeId target) {
+  const map::Volume& row = map.volumes.at(target);
+  const VolumeId family = map::family_of(map, target);
+  const size_t at = place_of_family(arrival, family);
+  const bool is_known = at < arrival.families.size();
+  const VolumeId begun = is_known ? arrival.targets[at] : 0;
+  const VolumeId content = is_known ? arrival.contents[at] : 0;
+  if (target < begun) return std::nullopt;
+  CopyStep step{
+      {family, target, 0, row.size_bytes, map::template_at_destination(map, departure, target)},
+      row.transit == 0,
+      content == target};
+  if (content == 0 ? begun == target
+                   : (begun == content || begun == target) && can_compare_with(map, row, content)) {
+    step.item.since = content;
+    return step;
+  }
+  for (const VolumeId original : originals) {
+    if (original < target && can_compare_with(map, row, original) &&
+        map::family_of(map, original) == family)
+      step.item.since = original;
+  }
+  return step;
+}
+
+}  // namespace
+
+size_t place_of_family(const map::Arrival& arrival, VolumeId family) {
+  return static_cast<size_t>(std::ranges::find(arrival.families, family) -
+                             arrival.families.begin());
+}
+
+std::vector<CopyStep> next_steps(const map::Map& map, const map::Departure& departure,
+                                 const map::Arrival& arrival) {
+  const Originals originals = originals_of(arrival);
+  for (const VolumeId id : map::snapshots_along(map, departure)) {
+    if (!departure.pass.empty() && id > departure.pass.front()) break;
+    if (originals.contains(id)) continue;
+    if (const auto step = step_to(map, departure, arrival, originals, id)) return {*step};
+  }
+  std::vector<CopyStep> steps;
+  for (const VolumeId id : departure.pass) {
+    const auto step = step_to(map, departure, arrival, originals, id);
+    if (step && !step->is_complete && steps.size() < copies_at_once_max) steps.push_back(*step);
+  }
+  return steps;
+}
+
+std::vector<VolumeId> copied_snapshots(const map::Map& map, const map::Departure& departure,
+                                       const map::Arrival& arrival) {
+  const Originals originals = originals_of(arrival);
+  std::vector<VolumeId> snapshots = map::snapshots_along(map, departure);
+  std::erase_if(snapshots, [&](VolumeId id) { return !originals.contains(id); });
+  return snapshots;
+}
+
+}  // namespace sp::replicate

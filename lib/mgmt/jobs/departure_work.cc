@@ -1,0 +1,463 @@
+#include "mgmt/jobs/departure_work.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "cluster/map/departure_rules.h"
+#include "cluster/map/directory_rules.h"
+#include "mgmt/in_use.h"
+#include "mgmt/system/machine.h"
+#include "mgmt/system/peers.h"
+#include "platform/base/planted.h"
+
+namespace sp::replicate {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+// Writes are held for this long at first. The limit doubles while that is not enough.
+constexpr uint32_t hold_first_ms = 600, hold_last_ms = 3000;
+constexpr uint64_t short_pass_bytes = 1u << 20;
+constexpr uint32_t passes_per_hold_limit = 5;
+constexpr io::Duration departure_pause_min = 100ms, departure_pause_max = 10s;
+constexpr uint32_t troubles_when_stuck = 6, slow_rounds_when_stuck = 3;
+constexpr auto attachments_within = 5s;
+constexpr auto room_every = 3s;
+constexpr uint64_t room_asked_bytes = 1u << 20;
+
+std::string keys_text_of(const map::Manifest& manifest) {
+  std::vector<map::DirectoryKey> keys;
+  for (const map::MovedRow& row : manifest.rows) {
+    if (!row.name.empty()) keys.push_back(map::directory_key(row.name));
+    keys.push_back(map::directory_key("~" + api::global_id(row.born_in, row.born_as)));
+  }
+  return api::packed(keys);
+}
+
+}  // namespace
+
+DepartureWork::DepartureWork(api::Core& core, map::MoveId id, Links links)
+    : core_(core),
+      id_(id),
+      links_(std::move(links)),
+      pause_(core.host.reactor),
+      room_watch_(core.host.reactor),
+      patience_(core.host.reactor),
+      hold_ms_(hold_first_ms) {}
+
+DepartureWork::~DepartureWork() = default;
+
+bool DepartureWork::is_stuck() const {
+  return troubles_ >= troubles_when_stuck || slow_rounds_ >= slow_rounds_when_stuck;
+}
+
+const map::Departure* DepartureWork::row() const {
+  const auto found = map().departures.find(id_);
+  return found == map().departures.end() ? nullptr : &found->second;
+}
+
+map::Manifest DepartureWork::manifest() const {
+  return map::manifest_of(map(), *row(), map::snapshots_along(map(), *row()));
+}
+
+void DepartureWork::look() {
+  const map::Departure* const now = row();
+  if (now == nullptr) return;
+  if (!copying_.empty() && !now->is_open()) return trouble(Error(Code::stale, "it was cancelled"));
+  if (awaits_attachments_) return open_copies();
+  if (busy_ || !core_.active()) return;
+  if (now->is_in_doubt || now->phase == map::DeparturePhase::cancelled) return revoke(false);
+  if (now->phase == map::DeparturePhase::handed_over) return announce();
+  if (now->phase != map::DeparturePhase::settling) step(*now);
+}
+
+void DepartureWork::step(const map::Departure& now) {
+  auto source = links_(map().cluster.id);
+  if (!source.ok()) return trouble(source.error());
+  source_ = std::move(source).value();
+  if (!arrival_) return expect(now);
+  // The destination has given the move up after a rebuild of its state.
+  if (arrival_->phase != map::ArrivalPhase::expected)
+    return say(map::CancelDeparture{id_}, [this] { step_over(); });
+  auto destination = links_(now.to);
+  if (!destination.ok()) return trouble(destination.error());
+  destination_ = std::move(destination).value();
+  if (now.reader != source_->client())
+    return say(map::ReadForDeparture{id_, source_->client(), {}}, [this] { step_over(); });
+
+  if (const auto steps = next_steps(map(), now, *arrival_); !steps.empty())
+    return begin_copies(now, steps);
+  if (now.volumes.empty()) return when_ready_to_hold(now, [this] { hand_over(*row(), {}); });
+  if (now.phase == map::DeparturePhase::held) return hand_over(now, {});
+  now.pass.empty() ? begin_pass(now) : end_pass(now);
+}
+
+void DepartureWork::expect(const map::Departure& now) {
+  map::ExpectArrival command{id_, map().cluster.id, {{map().cluster.id, source_->client()}}};
+  for (const map::MovedAttachment& moved : manifest().attachments)
+    command.clients.push_back(moved.client);
+  check(now, true,
+        [this, command](const api::Value&) { tell({command}, [this] { step_over(); }); });
+}
+
+void DepartureWork::check(const map::Departure& now, bool with_room,
+                          std::function<void(const api::Value&)> then) {
+  busy_ = true;
+  const map::Manifest all = manifest();
+  api::BytesByTemplate bytes;
+  for (const map::MovedRow& moved : all.rows) bytes[moved.template_name] = room_asked_bytes;
+  api::ask_peer(core_, now.to, "check",
+                api::check_request(map(), now, all, core_.time_ms(), with_room ? &bytes : nullptr),
+                step_->guard([this, then = std::move(then)](const Result<api::Value>& answer) {
+                  if (row() == nullptr) return;
+                  answer.ok() ? then(*answer) : trouble(answer.error());
+                }));
+}
+
+// The copying stops when the destination has no space, or does not answer.
+void DepartureWork::watch_room() {
+  if (room_watch_.armed()) return;
+  room_watch_.arm(room_every, [this] {
+    const map::Departure* const now = row();
+    if (now == nullptr || !now->is_open()) return;
+    for (const Copying& one : copying_) {
+      if (one.work) core_.departures[id_].positions[one.step.item.family] = one.work->position();
+    }
+    if (now->phase != map::DeparturePhase::copying) return watch_room();
+    const bool was_busy = busy_;
+    check(*now, true, [this](const api::Value&) { watch_room(); });
+    busy_ = was_busy;
+  });
+}
+
+// copying
+
+void DepartureWork::begin_copies(const map::Departure& now, const std::vector<CopyStep>& steps) {
+  if (const CopyStep& first = steps.front(); first.is_complete)
+    return tell(
+        {map::EndCopy{id_, {{first.item.family, first.item.target, 0, first.item.size_bytes}}}},
+        [this] { step_over(); });
+  const bool is_held = now.phase == map::DeparturePhase::held;
+  map::BeginCopy begin{id_, source_->client(), is_held ? map::Limits() : now.pace};
+  map::ReadForDeparture read{id_, source_->client()};
+  bool lacks_attachment = false;
+  for (const CopyStep& step : steps) {
+    begin.items.push_back(step.item);
+    read.snapshots.push_back(step.item.target);
+    lacks_attachment |= map().attachment(step.item.target, source_->client()) == nullptr;
+  }
+  if (lacks_attachment) return say(read, [this] { step_over(); });
+  tell({begin}, [this, steps] {
+    for (const CopyStep& step : steps) {
+      const size_t at = place_of_family(*arrival_, step.item.family);
+      if (at >= generations_.size() || arrival_->targets[at] != step.item.target)
+        return trouble(Error(Code::stale, "another management service has taken the copy"));
+      copying_.push_back({step, arrival_->copies[at], generations_[at]});
+    }
+    awaits_attachments_ = true;
+    patience_.arm(attachments_within, [this] {
+      trouble(Error(Code::transient, "the mover has not got its attachments"));
+    });
+    watch_room();
+    look();
+  });
+}
+
+void DepartureWork::open_copies() {
+  for (const Copying& one : copying_) {
+    const map::Attachment* const to = destination_->attachment(one.copy);
+    const map::Attachment* const from = source_->attachment(one.step.item.target);
+    const map::Attachment* const agreed = map().attachment(one.step.item.target, source_->client());
+    if (agreed == nullptr) return trouble(Error(Code::stale, "a snapshot was deleted"));
+    if (to == nullptr || to->generation != one.generation || from == nullptr ||
+        from->generation != agreed->generation)
+      return;
+  }
+  awaits_attachments_ = false;
+  patience_.cancel();
+  copies_open_ = copying_.size();
+  for (Copying& one : copying_) {
+    const map::BeginCopy::Item& item = one.step.item;
+    const auto since = map().volumes.find(item.since);
+    const SnapshotCopy::Plan plan{item.since,
+                                  since == map().volumes.end() ? 0 : since->second.size_bytes,
+                                  positions_[{item.target, item.since, one.copy}]};
+    one.work = std::make_unique<SnapshotCopy>(
+        core_.host, source_->open(*source_->attachment(item.target)),
+        destination_->open(*destination_->attachment(one.copy)), plan,
+        [this](const Status& status) {
+          // In a turn of its own, because both destroy the copy that is calling.
+          core_.host.reactor.post(step_->guard([this, outcome = std::make_shared<Status>(status)] {
+            if (!outcome->ok()) return trouble(outcome->error());
+            if (--copies_open_ == 0) end_copies();
+          }));
+        });
+  }
+}
+
+void DepartureWork::end_copies() {
+  map::EndCopy end{id_};
+  map::Arrival after = *arrival_;
+  for (const Copying& one : copying_) {
+    const map::BeginCopy::Item& item = one.step.item;
+    end.items.push_back(
+        {item.family, item.target, one.generation, one.step.is_kept ? item.size_bytes : 0});
+    after.contents[place_of_family(after, item.family)] = item.target;
+    pass_bytes_ += one.work->data_bytes();
+    core_.departures[id_].positions[item.family] = item.size_bytes;
+  }
+  copying_.clear();
+  positions_.clear();
+  troubles_ = 0;
+  const map::Departure* const now = row();
+  // One request less while writes wait.
+  if (now != nullptr && now->phase == map::DeparturePhase::held &&
+      next_steps(map(), *now, after).empty())
+    return hand_over(*now, {end});
+  tell({end}, [this] { step_over(); });
+}
+
+// passes
+
+void DepartureWork::begin_pass(const map::Departure& now) {
+  const auto begin = [this](uint32_t hold_ms) {
+    pass_begun_ = core_.host.clock.now();
+    pass_bytes_ = 0;
+    was_held_ = hold_ms != 0;
+    may_hold_ = false;
+    say(map::BeginDeparturePass{id_, hold_ms, core_.time_ms()}, [this] { step_over(); });
+  };
+  if (!may_hold_) return begin(0);
+  when_ready_to_hold(now, [this, begin] {
+    // Much may have been written while the move waited.
+    begin(std::exchange(is_ready_, true) ? hold_ms_ : 0);
+  });
+}
+
+// A host that cannot reach the destination would hang after the move.
+void DepartureWork::when_ready_to_hold(const map::Departure& now, const Then& then) {
+  const map::Manifest all = manifest();
+  for (const map::MovedRow& moved : all.rows) {
+    if (const std::string why = map::obstacle_of(map(), moved.serial); !why.empty()) {
+      is_ready_ = false;
+      return trouble(Error(Code::refused, fmt::format("'{}' {}", api::shown_name(moved), why)));
+    }
+  }
+  check(now, false, [this, all, then](const api::Value& answer) {
+    const auto& up = answer["up"].elements();
+    for (size_t i = 0; i < all.attachments.size(); ++i) {
+      const map::SystemClient& client = all.attachments[i].client;
+      const ClientId number = map::number_of(map(), client);
+      if (!api::is_up(map(), number) || (i < up.size() && up[i].boolean_or_false())) continue;
+      is_ready_ = false;
+      return trouble(Error(
+          Code::transient,
+          fmt::format("client {} of '{}' has not connected to '{}' yet", client.client,
+                      api::member_name(map(), client.home), api::member_name(map(), row()->to))));
+    }
+    // A state that is rebuilt from the disks must know that the volumes may have left.
+    api::ask_state_copies(core_, row()->begun_index, step_->guard([this, then](bool is_kept) {
+      if (row() == nullptr || !row()->is_open()) return step_over();
+      if (is_kept) return then();
+      is_ready_ = false;
+      wait("the disks have no copy of the state with this move yet", departure_pause_min);
+    }));
+  });
+}
+
+void DepartureWork::end_pass(const map::Departure& now) {
+  const auto half_a_hold = std::chrono::milliseconds(hold_ms_ / 2);
+  const bool was_quick = pass_begun_ && core_.host.clock.now() - *pass_begun_ <= half_a_hold;
+  const bool was_in_vain = std::exchange(was_held_, false);
+  may_hold_ = !was_in_vain && pass_begun_ && (was_quick || pass_bytes_ <= short_pass_bytes);
+  ++passes_;
+  const bool is_slow = !may_hold_ && passes_ % passes_per_hold_limit == 0;
+  const bool is_at_limit = hold_ms_ == hold_last_ms;
+  if ((was_in_vain || is_slow) && is_at_limit) ++slow_rounds_;
+  if (was_in_vain || is_slow) hold_ms_ = std::min(hold_ms_ * 2, hold_last_ms);
+  say(map::EndDeparturePass{id_, now.pass.front()}, [this, was_in_vain, is_slow, is_at_limit] {
+    if (was_in_vain)
+      return wait("what was written last could not be copied soon enough",
+                  is_at_limit ? departure_pause_max : departure_pause_min);
+    if (is_slow && is_at_limit)
+      return wait("it is written to as fast as it is copied: limit its writes for a while", {});
+    step_over();
+  });
+}
+
+// the hand-over
+
+void DepartureWork::hand_over(const map::Departure& now, std::vector<map::Command> before) {
+  const std::vector<VolumeId> snapshots = copied_snapshots(map(), now, *arrival_);
+  const map::Manifest all = map::manifest_of(map(), now, snapshots);
+  const map::HandOver decision{id_, now.cut, snapshots, map::checksum_of(all)};
+  before.emplace_back(map::PrepareArrival{id_, all});
+  tell(before, "", [this, decision](const Result<api::Value>& prepared) {
+    if (!prepared.ok()) return not_handed_over(decision.hold, prepared.error());
+    core_.member.command(decision,
+                         step_->guard([this, hold = decision.hold](const Result<uint64_t>& index) {
+                           // The map says whether the hold still holds, and what has changed.
+                           if (index.ok() || index.error().code() == Code::stale)
+                             return step_over();
+                           not_handed_over(hold, index.error());
+                         }));
+  });
+}
+
+// A refusal lasts, so writes go on at once, and are not held again soon.
+void DepartureWork::not_handed_over(VolumeId hold, const Error& why) {
+  if (why.code() == Code::refused || why.code() == Code::exists || why.code() == Code::no_space) {
+    core_.member.command(map::EndDeparturePass{id_, hold}, [](const Result<uint64_t>&) {});
+    troubles_ = std::max(troubles_, troubles_when_stuck + 1);
+    ++slow_rounds_;
+    was_held_ = false;
+  }
+  trouble(why);
+}
+
+void DepartureWork::announce() {
+  busy_ = true;
+  if (!is_confirmed_ && !SP_PLANTED_BUG(departure_arrives_unconfirmed)) {
+    return core_.member.confirm(map().index, limits::api_confirm_timeout,
+                                step_->guard([this](const Status& status) {
+                                  is_confirmed_ = status.ok();
+                                  status.ok() ? step_over() : trouble(status.error());
+                                }));
+  }
+  if (SP_PLANTED_BUG(departure_frees_early))
+    return say(map::EndDeparture{id_, true}, [this] { step_over(); });
+  if (arrival_ && arrival_->phase == map::ArrivalPhase::arrived) return settle();
+  tell({map::Arrive{id_, manifest(), map().cluster.generation_last}}, "",
+       [this](const Result<api::Value>& answer) {
+         if (answer.ok()) return step_over();
+         // The state of the destination was rebuilt, and lacks the copy.
+         if (answer.error().code() == Code::not_found) return revoke(true);
+         trouble(answer.error());
+       });
+}
+
+void DepartureWork::settle() {
+  tell({}, keys_text_of(manifest()), [this](const Result<api::Value>& answer) {
+    if (!answer.ok()) return trouble(answer.error());
+    if (arrival_->phase != map::ArrivalPhase::arrived) return step_over();
+    if (!(*answer)["settled"].boolean_or_false())
+      return wait(
+          "it has arrived; its old data are freed when the directory and the disks know that",
+          2 * departure_pause_min);
+    say(map::EndDeparture{id_, true}, [this] { step_over(); });
+  });
+}
+
+// To ask is not enough, because an Arrive may be on its way.
+void DepartureWork::revoke(bool keeps_data) {
+  tell({map::EndArrival{id_, map().cluster.id, keeps_data}}, [this] {
+    if (arrival_->phase == map::ArrivalPhase::expected) return trouble(api::malformed_step());
+    if (arrival_->phase == map::ArrivalPhase::arrived && row()->is_open()) return end_doubt();
+    say(map::EndDeparture{id_, arrival_->phase == map::ArrivalPhase::arrived},
+        [this] { step_over(); });
+  });
+}
+
+// A snapshot that the destination does not have stays here.
+void DepartureWork::end_doubt() {
+  const std::vector<VolumeId> snapshots = map::snapshots_along(map(), *row());
+  api::Json json;
+  json.begin_object().key("names").begin_array();
+  for (const VolumeId id : snapshots) json.text("~" + api::global_id(map(), id));
+  const auto answered = [this, snapshots](const Result<api::Value>& answer) {
+    if (!answer.ok()) return trouble(answer.error());
+    const auto& answers = (*answer)["answers"].elements();
+    if (row() == nullptr || answers.size() != snapshots.size())
+      return trouble(api::malformed_step());
+    map::HandOver again{id_};
+    for (size_t i = 0; i < answers.size(); ++i) {
+      if (answers[i]["state"].text_or_empty() != "none" || snapshots[i] == row()->snapshot)
+        again.snapshots.push_back(snapshots[i]);
+    }
+    say(again, [this] { step_over(); });
+  };
+  api::ask_peer(core_, row()->to, "has", json.end_array().end_object().take(),
+                step_->guard(answered));
+}
+
+// steps
+
+void DepartureWork::say(const map::Command& command, const Then& then) {
+  busy_ = true;
+  core_.member.command(
+      command,
+      step_->guard([this, kept = std::make_shared<Then>(then)](const Result<uint64_t>& index) {
+        index.ok() ? (*kept)() : trouble(index.error());
+      }));
+}
+
+void DepartureWork::tell(const std::vector<map::Command>& commands, const std::string& keys,
+                         std::function<void(const Result<api::Value>&)> then) {
+  busy_ = true;
+  api::Json json;
+  json.begin_object().put("move", api::packed(id_)).key("commands").begin_array();
+  for (const map::Command& command : commands) json.text(to_hex(map::encode(command)));
+  json.end_array();
+  if (!keys.empty()) json.put("keys", keys);
+  const auto answered = [this, then = std::move(then)](const Result<api::Value>& answer) {
+    if (row() == nullptr) return;
+    if (!answer.ok()) return then(answer);
+    arrival_ = api::unpacked<map::Arrival>((*answer)["arrival"]);
+    generations_ = api::unpacked<std::vector<uint32_t>>((*answer)["generations"])
+                       .value_or(std::vector<uint32_t>());
+    if (!arrival_ || !map::is_sound(*arrival_) || generations_.size() != arrival_->copies.size())
+      return trouble(api::malformed_step());
+    then(answer);
+  };
+  api::ask_peer(core_, row()->to, "move", json.end_object().take(), step_->guard(answered));
+}
+
+void DepartureWork::tell(const std::vector<map::Command>& commands, const Then& then) {
+  if (row() == nullptr) return;
+  tell(commands, "", [this, then](const Result<api::Value>& answer) {
+    answer.ok() ? then() : trouble(answer.error());
+  });
+}
+
+void DepartureWork::step_over() {
+  busy_ = false;
+  if (row() != nullptr) core_.departures[id_].waits_for.clear();
+  core_.host.reactor.post(step_->guard([this] { look(); }));
+}
+
+void DepartureWork::wait(const std::string& why, io::Duration length) {
+  busy_ = true;
+  if (row() != nullptr) core_.departures[id_].waits_for = why;
+  pause_.arm(length, [this] {
+    busy_ = false;
+    look();
+  });
+}
+
+// Answers to what is open are dropped.
+void DepartureWork::trouble(const Error& why) {
+  step_ = std::make_unique<Lifetime>();
+  for (const Copying& one : copying_) {
+    if (one.work)
+      positions_[{one.step.item.target, one.step.item.since, one.copy}] = one.work->position();
+  }
+  copying_.clear();
+  awaits_attachments_ = false;
+  patience_.cancel();
+  room_watch_.cancel();
+  arrival_.reset();
+  pass_begun_.reset();
+  const map::Departure* const now = row();
+  if (now == nullptr) return;
+  if (core_.departures[id_].waits_for != why.message())
+    core_.host.log.info("a move to another member has to wait", {{"why", why.message()}});
+  // Volumes wait while they are handed over, or in doubt.
+  const bool is_urgent = now->phase == map::DeparturePhase::handed_over || now->is_in_doubt;
+  const uint32_t doublings = std::min(troubles_++, is_urgent ? 2u : 8u);
+  wait(why.message(), std::min(departure_pause_min * (1 << doublings), departure_pause_max));
+}
+
+}  // namespace sp::replicate

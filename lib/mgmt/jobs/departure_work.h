@@ -1,0 +1,94 @@
+// DepartureWork: drives one move to another member (map/departure.h), one step at a time.
+//
+// The map and the destination's row say what the next step is, so after any trouble the work reads
+// both again. Only the position within one snapshot is in memory. Thread rule: one reactor. The
+// Core and the links outlive it.
+#pragma once
+#include <array>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "api/value.h"
+#include "mgmt/core.h"
+#include "mgmt/jobs/departure_plan.h"
+#include "mgmt/jobs/mover_link.h"
+#include "mgmt/jobs/snapshot_copy.h"
+
+namespace sp::replicate {
+
+class DepartureWork {
+ public:
+  // The link to this cluster, or to a destination. An error says what it waits for.
+  using Links = std::function<Result<std::shared_ptr<MoverLink>>(ClusterId cluster)>;
+
+  DepartureWork(api::Core& core, map::MoveId id, Links links);
+  ~DepartureWork();
+  void look();
+  bool is_stuck() const;  // it has failed several times in a row, or does not get to its end
+
+ private:
+  struct Copying {
+    CopyStep step;
+    VolumeId copy = 0;
+    uint32_t generation = 0;
+    std::unique_ptr<SnapshotCopy> work{};
+  };
+  using Then = std::function<void()>;
+
+  const map::Map& map() const { return core_.member.map(); }
+  const map::Departure* row() const;
+  map::Manifest manifest() const;  // with all snapshots that are to go along
+
+  void step(const map::Departure& now);
+  void expect(const map::Departure& now);
+  void check(const map::Departure& now, bool with_room,
+             std::function<void(const api::Value&)> then);
+  void watch_room();
+  void begin_copies(const map::Departure& now, const std::vector<CopyStep>& steps);
+  void open_copies();
+  void end_copies();
+  void begin_pass(const map::Departure& now);
+  void when_ready_to_hold(const map::Departure& now, const Then& then);
+  void end_pass(const map::Departure& now);
+  void hand_over(const map::Departure& now, std::vector<map::Command> before);
+  void not_handed_over(VolumeId hold, const Error& why);
+  void announce();
+  void settle();
+  void revoke(bool keeps_data);
+  void end_doubt();
+
+  void say(const map::Command& command, const Then& then);
+  void tell(const std::vector<map::Command>& commands, const std::string& keys,
+            std::function<void(const Result<api::Value>&)> then);
+  void tell(const std::vector<map::Command>& commands, const Then& then);
+  void step_over();
+  void wait(const std::string& why, io::Duration length);
+  void trouble(const Error& why);
+
+  api::Core& core_;
+  const map::MoveId id_;
+  const Links links_;
+  io::Timer pause_, room_watch_, patience_;
+  bool busy_ = false;
+  uint32_t troubles_ = 0;  // in a row
+  std::optional<map::Arrival> arrival_;
+  std::vector<uint32_t> generations_;  // of its copies
+  std::shared_ptr<MoverLink> source_, destination_;
+  std::vector<Copying> copying_;  // after the links: it goes before them
+  bool awaits_attachments_ = false;
+  size_t copies_open_ = 0;
+  std::map<std::array<VolumeId, 3>, uint64_t> positions_;  // by target, `since` and copy
+
+  std::optional<io::Instant> pass_begun_;
+  uint64_t pass_bytes_ = 0;
+  bool may_hold_ = false;  // the last pass was short enough
+  bool is_ready_ = true;   // the last check found nothing in the way
+  bool was_held_ = false;  // for the pass that runs
+  uint32_t passes_ = 0, slow_rounds_ = 0, hold_ms_;
+  bool is_confirmed_ = false;  // no server serves the volumes any more
+  std::unique_ptr<Lifetime> step_ = std::make_unique<Lifetime>();
+};
+
+}  // namespace sp::replicate

@@ -1,0 +1,208 @@
+#include "mgmt/system/departing.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "cluster/map/departure_rules.h"
+#include "mgmt/calls/nodes.h"
+#include "mgmt/permits.h"
+#include "mgmt/reassign.h"
+#include "mgmt/system/forms.h"
+#include "mgmt/system/machine.h"
+#include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
+
+namespace sp::api {
+
+namespace {
+
+// Code::not_found: it was deleted while the request waited.
+Result<map::Departure> wished_departure(Context& context, const DepartureWish& wish) {
+  const map::Map& map = context.map();
+  if (!map.volumes.contains(wish.volume) || !is_shown(map, wish.volume))
+    return Error(Code::not_found, "the volume does not exist any more");
+  SP_TRY(map::Departure departure, departure_for(map, wish.volume));
+  SP_CHECK(check_in_no_plan(map, departure));
+  const auto is_own = [&](VolumeId id) {
+    return map.volumes.at(id).tenant == context.caller().tenant;
+  };
+  if (!context.caller().tenant.empty() && !std::ranges::all_of(departure.volumes, is_own))
+    return Error(Code::refused,
+                 "its virtual machine has a volume of another owner; ask an administrator");
+  departure.to = wish.to;
+  departure.template_name = wish.template_name;
+  departure.pace = wish.pace;
+  departure.started_ms = context.time_ms();
+  return departure;
+}
+
+Status check_may_depart(const map::Map& map, const map::Manifest& manifest) {
+  SP_CHECK(check_keys_of_nodes(map));
+  if (map::encode_value(manifest).size() > map::manifest_bytes_max)
+    return Error(Code::refused,
+                 fmt::format("{} volumes and snapshots are too many for one move; delete snapshots",
+                             manifest.rows.size()));
+  for (const map::MovedRow& row : manifest.rows) {
+    const std::string name = shown_name(map, map.volumes.at(row.serial));
+    if (const std::string why = map::obstacle_of(map, row.serial); !why.empty())
+      return Error(Code::refused, fmt::format("'{}' {}", name, why));
+    if (map.moves.contains(row.serial) || map::departure_of(map, row.serial) != nullptr)
+      return Error(Code::refused, fmt::format("'{}' is being moved already; wait for that, or "
+                                              "cancel it ('sp-volume move NAME --cancel')",
+                                              name));
+  }
+  return {};
+}
+
+map::ReassignBeside detaching_others(const map::Map& map, const DepartureWish& wish) {
+  map::Reassignment change{.volume = wish.volume};
+  for (auto at = map.attachments.lower_bound({wish.volume, 0});
+       at != map.attachments.end() && at->first.first == wish.volume; ++at) {
+    if (map::system_client(map, at->second.client).home != wish.to &&
+        at->second.device != map::mover_device)
+      change.detach.push_back(at->second.client);
+  }
+  if (change.detach.empty() || wish.on_attached == "export") return {};
+  map::ReassignBeside all{{change}, {}};
+  if (wish.on_attached == "detachForce") all.forced.insert(wish.volume);
+  return all;
+}
+
+// True if it has refused the request.
+bool refuse_attached(Context& context, const DepartureWish& wish) {
+  const map::Map& map = context.map();
+  const map::ReassignBeside others = detaching_others(map, wish);
+  if (others.volumes.empty() || wish.on_attached != "fail") return false;
+  context.fail(names::in_use,
+               fmt::format("'{}' is attached at client {}: detach it, or ask for 'export'",
+                           shown_name(map, map.volumes.at(wish.volume)),
+                           others.volumes.front().detach.front()));
+  return true;
+}
+
+void detach_others(const ContextPtr& context, const DepartureWish& wish,
+                   const std::function<void()>& then) {
+  const map::ReassignBeside others = detaching_others(context->map(), wish);
+  others.volumes.empty() || wish.on_attached == "fail" ? then() : reassign(context, others, then);
+}
+
+void reply_departure(const ContextPtr& context, const map::Manifest& manifest, uint64_t bytes) {
+  Json json;
+  json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
+  json.key("volumes").begin_array();
+  size_t snapshots = 0;
+  for (const map::MovedRow& row : manifest.rows) {
+    if (row.is_snapshot)
+      ++snapshots;
+    else
+      json.text(shown_name(row));
+  }
+  json.end_array().put_number("snapshots", snapshots).put_number("bytes", bytes);
+  context->reply(json.end_object().take());
+}
+
+void propose_departure(const ContextPtr& context, const DepartureWish& wish,
+                       map::Departure departure, const std::function<void()>& then) {
+  departure.id = context->host().random.number() | 1;
+  detach_others(context, wish, [context, departure, then] {
+    context->command(map::BeginDeparture{departure}, [then](uint64_t) { then(); });
+  });
+}
+
+void check_departure(const ContextPtr& context, const DepartureWish& wish, const Usage& usage) {
+  const map::Map& map = context->map();
+  const auto departure = wished_departure(*context, wish);
+  if (!departure.ok()) return context->fail(departure.error());
+  const auto manifest = std::make_shared<const map::Manifest>(
+      map::manifest_of(map, *departure, map::snapshots_along(map, *departure)));
+  if (const Status status = check_may_depart(map, *manifest); !status.ok())
+    return context->fail(status.error());
+  if (!usage.missing.empty())
+    return context->fail(names::try_again, "its size is not known now: " + usage.missing);
+  if (refuse_attached(*context, wish)) return;
+  const BytesByTemplate bytes = bytes_to_move(map, *manifest, usage);
+  uint64_t sum = 0;
+  for (const auto& [name, count] : bytes) sum += count;
+  const auto place = wait_for_members(*context);
+  if (!place) return;
+  ask_peer(context->core(), wish.to, "check",
+           check_request(map, *departure, *manifest, context->time_ms(), &bytes),
+           [context, wish, row = *departure, manifest, sum, place](const Result<Value>& answer) {
+             if (!answer.ok()) return fail_for_member(*context, answer.error());
+             const auto reply = [context, manifest, sum] {
+               reply_departure(context, *manifest, sum);
+             };
+             wish.is_dry_run ? reply() : propose_departure(context, wish, row, reply);
+           });
+}
+
+std::string_view departure_phase_text(const map::Departure& row) {
+  if (row.is_in_doubt) return "in doubt";
+  if (row.phase == map::DeparturePhase::handed_over) return "switching";
+  return row.phase == map::DeparturePhase::held ? "finishing" : "copying";
+}
+
+}  // namespace
+
+void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
+  const map::Map& map = context->map();
+  const map::Departure* const running = map::departure_of(map, wish.volume);
+  const bool stays = wish.to == map.cluster.id;
+  const bool is_as_asked = stays || (running != nullptr && running->to == wish.to);
+  // The caller still relies on the fence, as for the second volume of a machine that is moving.
+  if (is_as_asked && (!context->careful() || (stays && wish.may_stay))) {
+    if (!stays && refuse_attached(*context, wish)) return;
+    if (wish.is_dry_run) return context->reply_ok();
+    const map::MoveId cancelled = stays && running != nullptr ? running->id : 0;
+    return detach_others(context, wish, [context, cancelled] {
+      cancelled == 0 ? context->reply_ok()
+                     : context->command_and_confirm(map::CancelDeparture{cancelled});
+    });
+  }
+  if (stays)
+    return context->fail(names::refused, fmt::format("'{}' is in '{}' already",
+                                                     shown_name(map, map.volumes.at(wish.volume)),
+                                                     member_name(map, wish.to)));
+  if (refuse_command(*context, map::BeginDeparture{})) return;
+  context->count_usage(
+      [context, wish](const Usage& usage) { check_departure(context, wish, usage); });
+}
+
+const map::SystemMember* named_member(Context& context, const std::string& name) {
+  const map::MemberList& list = context.map().system_members;
+  const map::SystemMember* member = find_member(list, name);
+  if (member == nullptr) member = find_member(list, "~" + name);
+  if (member != nullptr && member->stays() && member->state == map::MemberState::active)
+    return member;
+  context.fail(names::invalid_param,
+               fmt::format("the system has no active member '{}': see 'sp-system list'",
+                           name.substr(0, 64)));
+  return nullptr;
+}
+
+void put_departures(Json& json, Context& context) {
+  const map::Map& map = context.map();
+  for (const auto& [id, row] : map.departures) {
+    if (row.phase == map::DeparturePhase::cancelled) continue;
+    const auto known = context.core().departures.find(id);
+    const auto news = known != context.core().departures.end() ? known->second : Core::Departing();
+    for (const VolumeId serial : row.volumes.empty() ? std::vector{row.snapshot} : row.volumes) {
+      const map::Volume& volume = map.volumes.at(serial);
+      json.begin_object()
+          .put("volume", shown_name(map, volume))
+          .put("globalId", global_id(map, serial));
+      json.put("templateName", map::template_at_destination(map, row, serial))
+          .put("parentName", "");
+      json.put("phase", departure_phase_text(row)).put_number("size", volume.size_bytes);
+      const auto position = news.positions.find(serial);
+      const uint64_t copied = position == news.positions.end() ? 0 : position->second;
+      json.put_number("copied", row.base.empty() && row.is_open() ? copied : volume.size_bytes);
+      json.put_number("startedAt", static_cast<uint64_t>(row.started_ms / 1000));
+      json.put("waitsFor", news.waits_for).put("to", member_name(map, row.to)).end_object();
+    }
+  }
+}
+
+}  // namespace sp::api

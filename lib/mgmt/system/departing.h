@@ -1,0 +1,30 @@
+// How a request begins a move to another member of the system (map/departure.h).
+#pragma once
+#include <string>
+
+#include "mgmt/calls.h"
+
+namespace sp::api {
+
+struct DepartureWish {
+  VolumeId volume = 0;  // or snapshot
+  ClusterId to = 0;
+  std::string template_name{};
+  map::Limits pace{};
+  bool is_dry_run = false;
+  // What becomes of attachments at clients that do not belong to the destination: "export" keeps
+  // them, "fail" refuses the move, and "detach" and "detachForce" end them first.
+  std::string on_attached = "export";
+  bool may_stay = false;  // it is no fault under the careful rules if it is there already
+};
+
+// Answers the request when the move has begun. A move that cannot succeed changes nothing.
+void begin_departure(const ContextPtr& context, const DepartureWish& wish);
+
+// By its name in the system, or by its id with or without '~'. Null: the request has failed.
+const map::SystemMember* named_member(Context& context, const std::string& name);
+
+// The rows of SpVolumesMoving, into an open array.
+void put_departures(Json& json, Context& context);
+
+}  // namespace sp::api

@@ -1,0 +1,176 @@
+#include "mgmt/system/machine.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "api/fields.h"
+#include "backup/sites/dr_ledger.h"
+#include "backup/sites/dr_plan.h"
+#include "backup/volumecare/point.h"
+#include "backup/volumecare/policy.h"
+#include "backup/volumecare/site_config.h"
+#include "mgmt/system/peers.h"
+
+namespace sp::api {
+
+namespace {
+
+std::string care_text_of(const map::Map& map) {
+  const auto bucket = map.buckets.find(care::config_bucket);
+  if (bucket == map.buckets.end()) return "";
+  const auto text = bucket->second.pairs.find(care::config_key);
+  return text == bucket->second.pairs.end() ? "" : text->second;
+}
+
+Result<care::Config> care_config_of(const std::string& text) {
+  return text.empty() ? care::Config() : care::parse_config(text, "the settings of VolumeCare");
+}
+
+std::string entity_with(const std::map<std::string, std::string>& tags, std::string id,
+                        const care::Config& config) {
+  return care::entity_of({.global_id = std::move(id), .tags = {tags.begin(), tags.end()}},
+                         config.groups);
+}
+
+std::string policy_name_for(const care::Config& config, const map::MovedRow& row,
+                            const std::string& template_name) {
+  if (const auto tag = row.tags.find(care::tag::policy); tag != row.tags.end()) return tag->second;
+  for (const std::string& name : {template_name, std::string("*")}) {
+    if (const auto found = config.templates.find(name); found != config.templates.end())
+      return found->second;
+  }
+  return care::no_policy;
+}
+
+bool has_site(const map::Map& map, const std::string& name) {
+  const auto sites = map.buckets.find(sites_bucket);
+  return sites != map.buckets.end() && sites->second.pairs.contains(name);
+}
+
+}  // namespace
+
+std::string shown_name(const map::MovedRow& row) {
+  return row.name.empty() ? "~" + global_id(row.born_in, row.born_as) : row.name;
+}
+
+Result<map::Departure> departure_for(const map::Map& map, VolumeId volume) {
+  const map::Volume& named = map.volumes.at(volume);
+  if (map::is_snapshot(map, volume)) {
+    if (!named.tags.contains(care::tag::entity)) return map::Departure{.snapshot = volume};
+    return Error(Code::refused,
+                 fmt::format("snapshot '{}' is part of a recovery point, and moves only with its "
+                             "virtual machine",
+                             shown_name(map, named)));
+  }
+  SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
+  const std::string entity = entity_with(named.tags, global_id(map, volume), config);
+  map::Departure departure{.entity = care::entity_tag(entity)};
+  if (!care::is_machine(entity)) {
+    departure.volumes = {volume};
+    return departure;
+  }
+  for (const auto& [id, row] : map.volumes) {
+    if (!row.tags.empty() && !map::is_snapshot(map, id) && is_shown(map, id) &&
+        entity_with(row.tags, "", config) == entity)
+      departure.volumes.push_back(id);
+  }
+  return departure;
+}
+
+// A failover would neither stop nor fence the volumes in another member.
+Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
+  const auto bucket = map.buckets.find(sites::dr_bucket);
+  if (bucket == map.buckets.end() || departure.volumes.empty()) return {};
+  std::vector<care::Row> rows;
+  for (const VolumeId id : departure.volumes) {
+    const map::Volume& row = map.volumes.at(id);
+    rows.push_back({.name = shown_name(map, row), .tags = {row.tags.begin(), row.tags.end()}});
+  }
+  constexpr std::string_view prefix = "plan.";
+  for (const auto& [key, text] : bucket->second.pairs) {
+    if (!key.starts_with(prefix)) continue;
+    SP_TRY(const sites::DrPlan plan, sites::parse_plan(key.substr(prefix.size()), text, key));
+    if (sites::group_of(plan, care::entity_from_tag(departure.entity), rows))
+      return Error(Code::refused,
+                   fmt::format("'{}' is in the plan '{}' of sp-dr, which cannot follow it to "
+                               "another member; take it out of the plan first",
+                               rows.front().name, plan.name));
+  }
+  return {};
+}
+
+std::string check_request(const map::Map& map, const map::Departure& departure,
+                          const map::Manifest& manifest, int64_t now_ms,
+                          const BytesByTemplate* bytes) {
+  Json json;
+  json.begin_object().put("move", packed(departure.id)).put("manifest", packed(manifest));
+  json.key("now").number(now_ms).put("care", care_text_of(map)).key("templates").begin_array();
+  for (const VolumeId id : departure.volumes) json.text(map.volumes.at(id).template_name);
+  json.end_array();
+  if (bytes != nullptr) json.put("bytes", packed(*bytes));
+  return json.end_object().take();
+}
+
+// A family gets its own copy of the image that it stands on.
+BytesByTemplate bytes_to_move(const map::Map& map, const map::Manifest& manifest,
+                              const Usage& usage) {
+  BytesByTemplate bytes;
+  std::set<std::pair<VolumeId, VolumeId>> counted;
+  for (const map::MovedRow& row : manifest.rows) {
+    uint64_t own = 0;
+    for (const VolumeId layer : map::chain_of(map, map::layer_of(map, row.serial))) {
+      if (!counted.emplace(row.family, layer).second) break;
+      if (const auto held = usage.held.find(layer); held != usage.held.end()) own += held->second;
+    }
+    bytes[row.template_name] += own;
+  }
+  return bytes;
+}
+
+Status check_joins_no_other_owner(const map::Map& map, const map::Manifest& manifest) {
+  SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
+  std::map<std::string, std::set<std::string>> owners;
+  for (const map::MovedRow& row : manifest.rows) {
+    const std::string entity = entity_with(row.tags, "", config);
+    if (!row.is_snapshot && care::is_machine(entity)) owners[entity].insert(row.tenant);
+  }
+  if (owners.empty()) return {};
+  for (const auto& [id, row] : map.volumes) {
+    if (row.tags.empty() || map::is_snapshot(map, id) || !is_shown(map, id)) continue;
+    const auto same = owners.find(entity_with(row.tags, "", config));
+    if (same != owners.end() && !same->second.contains(row.tenant))
+      return Error(
+          Code::refused,
+          fmt::format("another owner has a virtual machine {} here; change that tag", same->first));
+  }
+  return {};
+}
+
+Status check_same_care(const map::Map& map, const map::Manifest& manifest,
+                       const std::string& config, const Value& templates) {
+  SP_TRY(const care::Config theirs, care_config_of(config));
+  SP_TRY(const care::Config ours, care_config_of(care_text_of(map)));
+  for (size_t i = 0; i < templates.elements().size() && i < manifest.rows.size(); ++i) {
+    const map::MovedRow& row = manifest.rows[i];
+    const std::string name = policy_name_for(theirs, row, templates.elements()[i].text_or_empty());
+    const care::Policy* const wanted = theirs.find(name);
+    if (wanted == nullptr || wanted->every_s == 0) continue;
+    const care::Policy* const here = ours.find(policy_name_for(ours, row, row.template_name));
+    if (here == nullptr || *here != *wanted ||
+        entity_with(row.tags, "", ours) != entity_with(row.tags, "", theirs))
+      return Error(Code::refused,
+                   fmt::format("'{}' has the policy '{}', and would get other recovery points "
+                               "here; give VolumeCare the same settings in both members",
+                               shown_name(row), name));
+    for (const std::string& site : wanted->remotes) {
+      if (!has_site(map, site))
+        return Error(Code::refused, fmt::format("policy '{}' sends to site '{}', which is not "
+                                                "known here; see sp-replicate(8)",
+                                                name, site));
+    }
+  }
+  return {};
+}
+
+}  // namespace sp::api

@@ -1,0 +1,39 @@
+// What moves together to another member: the volumes that VolumeCare counts as one virtual machine,
+// and what the destination needs in order to go on with their recovery points. Pure.
+#pragma once
+#include <map>
+#include <string>
+
+#include "api/value.h"
+#include "cluster/map/map.h"
+#include "mgmt/usage.h"
+
+namespace sp::api {
+
+std::string shown_name(const map::MovedRow& row);  // "~GLOBALID" if it has no name
+
+// A departure of this volume with the rest of its virtual machine, or of this snapshot alone. It
+// has no id and no destination yet.
+Result<map::Departure> departure_for(const map::Map& map, VolumeId volume);
+
+// Code::refused if a plan of disaster recovery has these volumes.
+Status check_in_no_plan(const map::Map& map, const map::Departure& departure);
+
+// The step "check" for the destination. With `bytes`, that checks its free space too.
+using BytesByTemplate = std::map<std::string, uint64_t>;
+std::string check_request(const map::Map& map, const map::Departure& departure,
+                          const map::Manifest& manifest, int64_t now_ms,
+                          const BytesByTemplate* bytes);
+// What the copies will hold, by the templates at the destination.
+BytesByTemplate bytes_to_move(const map::Map& map, const map::Manifest& manifest,
+                              const Usage& usage);
+
+// At the destination: a tenant must not get a volume into the virtual machine of someone else.
+Status check_joins_no_other_owner(const map::Map& map, const map::Manifest& manifest);
+
+// At the destination. `config` is that of VolumeCare at the source, and `templates` has the present
+// template of each row. Code::refused if a volume would get other recovery points here.
+Status check_same_care(const map::Map& map, const map::Manifest& manifest,
+                       const std::string& config, const Value& templates);
+
+}  // namespace sp::api

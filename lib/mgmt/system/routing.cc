@@ -1,0 +1,303 @@
+#include "mgmt/system/routing.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "cluster/map/departure_rules.h"
+#include "cluster/map/directory_rules.h"
+#include "mgmt/permits.h"
+#include "mgmt/system/departing.h"
+#include "mgmt/system/keeper.h"
+#include "mgmt/system/locator.h"
+#include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
+
+namespace sp::api {
+
+namespace {
+
+constexpr int routes_max = 4;  // of one request, if its volume keeps moving
+
+std::string_view call_name(const Call& call) { return call.path.substr(0, call.path.find('/')); }
+
+bool is_deletion(const Call& call) {
+  return call_name(call) == "VolumeDelete" || call_name(call) == "SnapshotDelete";
+}
+
+// The entry of this cluster's trash that the path names, or null.
+const map::Trashed* trashed_argument(const Context& context) {
+  for (const auto& [id, row] : context.map().trash) {
+    if ((row.name == context.argument(0) ||
+         "~" + global_id(context.map(), id) == context.argument(0)) &&
+        context.sees(id))
+      return &row;
+  }
+  return nullptr;
+}
+
+// The volumes and snapshots that the request is about, by name or id.
+std::vector<std::string> subjects_of(const Context& context, const Call& call) {
+  const std::string_view name = call_name(call);
+  const Value& json = context.json();
+  std::vector<std::string> subjects;
+  if (name == "SnapshotDeleteById") {
+    const std::string& id = context.argument(0);
+    subjects.push_back(id.starts_with('~') ? id : "~" + id);
+  } else if (name == "VolumeCreate") {
+    subjects.push_back(json[json["parent"].is_null() ? "baseOn" : "parent"].text_or_empty());
+  } else if (name == "VolumesGroupSnapshot" || is_reassign(call)) {
+    for (const Value& item :
+         (is_reassign(call) ? reassign_items(json) : json["volumes"]).elements())
+      subjects.push_back(item[item["snapshot"].is_null() ? "volume" : "snapshot"].text_or_empty());
+  } else if (name != "SpVolumeUndelete" &&
+             (call.path.ends_with("{volume}") || call.path.ends_with("{snapshot}"))) {
+    subjects.push_back(context.argument(0));
+  }
+  // The call refuses these.
+  if (subjects.size() > limits::attachments_per_client_max || std::ranges::count(subjects, "") != 0)
+    return {};
+  return subjects;
+}
+
+std::set<std::string> new_names_of(Context& context, const Call& call) {
+  const std::string_view name = call_name(call);
+  const Value& json = context.json();
+  std::set<std::string> names;
+  if (name == "VolumeCreate" || name == "VolumeSnapshot" || name == "SpVolumeUndelete" ||
+      name.ends_with("FromRemote"))
+    names.insert(json["name"].text_or_empty());
+  if (name == "SpVolumeUndelete" && json["name"].is_null())
+    if (const map::Trashed* const row = trashed_argument(context)) names.insert(row->name);
+  if (name == "VolumeUpdate" || name == "SnapshotUpdate")
+    names.insert(json["rename"].text_or_empty());
+  if (name == "VolumesGroupSnapshot")
+    for (const Value& item : json["volumes"].elements()) names.insert(item["name"].text_or_empty());
+  if (names.size() > limits::attachments_per_client_max) return {};
+  std::erase_if(names, [&](const std::string& one) {
+    const bool is_valid =
+        check_name(NameKind::volume, one).empty() || check_name(NameKind::snapshot, one).empty();
+    return !is_valid || !may_give_name(context, one) || is_here(context.core(), one);
+  });
+  return names;
+}
+
+// One after the other, in the order of the names, so that two requests cannot wait for each other.
+void claim_names(const ContextPtr& context, std::set<std::string> names,
+                 std::shared_ptr<void> place, const std::function<void()>& then) {
+  if (names.empty()) {
+    place.reset();
+    return then();
+  }
+  const std::string name = names.extract(names.begin()).value();
+  claim_name(context->core(), name,
+             [context, rest = std::move(names), place = std::move(place),
+              then](const Result<std::shared_ptr<void>>& claim) {
+               if (!claim.ok()) return fail_for_member(*context, claim.error());
+               context->hold(*claim);
+               claim_names(context, rest, place, then);
+             });
+}
+
+// The Publisher needs seconds to find a name that exists twice. If it were deleted here before
+// that, the same request would next reach the volume of the other member.
+void shadow_before_deletion(const ContextPtr& context, const std::function<void()>& then) {
+  const std::string& name = context->argument(0);
+  if (name.starts_with('~') || !is_here(context->core(), name) ||
+      context->map().shadows.contains(name))
+    return then();
+  const auto place = wait_for_members(*context);
+  if (!place) return;
+  find_namesake(context->core(), name, [context, place, then](ClusterId other) {
+    if (other == 0) return then();
+    context->command(map::ChangeShadows{.added = {{context->argument(0), other}}},
+                     [then](uint64_t) { then(); });
+  });
+}
+
+// Among the members that have the template, by their free space above the last tenth. A draw,
+// because all callers would take the emptiest at the same time.
+ClusterId draw_member(Context& context) {
+  const map::Map& map = context.map();
+  const std::string wanted = context.json()["template"].text_or_empty();
+  ClusterId chosen = map.cluster.id;
+  // Another member may lack the tenant.
+  if (!context.caller().tenant.empty()) return chosen;
+  uint64_t sum = 0;
+  for (const ClusterId id : map::directory_members(map)) {
+    const auto* const news = context.core().system->news_of(map.system_members.at(id));
+    if (news == nullptr || is_silent(context.core(), id)) continue;
+    const Value& summary = news->summary;
+    const auto& templates = summary["templates"].elements();
+    const bool has_template =
+        wanted.empty() || std::ranges::count(templates, wanted, &Value::text_or_empty) != 0;
+    const int64_t room = summary["space"]["capacity"].integer_or_zero() / 10 * 9 -
+                         summary["space"]["used"].integer_or_zero();
+    if (!has_template || room <= 0 || summary["severity"].text_or_empty() == "critical") continue;
+    sum += static_cast<uint64_t>(room);
+    if (context.host().random.below(sum) < static_cast<uint64_t>(room)) chosen = id;
+  }
+  return chosen;
+}
+
+class Route : public std::enable_shared_from_this<Route> {
+ public:
+  Route(ContextPtr context, const Call& call, std::string_view path)
+      : context_(std::move(context)), call_(call), path_(path) {}
+
+  void start() {
+    subjects_ = subjects_of(*context_, call_);
+    if (call_name(call_) == "VolumeCreate" && !context_->json()["cluster"].is_null())
+      return place();
+    look_up();
+  }
+
+ private:
+  ClusterId self() const { return context_->map().cluster.id; }
+
+  void place() {
+    Value json = context_->json();
+    const std::string name = json["cluster"].text_or_empty();
+    std::erase_if(*json.object(), [](const auto& member) { return member.first == "cluster"; });
+    context_->set_json(std::move(json));
+    if (name == "any") return subjects_.empty() ? go_to(draw_member(*context_)) : look_up();
+    subjects_.clear();
+    if (const map::SystemMember* const member = named_member(*context_, name)) go_to(member->id);
+  }
+
+  void look_up() {
+    owners_.assign(subjects_.size(), self());
+    const auto here = [this](const std::string& name) { return is_here(context_->core(), name); };
+    if (std::ranges::all_of(subjects_, here)) return found();
+    place_ = wait_for_members(*context_);
+    if (place_) look_up(0);
+  }
+
+  // What no member has is left to this one, which says so in the words of the call.
+  void look_up(size_t index) {
+    if (index == subjects_.size()) {
+      place_.reset();
+      return found();
+    }
+    locate(context_->core(), {subjects_[index], context_->caller().tenant, call_.method == "POST"},
+           [route = shared_from_this(), index](const Result<ClusterId>& owner) {
+             if (!owner.ok() && owner.error().code() != Code::not_found)
+               return fail_for_member(*route->context_, owner.error());
+             if (owner.ok()) route->owners_[index] = *owner;
+             route->look_up(index + 1);
+           });
+  }
+
+  void found() {
+    const std::set<ClusterId> owners(owners_.begin(), owners_.end());
+    if (refusal_ && owners == refused_by_) return context_->end_elsewhere(*refusal_);
+    refused_by_ = owners;
+    if (owners.size() <= 1) return go_to(owners.empty() ? self() : *owners.begin());
+    if (!is_reassign(call_) || context_->careful())
+      return context_->fail(names::refused,
+                            fmt::format("these volumes are in several members, such as '{}' and "
+                                        "'{}': make a request for each member",
+                                        member_name(context_->map(), *owners.begin()),
+                                        member_name(context_->map(), *owners.rbegin())));
+    if (check_own_clients(*context_)) reassign_in_parts(owners);
+  }
+
+  void go_to(ClusterId owner) {
+    if (owner == self()) return run_here();
+    if (is_reassign(call_) && !check_own_clients(*context_)) return;
+    // It may be a repeated deletion, or one out of the trash.
+    if (is_deletion(call_) && trashed_argument(*context_) != nullptr)
+      return context_->fail(
+          names::refused, fmt::format("'{}' is in the trash here, and exists in '{}': name its "
+                                      "member with --in, or use its id",
+                                      context_->argument(0), member_name(context_->map(), owner)));
+    pass_to_owner(
+        context_, owner, path_, to_json(context_->json()),
+        [route = shared_from_this()](Response response) {
+          const std::string error = error_name_in(response);
+          const bool may_have_moved = error == names::does_not_exist || error == names::try_again;
+          if (!may_have_moved || route->subjects_.empty() || ++route->routes_ == routes_max)
+            return route->context_->end_elsewhere(std::move(response));
+          route->refusal_ = std::move(response);
+          route->look_up();
+        });
+  }
+
+  // The Context owns the two functions, so they must not own it.
+  void run_here() {
+    std::vector<std::string> present;
+    for (const std::string& name : subjects_)
+      if (is_here(context_->core(), name)) present.push_back(name);
+    Context* const raw = context_.get();
+    if (!present.empty() && routes_ + 1 < routes_max)
+      context_->if_moved(
+          [raw, present] {
+            return !std::ranges::all_of(
+                present, [raw](const std::string& name) { return is_here(raw->core(), name); });
+          },
+          [raw, &call = call_, path = path_, json = raw->json(), routes = routes_ + 1] {
+            raw->set_json(json);
+            const auto again = std::make_shared<Route>(raw->shared_from_this(), call, path);
+            again->routes_ = routes;
+            again->start();
+          });
+    run_at_owner(context_, call_, self());
+  }
+
+  // Owner by owner. The first failure ends the request. This member goes first, because it refuses
+  // the names that nobody has.
+  void reassign_in_parts(std::set<ClusterId> left, bool has_begun = false) {
+    const ClusterId owner = left.contains(self()) ? self() : *left.begin();
+    left.erase(owner);
+    const Value::Array& all = reassign_items(context_->json()).elements();
+    Value::Array items;
+    for (size_t i = 0; i < all.size(); ++i)
+      if (owners_[i] == owner) items.push_back(all[i]);
+    pass_to_owner(
+        context_, owner, path_, with_reassign_items(context_->json(), items),
+        [route = shared_from_this(), left, has_begun, owner](Response response) {
+          if (response.status != 200 && has_begun)
+            return route->context_->fail(
+                names::timeout,
+                fmt::format("a part of the change was made, and that in '{}' has failed with {}",
+                            member_name(route->context_->map(), owner), error_name_in(response)));
+          if (response.status != 200 || left.empty())
+            return route->context_->end_elsewhere(std::move(response));
+          route->reassign_in_parts(left, true);
+        });
+  }
+
+  const ContextPtr context_;
+  const Call& call_;
+  const std::string path_;
+  std::vector<std::string> subjects_;
+  std::vector<ClusterId> owners_;  // of the subjects
+  std::shared_ptr<void> place_;
+  int routes_ = 0;
+  std::optional<Response> refusal_;  // of the last owners, which may be wrong by now
+  std::set<ClusterId> refused_by_;
+};
+
+}  // namespace
+
+void route_call(const ContextPtr& context, const Call& call, std::string_view path) {
+  if (is_system_list(call)) return gather_list(context, path);
+  std::make_shared<Route>(context, call, path)->start();
+}
+
+void run_at_owner(const ContextPtr& context, const Call& call, ClusterId asker) {
+  context->set_asker(asker);
+  const map::Map& map = context->map();
+  if (is_deletion(call) && asker != map.cluster.id && context->careful())
+    context->note(fmt::format("it was in member '{}'", member_name(map, map.cluster.id)));
+  const auto run = [context, &call] { context->run(call); };
+  if (is_reassign(call)) return translate_clients(context, asker, run);
+  if (is_deletion(call) && asker == map.cluster.id) return shadow_before_deletion(context, run);
+  std::set<std::string> names = new_names_of(*context, call);
+  if (names.empty()) return run();
+  if (auto place = wait_for_members(*context))
+    claim_names(context, std::move(names), std::move(place), run);
+}
+
+}  // namespace sp::api
