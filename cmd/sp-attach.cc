@@ -28,6 +28,8 @@ constexpr const char* own_process =
 // Hosts and such processes take their numbers from one range.
 Status check_client(cli::Remote& remote, const Values& v) {
   if (v.client.value_or(0) <= limits::nodes_max || v.detach) return {};
+  // A missing sp.toml is Code::not_found too.
+  if (remote.member().empty()) SP_CHECK(cli::checked(remote.config()));
   const auto host = remote.get("SpHostDescribe/" + std::to_string(*v.client));
   if (host.ok() || host.error().code() != Code::not_found) return cli::checked(host);
   return Error(Code::invalid, std::string(own_process) + ". 'sp-host list' has no such host");
@@ -62,6 +64,7 @@ int run(cli::Remote& remote, Values& v) {
   if (!v.libvirt.target.empty()) return v.libvirt.print(remote, v.asked.names.front(), v.read_only);
   if (const Status client = check_client(remote, v); !client.ok())
     return remote.failed(client.error());
+  if (!v.serving.is_asked_for()) remote.everywhere();
   const Status known = v.asked.look_up(remote, v.read_only || v.detach, v.shared);
   if (!known.ok()) return remote.failed(known.error());
   const char* const what = v.detach ? "detach" : v.read_only ? "ro" : "rw";

@@ -43,16 +43,16 @@ void add_confirmation(cli::Options& verb, cli::Confirmation& given) {
 }
 
 int list(cli::Remote& remote, const Values& v) {
-  return remote.list(
-      v.volume.empty() ? "SnapshotsList" : "VolumeListSnapshots/" + api::path_part(v.volume),
-      cli::columns::snapshots);
+  if (v.volume.empty()) return remote.list_everywhere("SnapshotsList", cli::columns::snapshots);
+  return remote.everywhere().list("VolumeListSnapshots/" + api::path_part(v.volume),
+                                  cli::columns::snapshots);
 }
 
 int tag(cli::Remote& remote, const Values& v) {
   api::Json json;
   (void)cli::put_tags(json.begin_object().key("tags"), v.tags);  // checked before
-  return remote.change(v.call("SnapshotUpdate"), json.end_object().take(),
-                       fmt::format("snapshot {} tagged", v.name));
+  return remote.everywhere().change(v.call("SnapshotUpdate"), json.end_object().take(),
+                                    fmt::format("snapshot {} tagged", v.name));
 }
 
 int clone(cli::Remote& remote, const Values& v) {
@@ -60,8 +60,9 @@ int clone(cli::Remote& remote, const Values& v) {
   json.begin_object().put("name", v.name_new).put("parent", v.name);
   if (v.size) json.put_number("size", *v.size);
   v.options.put(json);
-  return remote.change("VolumeCreate", json.end_object().take(),
-                       fmt::format("volume {} created of snapshot {}", v.name_new, v.name));
+  return remote.everywhere().change(
+      "VolumeCreate", json.end_object().take(),
+      fmt::format("volume {} created of snapshot {}", v.name_new, v.name));
 }
 
 }  // namespace
@@ -84,8 +85,9 @@ int main(int argc, char** argv) {
       "Run 'COMMAND freeze VOLUME...' before the snapshot and 'COMMAND thaw VOLUME...' after it.");
   creating.check([&] { return cli::check_targets(v.names); });
   creating.run([&] {
-    return cli::while_frozen("sp-snap", v.freeze, cli::volumes_of(v.names),
-                             [&] { return cli::take_snapshots(remote, v.names, v.taken); });
+    return cli::while_frozen("sp-snap", v.freeze, cli::volumes_of(v.names), [&] {
+      return cli::take_snapshots(remote.everywhere(), v.names, v.taken);
+    });
   });
   options.verb("list", "List all snapshots, or the snapshots of one volume.")
       .optional_argument("VOLUME", v.volume, "Name of the volume, or ~ID.")
@@ -93,24 +95,27 @@ int main(int argc, char** argv) {
   cli::SpaceValues space;
   cli::add_snapshot_space(options, remote, space);
   verb("show", "Show the properties of one snapshot.").run([&] {
-    return remote.show(v.call("Snapshot"), cli::columns::snapshot);
+    return remote.everywhere().show(v.call("Snapshot"), cli::columns::snapshot);
   });
   cli::add_snapshot_trash(options, remote, v.trash);
   verb("rename", "Rename a snapshot.").argument("NEW", v.name_new, "New name.").run([&] {
-    return remote.change_text(v.call("SnapshotUpdate"), "rename", v.name_new,
-                              fmt::format("snapshot {} is now {}", v.name, v.name_new));
+    return remote.everywhere().change_text(
+        v.call("SnapshotUpdate"), "rename", v.name_new,
+        fmt::format("snapshot {} is now {}", v.name, v.name_new));
   });
   auto& tagging = verb("tag", "Change the tags of a snapshot.");
   tagging.arguments("NAME=VALUE", v.tags, "Tags to set. An empty value removes the tag.");
   tagging.check([&] { return cli::check_tags(v.tags); }).run([&] { return tag(remote, v); });
   auto& keeping = verb("keep", "Change how long a snapshot is kept (default: permanently).");
   v.taken.stay.add(keeping);
-  keeping.run([&] { return cli::keep_snapshot(remote, v.name, v.taken.stay); });
+  keeping.run([&] { return cli::keep_snapshot(remote.everywhere(), v.name, v.taken.stay); });
   auto& rolling = options.verb("rollback", "Roll a detached volume back to a snapshot.");
   rolling.argument("VOLUME", v.volume, "Name of the volume, or ~ID.");
   rolling.argument("SNAPSHOT", v.name, "Name of the snapshot, or ~ID.");
   add_confirmation(rolling, v.confirmation);
-  rolling.run([&] { return cli::roll_back(remote, v.volume, v.name, v.confirmation.dry_run); });
+  rolling.run([&] {
+    return cli::roll_back(remote.everywhere(), v.volume, v.name, v.confirmation.dry_run);
+  });
   auto& cloning = verb("clone", "Create a volume from a snapshot.")
                       .argument("VOLUME", v.name_new, "Name of the new volume.");
   cloning.room("--size", v.size,

@@ -1,7 +1,9 @@
 // sp-system: joins clusters into one system with one management.
-//   sp-system list | card | add FILE [--as NAME] | join FILE | leave NAME | forget NAME NAME
+//   sp-system list | card | add FILE [--as NAME] | join FILE | leave NAME | forget NAME NAME |
+//             drain NAME [--to NAME] | names [--clear NAME]
 // Exit codes: sp(7).
 #include "cluster/map/system_rules.h"
+#include "tools/admin/system_drain.h"
 #include "tools/admin/system_verbs.h"
 
 using namespace sp;
@@ -36,6 +38,14 @@ int main(int argc, char** argv) {
       .argument("NAME", v.name, "Name of the member.")
       .check(check_name)
       .run([&] { return cli::leave_system(remote, v); });
+  verb("drain", "Move all volumes and snapshots of a member to the other members.")
+      .argument("NAME", v.name, "Name of the member.")
+      .text("--to", "MEMBER", v.to, "Move all to this member (default: where most space is free).")
+      .check(check_name)
+      .run([&] { return cli::drain_member(remote, v); });
+  options.verb("names", "List the names that this cluster and another member both have, or had.")
+      .text("--clear", "NAME", v.name, "Let this name mean the volume of another member again.")
+      .run([&] { return cli::shadowed_names(remote, v); });
   auto& forgetting =
       options.verb("forget", "Permanently remove a member that is lost.")
           .argument("NAME", v.name, "Name of the member.")

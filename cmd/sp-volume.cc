@@ -39,15 +39,20 @@ int create(cli::Remote& remote, const Values& v) {
   if (!v.snapshot.empty()) json.put("parent", v.snapshot);
   if (v.size) json.put_number("size", *v.size);
   v.options.put(json);
-  return remote.create("VolumeCreate", json.end_object().take(),
-                       fmt::format("volume {} created", v.name), v.call("Volume"), v.exist_ok);
+  if (remote.member() == "any") {
+    json.put("cluster", "any");
+    remote.set_member("");
+  }
+  return remote.everywhere().create("VolumeCreate", json.end_object().take(),
+                                    fmt::format("volume {} created", v.name), v.call("Volume"),
+                                    v.exist_ok);
 }
 
 int update(cli::Remote& remote, const Values& v) {
   api::Json json;
   v.options.put(json.begin_object());
-  return remote.change(v.call("VolumeUpdate"), json.end_object().take(),
-                       fmt::format("volume {} updated", v.name));
+  return remote.everywhere().change(v.call("VolumeUpdate"), json.end_object().take(),
+                                    fmt::format("volume {} updated", v.name));
 }
 
 }  // namespace
@@ -60,21 +65,24 @@ int main(int argc, char** argv) {
     return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
   options.verb("list", "List all volumes.").run([&] {
-    return remote.list("VolumesList", cli::columns::volumes);
+    return remote.list_everywhere("VolumesList", cli::columns::volumes);
   });
   verb("show", "Show the properties of one volume.").run([&] {
-    return remote.show(v.call("Volume"), cli::columns::volume);
+    return remote.everywhere().show(v.call("Volume"), cli::columns::volume);
   });
   auto& status =
       options.verb("status", "Show whether volumes are available and have all their copies.");
   status.optional_argument("NAME", v.name, "Show only this volume.");
   status.run([&] {
+    if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok())
+      return remote.failed(owner.error());
     return remote.list_named("VolumesGetStatusQuick", cli::columns::volume_status, v.name);
   });
   cli::add_volume_space(options, remote, v.space);
   auto& info = verb("info", "Show which disks hold a volume.");
   info.run([&] {
-    return remote.list_inside(v.call("VolumeGetInfo"), "objectsPerChain", cli::columns::chains);
+    return remote.everywhere().list_inside(v.call("VolumeGetInfo"), "objectsPerChain",
+                                           cli::columns::chains);
   });
   auto& creating = verb("create", "Create a volume.");
   creating.text("--template", "NAME", v.template_name,
@@ -94,8 +102,8 @@ int main(int argc, char** argv) {
   cli::add_place_verbs(options, remote, v.place);
   auto& renaming = verb("rename", "Rename a volume.").argument("NEW", v.name_new, "New name.");
   renaming.run([&] {
-    return remote.change_text(v.call("VolumeUpdate"), "rename", v.name_new,
-                              fmt::format("volume {} is now {}", v.name, v.name_new));
+    return remote.everywhere().change_text(v.call("VolumeUpdate"), "rename", v.name_new,
+                                           fmt::format("volume {} is now {}", v.name, v.name_new));
   });
   auto& updating = verb("update", "Change the I/O limits and tags of a volume.");
   v.options.add(updating);
@@ -103,7 +111,7 @@ int main(int argc, char** argv) {
   auto& freezing = verb("freeze", "Turn a detached volume into a snapshot of the same name.");
   freezing.duration("--delete-after", v.delete_after,
                     "Delete the snapshot automatically after this time (default: never).");
-  freezing.run([&] { return cli::freeze_volume(remote, v.name, v.delete_after); });
+  freezing.run([&] { return cli::freeze_volume(remote.everywhere(), v.name, v.delete_after); });
   cli::add_volume_trash(options, remote, v.trash);
   replicate::ImageValues images;
   replicate::add_image_verbs(options, remote, images);

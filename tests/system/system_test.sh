@@ -67,7 +67,8 @@ echo "== calls"
 a sp-volume create new --size 4M --template demo --in b
 same "$(column 1 b sp-volume list)" "old new"
 same "$(column 1 c sp-volume list --in b)" "old new"
-same "$(column 1 a sp-volume list)" ""
+same "$(column 1 a sp-volume list --in demo)" ""
+same "$(column 1 a sp-volume list)" "old new"
 refused 2 'does not work with --in' a sp-volume import "$dir/card" image --template demo --in b
 refused 2 'no name for a member' a sp-volume list --in ''
 same "$(api AllClusters/VolumesList | jq -r '[.data.clusters[] | "\(.clusterName)=\(.response.data | length)"] | sort | join(" ")')" "b=2 c=0 demo=0"

@@ -123,6 +123,13 @@ int leave_system(Remote& remote, const SystemValues& values) {
   return tell_change(remote, data, values.dry_run, "remove member", "removed member");
 }
 
+int shadowed_names(Remote& remote, const SystemValues& values) {
+  if (values.name.empty())
+    return remote.list("SpSystemNames", "name NAME, here HERE boolean, alsoIn ALSO_IN");
+  return remote.change("SpSystemNameClear/" + api::path_part(values.name), "{}",
+                       fmt::format("cleared '{}'", values.name));
+}
+
 int forget_member(Remote& remote, const SystemValues& values) {
   const bool dry_run = values.confirmation.dry_run;
   const auto data =

@@ -7,7 +7,7 @@
 namespace sp::cli {
 
 struct SystemValues {
-  std::string file, name, as;
+  std::string file, name, as, to;
   bool dry_run = false, force = false;
   Confirmation confirmation;
 };
@@ -17,6 +17,7 @@ int print_card(Remote& remote);
 int add_member(Remote& remote, const SystemValues& values);
 int join_system(Remote& remote, const SystemValues& values);
 int leave_system(Remote& remote, const SystemValues& values);
+int shadowed_names(Remote& remote, const SystemValues& values);
 int forget_member(Remote& remote, const SystemValues& values);
 
 }  // namespace sp::cli

@@ -21,6 +21,15 @@ Result<bool> is_snapshot(Remote& remote, const std::string& name) {
   return found.error();
 }
 
+Result<bool> is_in_other_member(Remote& remote, const std::string& name) {
+  if (!remote.member().empty()) return false;
+  const auto found = remote.get("Volume/" + api::path_part(name));
+  if (!found.ok() || found->elements().empty()) return false;  // the request itself says why
+  SP_TRY(const Config config, remote.config());
+  return found->elements().front()["clusterId"].text_or_empty() !=
+         api::location_id(config.cluster_id);
+}
+
 }  // namespace
 
 Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared) {
@@ -30,6 +39,10 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
     if (is_one) snapshots.insert(name);
   }
   if (!shared) return {};
+  for (const auto& name : names) {
+    SP_TRY(const bool is_away, is_in_other_member(remote, name));
+    if (is_away) shared_elsewhere.insert(name);
+  }
   SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
   SP_TRY(const api::Value services, remote.get("ServicesList"));
   for (const api::Value& row : attached.elements()) {
@@ -56,7 +69,7 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
 }
 
 Status Reassignment::check_detach(Remote& remote, ClientId client) const {
-  SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
+  SP_TRY(const api::Value attached, remote.attachments());
   for (const auto& name : names) {
     std::string others, exported;
     bool here = false;
@@ -64,8 +77,10 @@ Status Reassignment::check_detach(Remote& remote, ClientId client) const {
       if (row["volume"].text_or_empty() != name && "~" + row["globalId"].text_or_empty() != name)
         continue;
       exported += row["export"].text_or_empty();
-      here = here || row["client"].integer_or_zero() == client;
-      others += (others.empty() ? "" : ", ") + row["client"].text_or_empty();
+      const bool is_own = row["ownClient"].is_null() || row["ownClient"].boolean_or_false();
+      here = here || (is_own && row["client"].integer_or_zero() == client);
+      others += (others.empty() ? "" : ", ") + row["client"].text_or_empty() +
+                (is_own ? "" : " of member ~" + row["clusterId"].text_or_empty());
     }
     if (!here && !exported.empty())
       return Error(Code::refused,
@@ -107,8 +122,9 @@ std::string Reassignment::json(ClientId client, const char* what) const {
     json.begin_object()
         .put(snapshots.count(name) != 0 ? "snapshot" : "volume", name)
         .put_boolean("force", force)
-        .put_numbers(what, clients)
-        .end_object();
+        .put_numbers(what, clients);
+    if (shared_elsewhere.contains(name)) json.put_boolean("shared", true);
+    json.end_object();
   }
   return json.end_array().take();
 }

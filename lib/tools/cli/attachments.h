@@ -16,6 +16,7 @@ struct Reassignment {
   // Clients that keep a volume read-write beside the one that gets it; by its name.
   std::map<std::string, std::vector<ClientId>> writers;
   bool force = false;
+  std::set<std::string> shared_elsewhere{};  // their owners know who writes to them
 
   // Asks management which of the names are snapshots, and who writes to them. Not needed for what
   // is attached for writing: nobody writes to a snapshot, and the answer tells.

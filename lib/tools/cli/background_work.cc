@@ -138,6 +138,17 @@ std::shared_ptr<bool> add_wait_flag(Options& verb, const std::string& until) {
   return wait;
 }
 
+namespace {
+
+WorkLeft move_goes_on(const api::Value& move) {
+  const std::string waits = move["waitsFor"].text_or_empty();
+  return work_goes_on(fmt::format("{}: {}{}", move["phase"].text_or_empty(),
+                                  progress_text(amount_in(move["copied"]), amount_in(move["size"])),
+                                  waits.empty() ? "" : ", waits for " + waits));
+}
+
+}  // namespace
+
 int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
                const std::function<int()>& start) {
   const auto before = described_volume(remote, volume);
@@ -149,11 +160,7 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
     SP_TRY(const api::Value moves, remote.get("SpVolumesMoving"));
     if (const api::Value* const move = row_with(moves, "globalId", id)) {
       looks_without_move = 0;
-      const std::string waits = (*move)["waitsFor"].text_or_empty();
-      return work_goes_on(
-          fmt::format("{}: {}{}", (*move)["phase"].text_or_empty(),
-                      progress_text(amount_in((*move)["copied"]), amount_in((*move)["size"])),
-                      waits.empty() ? "" : ", waits for " + waits));
+      return move_goes_on(*move);
     }
     SP_TRY(const api::Value now, described_volume(remote, "~" + id));
     if (now[goal.member].text_or_empty() == goal.value) return work_is_complete();
@@ -162,6 +169,24 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
                  fmt::format("the move of volume {0} was cancelled, or the volume was changed "
                              "after it: see 'sp-volume show {0}'",
                              volume));
+  });
+}
+
+// The source is asked, so that no third member has to answer.
+int await_move_to_member(Remote& remote, const std::string& volume,
+                         const std::function<int()>& start) {
+  const auto before = described_volume(remote, volume);
+  if (!before.ok()) return remote.failed(before.error());
+  const std::string id = (*before)["globalId"].text_or_empty();
+  if (const int code = start(); code != exit_done) return code;
+  remote.set_member("~" + (*before)["clusterId"].text_or_empty());
+  return follow_work(remote, fmt::format("volume {} has moved", volume), [&]() -> WorkLeft {
+    SP_TRY(const api::Value moves, remote.get("SpVolumesMoving"));
+    if (const api::Value* const move = row_with(moves, "globalId", id)) return move_goes_on(*move);
+    SP_TRY(const api::Value now, remote.get("MultiCluster/Volume/~" + id));
+    if (row_with(now, "clusterId", (*before)["clusterId"].text_or_empty()) == nullptr)
+      return work_is_complete();
+    return Error(Code::failed, fmt::format("the move of volume {} was cancelled", volume));
   });
 }
 

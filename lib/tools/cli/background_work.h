@@ -26,6 +26,8 @@ struct MoveGoal {
 // `start` begins the work and returns an exit code; nothing is awaited unless that is exit_done.
 int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
                const std::function<int()>& start);
+int await_move_to_member(Remote& remote, const std::string& volume,
+                         const std::function<int()>& start);
 // `disks`: numbers; empty: all that are up. exit_damaged: a disk has blocks that are lost.
 int await_scrubs(Remote& remote, const std::vector<std::string>& disks,
                  const std::function<int()>& start);

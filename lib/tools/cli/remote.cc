@@ -204,7 +204,55 @@ Result<Config> Remote::config() const {
   return cluster_.load();
 }
 
+Remote& Remote::everywhere() {
+  is_everywhere_ = true;
+  return *this;
+}
+
+Status Remote::check_not_elsewhere(const std::string& name) {
+  SP_TRY(const Config own, config());
+  for (const char* call : {"MultiCluster/Volume/", "MultiCluster/Snapshot/"}) {
+    const auto found = get(call + api::path_part(name));
+    if (!found.ok() || found->elements().empty()) continue;
+    const std::string owner = found->elements().front()["clusterId"].text_or_empty();
+    if (!owner.empty() && owner != api::location_id(own.cluster_id))
+      return Error(
+          Code::exists,
+          fmt::format("'{}' exists already in member ~{}: choose another name", name, owner));
+  }
+  return {};
+}
+
+Status Remote::turn_to_owner_of(const std::string& volume) {
+  if (!member_.empty() || volume.empty()) return {};
+  const auto found = get("MultiCluster/Volume/" + api::path_part(volume));
+  if (!found.ok()) {
+    // The verb has its own words for the other errors.
+    const Code code = found.error().code();
+    return code == Code::unreachable || code == Code::timed_out ? Status(found.error()) : Status();
+  }
+  SP_TRY(const Config own, config());
+  for (const api::Value& row : found->elements()) {
+    const std::string owner = row["clusterId"].text_or_empty();
+    if (!owner.empty() && owner != api::location_id(own.cluster_id)) member_ = "~" + owner;
+  }
+  return {};
+}
+
+Result<api::Value> Remote::attachments() {
+  if (is_everywhere_ && member_.empty()) {
+    auto all = get("MultiCluster/SpAttachmentsList");
+    const bool is_of_one = !all.ok() && (all.error().code() == Code::refused ||
+                                         all.error().message().starts_with("cluster '"));
+    if (!is_of_one) return all;
+  }
+  return get("SpAttachmentsList");
+}
+
 std::string Remote::routed(const std::string& call) const {
+  const bool is_about_volumes =
+      call.starts_with("Volume") || call.starts_with("Snapshot") || call.starts_with("SpVolume");
+  if (member_.empty() && is_everywhere_ && is_about_volumes) return "MultiCluster/" + call;
   return member_.empty() ? call : fmt::format("RemoteCommand/{}/{}", api::path_part(member_), call);
 }
 
@@ -223,14 +271,23 @@ Result<api::Client*> Remote::client() {
   return &*client_;
 }
 
+// The first release refuses MultiCluster/, and its service may be active during an upgrade.
+bool Remote::refuses_prefix(const Result<api::Value>& answer) const {
+  return member_.empty() && !answer.ok() &&
+         answer.error().message().find("MultiCluster are not available") != std::string::npos;
+}
+
 Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
   SP_TRY(api::Client * client, this->client());
-  return client->get(routed(call), members);
+  auto answer = client->get(routed(call), members);
+  if (refuses_prefix(answer)) return client->get(call, members);
+  return answer;
 }
 
 Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
   SP_TRY(api::Client * client, this->client());
   auto answer = client->post(routed(call), json);
+  if (refuses_prefix(answer)) answer = client->post(call, json);
   if (!answer.ok()) return without_element_number(answer.error());
   return answer;
 }
@@ -285,6 +342,38 @@ int Remote::list(const std::string& call, const char* columns_text,
     for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
   const auto data = get(call, shown);
   return data.ok() ? print(*data, columns_text, false, chosen) : failed(data.error());
+}
+
+int Remote::list_everywhere(const std::string& call, const char* columns_text,
+                            const char* more_in_system) {
+  std::vector<std::string> shown;
+  const std::string with_member = std::string(columns_text) + ", member IN" + more_in_system;
+  // An earlier release does not know the further members.
+  if (output.format != Format::json && *more_in_system == '\0')
+    for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
+  const auto data = everywhere().get(call, shown);
+  if (data.ok()) {
+    const bool is_of_system = !data->elements().empty() && !data->elements()[0]["member"].is_null();
+    return print(*data, is_of_system ? with_member.c_str() : columns_text);
+  }
+  if (!member_.empty() || data.error().code() != Code::unreachable ||
+      !data.error().message().starts_with("cluster '"))
+    return failed(data.error());
+  auto all = get("AllClusters/" + call, shown);
+  if (!all.ok()) return failed(data.error());
+  api::Value::Array rows;
+  std::vector<std::string> missing;
+  for (const api::Value& part : (*all)["clusters"].elements()) {
+    if (!part["error"].is_null()) missing.push_back(part["error"]["descr"].text_or_empty());
+    for (api::Value row : part["response"]["data"].elements()) {
+      if (row.object() != nullptr) row.object()->emplace_back("member", part["clusterName"]);
+      rows.push_back(std::move(row));
+    }
+  }
+  int code = print(api::Value(std::move(rows)), with_member.c_str());
+  for (const std::string& why : missing)
+    code = failed(Error(Code::unreachable, "the list is not complete: " + why));
+  return code;
 }
 
 int Remote::list_named(const std::string& call, const char* columns_text, const std::string& name) {
@@ -379,7 +468,7 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
   if (!there.ok()) return failed(there.error());
   const auto found = objects_in(*there);
   const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();
-  const auto attached = id.empty() ? Result<api::Value>(api::Value()) : get("SpAttachmentsList");
+  const auto attached = id.empty() ? Result<api::Value>(api::Value()) : attachments();
   if (!attached.ok()) return failed(attached.error());
   for (const api::Value& row : attached->elements()) {
     if (row["globalId"].text_or_empty() != id || row["state"].text_or_empty() == "gone") continue;

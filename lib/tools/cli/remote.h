@@ -36,6 +36,16 @@ class Remote {
   enum class Reach { any_member, own_cluster };
   explicit Remote(Options& options, Reach reach = Reach::any_member);
   void set_member(std::string name) { member_ = std::move(name); }  // as --in does
+  // From now on, calls about volumes and snapshots find them in any member of the system, unless
+  // --in is given. Not for a verb that uses the servers, because serials differ between members.
+  Remote& everywhere();
+  // Code::exists if another member has a volume or snapshot of this name.
+  Status check_not_elsewhere(const std::string& name);
+  // As --in with the member that has this volume, if that is not this cluster.
+  Status turn_to_owner_of(const std::string& volume);
+  // SpAttachmentsList. After everywhere() that of all members, if they all answer.
+  Result<api::Value> attachments();
+  const std::string& member() const { return member_; }  // of --in, or empty
   // Code::invalid with --in: for what needs more of a cluster than its API.
   Status check_own_cluster() const;
 
@@ -43,6 +53,10 @@ class Remote {
   // to print, by members that have a column.
   int list(const std::string& call, const char* columns,
            const std::function<bool(const api::Value&)>& chosen = nullptr);
+  // As list(), of all members, with the column IN in a system. If members are unreachable, it
+  // prints the rows of the others and returns exit_unreachable.
+  int list_everywhere(const std::string& call, const char* columns,
+                      const char* more_in_system = "");
   // Of a list, only the object of that name (all when it is empty); Code::not_found.
   int list_named(const std::string& call, const char* columns, const std::string& name);
   // The list that is a member of the answer.
@@ -89,11 +103,13 @@ class Remote {
 
  private:
   Result<api::Client*> client();
+  bool refuses_prefix(const Result<api::Value>& answer) const;
   std::string routed(const std::string& call) const;
 
   Options& options_;
   ClusterOptions cluster_;
   std::string member_;  // empty: this cluster
+  bool is_everywhere_ = false;
   std::chrono::milliseconds given_timeout_{-1};
   std::optional<api::Client> client_;
 };

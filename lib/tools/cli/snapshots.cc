@@ -96,9 +96,9 @@ int delete_snapshots(Remote& remote, const std::vector<std::string>& names,
                      const Confirmation& confirmation) {
   int code = exit_done;
   for (const auto& name : names) {
-    const int one =
-        remote.destroy(confirmation, call_of("Snapshot", name), call_of("SnapshotDelete", name),
-                       fmt::format("snapshot {} deleted", name));
+    const int one = remote.everywhere().destroy(confirmation, call_of("Snapshot", name),
+                                                call_of("SnapshotDelete", name),
+                                                fmt::format("snapshot {} deleted", name));
     if (code == exit_done) code = one;
   }
   return code;

@@ -16,20 +16,25 @@ std::string socket_of(const NodeConfig& node, const api::Value& row) {
 }  // namespace
 
 int list_attachments(cli::Remote& remote) {
-  auto data = remote.get("SpAttachmentsList");
+  auto data = remote.everywhere().attachments();
   if (!data.ok()) return remote.failed(data.error());
   const auto config = remote.config();
   const auto node = config.ok() ? remote.own(*config) : config.error();
+  bool is_of_system = false;
   if (auto* rows = data->array(); rows != nullptr)
     for (api::Value& row : *rows) {
-      const bool here = node.ok() && row["client"].integer_or_zero() == node->id;
+      const bool is_own = row["ownClient"].is_null() || row["ownClient"].boolean_or_false();
+      is_of_system = is_of_system || !row["ownClient"].is_null();
+      const bool here = node.ok() && is_own && row["client"].integer_or_zero() == node->id;
       const auto way = here ? attach::way_of(row["device"].text_or_empty()) : std::nullopt;
       const std::string text =
           way ? std::string(attach::way_name(*way)) : row["target"].text_or_empty();
       row.object()->emplace_back("way", api::Value(text));
       row.object()->emplace_back("socket", api::Value(here ? socket_of(*node, row) : ""));
     }
-  return remote.print(*data, cli::columns::attachments);
+  const std::string with_members =
+      std::string(cli::columns::attachments) + ", member IN, clusterName CLIENT_OF";
+  return remote.print(*data, is_of_system ? with_members.c_str() : cli::columns::attachments);
 }
 
 }  // namespace sp::cli

@@ -14,6 +14,7 @@ Status ImportVolume::make(uint64_t size_bytes) {
     if (remote_.get(call + api::path_part(values_.name)).ok())
       return Error(Code::exists,
                    fmt::format("'{}' exists already: choose another name", values_.name));
+  SP_CHECK(remote_.check_not_elsewhere(values_.name));
   api::Json json;
   json.begin_object().put("name", name_).put("template", values_.template_name);
   json.put_number("size", size_bytes).end_object();

@@ -27,6 +27,7 @@ Result<bool> LandingVolume::is_taken(const Head& head) {
 Result<uint64_t> LandingVolume::land(const Head& head) {
   SP_TRY(const bool taken, is_taken(head));
   SP_TRY(const api::Value there, find());
+  if (there.is_null()) SP_CHECK(remote_.check_not_elsewhere(values_.snapshot));
   // With its volume still there, a receiver ended right after it had taken the snapshot: what it
   // had not noted comes once more, and then the volume goes.
   if (taken && there.is_null())

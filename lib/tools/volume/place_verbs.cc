@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "platform/base/units.h"
 #include "tools/cli/background_work.h"
 
 namespace sp::cli {
@@ -26,6 +27,35 @@ int move(Remote& remote, const PlaceValues& v) {
   if (v.force) json.put_boolean("force", true);
   return remote.change(v.call("SpVolumeMove"), json.end_object().take(),
                        fmt::format("volume {} is moving; see sp-volume moving", v.name));
+}
+
+int move_to_member(Remote& remote, const PlaceValues& v) {
+  api::Json json;
+  v.pace.put(json.begin_object().put("to", v.to));
+  if (!v.template_name.empty()) json.put("template", v.template_name);
+  if (v.dry_run) json.put_boolean("dryRun", true);
+  const auto data = remote.post(v.call("SpVolumeMove"), json.end_object().take());
+  if (!data.ok()) return remote.failed(data.error());
+  std::vector<std::string> names;
+  for (const api::Value& name : (*data)["volumes"].elements())
+    names.push_back(name.text_or_empty());
+  const std::string what =
+      fmt::format("{} with {} snapshots ({}) to '{}'", fmt::join(names, ", "),
+                  (*data)["snapshots"].text_or_empty(),
+                  format_size(static_cast<uint64_t>((*data)["bytes"].integer_or_zero())), v.to);
+  return remote.told(data, v.dry_run ? "would do: move " + what
+                                     : fmt::format("moving {}; see sp-volume moving", what));
+}
+
+Status check_move(const PlaceValues& v, bool wait) {
+  const char* fault = nullptr;
+  if (v.cancel != (v.template_name.empty() && v.to.empty()))
+    fault = "give --template, or --cancel for a volume that is moving";
+  if (v.cancel && !v.to.empty()) fault = "--cancel excludes --to";
+  if (v.dry_run && (v.to.empty() || wait)) fault = "--dry-run needs --to, and excludes --wait";
+  if (v.force && !v.to.empty()) fault = "--to excludes --force";
+  if (v.cancel && wait) fault = "--cancel excludes --wait";
+  return fault == nullptr ? Status() : Error(Code::invalid, fault);
 }
 
 int rebase(Remote& remote, const PlaceValues& v) {
@@ -63,24 +93,29 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   resizing.check([&v] { return checked(parse_size_change(v.size_text)); });
   resizing.flag("--yes", v.shrink_ok,
                 "Allow the volume to shrink. Data beyond the new end is lost.");
-  resizing.run([&] { return resize(remote, v); });
+  resizing.run([&] { return resize(remote.everywhere(), v); });
 
   auto& moving =
-      verb("move", "Move a volume to the disks of another template. The volume stays in use.");
+      verb("move", "Move a volume to another template or member. The volume stays in use.");
   moving.text("--template", "NAME", v.template_name, "Template to move the volume to.");
+  moving.text("--to", "MEMBER", v.to,
+              "Member of the system to move the volume to, with the rest of its virtual machine.");
+  moving.flag("--dry-run", v.dry_run, "With --to, print what would move, and change nothing.");
   moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
   moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
   v.pace.add(moving, "of the copying");
   const auto wait = add_wait_flag(moving, "the volume has moved");
-  moving.check([&v, wait]() -> Status {
-    if (v.cancel && *wait) return Error(Code::invalid, "--cancel excludes --wait");
-    if (v.cancel != v.template_name.empty())
-      return Error(Code::invalid, "give --template, or --cancel for a volume that is moving");
-    return {};
-  });
+  moving.check([&v, wait] { return check_move(v, *wait); });
   moving.run([&, wait] {
-    const auto start = [&] { return move(remote, v); };
-    return *wait ? await_move(remote, v.name, {"templateName", v.template_name}, start) : start();
+    if (!v.to.empty() || v.cancel) {
+      remote.everywhere();
+    } else if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok()) {
+      return remote.failed(owner.error());
+    }
+    const auto start = [&] { return v.to.empty() ? move(remote, v) : move_to_member(remote, v); };
+    if (!*wait) return start();
+    return v.to.empty() ? await_move(remote, v.name, {"templateName", v.template_name}, start)
+                        : await_move_to_member(remote, v.name, start);
   });
   auto& rebasing =
       verb("rebase", "Copy the data of a volume, so that it does not depend on its snapshots.");
@@ -90,10 +125,12 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
                 "Start even if the disks may lack the free space for the copy.");
   v.pace.add(rebasing, "of the copying");
   rebasing.run([&, wait = add_wait_flag(rebasing, "the volume is copied")] {
+    if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok())
+      return remote.failed(owner.error());
     return *wait ? rebase_and_wait(remote, v) : rebase(remote, v);
   });
   options.verb("moving", "List the moves and rebases in progress.").run([&] {
-    return remote.list("SpVolumesMoving", columns::moves);
+    return remote.list_everywhere("SpVolumesMoving", columns::moves, ", to TO_MEMBER");
   });
 }
 

@@ -8,9 +8,9 @@
 namespace sp::cli {
 
 struct PlaceValues {
-  std::string name, size_text, template_name, snapshot;
+  std::string name, size_text, template_name, snapshot, to;
   LimitOptions pace;
-  bool shrink_ok = false, cancel = false, force = false;
+  bool shrink_ok = false, cancel = false, force = false, dry_run = false;
 
   std::string call(const char* name_of_call) const;
 };

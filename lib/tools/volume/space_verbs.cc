@@ -16,6 +16,8 @@ void add_volume_space(Options& options, Remote& remote, SpaceValues& v) {
   });
   space.run([&remote, &v] {
     if (v.total) return remote.show("SpSpaceTotal", columns::space_total);
+    if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok())
+      return remote.failed(owner.error());
     return remote.list_named("VolumesSpace", columns::volume_space, v.name);
   });
 }

@@ -13,7 +13,7 @@ int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
   json.begin_object().put_boolean("snapshot", snapshot);
   if (!v.name_new.empty()) json.put("name", v.name_new);
   const std::string as = v.name_new.empty() ? "" : fmt::format(", as {}", v.name_new);
-  return remote.change(
+  return remote.everywhere().change(
       "SpVolumeUndelete/" + api::path_part(v.name), json.end_object().take(),
       fmt::format("{} {} is back{}", snapshot ? "snapshot" : "volume", v.name, as));
 }
@@ -43,8 +43,8 @@ void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
   v.confirmation.add(deleting, v.name);
   deleting.run([&] {
     const std::string name = api::path_part(v.name);
-    return remote.destroy(v.confirmation, "Volume/" + name, "VolumeDelete/" + name,
-                          fmt::format("volume {} deleted", v.name));
+    return remote.everywhere().destroy(v.confirmation, "Volume/" + name, "VolumeDelete/" + name,
+                                       fmt::format("volume {} deleted", v.name));
   });
   options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {
     return list(remote, false);
