@@ -1,8 +1,10 @@
 // sp-usage: space and operations of a day or a month, from the series of minutes.
 //   sp-usage [volumes | tenants | tag KEY | templates] [--day DAY | --month MONTH] [--csv | --json]
+//            [--with FILE]...
 // Exit codes: sp(7).
 #include <cstdio>
 #include <ctime>
+#include <set>
 
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
@@ -18,6 +20,7 @@ struct Values {
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   std::string day, month, tag;
+  std::vector<std::string> others;
   bool csv = false;
   std::chrono::milliseconds timeout{60'000};
   usage::Period period;
@@ -32,14 +35,33 @@ Status choose_period(Values& v) {
   return {};
 }
 
+Result<std::vector<usage::Source>> sources_of(const Values& v) {
+  std::vector<cli::ClusterOptions> clusters{v.cluster};
+  for (const std::string& path : v.others) {
+    if (path.empty()) return Error(Code::invalid, "--with needs the path of an sp.toml");
+    clusters.push_back({.config = path});
+  }
+  std::vector<usage::Source> sources;
+  std::set<std::pair<std::string, std::string>> seen;
+  for (const cli::ClusterOptions& cluster : clusters) {
+    SP_TRY(const auto config, cluster.load());
+    if (!seen.emplace(config.minute_series.text(), config.cluster_name).second)
+      return Error(Code::invalid, cluster.config +
+                                      " would count a cluster twice: give each cluster once, with "
+                                      "the address of its database in minute_series");
+    SP_TRY(const auto authorization, cli::series_authorization(config));
+    sources.push_back({config.cluster_name,
+                       {config.minute_series, config.cluster_name, v.timeout, authorization}});
+  }
+  return sources;
+}
+
 Status print_report(const Values& v, usage::By by) {
   if (by == usage::By::tag && v.tag.empty()) return Error(Code::invalid, "KEY is empty");
   if (v.csv && v.output.format != cli::Format::table)
     return Error(Code::invalid, "--csv contradicts --json and --format");
-  SP_TRY(const auto config, v.cluster.load());
-  SP_TRY(const auto authorization, cli::series_authorization(config));
-  const usage::Store store(config.minute_series, config.cluster_name, v.timeout, authorization);
-  SP_TRY(const auto report, usage::make_report(store, config.cluster_name, v.period, {by, v.tag}));
+  SP_TRY(const auto sources, sources_of(v));
+  SP_TRY(const auto report, usage::make_report(sources, v.period, {by, v.tag}));
   const auto text =
       v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);
   if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() || std::fflush(stdout) != 0)
@@ -61,6 +83,8 @@ int main(int argc, char** argv) {
                "The day to report: a date such as 2026-12-24, 'today' or 'yesterday'.");
   options.text("--month", "MONTH", v.month,
                "The month to report: a month such as 2026-12, 'this' (default) or 'last'.");
+  options.list("--with", "FILE", v.others,
+               "Add the usage of the cluster with this sp.toml. May be repeated.");
   options.duration("--timeout", v.timeout,
                    "How long to wait for each answer of the time series database (default 60s).");
   options.check([&] { return choose_period(v); });

@@ -189,6 +189,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-system add") printf '%s\n' '--as=NAME' --dry-run --help ;;
     "sp-system join") printf '%s\n' --dry-run --help ;;
     "sp-system leave") printf '%s\n' --dry-run --help ;;
+    "sp-system drain") printf '%s\n' --dry-run --help '--to=MEMBER' ;;
+    "sp-system names") printf '%s\n' '--clear=NAME' --help ;;
     "sp-system forget") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-target ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-target add-group") printf '%s\n' '--address=ADDRESS' --help '--protocol=nvmf|iscsi' ;;
@@ -241,7 +243,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-top servers") printf '%s\n' --help ;;
     "sp-top nodes") printf '%s\n' --help ;;
     "sp-top threads") printf '%s\n' --help ;;
-    "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version '--with=FILE' ;;
     "sp-usage volumes") printf '%s\n' --help ;;
     "sp-usage tag") printf '%s\n' --help ;;
     "sp-usage tenants") printf '%s\n' --help ;;
@@ -265,7 +267,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-volume info") printf '%s\n' --help ;;
     "sp-volume create") printf '%s\n' '--bandwidth=SIZE' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--size=SIZE' '--snapshot=NAME' '--tag=NAME=VALUE' '--template=NAME' ;;
     "sp-volume resize") printf '%s\n' --help --yes ;;
-    "sp-volume move") printf '%s\n' '--bandwidth=SIZE' --cancel --force --help '--iops=N' '--template=NAME' --wait ;;
+    "sp-volume move") printf '%s\n' '--bandwidth=SIZE' --cancel --dry-run --force --help '--iops=N' '--template=NAME' '--to=MEMBER' --wait ;;
     "sp-volume rebase") printf '%s\n' '--bandwidth=SIZE' --force --help '--iops=N' '--snapshot=NAME' --wait ;;
     "sp-volume moving") printf '%s\n' --help ;;
     "sp-volume rename") printf '%s\n' --help ;;
@@ -303,7 +305,7 @@ _sp_verbs() { # command: its verbs
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets ;;
     sp-state) echo save show diff rebuild apply ;;
-    sp-system) echo list card add join leave forget ;;
+    sp-system) echo list card add join leave drain names forget ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name secrets recover-secrets groups portals hosts exports sessions ;;
     sp-template) echo list status show create update sets split delete ;;
     sp-tenant) echo list volumes create update delete assign release ;;

@@ -55,6 +55,12 @@ volume("steady", SEEN, size=10, stored=2, tags={"tenant": "acme", "(tenant)": "o
 writes("steady", {minute: (0, minute * 10) for minute in SEEN})
 volume("snap", TWO[:360], size=10, name="steady@a", kind="snapshot", parent="steady")
 volume("steady", TWO, size=99, stored=99, cluster="another")
+# A volume moves here from a second member at 6:00, and gets a new name.
+put("up", {minute: 1 for minute in TWO} | {DAY + 1: 0}, cluster="second", node="1")
+told("sp_part_age_seconds", TWO[:1380], 3, part="space", cluster="second")
+volume("arrived", TWO[:360], size=2, name="left", tags={"team": "x"}, cluster="second")
+volume("arrived", TWO[360:], size=4, tags={"team": "x"})
+volume("remote", TWO[:720], size=8, tags={"team": "x"}, cluster="second")
 volume("orphan", TWO, name="gone@last", kind="snapshot", parent="gone")
 
 # Counters begin anew: at a lower value, at a higher one, and with a clock that shows no change.

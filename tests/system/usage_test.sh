@@ -78,6 +78,17 @@ holds 'row(.value == null).snapshots_gib_hours == 24 + 18'
 exits 0 sp-usage templates --day "$month-02" --json
 holds 'row(.template == "slow") | .provisioned_gib_hours == 144 and .write_ops == 1080'
 
+sed 's/"test"/"second"/' "$SP_CONFIG" >"$dir/second.toml"
+exits 0 sp-usage --day "$month-02" --json --with "$dir/second.toml"
+holds '.cluster == "test, second" and .space_minutes == 1380 and .operations_minutes == 1439 and .silent_minutes == {"second/1": 1}'
+holds 'row(.id == "arrived") | .volume == "arrived" and .provisioned_gib_hours == 6 * 2 + 18 * 4 and .provisioned_peak_bytes == (4 | gib)'
+exits 0 sp-usage tag team --day "$month-02" --json --with "$dir/second.toml"
+holds 'row(.value == "x") | .volumes == 2 and .provisioned_gib_hours == 84 + 96 and .provisioned_peak_bytes == (12 | gib)'
+exits 2 sp-usage --with "$SP_CONFIG"
+said 'count a cluster twice'
+sed -i "s/:$port\"/:$((port + 2))\"/" "$dir/second.toml"
+exits 7 sp-usage --day "$month-02" --with "$dir/second.toml"
+
 exits 0 sp-usage --day "$month-01" --json
 holds 'row(.id == "fallen").write_ops == 50 + 20 + 70 and row(.id == "swollen").stored_peak_bytes == (5 | gib) and row(.id == "midnight").write_ops == 3'
 exits 0 sp-usage tag tenant --day "$month-01" --json

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <tuple>
 
@@ -32,6 +33,7 @@ struct Account {
   Row row;
   std::set<std::string> volumes;
   bool named_by_volume = false;
+  int64_t named_at = 0;                                   // the minute
   std::vector<std::array<uint64_t, measure_count>> sums;  // of each minute of the day at hand
 
   void close_day() {
@@ -51,64 +53,32 @@ struct Account {
   }
 };
 
+using Accounts = std::map<std::string, Account>;
+
+// For each minute of the period: whether all sources have the figures.
+struct Coverage {
+  std::vector<bool> space, operations;
+};
+
+// Enters the usage of one source into the accounts.
 class Bookkeeper {
  public:
-  Bookkeeper(const Store& store, Report& report)
-      : store_(store),
+  Bookkeeper(const Source& source, Report& report, Accounts& accounts)
+      : cluster_(source.cluster),
+        store_(source.store),
         report_(report),
         period_(report.period),
-        digest_(store, report.grouping.by == By::tag ? report.grouping.tag : "", period_.end) {}
+        digest_(store_, report.grouping.by == By::tag ? report.grouping.tag : "", period_.end),
+        accounts_(accounts) {}
 
-  Status run() {
-    SP_CHECK(read_coverage());
-    // The day before tells where counters stood.
-    for (int64_t day = period_.begin - minutes_a_day; day < period_.end; day += minutes_a_day) {
-      day_ = {day, std::min(day + minutes_a_day, period_.end)};
-      SP_CHECK(read_day());
-    }
-    for (auto& [key, account] : accounts_) {
-      account.row.volumes = static_cast<int64_t>(account.volumes.size());
-      report_.rows.push_back(std::move(account.row));
-    }
-    std::sort(report_.rows.begin(), report_.rows.end(), [](const Row& a, const Row& b) {
-      return std::tie(a.name, a.id) < std::tie(b.name, b.id);
-    });
-    return {};
-  }
+  // `node_prefix` goes before the numbers of its silent nodes.
+  Status read_coverage(Coverage& coverage, const std::string& node_prefix);
+  Status read_day(Period day);
 
  private:
   size_t index(int64_t minute) const { return static_cast<size_t>(minute - period_.begin); }
   bool in_period() const { return day_.begin >= period_.begin; }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
-
-  Status read_coverage() {
-    SP_TRY(const auto all, store_.read({R"(__name__="up",job="sp")",
-                                        R"(__name__="sp_part_age_seconds",part="space")"},
-                                       period_));
-    if (all.empty())
-      return Error(
-          Code::not_found,
-          fmt::format("the series have nothing of cluster {} from {} to {}: sp-watch "
-                      "enable begins them, and a report needs a whole minute",
-                      report_.cluster, minute_text(period_.begin), minute_text(period_.end)));
-    told_.assign(index(period_.end), false);
-    std::vector<bool> asked = told_, failed = told_;
-    for (const Series& series : all) {
-      const bool is_up = series.label("__name__") == "up";
-      for (const Sample& sample : series.samples) {
-        const size_t at = index(sample.ms / ms_a_minute);
-        (is_up ? asked : told_)[at] = true;
-        if (!is_up || sample.value != 0) continue;
-        failed[at] = true;
-        ++report_.silent_minutes[series.label("node")];
-      }
-    }
-    for (size_t at = 0; at < told_.size(); ++at) {
-      report_.space_minutes += told_[at] ? 1 : 0;
-      report_.operations_minutes += asked[at] && !failed[at] ? 1 : 0;
-    }
-    return {};
-  }
 
   Result<Families> list_families() const {
     SP_TRY(const auto all, store_.list({R"(__name__="sp_volume_info")",
@@ -126,22 +96,6 @@ class Bookkeeper {
     return families;
   }
 
-  Status read_day() {
-    SP_TRY(auto families, list_families());
-    if (families.empty()) return {};
-    size_t all_ids = 0;
-    for (const auto& [head, ids] : families) all_ids += ids.size();
-    SP_CHECK(digest_.turn_to(day_, window(), all_ids));
-    while (!families.empty()) {
-      Families some;
-      for (size_t ids = 0; ids < ids_a_call && !families.empty();)
-        ids += some.insert(families.extract(families.begin())).position->second.size();
-      SP_CHECK(read_families(some));
-    }
-    for (auto& [key, account] : accounts_) account.close_day();
-    return {};
-  }
-
   Status read_families(const Families& families) {
     std::vector<std::string> wanted;
     for (const auto& [head, ids] : families) wanted.insert(wanted.end(), ids.begin(), ids.end());
@@ -156,7 +110,7 @@ class Bookkeeper {
         else
           book(head, volume, id, Timeline(window(), by_id[id]));
       }
-      // Nothing else adds to this row today, and a day of sums takes 35 kB.
+      // Nothing else adds to these minutes of the row, and a day of sums takes 35 kB.
       const auto own = accounts_.find(head);
       if (report_.grouping.by == By::volume && own != accounts_.end()) own->second.close_day();
     }
@@ -189,7 +143,7 @@ class Bookkeeper {
         const Labels labels = known.value_or(Labels{});
         Account& account = account_of(key_of(head, volume.at(minute), labels, labels.tag));
         if (!labels.is_snapshot) account.volumes.insert(id);
-        if (account.row.name.empty()) name(account, labels, false);
+        if (account.row.name.empty()) name(account, labels, false, minute);
         for (size_t i = 0; i < counts.size(); ++i) account.row.counts[i] += counts[i];
       }
     }
@@ -200,8 +154,11 @@ class Bookkeeper {
   }
 
   // Where only snapshots are left of a volume, the row has the name of one of them.
-  void name(Account& account, const Labels& labels, bool of_volume) const {
+  void name(Account& account, const Labels& labels, bool of_volume, int64_t minute) const {
     if (report_.grouping.by != By::volume || (account.named_by_volume && !of_volume)) return;
+    // Another source has had the volume later.
+    if (account.named_by_volume && minute < account.named_at) return;
+    account.named_at = minute;
     account.named_by_volume = of_volume;
     account.row.name = labels.name;
     account.row.template_name = labels.template_name;
@@ -220,11 +177,12 @@ class Bookkeeper {
           key_of(head, volume.at(minute), *seen.labels, seen.tag ? *seen.tag : no_tag);
       if (&key != last_key || seen.labels != last_labels) {
         account = &account_of(key);
-        name(*account, *seen.labels, !seen.labels->is_snapshot);
+        name(*account, *seen.labels, !seen.labels->is_snapshot, minute);
         if (!seen.labels->is_snapshot) account->volumes.insert(id);
         last_key = &key;
         last_labels = seen.labels;
       }
+      if (!seen.labels->is_snapshot) account->named_at = std::max(account->named_at, minute);
       const auto at = static_cast<size_t>(minute - day_.begin);
       account->add(seen.labels->is_snapshot ? in_snapshots : stored, at, seen.stored);
       if (!seen.labels->is_snapshot) account->add(provisioned, at, seen.provisioned);
@@ -241,6 +199,7 @@ class Bookkeeper {
     return to - from - 1;
   }
 
+  const std::string cluster_;
   const Store& store_;
   Report& report_;
   const Period period_;
@@ -248,18 +207,80 @@ class Bookkeeper {
   Period day_;
   std::vector<bool> told_;  // for each minute of the period: space was told
   std::map<std::string, Carried> carried_;
-  std::map<std::string, Account> accounts_;
+  Accounts& accounts_;
 };
+
+Status Bookkeeper::read_coverage(Coverage& coverage, const std::string& node_prefix) {
+  SP_TRY(const auto all, store_.read({R"(__name__="up",job="sp")",
+                                      R"(__name__="sp_part_age_seconds",part="space")"},
+                                     period_));
+  if (all.empty())
+    return Error(Code::not_found,
+                 fmt::format("the series have nothing of cluster {} from {} to {}: sp-watch "
+                             "enable begins them, and a report needs a whole minute",
+                             cluster_, minute_text(period_.begin), minute_text(period_.end)));
+  told_.assign(index(period_.end), false);
+  std::vector<bool> asked = told_, failed = told_;
+  for (const Series& series : all) {
+    const bool is_up = series.label("__name__") == "up";
+    for (const Sample& sample : series.samples) {
+      const size_t at = index(sample.ms / ms_a_minute);
+      (is_up ? asked : told_)[at] = true;
+      if (!is_up || sample.value != 0) continue;
+      failed[at] = true;
+      ++report_.silent_minutes[node_prefix + series.label("node")];
+    }
+  }
+  for (size_t at = 0; at < told_.size(); ++at) {
+    if (!told_[at]) coverage.space[at] = false;
+    if (!asked[at] || failed[at]) coverage.operations[at] = false;
+  }
+  return {};
+}
+
+Status Bookkeeper::read_day(Period day) {
+  day_ = day;
+  SP_TRY(auto families, list_families());
+  if (families.empty()) return {};
+  size_t all_ids = 0;
+  for (const auto& [head, ids] : families) all_ids += ids.size();
+  SP_CHECK(digest_.turn_to(day_, window(), all_ids));
+  while (!families.empty()) {
+    Families some;
+    for (size_t ids = 0; ids < ids_a_call && !families.empty();)
+      ids += some.insert(families.extract(families.begin())).position->second.size();
+    SP_CHECK(read_families(some));
+  }
+  return {};
+}
 
 }  // namespace
 
-Result<Report> make_report(const Store& store, const std::string& cluster, Period period,
+Result<Report> make_report(const std::vector<Source>& sources, Period period,
                            const Grouping& grouping) {
-  Report report;
-  report.cluster = cluster;
-  report.period = period;
-  report.grouping = grouping;
-  SP_CHECK(Bookkeeper(store, report).run());
+  Report report{.period = period, .grouping = grouping};
+  Accounts accounts;
+  const std::vector<bool> all_minutes(static_cast<size_t>(period.minutes()), true);
+  Coverage coverage{all_minutes, all_minutes};
+  std::deque<Bookkeeper> keepers;
+  for (const Source& source : sources) {
+    report.cluster += (keepers.empty() ? "" : ", ") + source.cluster;
+    SP_CHECK(keepers.emplace_back(source, report, accounts)
+                 .read_coverage(coverage, sources.size() > 1 ? source.cluster + "/" : ""));
+  }
+  report.space_minutes = std::ranges::count(coverage.space, true);
+  report.operations_minutes = std::ranges::count(coverage.operations, true);
+  // The day before tells where counters stood.
+  for (int64_t day = period.begin - minutes_a_day; day < period.end; day += minutes_a_day) {
+    for (Bookkeeper& keeper : keepers)
+      SP_CHECK(keeper.read_day({day, std::min(day + minutes_a_day, period.end)}));
+    for (auto& [key, account] : accounts) account.close_day();
+  }
+  for (auto& [key, account] : accounts) {
+    account.row.volumes = static_cast<int64_t>(account.volumes.size());
+    report.rows.push_back(std::move(account.row));
+  }
+  std::ranges::sort(report.rows, {}, [](const Row& row) { return std::tie(row.name, row.id); });
   return report;
 }
 

@@ -57,8 +57,14 @@ struct Report {
   std::vector<Row> rows;                          // by name
 };
 
-// Code::not_found when the store has nothing at all of the period.
-Result<Report> make_report(const Store& store, const std::string& cluster, Period period,
+struct Source {
+  std::string cluster;
+  Store store;
+};
+
+// One report of all sources. A volume that has moved between them is one row. Code::not_found when
+// a store has nothing at all of the period.
+Result<Report> make_report(const std::vector<Source>& sources, Period period,
                            const Grouping& grouping);
 
 }  // namespace sp::usage
