@@ -5,6 +5,9 @@
 const lanes = { health: 2, lists: 2, curves: 1 };
 // The rules of the commands that the page shows. A browser cannot turn to the active service itself.
 const rules = { 'Sp-Rules': 'careful', 'Sp-Forward': 'yes' };
+// The member of the system that the page shows, if that is not the cluster which serves it.
+export const member = new URLSearchParams(location.search).get('in')?.match(/^(?!\.+$)[\w.-]+$/)?.[0];
+const prefix = member ? `RemoteCommand/${member}/` : '';
 const feeds = new Map();
 let named = new Set();
 let changed = () => {};
@@ -38,7 +41,7 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
   let answer;
   try {
     const query = json && !post ? `?json=${encodeURIComponent(text)}` : '';
-    const response = await fetch(`ctrl/1.0/${call}${query}`, {
+    const response = await fetch(`ctrl/1.0/${prefix}${call}${query}`, {
       method: post ? 'POST' : 'GET', body: post ? text : undefined, cache: 'no-store',
       headers: { ...isOldService ? {} : rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
     });

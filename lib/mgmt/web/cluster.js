@@ -143,7 +143,7 @@ function systemCard({ members }, stale) {
   const figure = (title, text) => ({ title, class: 'number', cell: row => summaryOf(row) ? text(row.summary) : '' });
   const look = row => stale ? ['unknown', 'Unknown'] : looks[summaryOf(row)?.severity] ?? ['unknown', row.state];
   return card('system', 'Clusters of the system', null, table([
-    { title: 'Member', cell: row => row.own ? `${row.name} (this one)` : row.name },
+    { title: 'Member', cell: row => row.own ? `${row.name} (this one)` : h('a', { href: `?in=${encodeURIComponent(row.name)}` }, row.name) },
     { title: 'Health', cell: row => badge(...look(row)) },
     { title: 'Worst finding', class: 'wide', cell: row => summaryOf(row)?.warnings?.[0]?.text ?? '' },
     figure('Nodes up', ({ nodes }) => `${nodes.up} of ${nodes.all}`),

@@ -1,6 +1,6 @@
 // The page of a cluster (sp-web(7)): the token, the frame around the views, and which one is shown.
 import { may, seesCluster, whoFeed } from './access.js';
-import { ask, keepDrawing, redraw, session } from './api.js';
+import { ask, keepDrawing, member, redraw, session } from './api.js';
 import { auditLog } from './audit.js';
 import { careOverview, oneEntity } from './care.js';
 import { oneDisk, overview } from './cluster.js';
@@ -70,6 +70,7 @@ async function signIn(event) {
 const tokenForm = () => h('main.gate', { key: 'gate' }, h('form.card', { onsubmit: signIn },
   h('.brand', logo(), h('h1', 'Storage cluster')),
   notEncrypted(),
+  wayBack(),
   h('input', { hidden: true, autocomplete: 'username', value: 'sp' }),  // for password managers
   h('label', { for: 'token' }, 'Token of the control API'),
   h('input', { id: 'token', type: 'password', required: true, autocomplete: 'current-password', 'aria-describedby': 'complaint' }),
@@ -80,6 +81,7 @@ const tokenForm = () => h('main.gate', { key: 'gate' }, h('form.card', { onsubmi
 // Every management service serves the page, so the others are the way on when this one is silent
 // or cut off. They are remembered, as it cannot be asked then.
 function otherPages() {
+  if (member) return [];
   const data = seesCluster() ? layoutFeed().data : undefined;
   const others = data?.nodes.filter(node => node.mgmt && node.id !== data.self)
     .sort((a, b) => b.mgmtUp - a.mgmtUp).map(node => [node.name, node.mgmt]);
@@ -97,6 +99,9 @@ function silence() {
       [i > 0 && ', ', h('a', { href: `${location.protocol}//${address}/${location.hash}` }, name)])));
 }
 
+const wayBack = () => member &&
+  h('p', { id: 'member' }, 'This is the member ', h('b', member), '. ', h('a', { href: location.pathname }, `Back to ${location.host}`));
+
 const signedInAs = ({ name, role, expires }) =>
   h('span.dim.cut', { id: 'who', title: expires ? `The token is valid until ${time(expires)}` : null }, `${name} (${role})`);
 
@@ -104,7 +109,7 @@ function frame() {
   const who = whoFeed().data, tabs = allowedTabs();
   const here = place(), [view, tab] = viewAndTab(here.view, tabs);
   const { tone, word } = seesCluster() ? health() : {};
-  const name = [who?.cluster, who?.tenant].filter(Boolean).join(' · ') || 'sp';
+  const name = [member ?? who?.cluster, who?.tenant].filter(Boolean).join(' · ') || 'sp';
   document.title = word ? `${word} · ${name}` : name;
   const skip = event => { event.preventDefault(); document.querySelector('main').focus(); };
   return [
@@ -116,7 +121,7 @@ function frame() {
         h('button', { id: 'theme', type: 'button', onclick: changeTheme }, theme() === 'dark' ? 'Light' : 'Dark'),
         h('button', { id: 'leave', type: 'button', onclick: () => { session.set(null); redraw(); } }, 'Sign out')))),
     silence(),
-    h('main', { key: here.path, tabindex: -1 }, lastOutcome(), view(here), notEncrypted()),
+    h('main', { key: here.path, tabindex: -1 }, wayBack(), lastOutcome(), view(here), notEncrypted()),
   ];
 }
 

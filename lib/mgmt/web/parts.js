@@ -1,5 +1,5 @@
 // What several views are made of.
-import { redraw } from './api.js';
+import { member, redraw } from './api.js';
 import { h } from './dom.js';
 import { count, span } from './format.js';
 
@@ -51,8 +51,17 @@ async function copy({ currentTarget: button }) {
   say(done ? 'Copied' : 'Selected: copy it with Ctrl+C');
 }
 
-export const command = text =>
-  h('.command', h('code', text), h('button', { type: 'button', onclick: copy, 'aria-label': `Copy ${text}` }, 'Copy'));
+// A command that is copied from the page of another member must not act on this cluster.
+function atMember(text) {
+  if (!member) return text;
+  const program = text.match(/^sp-(attach|disk|node|snap|status|template|tenant|volume)\b/)?.[0];
+  return program && !/[&|;]/.test(text) ? `${program} --in=${member}${text.slice(program.length)}` : `# on a node of ${member}: ${text}`;
+}
+
+export function command(ownText) {
+  const text = atMember(ownText);
+  return h('.command', h('code', text), h('button', { type: 'button', onclick: copy, 'aria-label': `Copy ${text}` }, 'Copy'));
+}
 
 export const commands = (...texts) => h('.commands', h('span.dim', 'As a command'), texts.filter(Boolean).map(command));
 
