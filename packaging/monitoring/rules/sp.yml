@@ -112,6 +112,16 @@ groups:
           when: 'An exported volume or an NFS share is not served, because all NVMe/TCP, iSCSI or NFS services that could serve it are down.'
           fix: 'sp-status'
           see: 'EXPORT-UNSERVED'
+      - alert: MoveWaits
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="MOVE-WAITS", severity="critical"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, sc: "yes", source: management}
+        annotations:
+          summary: 'volumes wait for the cluster that they move to'
+          when: 'Volumes cannot be used, because they may belong to another member of the system, and that member does not answer.'
+          fix: 'sp-volume moving'
+          see: 'MOVE-WAITS'
       - alert: StateOld
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="STATE-OLD", severity="critical"}[30s])) > 0
