@@ -102,6 +102,7 @@ sp_test(sim cluster USES sim)
 sp_test(sim data_path USES sim extract APART coding_test.cc)
 sp_test(sim scale USES sim)
 sp_test(sim sites USES sim sites)
+sp_test(sim system USES sim)
 
 foreach(directory fuzz bench cli system)
   add_subdirectory(${directory})

@@ -23,7 +23,7 @@ constexpr auto unknown_kept = seconds(5);  // a command of unknown outcome may s
 constexpr uint64_t patience_ms = 8000;     // with one move, at most
 
 std::string id_text(const map::Map& map, VolumeId volume) {
-  return "~" + api::global_id(map.cluster.id, volume);
+  return "~" + api::global_id(map, volume);
 }
 
 }  // namespace

@@ -24,11 +24,29 @@ constexpr uint32_t calls_tried = 20;  // of an administrator, while no service t
 Cluster::Cluster(uint64_t seed, ClusterSetup given)
     : setup(std::move(given)),
       timeline(setup.watch ? std::optional<Timeline>(*setup.watch) : std::nullopt),
-      world(seed, world_options()),
+      own_world(std::make_unique<io::SimWorld>(seed, world_options())),
+      world(*own_world),
       management(world, [this](NodeId id) { return management_options(id); }) {
+  set_up();
+}
+
+Cluster::Cluster(Cluster& first, uint32_t number, ClusterSetup given)
+    : setup(std::move(given)),
+      place(number),
+      world(first.world),
+      management(
+          world, [this](NodeId id) { return management_options(id); }, number) {
+  set_up();
+}
+
+std::string Cluster::host_name(const std::string& name) const {
+  return place == 0 ? name : std::to_string(place) + "/" + name;
+}
+
+void Cluster::set_up() {
   for (wire::ClusterKey& key : keys_) {
     key.bytes.fill(std::byte{7});
-    if (this->setup.node_keys) key.node_keys = std::make_shared<wire::MemoryKeyStore>();
+    if (setup.node_keys) key.node_keys = std::make_shared<wire::MemoryKeyStore>();
   }
   management.keep_deleted(setup.keep_deleted);
   add_nodes();
@@ -62,12 +80,15 @@ void Cluster::add_nodes() {
   for (uint32_t i = 0; i < first_spare + setup.spare_nodes; ++i) {
     Node node;
     node.id = static_cast<NodeId>(i + 1);
-    node.ip = "10.0.0." + std::to_string(node.id);
+    node.ip =
+        "10.0." + std::to_string(place == 0 ? 0 : 100 + place) + "." + std::to_string(node.id);
     node.voting = i < voters || i >= first_spare;
     node.belongs = i < first_spare;
-    node.beacon.host = &world.add_host("beacon." + std::to_string(node.id), node.ip);
+    node.beacon.host = &world.add_host(host_name("beacon." + std::to_string(node.id)), node.ip);
     for (uint8_t network = 1; network < setup.networks; ++network) {
-      node.other_ips.push_back("10.10" + std::to_string(network) + ".0." + std::to_string(node.id));
+      node.other_ips.push_back("10.10" + std::to_string(network) + "." +
+                               std::to_string(place == 0 ? 0 : 100 + place) + "." +
+                               std::to_string(node.id));
       world.net().add_interface(node.ip, network, node.other_ips.back());
     }
     if ((setup.older >> i & 1) != 0) {
@@ -105,10 +126,10 @@ io::SimOptions Cluster::world_options() {
 
 void Cluster::add_server(Node& node) {
   ServerProcess server;
-  server.host = &world.add_host("serve." + std::to_string(node.id), node.ip);
+  server.host = &world.add_host(host_name("serve." + std::to_string(node.id)), node.ip);
   for (uint32_t d = 0; d < setup.disks_per_server; ++d) {
     server.disks.push_back(++disk_last_);
-    server.paths.push_back("/disk" + std::to_string(server.disks.back()));
+    server.paths.push_back(path_prefix + "/disk" + std::to_string(server.disks.back()));
   }
   server.versions = node.beacon.versions;
   if ((setup.direct >> (node.id - 1) & 1) != 0)
@@ -155,7 +176,7 @@ beacon::Options Cluster::beacon_options(const Node& node) const {
   beacon::Options options;
   options.key = keys_[node.id];
   options.self = {cluster_id, 1, {ServiceKind::beacon, node.id, 1}, node.id, node.beacon.versions};
-  options.cluster_name = "simulated";
+  options.cluster_name = place == 0 ? "simulated" : "member" + std::to_string(place);
   options.nodes = rows_;
   const bool listed = std::any_of(rows_.begin(), rows_.end(),
                                   [&](const map::Node& row) { return row.id == node.id; });
@@ -166,11 +187,11 @@ beacon::Options Cluster::beacon_options(const Node& node) const {
     return Result(rows);
   };
   options.nodes = *options.reload();
-  options.log_path = "/log" + number;
-  options.snapshot_path = "/snapshot" + number;
+  options.log_path = path_prefix + "/log" + number;
+  options.snapshot_path = path_prefix + "/snapshot" + number;
   if (setup.database) options.state_path = ":memory:";
   options.log_frames_bytes = beacon_log_bytes;
-  options.snapshot_bytes = 512u << 10;
+  options.snapshot_bytes = setup.snapshot_bytes;
   options.log_entries_kept = setup.log_entries_kept;
   options.raft = setup.tuning.raft;
   options.commands_max = setup.tuning.beacon_commands_max;

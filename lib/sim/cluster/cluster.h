@@ -35,6 +35,9 @@ class Cluster : public ClusterProcesses {
   static constexpr uint16_t server_port = 4200;
 
   Cluster(uint64_t seed, ClusterSetup setup);
+  // One more cluster in the world of `first`, which outlives it. `place` counts from 1, and gives
+  // it other addresses, paths and another id. Most actors and faults know only the first cluster.
+  Cluster(Cluster& first, uint32_t place, ClusterSetup setup);
   ~Cluster();
 
   // Forms the cluster, makes disks, template and volumes, attaches them and starts the work. What
@@ -126,7 +129,11 @@ class Cluster : public ClusterProcesses {
   ClusterSetup setup;
   std::vector<std::string> log;      // the newest lines
   std::optional<Timeline> timeline;  // of setup.watch
-  io::SimWorld world;
+  const uint32_t place = 0;          // among the clusters of its world
+  const ClusterId cluster_id = 0xc1d2 + place;
+  const std::string path_prefix = place == 0 ? "" : "/" + std::to_string(place);  // of disks
+  const std::unique_ptr<io::SimWorld> own_world;  // null in all but the first
+  io::SimWorld& world;
   Management management;
   Linearizability history;
   uint64_t last_stamp = 0, last_session = 0;
@@ -139,6 +146,8 @@ class Cluster : public ClusterProcesses {
   Lodgers* lodgers = nullptr;
 
  private:
+  void set_up();
+  std::string host_name(const std::string& name) const;
   void add_nodes();
   void upgrade_if_needed(Versions& versions) const;
   Versions versions_at(const std::string& path) const;  // of the server that has a disk there
@@ -160,7 +169,6 @@ class Cluster : public ClusterProcesses {
   std::string check_states();
   std::string check_disk(DiskId disk, const std::string& path);
 
-  static constexpr ClusterId cluster_id = 0xc1d2;
   static constexpr uint16_t beacon_port = 4100;
 
   std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node

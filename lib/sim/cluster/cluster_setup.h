@@ -59,6 +59,7 @@ struct ClusterSetup {
   std::optional<BlockKey> watch;  // a timeline of this block is made
   bool keep_log = true;  // lines in Cluster::log; formatting them costs as much as all else
   std::function<void(std::string_view line)> line_sink;  // besides the lines kept
+  uint64_t snapshot_bytes = 512u << 10;  // of the beacons; the agreed state may take half
 };
 
 // What everybody spoke before protocol and feature level 2.

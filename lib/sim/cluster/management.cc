@@ -59,13 +59,18 @@ struct Management::Request {
   bool over = false;
 };
 
-Management::Management(io::SimWorld& world, std::function<member::Options(NodeId node)> options)
-    : world_(world), options_(std::move(options)), random_(mix64(world.seed() ^ 0x3a9e17u)) {}
+Management::Management(io::SimWorld& world, std::function<member::Options(NodeId node)> options,
+                       uint32_t place)
+    : world_(world),
+      options_(std::move(options)),
+      place_(place),
+      random_(mix64((world.seed() ^ 0x3a9e17u) + (uint64_t{place} << 40))) {}
 
 void Management::add(NodeId node, const std::string& ip) {
   Process& process = processes_.emplace_back();
   process.node = node;
-  process.host = &world_.add_host("mgmt." + std::to_string(node), ip);
+  process.host = &world_.add_host(
+      (place_ == 0 ? "" : std::to_string(place_) + "/") + "mgmt." + std::to_string(node), ip);
 }
 
 Management::Process* Management::of_node(NodeId node) {
@@ -80,8 +85,9 @@ void Management::start(Process& process) {
   process.up = true;
   member::Options member = options_(process.node);
   member.self.start_id = random_.number() | 1;
-  process.service =
-      std::make_unique<api::MgmtService>(process.host->host(), member, token, keep_deleted_);
+  process.service = std::make_unique<api::MgmtService>(
+      process.host->host(), member, token, keep_deleted_, api::SeriesPlaces(),
+      api::Access{.links = make_links ? make_links(process) : nullptr});
   process.mover = std::make_unique<replicate::Mover>(
       process.host->host(), *process.service, member,
       [next = mover_instance_first]() mutable -> Result<uint8_t> {

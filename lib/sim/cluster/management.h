@@ -58,7 +58,11 @@ class Management {
   using Done = std::function<void(const Answer&)>;
 
   // `options` of a process's Member but for its start id, which is drawn.
-  Management(io::SimWorld& world, std::function<member::Options(NodeId node)> options);
+  Management(io::SimWorld& world, std::function<member::Options(NodeId node)> options,
+             uint32_t place = 0);
+
+  // For each process that starts. Null: its cluster cannot be in a system.
+  std::function<std::shared_ptr<api::MemberLinks>(Process& process)> make_links;
 
   void add(NodeId node, const std::string& ip);
   size_t count() const { return processes_.size(); }
@@ -90,6 +94,7 @@ class Management {
 
   io::SimWorld& world_;
   std::function<member::Options(NodeId node)> options_;
+  const uint32_t place_;  // of its cluster
   io::SeededRandom random_;
   std::deque<Process> processes_;
   size_t last_good_ = 0;    // answered last

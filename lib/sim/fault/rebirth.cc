@@ -37,7 +37,8 @@ bool is_in_use(const Cluster& cluster, const std::string& path) {
 
 std::string replace_logs(Cluster& cluster, io::Host& host, const rescue::StateFile& plan) {
   for (const Cluster::Node& node : cluster.nodes)
-    for (const char* name : {"/log", "/snapshot"})
+    for (const std::string& name :
+         {cluster.path_prefix + "/log", cluster.path_prefix + "/snapshot"})
       if (const std::string path = name + std::to_string(node.id);
           cluster.world.disks().exists(path))
         cluster.world.disks().remove(path);
@@ -57,6 +58,10 @@ std::string replace_logs(Cluster& cluster, io::Host& host, const rescue::StateFi
 std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
   io::SeededRandom draws(seed);
   unsettle(cluster, draws);
+  return rebuild_stopped(cluster, draws.number() | 1);
+}
+
+std::string rebuild_stopped(Cluster& cluster, uint64_t era_id) {
   io::Host& host = cluster.world.add_host("rescue", "10.0.9.8").host();
   std::vector<rescue::Place> places;
   for (const Cluster::Node& node : cluster.nodes)
@@ -77,7 +82,7 @@ std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
   auto evidence = rescue::together(std::move(*seen));
   if (!evidence.ok()) return evidence.error().message();
   if (is_kept) {
-    auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, draws.number() | 1, 0});
+    auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, era_id, 0});
     if (!rebuilt.ok()) return rebuilt.error().message();
     for (const rescue::Remark& remark : rebuilt->remarks)
       cluster.note(remark.subject + ": " + remark.text);

@@ -1,0 +1,70 @@
+// Hosts that use volumes of other members.
+#include "system_rig.h"
+
+namespace sp::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("a guest works while its own cluster is down, and only the owner fences it") {
+  SystemRig rig(1, 2);
+  const auto disk = rig.use(1, rig.create(0, "disk"));
+  CHECK_EQ(rig.hosts[1].at(disk.id).item.name, "disk");
+  const api::Value row = rig.ok(rig.get(1, "MultiCluster/AttachmentsList")).elements().at(0);
+  CHECK_EQ(row["client"].integer_or_zero(), rig.hosts[1].client);
+  CHECK_EQ(row["clusterId"].text_or_empty(), api::location_id(rig.member(1).cluster_id));
+  CHECK(rig.ok(rig.get(1, "AttachmentsList")).elements().empty());
+  CHECK_EQ(rig.post(0, "SpSystemLeave/m1").error, "operationRefused");
+
+  rig.ok(rig.post(1, fmt::format("SpNodeRotateKey/{}", rig.hosts[1].client)));
+  rig.pass(8s);
+  rig.end_member(1);
+  rig.pass(15s);
+  rig.goes_on(disk);
+
+  CHECK_EQ(rig.reassign(0, disk.id, "rw", R"(,"onRemoteAttached":"fail")").error,
+           "operationRefused");
+  rig.ok(rig.reassign(0, disk.id, "rw", R"(,"onRemoteAttached":"detachForce")"));
+  rig.until([&] { return rig.hosts[1].taken_away == 1; });
+  rig.verify(SystemRig::Disk{disk.id, disk.book, 0});
+}
+
+TEST_CASE("volumes of two members with the same name and serial are two devices") {
+  SystemRig rig(2, 2);
+  const auto own = rig.use(0, rig.create(0, "disk", "", ""));
+  const auto other = rig.use(0, rig.create(1, "disk", "", ""));
+  CHECK_EQ(rig.hosts[0].at(own.id).item.name, "disk");
+  CHECK_EQ("~" + rig.hosts[0].at(other.id).item.name, other.id);
+
+  rig.end_member(1);
+  rig.pass(8s);
+  rig.goes_on(own);
+  rig.start_member(1);
+  rig.goes_on(other);
+  rig.verify(own);
+  rig.verify(other);
+  rig.until([&] { return rig.get(0, "MultiCluster/Volume/" + other.id).ok(); });
+
+  rig.ok(
+      rig.post(0, "MultiCluster/VolumesReassignWait",
+               fmt::format(R"([{{"volume":"{}","detach":"all"}},{{"volume":"{}","detach":[3]}}])",
+                           own.id, other.id)));
+  CHECK(rig.hosts[0].devices.empty());
+}
+
+TEST_CASE("a member that is forgotten loses its guests and its visits") {
+  SystemRig rig(3, 3);
+  rig.use(1, rig.create(0, "ours"));
+  rig.use(0, rig.create(1, "theirs"));
+  rig.end_member(1);
+  rig.pass(7s);
+  rig.ok(rig.post(2, "SpSystemForget/m1"));
+  rig.until([&] { return rig.hosts[0].taken_away == 1 && rig.hosts[1].taken_away == 1; });
+  CHECK(rig.map(0).client_hosts.empty());
+  CHECK(rig.map(0).visits.empty());
+  CHECK_EQ(rig.get(0, "MultiCluster/Volume/theirs").error, "objectDoesNotExist");
+  rig.ok(rig.get(2, "MultiCluster/Volume/ours"));
+}
+
+}  // namespace
+}  // namespace sp::sim
