@@ -20,6 +20,8 @@ SP_FIRST_YEAR=$first SP_YEARS=${SEEDS:-1000} "$root/${BUILD:-build}/tests/model_
 SP_CRASH_WHOLE=1 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a cluster that loses power while*"
 SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a volume is forced from host to host*"
 SP_TEST_HOSTS=1100 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="many hosts use one cluster*"
+SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) SP_TEST_MEMBERS=64 "$root/${BUILD:-build}/tests/sim_system"
+SP_TEST_MEMBERS=64 SP_TEST_ROWS=98500 "$root/${BUILD:-build}/tests/sim_system" --test-case="a large system*"
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
@@ -34,6 +36,7 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
+[ "$(id -u)" -ne 0 ] || "$here/member_moves_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/install_test.sh"
 [ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
 [ "$(id -u)" -ne 0 ] || { "$root/packaging/deps.sh" frr; "$here/routed_test.sh" frr; }

@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# member_sites_test.sh: recovery points and their replication follow a virtual machine to another member, and one web page manages both members.
+# Clusters 0 and 1 are the system berlin, and cluster 2 is the site rome.
+# shellcheck disable=SC1091,SC2016,SC2154 # what members.sh and browser.sh set and evaluate
+set -euo pipefail
+. "$(dirname "$0")/members.sh"
+. "$(dirname "$0")/browser.sh"
+leave() { stop_browser; }
+id_of() { at "$1" sp-replicate key --json | jq -r .id; }
+set_site() { printf '[site:%s]\n%b\n' "$2" "$3" | at "$1" sp-replicate site set "$2" - >/dev/null; }
+set_care() {
+  printf '[volumecare]\nmode = primary_backup\nremote = rome\npace = 1000\n[policy:gold]\nevery = 15m\nlast = 100\nobjective = 30m\n[template:*]\npolicy = no\n' |
+    at "$1" sp-vcctl config set - >/dev/null
+}
+# A file $dir/N/cut ends what the member says after so many bytes.
+know_rome() {
+  mkdir "$dir/$1/via"
+  cat >"$dir/$1/via/link" <<END
+#!/usr/bin/env bash
+[ ! -e "$dir/$1/cut" ] || exec < <(stdbuf -o0 head -c "\$(cat "$dir/$1/cut")")
+SP_CONFIG="$dir/2/sp.toml" exec "$build/bin/sp-replicate" serve berlin
+END
+  chmod +x "$dir/$1/via/link"
+  set_site "$1" rome "id = $(id_of 2)\nvia = link"
+}
+take() { wait_for "at $1 sp-vcctl take $2"; }
+send() { at "$1" sp-replicate run --json | jq -r '.[] | "\(.how) \(.bytes)"' | xargs; }
+write() { dd if=/dev/urandom of="$dir/dev0/root" bs=64K count="$1" oflag=direct status=none; }
+
+make_members 3 --nodes 1 --disks 1 --size 512M
+join_member 1
+set_site 2 berlin "id = $(id_of 0)\naccept = *"
+know_rome 0
+set_care 0
+at 0 sp-volume create root --size 16M --template demo --tag vmid=7 --tag vc-policy=gold >/dev/null
+at 0 sp-attach root >/dev/null
+write 32
+take 0 vmid=7
+same "$(send 0)" "full 2097152"
+
+echo "== the destination needs the policy and the site"
+refused 5 "the same settings in both members" at 0 sp-volume move root --to m1
+know_rome 1
+set_care 1
+write 1
+take 0 vmid=7
+at 0 sp-volume move root --to m1 --wait >/dev/null
+same "$(at 0 sp-vcctl status --json | jq length)" 0
+same "$(send 0)" ""
+
+echo "== the site takes both members for one sender"
+refused 5 "is known there as cluster" at 1 sp-replicate run
+set_site 2 berlin "id = $(id_of 1)\naccept = *"
+refused 5 "'members'" at 1 sp-replicate run
+set_site 2 berlin "id = $(id_of 0)\nmembers = $(id_of 1)\naccept = *"
+same "$(send 1)" "difference 65536"
+write 2
+take 1 vmid=7
+same "$(send 1)" "difference 131072"
+at 1 sp-replicate verify >/dev/null
+same "$(at 2 sp-vcctl status --json | jq length)" 1
+
+echo "== one member leaves the partial transfer of another alone"
+write 192
+take 1 vmid=7
+echo 7000000 >"$dir/1/cut"
+refused 7 "" at 1 sp-replicate run
+rm "$dir/1/cut"
+same "$(send 0)" ""
+[[ $(send 1) == "resumed "* ]] || fail "the transfer has begun again"
+at 1 sp-replicate verify >/dev/null
+
+echo "== the page opens another member"
+start_browser
+visit "http://127.0.0.1:$((port + 1))/"
+shows '(one("#token").focus(), true)'
+paste_text "$(cat "$dir/0/token")"
+keys "$enter"
+click '#system a'
+shows 'text("#member b") === "m1" && text("#system").includes("m1 (this one)")'
+go volume/root
+click '[data-offer=resize]'
+shows '(one("#field-size").focus(), one("#field-size").select(), true)'
+paste_text 32M
+shows 'text("dialog code").startsWith("sp-volume --in=m1 resize") && !text("dialog").includes("Asking")'
+line=$(value 'text("dialog code")')
+click '#send'
+wait_for '[ "$(blockdev --getsize64 "$dir/dev0/root")" -eq $((32 << 20)) ]'
+at 0 bash -c "$line" >/dev/null
+click '#member a'
+shows '!one("#member") && text("#system").includes("demo (this one)")'
+echo "member_sites_test: passed"

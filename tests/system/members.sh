@@ -1,0 +1,79 @@
+# shellcheck shell=bash
+# members.sh, to be sourced: clusters of real processes that end with the script. Member 0 is named "demo", and member N is "mN". Needs root and a FUSE device.
+# `at N COMMAND...` runs a command on a node of a member, and `on_host N COMMAND...` on its host, which is no node.
+# OLD=FOLDER: the members with an odd number are made by the programs in that folder, and then upgraded.
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
+export PATH=$build/bin:$PATH
+dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-members.XXXXXX")
+port=${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
+members=0
+declare -A block_pids=()
+
+fail() { echo "$(basename "$0" .sh): $*" >&2; exit 1; }
+wait_for() { for _ in $(seq 1200); do if eval "$1" >/dev/null 2>&1; then return 0; fi; sleep 0.1; done; fail "never true: $1"; }
+same() { [ "$1" = "$2" ] || fail "line ${BASH_LINENO[0]}: '$1' is not '$2'"; }
+column() { "${@:2}" --format=tsv --no-header | cut -f"$1" | xargs; }
+refused() { # exit code, words of the message, command...
+  local code=0 said
+  said=$("${@:3}" 2>&1) || code=$?
+  [[ $code = "$1" && $said == *"$2"* ]] || fail "${*:3}: exit code $code: $said"
+}
+name_of() { if [ "$1" -eq 0 ]; then echo demo; else echo "m$1"; fi; }
+cluster() { "$root/examples/local-cluster.sh" "${@:2}" --dir "$dir/$1" --port-base $((port + 100 * $1)) --devices "$dir/dev$1"; }
+at() { SP_CONFIG=$dir/$1/sp.toml SP_NODE=1 "${@:2}"; }
+on_host() { env -u SP_NODE SP_CONFIG="$dir/host$1.toml" "${@:2}"; }
+
+upgrade_member() {
+  cluster "$1" stop all
+  cluster "$1" start all
+  wait_for "at $1 sp-node raise-level 9"
+}
+
+make_members() { # count, options of local-cluster.sh
+  local i pid starting=()
+  members=$1
+  for ((i = 0; i < members; ++i)); do
+    if [ -n "${OLD:-}" ] && ((i % 2 == 1)); then
+      (PATH=$OLD:$PATH cluster "$i" up "${@:2}" && upgrade_member "$i") >/dev/null &
+    else
+      cluster "$i" up "${@:2}" >/dev/null &
+    fi
+    starting+=($!)
+  done
+  for pid in "${starting[@]}"; do wait "$pid"; done
+  for ((i = 0; i < members; ++i)); do wait_for "at $i sp-node keys --json | jq -e 'all(.state == \"enrolled\")'"; done
+}
+
+join_member() { at "$1" sp-system card | at 0 sp-system add - --as "m$1" | at "$1" sp-system join - >/dev/null; }
+
+start_block() {
+  env -u SP_NODE SP_CONFIG="$dir/host$1.toml" sp-block 2>>"$dir/host$1.log" &
+  block_pids[$1]=$!
+}
+kill_block() { { kill -9 "${block_pids[$1]}" && wait "${block_pids[$1]}"; } 2>/dev/null || true; }
+
+# Its devices are in $dir/host-devN.
+make_host() { # member, threads
+  sed "s|^key_file.*|key_file = \"$dir/no-key\"|" "$dir/$1/sp.toml" >"$dir/host$1.toml"
+  printf '\n[host]\nstate_dir = "%s"\nblock_dir = "%s"\nblock_threads = %s\n' "$dir/host$1" "$dir/host-dev$1" "$2" >>"$dir/host$1.toml"
+  at "$1" sp-host add hv | on_host "$1" sp-host join - >/dev/null
+  start_block "$1"
+}
+
+leave() { :; }
+cleanup() {
+  local status=$? i
+  set +e
+  [ "$status" -eq 0 ] || tail -n 12 "$dir"/*/log/mgmt*.log "$dir"/*.log >&2
+  leave
+  for i in "${!block_pids[@]}"; do
+    kill_block "$i"
+    on_host "$i" timeout 20 sp-block --release 2>/dev/null
+  done
+  for ((i = 0; i < members; ++i)); do cluster "$i" down >/dev/null 2>&1 & done
+  wait
+  rm -rf "$dir"
+  exit "$status"
+}
+trap cleanup EXIT
