@@ -232,6 +232,10 @@ if [ "$(id -u)" -eq 0 ]; then
   section "Networks" "\`networks_bench.sh\`: nodes in network namespaces, with disks in memory."
   printf '| case | result |\n|---|---|\n'
   for part in switch faults flaps loss single spread calm; do "$root/tests/bench/networks_bench.sh" $part; done
+  echo
+  section "Members of a system" "\`members_bench.sh\`: two clusters of three nodes on loopback, with disks in memory."
+  printf '| case | median (least to most) |\n|---|---|\n'
+  "$root/tests/bench/members_bench.sh"
 fi
 
 # Only a run that has come to its end changes the page.
