@@ -82,6 +82,8 @@ move_and_kill() { # source|destination|host, service or all, phase
       kill_block 0
       start_block 0
     else
+      # A process that waits for its disk outlives the signal, and would not be started again.
+      wait_for "! ps -o stat= -p '${pids[*]}' | grep -qv Z"
       sleep 1
       cluster "$victim" start all >/dev/null
     fi
