@@ -4,114 +4,75 @@
 
 #include "access/client/guest.h"
 #include "platform/base/checksum.h"
-#include "platform/base/client_id.h"
 
 namespace sp::attach {
 
-namespace {
-
-// A home whose state was rebuilt gets its visits back within this time.
-constexpr auto unlisted_visit_kept = std::chrono::seconds(10);
-
-ClientId client_at(const Owner& owner) {
-  return client_of(owner.self.service.node, owner.self.service.instance);
-}
-
-}  // namespace
-
 Owners::Owners(io::Host& host, member::Options home, Volumes& volumes,
                std::function<void()> changed)
-    : host_(host), home_options_(std::move(home)), volumes_(volumes), changed_(std::move(changed)) {
-  home_ = &start(home_options_);
-}
-
-Owners::Tie& Owners::start(member::Options options) {
-  Tie& tie = ties_[options.self.cluster];
-  tie.owner = {nullptr, options.key, options.self};
-  options.part = wire::MapPart{};
+    : host_(host),
+      volumes_(volumes),
+      changed_(std::move(changed)),
+      home_{nullptr, home.key, home.self},
+      visits_(host, home,
+              {[this](const Owner& owner, const std::vector<map::Change>& changes) {
+                 map_changed(owner, changes);
+               },
+               [this](const Owner& owner) { return volumes_.report(owner); },
+               [this](ClusterId owner) { volumes_.forget(owner); }}) {
+  home.part = wire::MapPart{};
   member::Member::Events events;
-  events.map_changed = [this, &tie](const std::vector<map::Change>& changes) {
-    volumes_.map_changed(tie.owner, changes);
-    tie.is_current = tie.is_current || client::shows_process(tie.member->map(), tie.owner.self);
-    if (!knows_home()) return;
-    follow_visits();
-    index_attachments();
-    changed_();
+  events.map_changed = [this](const std::vector<map::Change>& changes) {
+    is_home_current_ = is_home_current_ || client::shows_process(member_->map(), home_.self);
+    map_changed(home_, changes);
   };
-  events.make_report = [this, &tie] {
-    member::Report report = volumes_.report(tie.owner);
-    report.fenced_index = tie.member->map().index;
+  events.make_report = [this] {
+    member::Report report = volumes_.report(home_);
+    report.fenced_index = member_->map().index;
     return report;
   };
-  tie.member = member::Member::start(host_, std::move(options), std::move(events));
-  tie.owner.view = tie.member.get();
-  return tie;
+  member_ = member::Member::start(host_, std::move(home), std::move(events));
+  home_.view = member_.get();
+}
+
+void Owners::map_changed(const Owner& owner, const std::vector<map::Change>& changes) {
+  volumes_.map_changed(owner, changes);
+  if (!knows_home()) return;
+  if (may_visit()) visits_.follow(home().map());
+  index_attachments();
+  changed_();
 }
 
 bool Owners::knows_home() const {
-  return home_->is_current && std::ranges::none_of(ties_, [](const auto& entry) {
+  return is_home_current_ && home().map().index != 0 &&
+         std::ranges::none_of(visits_.ties(), [](const auto& entry) {
            return entry.second.is_current && entry.second.member->map().index == 0;
          });
 }
 
 size_t Owners::silent_count() const {
-  return static_cast<size_t>(std::ranges::count_if(ties_, [this](const auto& entry) {
-    return &entry.second != home_ && !entry.second.is_current;
-  }));
+  return static_cast<size_t>(std::ranges::count_if(
+      visits_.ties(), [](const auto& entry) { return !entry.second.is_current; }));
 }
 
-void Owners::follow_visits() {
-  if (home_options_.self.service.instance != 1) return;
-  for (const auto& [key, visit] : home().map().visits) {
-    if (visit.client != client_at(home_->owner) || ties_.contains(visit.owner)) continue;
-    auto options = client::guest_options(host_, home_options_, visit);
-    if (options.ok())
-      start(std::move(options).value()).visit = visit;
-    else if (complained_.insert(visit.owner).second)
-      host_.log.error("the volumes of another member cannot be attached",
-                      {{"why", options.error().message()}});
+std::vector<const Owner*> Owners::current_owners() const {
+  std::vector<const Owner*> owners;
+  if (is_home_current_) owners.push_back(&home_);
+  for (const auto& [cluster, tie] : visits_.ties()) {
+    if (tie.is_current && !tie.has_ended) owners.push_back(&tie.owner);
   }
+  return owners;
 }
 
 void Owners::drop_ended(const std::set<ClusterId>& in_use) {
-  if (ties_.size() == 1) return;
-  const io::Instant now = host_.clock.now();
-  for (auto at = ties_.begin(); at != ties_.end();) {
-    auto& [cluster, tie] = *at;
-    const auto visit = home().map().visits.find({client_at(home_->owner), cluster});
-    const bool is_listed = visit != home().map().visits.end();
-    if (&tie == home_ || (is_listed && visit->second.number == tie.visit.number)) {
-      tie.unlisted_since.reset();
-    } else if (!tie.unlisted_since) {
-      tie.unlisted_since = now;
-    }
-    // With a lease, the owner still counts this client as its guest.
-    const bool is_unlisted =
-        tie.unlisted_since && now >= tie.member->lease_until() &&
-        (is_listed || !in_use.contains(cluster) || now - *tie.unlisted_since > unlisted_visit_kept);
-    if (is_listed && tie.is_current && visit->second.trust != tie.visit.trust) {
-      tie.visit.trust = visit->second.trust;
-      client::renew_guest_trust(tie.owner.key, tie.visit);
-    }
-    const bool has_old_contact =
-        is_listed && !tie.is_current &&
-        (visit->second.trust != tie.visit.trust || visit->second.beacons != tie.visit.beacons);
-    tie.has_ended = tie.has_ended || is_unlisted || has_old_contact;
-    if (!tie.has_ended || in_use.contains(cluster) || tie.commands > 0) {
-      ++at;
-      continue;
-    }
-    volumes_.forget(cluster);
-    at = ties_.erase(at);
-  }
-  follow_visits();
+  if (visits_.ties().empty()) return;
+  visits_.drop_ended(home().map(), in_use);
   index_attachments();
 }
 
 // A volume that was born in the own cluster has its serial, as in earlier versions. No serial has
 // the highest bit.
 DeviceId Owners::device_of(const map::GlobalId& born, VolumeId serial) const {
-  if (home_options_.self.service.instance != 1) return serial;
+  if (!may_visit()) return serial;
   if (born.cluster == home().map().cluster.id) return born.serial;
   return static_cast<DeviceId>(mix64(mix64(born.cluster) + born.serial)) | map::hole_bit;
 }
@@ -130,21 +91,21 @@ void Owners::index_attachments() {
   // owner was forgotten comes back with its old count.
   const io::Instant now = host_.clock.now();
   const auto is_silent = [now](const auto& tie) { return now >= tie.second.member->lease_until(); };
-  if (std::ranges::none_of(ties_, is_silent)) moves_seen_.clear();
+  if (now < home().lease_until() && std::ranges::none_of(visits_.ties(), is_silent))
+    moves_seen_.clear();
   std::vector<Attached> rows;
   std::vector<const map::Forward*> forwards;
-  for (const auto& [cluster, tie] : ties_) {
-    if (!tie.is_current || tie.has_ended) continue;
-    const map::Map& map = tie.member->map();
+  for (const Owner* const owner : current_owners()) {
+    const map::Map& map = owner->view->map();
     for (const auto& [key, row] : map.attachments) {
-      if (row.client != client_at(tie.owner)) continue;
+      if (row.client != owner->client()) continue;
       const auto volume = map.volumes.find(row.volume);
       if (volume == map.volumes.end() || volume->second.transit != 0) continue;
-      rows.push_back({&tie.owner, &row, &volume->second, map::born_of(map, row.volume)});
+      rows.push_back({owner, &row, &volume->second, map::born_of(map, row.volume)});
       note_moves(rows.back().born, volume->second.moves);
     }
     for (const auto& [key, row] : map.forwards) {
-      if (row.client != client_at(tie.owner)) continue;
+      if (row.client != owner->client()) continue;
       forwards.push_back(&row);
       note_moves({row.born_in, row.born_as}, row.moves);
     }
@@ -170,12 +131,8 @@ void Owners::index_attachments() {
 
 void Owners::command(ClusterId owner, const map::Command& command,
                      std::function<void(const Result<uint64_t>&)> done) {
-  Tie& tie = ties_.at(owner);
-  ++tie.commands;
-  tie.member->command(command, [&tie, done = std::move(done)](const Result<uint64_t>& result) {
-    --tie.commands;
-    done(result);
-  });
+  if (owner != home_.self.cluster) return visits_.command(owner, command, std::move(done));
+  member_->command(command, std::move(done));
 }
 
 }  // namespace sp::attach

@@ -7,7 +7,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 
 #include "access/attach/volumes.h"
@@ -28,7 +27,7 @@ class Owners {
   // `changed` runs after each change of a map, once the own cluster's map shows this process.
   Owners(io::Host& host, member::Options home, Volumes& volumes, std::function<void()> changed);
 
-  const member::Member& home() const { return *home_->member; }
+  const member::Member& home() const { return *member_; }
   // False also while a map that did not decode is fetched again. attached() is not valid then.
   bool knows_home() const;
   size_t silent_count() const;  // of the other members: those that have not sent their map yet
@@ -44,34 +43,25 @@ class Owners {
   void drop_ended(const std::set<ClusterId>& in_use);
 
  private:
-  struct Tie {
-    Owner owner;
-    std::unique_ptr<member::Member> member;
-    map::Visit visit;
-    bool is_current = false;  // its map has shown this process
-    bool has_ended = false;
-    std::optional<io::Instant> unlisted_since;
-    uint32_t commands = 0;  // under way
-  };
-
-  Tie& start(member::Options options);
-  void follow_visits();
+  void map_changed(const Owner& owner, const std::vector<map::Change>& changes);
+  bool may_visit() const { return home_.self.service.instance == 1; }
+  std::vector<const Owner*> current_owners() const;
   void index_attachments();
   void note_moves(const map::GlobalId& born, uint32_t moves);
   bool is_newest(const map::GlobalId& born, uint32_t moves) const;
   DeviceId device_of(const map::GlobalId& born, VolumeId serial) const;
 
   io::Host& host_;
-  const member::Options home_options_;
   Volumes& volumes_;
   const std::function<void()> changed_;
   std::map<DeviceId, Attached> attached_;
   std::set<DeviceId> forwarded_;
   std::map<map::GlobalId, uint32_t> moves_seen_;
-  std::set<ClusterId> complained_;
   std::set<DeviceId> collided_;
-  std::map<ClusterId, Tie> ties_;
-  Tie* home_ = nullptr;
+  Owner home_;
+  bool is_home_current_ = false;  // its map has shown this process
+  client::Visits visits_;
+  std::unique_ptr<member::Member> member_;
 };
 
 }  // namespace sp::attach

@@ -49,7 +49,8 @@ class LocalVolumes::Handle final : public client::BlockDevice {
 
 const std::shared_ptr<client::Servers>& LocalVolumes::servers_of(const Owner& owner) {
   Link& link = links_[owner.self.cluster];
-  if (!link.servers) link = {owner.view, client::make_servers(host_, owner.key, owner.self)};
+  if (!link.servers)
+    link = {owner.view, client::make_servers(host_, owner.key, owner.self, tuning_)};
   return link.servers;
 }
 
@@ -69,6 +70,17 @@ void LocalVolumes::follow(const Owner& owner, DeviceId device,
   found->second.owner = owner.self.cluster;
   found->second.serial = options.volume;
   found->second.volume->follow(*owner.view, servers_of(owner), options);
+}
+
+client::Volume* LocalVolumes::find(DeviceId device) const {
+  const auto found = open_->find(device);
+  return found == open_->end() ? nullptr : found->second.volume;
+}
+
+std::set<ClusterId> LocalVolumes::owners_in_use() const {
+  std::set<ClusterId> owners;
+  for (const auto& [id, open] : *open_) owners.insert(open.owner);
+  return owners;
 }
 
 void LocalVolumes::map_changed(const Owner& owner, const std::vector<map::Change>& /*changes*/) {

@@ -3,8 +3,10 @@
 #pragma once
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
+#include "access/client/visits.h"
 #include "access/client/volume.h"
 #include "cluster/meter/snapshot.h"
 
@@ -13,12 +15,8 @@ namespace sp::attach {
 // The number of a device on this host. It stays when its volume moves to another member.
 using DeviceId = uint32_t;
 
-// A cluster as this client reaches it: its own, or a member at which it is a guest.
-struct Owner {
-  const member::View* view = nullptr;  // the same in every call, until Volumes::forget
-  wire::ClusterKey key;
-  wire::Identity self;
-};
+// Its view is the same in every call, until Volumes::forget.
+using client::Owner;
 
 class Volumes {
  public:
@@ -41,7 +39,8 @@ class Volumes {
 
 class LocalVolumes final : public Volumes {
  public:
-  explicit LocalVolumes(io::Host& host) : host_(host) {}
+  explicit LocalVolumes(io::Host& host, const client::Tuning& tuning = {})
+      : host_(host), tuning_(tuning) {}
 
   std::unique_ptr<client::BlockDevice> open(const Owner& owner, DeviceId device,
                                             const client::VolumeOptions& options,
@@ -51,6 +50,10 @@ class LocalVolumes final : public Volumes {
   void forget(ClusterId owner) override { links_.erase(owner); }
   member::Report report(const Owner& owner) override;
   void describe(meter::Snapshot& snapshot) override;
+
+  client::Volume* find(DeviceId device) const;  // null: it is not open
+  std::set<ClusterId> owners_in_use() const;
+  const std::shared_ptr<client::Servers>& servers_of(const Owner& owner);
 
  private:
   class Handle;
@@ -65,9 +68,8 @@ class LocalVolumes final : public Volumes {
   };
   using Open = std::map<DeviceId, OpenVolume>;
 
-  const std::shared_ptr<client::Servers>& servers_of(const Owner& owner);
-
   io::Host& host_;
+  const client::Tuning tuning_;
   std::map<ClusterId, Link> links_;
   std::shared_ptr<Open> open_ = std::make_shared<Open>();
 };
