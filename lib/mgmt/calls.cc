@@ -18,11 +18,14 @@
 #include "mgmt/permits.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/settings.h"
+#include "mgmt/system/export_keeper.h"
 #include "mgmt/system/guest_keeper.h"
 #include "mgmt/system/keeper.h"
+#include "mgmt/system/outdated.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
+#include "mgmt/system/puller.h"
 #include "mgmt/system/routing.h"
 #include "mgmt/token.h"
 
@@ -237,6 +240,7 @@ class ApiOverMember : public Api {
     system_keeper_.follow(changes);
     publisher_.follow(changes);
     guest_keeper_.follow(changes);
+    export_keeper_.follow(changes);
   }
   Core& core() override { return *core_; }
   void map_changed() override {
@@ -247,6 +251,8 @@ class ApiOverMember : public Api {
     sealer_.map_changed();
     expiry_.map_changed();
     emptier_.map_changed();
+    outdated_rows_.map_changed();
+    puller_.map_changed();
   }
   void move_waits(VolumeId volume, const std::string& why) override {
     if (why.empty())
@@ -300,6 +306,9 @@ class ApiOverMember : public Api {
   SystemKeeper system_keeper_{core_};
   Publisher publisher_{core_};
   GuestKeeper guest_keeper_{core_};
+  ExportKeeper export_keeper_{core_};
+  OutdatedRows outdated_rows_{core_};
+  Puller puller_{core_};
 };
 
 }  // namespace

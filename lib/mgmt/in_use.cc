@@ -4,6 +4,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/target_views.h"
 #include "mgmt/views.h"
@@ -62,7 +63,16 @@ bool refuse_exported(Context& context, VolumeId volume) {
   const map::Map& map = context.map();
   if (!map::is_exported(map, volume)) return false;
   const std::string name = shown_name(map, map.volumes.at(volume));
-  const auto share = map.shares.find(volume);
+  const auto mark = map.export_marks.find(volume);
+  if (mark != map.export_marks.end() && mark->second.exporter != map.cluster.id) {
+    context.fail(
+        context.careful() ? names::refused : names::in_use,
+        fmt::format("'{}' is {}: first end that there, with sp-target unexport or sp-share "
+                    "delete",
+                    name, exported_text(map, volume)));
+    return true;
+  }
+  const auto share = map.shares.find(map::export_key(map, volume));
   context.fail(context.careful() ? names::refused : names::in_use,
                fmt::format("'{}' is {}: first: {}", name, exported_text(map, volume),
                            share == map.shares.end() ? "sp-target unexport " + name

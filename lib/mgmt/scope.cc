@@ -34,6 +34,14 @@ bool is_held_by(const map::Map& map, const Caller& caller, VolumeId volume) {
   return false;
 }
 
+bool holds_export(const map::Map& map, const Caller& caller, VolumeId key) {
+  const auto remote = map.remote_exports.find(key);
+  if (remote == map.remote_exports.end()) return is_held_by(map, caller, key);
+  if (remote->second.serial != 0) return is_held_by(map, caller, remote->second.serial);
+  return !caller.is_confined() ||
+         (!caller.tenant.empty() && remote->second.tenant == caller.tenant);
+}
+
 bool is_seen_by(const map::Map& map, const Caller& caller, VolumeId volume) {
   if (is_held_by(map, caller, volume)) return true;
   const map::Tenant* const tenant = tenant_of(map, caller);

@@ -14,6 +14,8 @@ const map::Tenant* tenant_of(const map::Map& map, const Caller& caller);
 bool is_given_to(const map::Map& map, const Caller& caller, VolumeId volume);
 // That, or it is attached to the node of a host. The caller sees its attachments and exports.
 bool is_held_by(const map::Map& map, const Caller& caller, VolumeId volume);
+// The same for the volume of the export with this key (map/remote_export.h).
+bool holds_export(const map::Map& map, const Caller& caller, VolumeId key);
 // That, or it is an image of the caller's tenant.
 bool is_seen_by(const map::Map& map, const Caller& caller, VolumeId volume);
 

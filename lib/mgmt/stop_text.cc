@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "api/findings.h"
+#include "cluster/map/remote_export_rules.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
@@ -92,8 +93,8 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
   if (check.is_down) texts.notes.push_back(fmt::format("node {} is down already", node.id));
   std::vector<std::string> attached;
   for (const VolumeId volume : check.attached)
-    if (const auto at = map.volumes.find(volume); at != map.volumes.end())
-      attached.push_back(shown_name(map, at->second));
+    if (const auto row = map::exported_volume(map, volume))
+      attached.push_back(shown_name(map, *row));
   if (!attached.empty())
     texts.notes.push_back("attached there: " + some_of(attached, 20) +
                           "; what uses them stops with the node, or is moved before");

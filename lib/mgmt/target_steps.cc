@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "api/fields.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/scope.h"
 
 namespace sp::api {
 
@@ -84,6 +87,11 @@ bool targets_have_followed(const map::Map& map, uint64_t index,
     if (report == reports.all().end() || report->second->fenced_index < index) return false;
   }
   return std::ranges::all_of(volumes, [&](VolumeId volume) {
+    const auto remote = map.remote_exports.find(volume);
+    if (remote != map.remote_exports.end() &&
+        (remote->second.is_ended ||
+         (remote->second.granted == 0 && map::owner_of(map, volume) != 0)))
+      return false;
     const ClientId owner = map::owner_of(map, volume);
     return owner == 0 || reports.serves(owner, volume);
   });
@@ -123,6 +131,22 @@ Result<const map::Volume*> volume_or_snapshot(Context& context, const std::strin
   const bool is_meant = snapshot.ok() || snapshot.error().code() == Code::transient ||
                         name.find('@') != std::string::npos;
   return is_meant ? snapshot : volume;
+}
+
+Result<VolumeId> export_key_named(Context& context, const std::string& name) {
+  const map::Map& map = context.map();
+  const auto here = volume_or_snapshot(context, name);
+  const VolumeId key = here.ok() ? map::export_key(map, (*here)->id) : 0;
+  if (map.exports.contains(key) || map.shares.contains(key)) return key;
+  const auto id = parse_global_id(name);
+  for (const auto& [other, row] : map.remote_exports) {
+    const bool is_meant = id ? *id == map::GlobalId{row.born_in, row.born_as}
+                             : !here.ok() && !name.empty() && row.name == name;
+    if (is_meant && row.serial == 0 && !row.is_ended && holds_export(map, context.caller(), other))
+      return other;
+  }
+  if (!here.ok()) return here.error();
+  return key;
 }
 
 }  // namespace sp::api

@@ -42,5 +42,8 @@ void watch_targets(const ContextPtr& context, io::Duration patience,
 
 // A volume or a snapshot, by its name or id.
 Result<const map::Volume*> volume_or_snapshot(Context& context, const std::string& name);
+// The key of its export or share (map/remote_export.h), which need not exist yet. The volume is in
+// this cluster, or has left an export here.
+Result<VolumeId> export_key_named(Context& context, const std::string& name);
 
 }  // namespace sp::api

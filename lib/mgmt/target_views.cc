@@ -6,8 +6,10 @@
 #include <set>
 
 #include "api/fields.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/map/target_uuid.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -103,10 +105,25 @@ std::vector<ClientId> homes_of(const map::Map& map, const std::string& group) {
   return {homes.begin(), homes.end()};
 }
 
+std::string exported_name(const map::Map& map, VolumeId key) {
+  return shown_name(map, map::exported_volume(map, key).value_or(map::Volume{.id = key}));
+}
+
+std::string member_of_export(const map::Map& map, VolumeId key) {
+  const auto row = map.remote_exports.find(key);
+  if (row == map.remote_exports.end() || row->second.serial != 0) return "";
+  return member_name(map, row->second.at);
+}
+
 std::string exported_text(const map::Map& map, VolumeId volume) {
-  if (const auto share = map.shares.find(volume); share != map.shares.end())
+  if (const auto mark = map.export_marks.find(volume);
+      mark != map.export_marks.end() && mark->second.exporter != map.cluster.id)
+    return fmt::format("exported or shared by member '{}'",
+                       member_name(map, mark->second.exporter));
+  const VolumeId key = map::export_key(map, volume);
+  if (const auto share = map.shares.find(key); share != map.shares.end())
     return fmt::format("served over NFS as share '{}'", share->second.name);
-  const auto row = map.exports.find(volume);
+  const auto row = map.exports.find(key);
   if (row == map.exports.end()) return "";
   if (row->second.group.empty()) return fmt::format("exported as target '{}'", row->second.name);
   return fmt::format("exported by target group '{}'", row->second.group);
@@ -126,7 +143,9 @@ void put_exports(Json& json, const map::Map& map, const std::vector<VolumeId>& v
     const map::Export& row = found->second;
     const auto protocol = protocol_of_export(map, row);
     const bool nvme = protocol == map::Protocol::nvmf;
-    json.begin_object().put("volume", shown_name(map, map.volumes.at(volume)));
+    json.begin_object().put("volume", exported_name(map, volume));
+    if (const std::string member = member_of_export(map, volume); !member.empty())
+      json.put("member", member);
     json.put("globalId", global_id(map, volume)).put("group", row.group);
     json.put("protocol", protocol ? map::name_of(*protocol) : "");
     json.put("name", nvme ? map::subsystem_name(map, row.group) : row.name);

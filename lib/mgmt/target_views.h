@@ -35,6 +35,10 @@ const map::TargetHost* find_host(const map::Map& map, const std::string& name);
 // The services that are home to a portal of the group, ascending.
 std::vector<ClientId> homes_of(const map::Map& map, const std::string& group);
 
+// What the export or share with this key is shown under (map/remote_export.h).
+std::string exported_name(const map::Map& map, VolumeId key);
+// The member that has its volume; empty: this cluster.
+std::string member_of_export(const map::Map& map, VolumeId key);
 // "exported by target group 'g'", for a message; empty: it is neither exported nor shared.
 std::string exported_text(const map::Map& map, VolumeId volume);
 // The list of SpTargetExports, of these volumes; those that are not exported are left out.

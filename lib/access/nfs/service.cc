@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "access/client/servers.h"
 #include "cluster/map/target_rules.h"
 
 namespace sp::share {
@@ -13,22 +12,16 @@ constexpr auto tick_interval = std::chrono::milliseconds(25);
 // A share that fails on every node goes round ever more slowly.
 constexpr uint32_t tries_first = 3, doublings_max = 5;
 
-member::Options as_file_service(member::Options options) {
-  options.registration.address = name_of(map::Protocol::nfs);
-  return options;
-}
-
 }  // namespace
 
 Service::Service(io::Host& host, member::Options options, MakeSteps make_steps)
     : host_(host),
-      identity_(options.self),
-      self_(client_of(identity_.service.node, identity_.service.instance)),
       make_steps_(std::move(make_steps)),
-      servers_(client::make_servers(host, options.key, identity_)),
-      member_(member::Member::start(host, as_file_service(std::move(options)),
-                                    {[this](const std::vector<map::Change>&) { map_changed(); },
-                                     [this] { return report(); }})),
+      // What is lost is silent when follow() returns: the next report says that the map is in
+      // force.
+      volumes_(host, std::move(options), map::Protocol::nfs, {},
+               {[this] { follow(); }, [this](const std::vector<map::Change>&) { map_changed(); },
+                [this](wire::TargetNews& news) { add_news(news); }}),
       timer_(host.reactor) {
   timer_.arm(tick_interval, [this] { tick(); });
 }
@@ -41,52 +34,33 @@ Service::~Service() {
   }
 }
 
-bool Service::is_registered() const {
-  const auto& services = member_->map().services;
-  const auto row = services.find(identity_.service);
-  return row != services.end() && row->second.up && row->second.start_id == identity_.start_id;
-}
-
-// Of a share that is this process's.
-const map::Attachment* Service::attachment_of(VolumeId volume) const {
-  const map::Map& map = member_->map();
-  const auto share = map.shares.find(volume);
-  if (share == map.shares.end() || share->second.owner != self_ || !is_registered()) return nullptr;
-  return map.attachment(volume, self_);
-}
-
-// What is lost is silent when this returns: the next report says that the map is in force.
 void Service::map_changed() {
-  follow();
-  for (const auto& [id, kept] : kept_) kept.keeper->steps().map_changed();
   std::erase_if(handed_on_,
-                [this](const auto& entry) { return !member_->map().shares.contains(entry.first); });
+                [this](const auto& entry) { return !map().shares.contains(entry.first); });
   take_new();
 }
 
 void Service::follow() {
-  const map::Map& map = member_->map();
   for (const auto& [id, kept] : kept_) {
-    const map::Attachment* const row = attachment_of(id);
-    if (row == nullptr || row->generation != kept.generation)
+    if (volumes_.generation_of(id) != kept.generation)
       kept.keeper->leave(true);
     else
-      kept.keeper->follow(map.shares.at(id), map.volumes.at(id).size_bytes, member_->lease_until());
+      kept.keeper->follow(map().shares.at(id), volumes_.size_of(id),
+                          volumes_.member().lease_until());
   }
 }
 
 void Service::take_new() {
   if (stopping_) return;
-  const map::Map& map = member_->map();
-  for (const auto& [id, share] : map.shares) {
-    const map::Attachment* const row = share.owner == self_ ? attachment_of(id) : nullptr;
-    if (row == nullptr || kept_.contains(id)) continue;
+  for (const auto& [id, share] : map().shares) {
+    const uint32_t generation = share.owner == volumes_.self() ? volumes_.generation_of(id) : 0;
+    if (generation == 0 || kept_.contains(id) || !volumes_.can_open(id)) continue;
     const auto before = handed_on_.find(id);
     const uint32_t tries = tries_first << (before == handed_on_.end() ? 0 : before->second);
-    auto steps = make_steps_({*member_, servers_, self_, id, row->generation, map.index});
+    auto steps = make_steps_({volumes_, id, generation, map().index});
     Kept& kept = kept_[id];
-    kept = {row->generation, std::make_unique<Keeper>(host_, std::move(steps), share, tries)};
-    kept.keeper->follow(share, map.volumes.at(id).size_bytes, member_->lease_until());
+    kept = {generation, std::make_unique<Keeper>(host_, std::move(steps), share, tries)};
+    kept.keeper->follow(share, volumes_.size_of(id), volumes_.member().lease_until());
   }
 }
 
@@ -110,25 +84,17 @@ void Service::stop(Callback<void()> done) {
   for (const auto& [id, kept] : kept_) kept.keeper->leave(false);
 }
 
-void Service::describe(meter::Snapshot& snapshot) const {
-  servers_->meters().describe(member_->map(), snapshot);
+void Service::describe(meter::Snapshot& snapshot) {
+  volumes_.describe(snapshot);
   snapshot.service.exports = kept_.size();
 }
 
-member::Report Service::report() const {
-  member::Report report;
-  report.fenced_index = member_->map().index;
-  report.unreachable = servers_->unreachable();
-  report.news.requests = servers_->meters().requests();
-  wire::TargetNews& news = report.news.target;
+void Service::add_news(wire::TargetNews& news) const {
   for (const auto& [id, kept] : kept_) {
     if (kept.keeper->serving()) news.serving.push_back(id);
     if (std::string text = kept.keeper->trouble(); !text.empty())
       news.troubles.push_back({std::move(text)});
-    if (const uint64_t age_ms = kept.keeper->steps().health().oldest_request_ms; age_ms > 0)
-      report.requests_waiting.emplace_back(id, age_ms);
   }
-  return report;
 }
 
 }  // namespace sp::share

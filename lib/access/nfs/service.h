@@ -6,18 +6,16 @@
 #include <map>
 #include <memory>
 
-#include "access/client/volume.h"
 #include "access/nfs/keeper.h"
+#include "access/target/export_volumes.h"
 #include "cluster/meter/snapshot.h"
 
 namespace sp::share {
 
 // What the Steps of one share may use. All of it outlives them.
 struct Ownership {
-  member::Member& member;
-  std::shared_ptr<client::Servers> servers;
-  ClientId self = 0;
-  VolumeId volume = 0;
+  target::ExportVolumes& volumes;
+  VolumeId volume = 0;  // the key of the share
   uint32_t generation = 0;
   uint64_t since = 0;  // index of the map
   bool direct_writes = false;
@@ -30,29 +28,26 @@ class Service {
   Service(io::Host& host, member::Options options, MakeSteps make_steps);
   ~Service();
 
-  bool is_registered() const;  // the map shows this very process as up
+  bool is_registered() const { return volumes_.is_registered(); }
   // Takes all shares down. They go to other nodes when this process ends.
   void stop(Callback<void()> done);
-  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
+  void describe(meter::Snapshot& snapshot);  // for sp-stat
 
  private:
   struct Kept {
     uint32_t generation = 0;
     std::unique_ptr<Keeper> keeper;
   };
-  const map::Attachment* attachment_of(VolumeId volume) const;
+  const map::Map& map() const { return volumes_.member().map(); }
   void map_changed();
   void follow();
   void take_new();
   void tick();
-  member::Report report() const;
+  void add_news(wire::TargetNews& news) const;
 
   io::Host& host_;
-  const wire::Identity identity_;
-  const ClientId self_;
   MakeSteps make_steps_;
-  std::shared_ptr<client::Servers> servers_;
-  std::unique_ptr<member::Member> member_;
+  target::ExportVolumes volumes_;
   std::map<VolumeId, Kept> kept_;
   std::map<VolumeId, uint32_t> handed_on_;  // how often in a row
   bool stopping_ = false;

@@ -43,11 +43,9 @@ class Steps {
   // The file system gets errors from here on: until then it waits, even for a volume that is lost.
   virtual void abandon() = 0;
 
-  virtual void map_changed() = 0;
   struct Health {
     bool fenced = false;  // a server has said so
     std::string error;    // the last one that the file system got
-    uint64_t oldest_request_ms = 0;
   };
   virtual Health health() const = 0;
 };

@@ -41,28 +41,25 @@ class LinuxSteps final : public Steps {
   ~LinuxSteps() override { *alive_ = false; }
 
   void confirm(Done done) override {
-    own_.member.confirm(own_.since, confirm_patience, begin(std::move(done)));
+    member().confirm(own_.since, confirm_patience, begin(std::move(done)));
   }
 
   void inspect(const map::Share& share, Callback<void(Result<Content::Kind>)> done) override {
     close();
     share_id_ = option_of(share, map::share_option::id);
     // A write that fails for want of room would end the file system.
-    auto volume = client::Volume::open(
-        host_, own_.member, own_.servers,
-        {own_.volume, own_.generation, false, io::Duration::max(), own_.direct_writes});
-    volume->detaching();  // a move is nothing to warn of
-    volume_ = volume.get();
-    unattached_ = std::make_unique<HeldDevice>(host_, std::move(volume), [this, alive = alive_] {
-      if (*alive) device_ = nullptr, volume_ = nullptr;
-    });
-    device_ = unattached_.get();
+    auto volume = own_.volumes.open(own_.volume, io::Duration::max(), own_.direct_writes);
     inspected_ = std::move(done);
-    waits_for_volume_ = true;
     done_ = [this](Status status) {
       if (!status.ok()) return inspected_.call_once(std::move(status).error());
       inspected_.call_once(content_.kind);
     };
+    if (!volume) return end(Error(Code::transient, "its volume is changing to another member"));
+    unattached_ = std::make_unique<HeldDevice>(host_, std::move(volume), [this, alive = alive_] {
+      if (*alive) device_ = nullptr;
+    });
+    device_ = unattached_.get();
+    waits_for_volume_ = true;
     inspection_ = std::make_unique<Inspection>(*device_, share_id_, [this](Result<Content> found) {
       if (found.ok()) content_ = *found;
       end(found.ok() ? Status() : std::move(found).error());
@@ -89,10 +86,14 @@ class LinuxSteps final : public Steps {
   }
 
   void tell_ready(Done done) override {
-    ask(map::AttachmentReady{own_.volume, own_.self, own_.generation, node_}, std::move(done));
+    // A share moves only after it was served once, and its new attachments are ready from the
+    // start.
+    if (member().map().remote_exports.contains(own_.volume)) return begin(std::move(done))({});
+    ask(map::AttachmentReady{own_.volume, own_.volumes.self(), own_.generation, node_},
+        std::move(done));
   }
   void hand_on(Done done) override {
-    if (owner_of(own_.member.map(), own_.volume) == own_.self)
+    if (owner_of(member().map(), own_.volume) == own_.volumes.self())
       return ask(map::MoveExport{own_.volume, 0}, std::move(done));
     begin(std::move(done))(Error(Code::stale, "it is another node's"));
   }
@@ -173,20 +174,17 @@ class LinuxSteps final : public Steps {
     if (mkfs_) mkfs_->kill();
     if (unattached_) close();
     if (waits_for_volume_) end(Error(Code::closed, "the share was given up"));
-    volume_ = nullptr;
     if (device_ != nullptr) device_->abandon();
   }
 
-  void map_changed() override {
-    if (volume_ != nullptr) volume_->map_changed();
-  }
   Health health() const override {
-    if (volume_ == nullptr) return {};
-    return {device_->fenced(), device_->error_last(), volume_->counters().oldest_request_ms};
+    if (device_ == nullptr || abandoned_) return {};
+    return {device_->fenced(), device_->error_last()};
   }
 
  private:
-  const map::Volume& row() const { return own_.member.map().volumes.at(own_.volume); }
+  member::Member& member() const { return own_.volumes.member(); }
+  map::Volume row() const { return own_.volumes.row(own_.volume); }
 
   Done begin(Done done) {
     done_ = std::move(done);
@@ -202,7 +200,7 @@ class LinuxSteps final : public Steps {
 
   void ask(const map::Command& command, Done done) {
     done_ = std::move(done);
-    own_.member.command(command, [this, alive = alive_](Result<uint64_t> index) {
+    member().command(command, [this, alive = alive_](Result<uint64_t> index) {
       if (*alive) end(index.ok() ? Status() : std::move(index).error());
     });
   }
@@ -229,7 +227,7 @@ class LinuxSteps final : public Steps {
       SP_TRY(gate_, Gate::make());
       gate_->open_until(admitted_until_);
     }
-    SP_TRY(std::string config, ganesha_config(own_.member.map().cluster.id, share, mount_point_));
+    SP_TRY(std::string config, ganesha_config(member().map().cluster.id, share, mount_point_));
     server_.reset();
     SP_TRY(server_,
            FileServer::start(
@@ -256,8 +254,7 @@ class LinuxSteps final : public Steps {
   bool waits_for_volume_ = false;  // a step that would never end when `unattached_` goes
   io::Instant admitted_until_;
   std::unique_ptr<Inspection> inspection_;
-  HeldDevice* device_ = nullptr;      // `unattached_`, later the AttachManager's
-  client::Volume* volume_ = nullptr;  // inside it
+  HeldDevice* device_ = nullptr;  // `unattached_`, later the AttachManager's
   std::unique_ptr<HeldDevice> unattached_;
   std::unique_ptr<Child> mkfs_;
   std::unique_ptr<Gate> gate_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "access/client/servers.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/planted.h"
 
@@ -13,16 +12,11 @@ namespace {
 constexpr auto look_interval = std::chrono::milliseconds(100);
 constexpr auto confirm_patience = std::chrono::seconds(5);
 
-member::Options as_target(member::Options options, map::Protocol protocol) {
-  options.registration.address = name_of(protocol);
-  return options;
-}
-
 bool concerns_hosts(const map::Change& change) {
   using map::Table;
   return (change.table >= Table::target_name && change.table <= Table::export_) ||
          change.table == Table::volume || change.table == Table::attachment ||
-         change.table == Table::service;
+         change.table == Table::service || change.table == Table::remote_export;
 }
 
 }  // namespace
@@ -36,13 +30,12 @@ Service::Service(io::Host& host, ServiceOptions options, Addresses& addresses)
     : host_(host),
       options_(std::move(options)),
       self_(client_of(options_.member.self.service.node, options_.member.self.service.instance)),
-      servers_(
-          client::make_servers(host, options_.member.key, options_.member.self, options_.tuning)),
-      member_(member::Member::start(
-          host, as_target(options_.member, options_.protocol),
-          {[this](const std::vector<map::Change>& changes) { map_changed(changes); },
-           [this] { return report(); }})),
-      sources_(host, *member_, servers_, self_),
+      volumes_(host, options_.member, options_.protocol, options_.tuning,
+               {[this] { drop_lost(); },
+                [this](const std::vector<map::Change>& changes) { map_changed(changes); },
+                [this](wire::TargetNews& news) { add_news(news); }}),
+      member_(&volumes_.member()),
+      sources_(host, *member_, volumes_.servers(), self_),
       view_{.self = self_},
       front_(options_.make_front(host, view_)),
       portals_(host, options_.protocol, addresses, *front_),
@@ -54,27 +47,15 @@ Service::Service(io::Host& host, ServiceOptions options, Addresses& addresses)
 
 Service::~Service() { *alive_ = false; }
 
-bool Service::is_registered() const {
-  const auto& services = member_->map().services;
-  const auto row = services.find(options_.member.self.service);
-  return row != services.end() && row->second.up &&
-         row->second.start_id == options_.member.self.start_id;
-}
-
 void Service::map_changed(const std::vector<map::Change>& changes) {
-  drop_lost();
-  for (const auto& [id, owned] : owned_)
-    if (owned.volume != nullptr) owned.volume->map_changed();
   sources_.map_changed();
   if (changes.empty() || std::ranges::any_of(changes, concerns_hosts)) follow();
 }
 
 void Service::drop_lost() {
-  const map::Map& map = member_->map();
   for (auto at = owned_.begin(); at != owned_.end();) {
     const auto& [id, owned] = *at;
-    const map::Attachment* const row = map.attachment(id, self_);
-    if (row != nullptr && row->generation == owned.generation && is_registered()) {
+    if (volumes_.generation_of(id) == owned.generation) {
       ++at;
       continue;
     }
@@ -90,9 +71,9 @@ void Service::follow() {
   const map::Map& map = member_->map();
   uint64_t needed = 0;
   for (const auto& [id, row] : map.exports) {
-    const map::Attachment* const attachment = map.attachment(id, self_);
-    if (row.owner != self_ || attachment == nullptr || !is_registered()) continue;
-    Owned& owned = owned_.try_emplace(id, Owned{attachment->generation, map.index}).first->second;
+    const uint32_t generation = row.owner == self_ ? volumes_.generation_of(id) : 0;
+    if (generation == 0) continue;
+    Owned& owned = owned_.try_emplace(id, Owned{generation, map.index}).first->second;
     if (owned.device) continue;
     if (owned.since <= confirmed_ || SP_PLANTED_BUG(target_answers_before_confirm))
       open(id, owned);
@@ -123,11 +104,8 @@ void Service::confirm(uint64_t index) {
 
 void Service::open(VolumeId id, Owned& owned) {
   const map::Map& map = member_->map();
-  auto volume = client::Volume::open(host_, *member_, servers_,
-                                     {id, owned.generation, map.exports.at(id).read_only,
-                                      options_.room_wait, options_.direct_writes});
-  volume->detaching();  // a move is nothing to warn of
-  owned.volume = volume.get();
+  auto volume = volumes_.open(id, options_.room_wait, options_.direct_writes);
+  if (!volume) return;  // the member that has it has not sent its map yet
   const auto row = map.reservations.find(id);
   owned.device = ExportedDevice::make(
       host_, std::move(volume), row != map.reservations.end() ? row->second : map::Reservation{id},
@@ -153,10 +131,15 @@ void Service::keep(const std::shared_ptr<Keeping>& keeping) {
 
 void Service::show() {
   View view = view_of(member_->map(), options_.protocol, self_);
-  for (auto& [name, group] : view.groups)
-    for (auto& [number, exported] : group.exports)
-      if (const auto owned = owned_.find(exported.volume); owned != owned_.end() && !cut_off_)
-        exported.device = owned->second.device;
+  for (auto& [name, group] : view.groups) {
+    for (auto& [number, exported] : group.exports) {
+      const auto owned = owned_.find(exported.volume);
+      if (owned == owned_.end() || cut_off_) continue;
+      exported.device = owned->second.device;
+      if (member_->map().remote_exports.contains(exported.volume))
+        exported.size_bytes = size_for_hosts(volumes_.size_of(exported.volume));
+    }
+  }
   view.read_elsewhere = [this](VolumeId volume, const std::string& nexus, uint64_t offset,
                                uint32_t size, Access::Done done) {
     sources_.read(volume, nexus, offset, size, std::move(done));
@@ -207,30 +190,21 @@ void Service::ask_for_home() {
                    });
 }
 
-void Service::describe(meter::Snapshot& snapshot) const {
-  servers_->meters().describe(member_->map(), snapshot);
+void Service::describe(meter::Snapshot& snapshot) {
+  volumes_.describe(snapshot);
   snapshot.service.is_target = 1;
   snapshot.service.sessions = front_->sessions().size();
   snapshot.service.exports = owned_.size();
 }
 
-member::Report Service::report() const {
-  member::Report report;
-  report.fenced_index = member_->map().index;
-  report.unreachable = servers_->unreachable();
-  report.news.requests = servers_->meters().requests();
-  wire::TargetNews& news = report.news.target;
+void Service::add_news(wire::TargetNews& news) const {
   for (const auto& [id, owned] : owned_) {
-    if (owned.volume == nullptr) continue;
-    if (!cut_off_) news.serving.push_back(id);
-    if (const uint64_t age_ms = owned.volume->counters().oldest_request_ms; age_ms > 0)
-      report.requests_waiting.emplace_back(id, age_ms);
+    if (owned.device && !cut_off_) news.serving.push_back(id);
   }
   news.sessions = front_->sessions();
   news.session_count = static_cast<uint32_t>(news.sessions.size());
   news.troubles = portals_.troubles();
   secrets_.add_troubles(member_->map(), news.troubles);
-  return report;
 }
 
 }  // namespace sp::target

@@ -14,7 +14,7 @@
 #include <map>
 #include <memory>
 
-#include "access/client/volume.h"
+#include "access/target/export_volumes.h"
 #include "access/target/exported_device.h"
 #include "access/target/portals.h"
 #include "access/target/secret_opener.h"
@@ -40,18 +40,17 @@ class Service {
   Service(io::Host& host, ServiceOptions options, Addresses& addresses);
   ~Service();
 
-  const member::Member& member() const { return *member_; }
+  const member::Member& member() const { return volumes_.member(); }
   const View& view() const { return view_; }
-  bool is_registered() const;  // the map shows this very process as up
+  bool is_registered() const { return volumes_.is_registered(); }
   std::vector<std::string> open_portals() const { return portals_.open(); }
-  void describe(meter::Snapshot& snapshot) const;  // for sp-stat
+  void describe(meter::Snapshot& snapshot);  // for sp-stat
 
  private:
   struct Owned {
     uint32_t generation = 0;
     uint64_t since = 0;                      // index of the map
     std::shared_ptr<ExportedDevice> device;  // null until that is confirmed
-    client::Volume* volume = nullptr;        // inside it
   };
   struct Keeping;
 
@@ -65,14 +64,14 @@ class Service {
   void follow_portals();
   void tick();
   void ask_for_home();
-  member::Report report() const;
+  void add_news(wire::TargetNews& news) const;
 
   io::Host& host_;
   ServiceOptions options_;
   ClientId self_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::shared_ptr<client::Servers> servers_;
-  std::unique_ptr<member::Member> member_;
+  ExportVolumes volumes_;
+  member::Member* const member_;
   std::map<VolumeId, Owned> owned_;
   Sources sources_;
   SecretOpener secrets_{options_.member.key.node_keys};

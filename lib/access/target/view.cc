@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "cluster/map/host_secrets.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/map/target_uuid.h"
 
@@ -82,6 +83,10 @@ const Portal* portal_of_owner(const Group& group, const Exported& exported, cons
   return best;
 }
 
+uint64_t size_for_hosts(uint64_t size_bytes) {
+  return size_bytes / limits::block_bytes * limits::block_bytes;
+}
+
 View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
   View view{.self = self};
   for (const auto& [name, row] : map.target_groups) {
@@ -100,14 +105,14 @@ View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
   }
   for (const auto& [id, row] : map.exports) {
     const auto group = view.groups.find(row.group);
-    const auto volume = map.volumes.find(id);
-    if (group == view.groups.end() || volume == map.volumes.end()) continue;
+    const auto volume = exported_volume(map, id);
+    if (group == view.groups.end() || !volume) continue;
     Exported& exported = group->second.exports[row.number];
     exported = {id,
                 row.number,
                 row.name,
                 uuid_of(map.cluster.id, id),
-                volume->second.size_bytes / limits::block_bytes * limits::block_bytes,
+                size_for_hosts(volume->size_bytes),
                 row.read_only,
                 row.open};
     exported.owner = row.owner;

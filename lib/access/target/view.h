@@ -93,6 +93,8 @@ struct View {
 // rather its own than one that it stands in for. Null: it has none there.
 const Portal* portal_of_owner(const Group& group, const Exported& exported, const Portal& asked);
 
+uint64_t size_for_hosts(uint64_t size_bytes);  // of a volume: its whole blocks
+
 // Without devices, and without read_elsewhere.
 View view_of(const map::Map& map, map::Protocol protocol, ClientId self);
 

@@ -39,6 +39,9 @@ struct Arrival {
   std::vector<VolumeId> originals, snapshots;
   bool is_in_doubt = false;  // the state was rebuilt, and may have lost the arrival
   uint64_t ended_index = 0;
+  // One element for each image that this cluster has (map/replica.h): its serial at the source, and
+  // the snapshot here. That snapshot does not belong to the arrival.
+  std::vector<VolumeId> images{}, bases{};
 };
 
 template <class V, class R>
@@ -55,6 +58,8 @@ void fields(V& v, R& row) {
   v("snapshots", row.snapshots);
   v("in_doubt", row.is_in_doubt);
   v("ended_index", row.ended_index);
+  v("images", row.images);
+  v("bases", row.bases);
 }
 
 // Also lists the clients as guests. It may be repeated.
@@ -69,7 +74,7 @@ struct BeginCopy {
     VolumeId family = 0;
     VolumeId target = 0;
     // What the mover compares the target with. The copy goes back to it, if it has other content:
-    // to that snapshot, or to nothing for 0.
+    // to that snapshot or image, or to nothing for 0.
     VolumeId since = 0;
     uint64_t size_bytes = 0;
     std::string template_name;

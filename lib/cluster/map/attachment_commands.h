@@ -47,6 +47,7 @@ struct AttachmentGone {
 struct ReassignBeside {
   std::vector<Reassignment> volumes;
   std::set<VolumeId> forced;
+  std::set<VolumeId> pulled{};  // their new writers get Attachment::pulls, if they are guests
 };
 // The attachments that `detach` names become `offered`. Each client answers by AttachmentGone, or,
 // when somebody has the device open, by AttachmentKept.

@@ -59,6 +59,7 @@ struct Departure {
   // The state was rebuilt, and may have lost the hand-over. Nothing is read or written until the
   // destination has said that the volumes have arrived, or that they never will.
   bool is_in_doubt = false;
+  VolumeId image = 0;  // that the reader has attached (map/replica.h); other moves may read it too
 
   bool is_open() const { return phase < DeparturePhase::handed_over; }
 };
@@ -97,6 +98,7 @@ void fields(V& v, R& row) {
   v("cut", row.cut);
   v("hold_ms", row.hold_ms);
   v("in_doubt", row.is_in_doubt);
+  v("image", row.image);
 }
 
 template <class V, class R>
@@ -158,6 +160,17 @@ struct EndDeparture {
 };
 struct DropForwards {
   std::vector<std::pair<VolumeId, ClientId>> keys;
+};
+
+// The state was rebuilt from a copy that is older than the moves of these rows. Each is replaced
+// by a snapshot with a new global id and no name, unless it has moved `moves` times itself.
+struct RetireOutdated {
+  struct Item {
+    VolumeId volume = 0;
+    uint32_t moves = 0;  // of the row at the owner
+  };
+  ClusterId owner = 0;
+  std::vector<Item> items;
 };
 
 }  // namespace sp::map

@@ -1,11 +1,15 @@
 #include "cluster/map/departure_rules.h"
 
 #include <algorithm>
+#include <unordered_set>
 
 #include "cluster/map/field_codec.h"
+#include "cluster/map/remote_export_rules.h"
+#include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
+#include "platform/base/planted.h"
 
 namespace sp::map {
 
@@ -15,11 +19,93 @@ bool moves_volume(const Departure& departure, VolumeId volume) {
   return std::ranges::binary_search(departure.volumes, volume);
 }
 
-// A recovery point stays whole: it goes with its virtual machine, or stays with another one.
-bool goes_along(const Departure& departure, const Volume& row, const Lineage& lineage) {
-  const auto entity = row.tags.find("vc-entity");
-  if (entity == row.tags.end()) return moves_volume(departure, lineage.source);
-  return entity->second == departure.entity && !row.tags.contains("sp-from");
+std::string tag_value(const Volume& row, const char* key) {
+  const auto tag = row.tags.find(key);
+  return tag == row.tags.end() ? "" : tag->second;
+}
+
+// As care::key_of: what recovery points know a volume by.
+std::string point_key_of(const Map& map, const Volume& volume) {
+  const std::string key = tag_value(volume, "vc-id");
+  return key.empty() ? global_id_text(map, volume.id) : key;
+}
+
+// A recovery point stays whole. It goes along if it has the label of the virtual machine or one of
+// its volumes. Labels are changed and used again, so it stays with a volume of it that stays,
+// unless it has both the label and a volume that moves.
+class PointsAlong {
+ public:
+  PointsAlong(const Map& map, const Departure& departure) : map_(map), departure_(departure) {
+    for (const VolumeId id : departure.volumes)
+      moving_.insert(point_key_of(map, map.volumes.at(id)));
+  }
+
+  void add(const Volume& snapshot) {
+    const std::string& label = snapshot.tags.at("vc-entity");
+    Point& point = points_[{label, tag_value(snapshot, "vc-slot")}];
+    point.snapshots.push_back(&snapshot);
+    point.has_label = label == departure_.entity;
+    point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
+  }
+
+  void append_to(std::vector<VolumeId>& snapshots) {
+    for (const auto& [name, point] : points_) {
+      if (!goes(point)) continue;
+      for (const Volume* const row : point.snapshots) snapshots.push_back(row->id);
+    }
+  }
+
+ private:
+  struct Point {
+    std::vector<const Volume*> snapshots;
+    bool has_label = false, has_volume = false;
+  };
+
+  bool goes(const Point& point) {
+    if (point.has_label == point.has_volume || SP_PLANTED_BUG(departure_takes_points_by_label))
+      return point.has_label;
+    return std::ranges::none_of(
+        point.snapshots, [this](const Volume* row) { return stays(tag_value(*row, "vc-volume")); });
+  }
+
+  bool stays(const std::string& key) {
+    if (moving_.contains(key)) return false;
+    if (!living_) {
+      living_.emplace();
+      for (const auto& [id, row] : map_.volumes) {
+        if (!is_snapshot(map_, id) && !is_in_trash(map_, id) && row.transit == 0)
+          living_->insert(point_key_of(map_, row));
+      }
+    }
+    return living_->contains(key);
+  }
+
+  const Map& map_;
+  const Departure& departure_;
+  std::set<std::string> moving_;
+  std::optional<std::unordered_set<std::string>> living_;
+  std::map<std::pair<std::string, std::string>, Point> points_;  // by label and slot
+};
+
+std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure) {
+  std::vector<VolumeId> snapshots;
+  PointsAlong points(map, departure);
+  for (const auto& [id, lineage] : map.lineages) {
+    if (!lineage.frozen || lineage.cut != 0) continue;
+    const Volume& row = map.volumes.at(id);
+    const bool is_of_point = row.tags.contains("vc-entity");
+    if ((!is_of_point && !moves_volume(departure, lineage.source)) || row.transit != 0 ||
+        is_in_trash(map, id) || departure_of(map, id) != nullptr)
+      continue;
+    // What was received or copied is no point of a virtual machine here.
+    if (!is_of_point)
+      snapshots.push_back(id);
+    else if (!row.tags.contains("sp-from") && !row.tags.contains("sp-origin"))
+      points.add(row);
+  }
+  points.append_to(snapshots);
+  std::ranges::sort(snapshots);
+  return snapshots;
 }
 
 MovedRow moved_row(const Map& map, const Departure& departure, VolumeId id, VolumeId content) {
@@ -47,7 +133,7 @@ void add_moved_attachments(const Map& map, VolumeId id, std::vector<MovedAttachm
   for (auto at = map.attachments.lower_bound({id, 0});
        at != map.attachments.end() && at->first.first == id; ++at) {
     const Attachment& row = at->second;
-    if (map.service_of(row.client).instance != 1) continue;
+    if (!follows_move(map, row)) continue;
     moved.push_back({id, system_client(map, row.client), row.rights == Rights::read_write,
                      row.state == AttachmentState::detaching, row.generation_of_device(),
                      row.device});
@@ -65,7 +151,8 @@ void add_moved_attachments(const Map& map, VolumeId id, std::vector<MovedAttachm
 bool is_sound(const Arrival& row) {
   const size_t count = row.families.size();
   return row.copies.size() == count && row.targets.size() == count &&
-         row.contents.size() == count && row.originals.size() == row.snapshots.size();
+         row.contents.size() == count && row.originals.size() == row.snapshots.size() &&
+         row.images.size() == row.bases.size();
 }
 
 const Departure* departure_of(const Map& map, VolumeId volume) {
@@ -101,16 +188,12 @@ bool has_departed(const Map& map, const Volume& row) {
 
 std::vector<VolumeId> snapshots_along(const Map& map, const Departure& departure) {
   if (departure.snapshot != 0) return {departure.snapshot};
+  if (departure.is_open()) return snapshots_to_go(map, departure);
   std::vector<VolumeId> snapshots;
   for (const auto& [id, lineage] : map.lineages) {
-    if (!lineage.frozen || lineage.cut != 0) continue;
-    const Volume& row = map.volumes.at(id);
-    const bool goes =
-        departure.is_open()
-            ? row.transit == 0 && goes_along(departure, row, lineage) && !is_in_trash(map, id) &&
-                  departure_of(map, id) == nullptr
-            : row.transit == departure.id && std::ranges::count(departure.pass, id) == 0;
-    if (goes) snapshots.push_back(id);
+    if (lineage.frozen && lineage.cut == 0 && map.volumes.at(id).transit == departure.id &&
+        std::ranges::count(departure.pass, id) == 0)
+      snapshots.push_back(id);
   }
   return snapshots;
 }
@@ -134,24 +217,33 @@ Manifest manifest_of(const Map& map, const Departure& departure,
     manifest.rows.push_back(moved_row(map, departure, departure.volumes[i], content));
   }
   for (const VolumeId id : snapshots) manifest.rows.push_back(moved_row(map, departure, id, id));
-  for (const MovedRow& row : manifest.rows)
+  for (const MovedRow& row : manifest.rows) {
     add_moved_attachments(map, row.serial, manifest.attachments);
+    if (const auto mark = export_mark_of(map, row.serial)) manifest.marks.push_back(*mark);
+  }
   return manifest;
 }
 
 uint64_t checksum_of(const Manifest& manifest) { return crc64(encode_value(manifest)); }
 
+bool follows_move(const Map& map, const Attachment& row) {
+  return map.service_of(row.client).instance == 1 || owner_of(map, row.volume) == row.client;
+}
+
 std::string obstacle_of(const Map& map, VolumeId volume) {
-  if (is_exported(map, volume)) return "is exported or shared; end that first";
+  // Its service removes these options with a command that names the volume here.
+  if (const auto share = map.shares.find(volume);
+      share != map.shares.end() && (share->second.options.contains(share_option::erase) ||
+                                    share->second.options.contains(share_option::only_empty)))
+    return "is a share that has never been served; see 'sp-share list'";
   if (const Move* const move = move_that_needs(map, volume))
     return "is needed to move or rebase ~" + global_id_text(map, move->volume) + "; wait for that";
   size_t writers = 0;
   for (auto at = map.attachments.lower_bound({volume, 0});
        at != map.attachments.end() && at->first.first == volume; ++at) {
     const Attachment& row = at->second;
-    const ServiceId id = map.service_of(row.client);
-    const auto service = map.services.find(id);
-    if (id.instance == 1) {
+    const auto service = map.services.find(map.service_of(row.client));
+    if (follows_move(map, row)) {
       writers += row.rights == Rights::read_write ? 1 : 0;
     } else if (row.device != mover_device && service != map.services.end() && service->second.up) {
       return "is attached to client " + std::to_string(row.client) +

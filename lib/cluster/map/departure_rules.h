@@ -34,7 +34,10 @@ Manifest manifest_of(const Map& map, const Departure& departure,
                      const std::vector<VolumeId>& snapshots);
 uint64_t checksum_of(const Manifest& manifest);
 
-// Why the volume or snapshot cannot be handed over as it is attached and exported now, as the end
+// Whether the client of the attachment can go on at another member: sp-block, and the service that
+// owns the export or share of the volume.
+bool follows_move(const Map& map, const Attachment& row);
+// Why the volume or snapshot cannot be handed over as it is attached and shared now, as the end
 // of a sentence about it. Empty if it can.
 std::string obstacle_of(const Map& map, VolumeId volume);
 

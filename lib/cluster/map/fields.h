@@ -182,6 +182,7 @@ void fields(V& v, R& row) {
   v("position", row.position);
   v("device", row.device);
   v.since(9, "device_generation", row.device_generation);
+  v.since(9, "pulls", row.pulls);
 }
 
 template <class V, SameRow<KeyValueBucket> R>

@@ -18,7 +18,8 @@ struct GlobalId {
   auto operator<=>(const GlobalId&) const = default;
 };
 
-// The global id of the row with this serial. A row that does not exist counts as born here.
+// The global id of the row with this serial, or of the export with this key
+// (map/remote_export.h). A row that does not exist counts as born here.
 GlobalId born_of(const Map& map, VolumeId volume);
 
 inline constexpr char digits32[] = "0123456789abcdefghijklmnopqrstuv";

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/map/guest.h"
+#include "cluster/map/remote_export.h"
 #include "cluster/map/template.h"
 
 namespace sp::map {
@@ -43,6 +44,7 @@ struct MovedAttachment {
 struct Manifest {
   std::vector<MovedRow> rows;
   std::vector<MovedAttachment> attachments;
+  std::vector<ExportMark> marks{};
 };
 
 template <class V, class R>
@@ -88,6 +90,7 @@ requires std::same_as<std::remove_const_t<R>, Manifest>
 void fields(V& v, R& row) {
   v("rows", row.rows);
   v("attachments", row.attachments);
+  v("marks", row.marks);
 }
 
 }  // namespace sp::map

@@ -37,6 +37,8 @@ const Volume* Map::find_volume(std::string_view name) const {
 
 GlobalId born_of(const Map& map, VolumeId volume) {
   const auto row = map.volumes.find(volume);
+  if (const auto remote = map.remote_exports.find(volume); remote != map.remote_exports.end())
+    return {remote->second.born_in, remote->second.born_as};
   if (row == map.volumes.end() || row->second.moves == 0) return {map.cluster.id, volume};
   return {row->second.born_in, row->second.born_as};
 }

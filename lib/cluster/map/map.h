@@ -29,7 +29,9 @@
 #include "cluster/map/maintenance.h"
 #include "cluster/map/move.h"
 #include "cluster/map/node_key.h"
+#include "cluster/map/remote_export.h"
 #include "cluster/map/removed_node.h"
+#include "cluster/map/replica.h"
 #include "cluster/map/sealing.h"
 #include "cluster/map/system.h"
 #include "cluster/map/table.h"
@@ -168,6 +170,7 @@ struct Attachment {
   std::string device;       // path on the client once it is ready
   // Not 0: the attachment came from another member, and its device was made under this generation.
   uint32_t device_generation = 0;
+  bool pulls = false;  // of a guest: the volume is to follow it to its home
   uint32_t generation_of_device() const {
     return device_generation != 0 ? device_generation : generation;
   }
@@ -231,6 +234,9 @@ struct Map : TargetTables {
   std::map<std::pair<DirectoryKey, ClusterId>, DirectoryEntry> directory;
   std::map<ClusterId, DirectoryShare> directory_shares;
   std::map<std::string, Shadow> shadows;
+  std::map<VolumeId, RemoteExport> remote_exports;  // by the key of the export
+  std::map<VolumeId, ExportMark> export_marks;
+  std::map<VolumeId, Replica> replicas;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/client_id.h"
 
@@ -33,6 +34,10 @@ class Check {
                          result_.attached.end();
       if (there && !named && !passes_on(row)) result_.attached.push_back(row.volume);
     }
+    for (const auto& [key, row] : map_.remote_exports) {
+      const bool there = service_of_client(owner_of(map_, key)).node == node_;
+      if (there && row.serial == 0 && !has_other_service(key)) result_.attached.push_back(key);
+    }
     look_at_management();
     return std::move(result_);
   }
@@ -55,11 +60,14 @@ class Check {
     const auto service = map_.services.find(service_of_client(row.client));
     if (service == map_.services.end() || !protocol_of(service->second)) return false;
     if (owner_of(map_, row.volume) != row.client) return true;
-    const auto exported = map_.exports.find(row.volume);
+    return has_other_service(export_key(map_, row.volume));
+  }
+  bool has_other_service(VolumeId key) {
+    const auto exported = map_.exports.find(key);
     const std::string group = exported == map_.exports.end() ? "" : exported->second.group;
     const auto [known, is_new] = has_other_service_.try_emplace(group);
     if (is_new)
-      known->second = std::ranges::any_of(possible_owners(map_, row.volume), [this](ClientId id) {
+      known->second = std::ranges::any_of(possible_owners(map_, key), [this](ClientId id) {
         return stays(service_of_client(id).node);
       });
     return known->second;

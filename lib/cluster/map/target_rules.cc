@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "cluster/map/network.h"
 #include "platform/base/planted.h"
@@ -37,6 +38,9 @@ Candidates share_candidates(const Map& map) {
 Counts attachment_counts(const Map& map) {
   Counts counts;
   for (const auto& [key, row] : map.attachments) ++counts[row.client];
+  for (const auto& [key, row] : map.remote_exports) {
+    if (row.serial == 0 && !row.is_ended) ++counts[owner_of(map, key)];
+  }
   return counts;
 }
 
@@ -172,8 +176,10 @@ const Portal* group_address_near(const Map& map, const std::string& group, std::
 
 ClientId owner_of(const Map& map, VolumeId volume) {
   if (const auto row = map.exports.find(volume); row != map.exports.end()) return row->second.owner;
-  const auto share = map.shares.find(volume);
-  return share == map.shares.end() ? 0 : share->second.owner;
+  if (const auto row = map.shares.find(volume); row != map.shares.end()) return row->second.owner;
+  const auto mark = map.export_marks.find(volume);
+  if (mark == map.export_marks.end()) return 0;
+  return number_of(map, {mark->second.exporter, mark->second.service});
 }
 
 std::vector<ClientId> possible_owners(const Map& map, VolumeId volume) {

@@ -48,10 +48,11 @@ std::string new_target_name(const Map& map, const Volume& volume);
 // The group's own address in the network of this portal, or nullptr.
 const Portal* group_address_near(const Map& map, const std::string& group, std::string_view ip);
 
-// Of the export or the share; 0: nobody.
+// Of the export or the share; 0: nobody. Both also know the marks of map/remote_export.h.
 ClientId owner_of(const Map& map, VolumeId volume);
 inline bool is_exported(const Map& map, VolumeId volume) {
-  return map.exports.contains(volume) || map.shares.contains(volume);
+  return map.exports.contains(volume) || map.shares.contains(volume) ||
+         map.export_marks.contains(volume);
 }
 // Who could own it now, the best one first.
 std::vector<ClientId> possible_owners(const Map& map, VolumeId volume);

@@ -10,7 +10,8 @@ bool is_audited(const Command& command) {
                      SpliceLayers, BeginPass, NotePass, AttachmentReady, AttachmentKept,
                      SetReservation, ReturnHome, ReportDiskEncryption, NoteTokenUse, NoteAuditLoss,
                      NoteWiped, SetVisits, ReadForDeparture, BeginDeparturePass, EndDeparturePass,
-                     DropForwards, BeginCopy, EndCopy, PrepareArrival, ChangeDirectory>();
+                     DropForwards, BeginCopy, EndCopy, PrepareArrival, FindImages, ChangeDirectory,
+                     NoteRemoteExports>();
 }
 
 std::optional<std::vector<std::byte>> with_author(const Command& command, const Map& map,

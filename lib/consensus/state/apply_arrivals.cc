@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
 #include "consensus/state/system_ties.h"
@@ -35,6 +36,33 @@ VolumeId snapshot_for(const Draft& draft, const Arrival& arrival, VolumeId origi
   return draft.find<Volume>(arrival.snapshots[at]) != nullptr ? arrival.snapshots[at] : 0;
 }
 
+// The snapshot here that has the content of this image of the source, or 0.
+VolumeId base_for(const Draft& draft, const Arrival& arrival, VolumeId image) {
+  const size_t at = position_in(arrival.images, image);
+  if (at == arrival.images.size()) return 0;
+  return can_carry_clones(draft.map(), arrival.bases[at]) ? arrival.bases[at] : 0;
+}
+
+void keep_as_replica(Draft& draft, Arrival& arrival, const MovedImage& image) {
+  const VolumeId id = snapshot_for(draft, arrival, image.serial);
+  if (id == 0 || in_open_cut(draft.map(), id) ||
+      position_in(arrival.families, image.serial) == arrival.families.size())
+    return;
+  const auto at = static_cast<ptrdiff_t>(position_in(arrival.originals, image.serial));
+  arrival.originals.erase(arrival.originals.begin() + at);
+  arrival.snapshots.erase(arrival.snapshots.begin() + at);
+  draft.edit<Replica>(id) = {id, image.born_in, image.born_as};
+  Volume& row = draft.edit<Volume>(id);
+  row.transit = 0;
+  row.limits = {};
+  row.created_ms = image.created_ms;
+  row.tags = {{std::string(replica_tag), global_id_text(image.born_in, image.born_as)}};
+  // The copy that it was taken of keeps it until the arrival ends.
+  draft.edit<Lineage>(id).delete_at_s = with_last_child;
+  arrival.images.push_back(image.serial);
+  arrival.bases.push_back(id);
+}
+
 Result<VolumeId> create_copy(Draft& draft, MoveId id, const BeginCopy::Item& item) {
   SP_CHECK(apply_one(draft, CreateVolume{"", item.size_bytes, item.template_name, {}, {}, 0}));
   const VolumeId copy = draft.map().cluster.volume_last;
@@ -51,8 +79,12 @@ Status reset_copy(Draft& draft, Arrival& arrival, size_t at, const BeginCopy::It
     SP_TRY(copy, create_copy(draft, arrival.id, item));
     return {};
   }
-  const VolumeId snapshot = snapshot_for(draft, arrival, item.since);
-  if (snapshot == 0 || copy == 0) return Error(Code::stale, "that snapshot was not copied");
+  const VolumeId base = base_for(draft, arrival, item.since);
+  const VolumeId snapshot = base != 0 ? base : snapshot_for(draft, arrival, item.since);
+  if (snapshot == 0) return Error(Code::stale, "that snapshot was not copied");
+  if (copy == 0) {
+    SP_TRY(copy, create_copy(draft, arrival.id, item));
+  }
   detach_mover(draft, copy);
   const Volume& place = *draft.find<Volume>(snapshot);
   Volume& row = draft.edit<Volume>(copy);
@@ -219,6 +251,27 @@ Status apply_one(Draft& draft, const ExpectArrival& command) {
   return apply_one(draft, AddGuests{command.clients});
 }
 
+Status apply_one(Draft& draft, const FindImages& command) {
+  // After ExpectArrival, which is no fault for a move that has ended either.
+  const auto expected = expected_arrival(draft, command.id);
+  if (!expected.ok()) return {};
+  Arrival& arrival = **expected;
+  const Arrival before = arrival;
+  arrival.images.clear();
+  arrival.bases.clear();
+  for (const MovedImage& image : command.images) {
+    VolumeId base = base_for(draft, before, image.serial);
+    if (base == 0) base = find_image(draft.map(), image);
+    if (base == 0) {
+      keep_as_replica(draft, arrival, image);
+      continue;
+    }
+    arrival.images.push_back(image.serial);
+    arrival.bases.push_back(base);
+  }
+  return {};
+}
+
 Status apply_one(Draft& draft, const BeginCopy& command) {
   SP_TRY(Arrival* const arrival, expected_arrival(draft, command.id));
   SP_TRY(const ClientId mover, admit_client(draft, {arrival->from, command.mover}));
@@ -292,6 +345,11 @@ Status apply_one(Draft& draft, const Arrive& command) {
   // A client that has gone meanwhile is fenced.
   for (const MovedAttachment& moved : command.manifest.attachments)
     (void)attach_arrived(draft, moved, own);
+  for (ExportMark mark : command.manifest.marks) {
+    if (!own.contains(mark.volume)) continue;
+    mark.volume = own.at(mark.volume);
+    mark_arrived(draft, mark);
+  }
   close_arrival(draft, *arrival, ArrivalPhase::arrived);
   return {};
 }
@@ -305,6 +363,11 @@ Status apply_one(Draft& draft, const EndArrival& command) {
   arrival.from = command.from;
   give_up_cuts_of(draft, arrival);
   if (command.keeps_data && !SP_PLANTED_BUG(arrival_of_lost_source_dropped)) {
+    // The source may still have the rows with these ids.
+    for (const auto* const ids : {&arrival.copies, &arrival.snapshots}) {
+      for (const VolumeId id : *ids)
+        if (draft.find<Volume>(id) != nullptr) draft.edit<Volume>(id).moves = 0;
+    }
     for (const VolumeId id : arrival.snapshots) salvage(draft, id, "complete");
     for (size_t at = 0; at < arrival.copies.size(); ++at)
       salvage(draft, arrival.copies[at],

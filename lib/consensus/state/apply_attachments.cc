@@ -149,6 +149,7 @@ Status attach(Draft& draft, VolumeId volume, ClientId client, Rights rights, boo
   row.device.clear();
   row.generation = next_generation(draft);
   row.device_generation = 0;
+  row.pulls = false;
   return {};
 }
 
@@ -261,8 +262,15 @@ Status apply_one(Draft& draft, const Reassign& command) {
 }
 
 Status apply_one(Draft& draft, const ReassignBeside& command) {
-  for (const Reassignment& change : command.volumes)
+  for (const Reassignment& change : command.volumes) {
     SP_CHECK(reassign_beside(draft, change, command.forced.contains(change.volume)));
+    for (const ClientId client : change.read_write) {
+      const ClientHost* const host = draft.find<ClientHost>(client);
+      if (host != nullptr && host->home != 0)
+        draft.edit<Attachment>({change.volume, client}).pulls =
+            command.pulled.contains(change.volume);
+    }
+  }
   return {};
 }
 

@@ -4,10 +4,13 @@
 #include <algorithm>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/remote_export_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
 #include "consensus/state/system_ties.h"
 #include "consensus/state/targets.h"
+#include "consensus/state/trash.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 
@@ -59,6 +62,11 @@ void drop_pass_snapshots(Draft& draft, std::vector<VolumeId>& snapshots) {
 }
 
 void end_reading(Draft& draft, const Departure& departure) {
+  if (const VolumeId image = departure.image; image != 0) {
+    draft.edit<Departure>(departure.id).image = 0;
+    const auto reads_it = [image](const auto& other) { return other.second.image == image; };
+    if (std::ranges::none_of(draft.map().departures, reads_it)) detach_mover(draft, image);
+  }
   for (const VolumeId id : snapshots_along(draft.map(), departure)) detach_mover(draft, id);
   for (const VolumeId id : departure.pass) detach_mover(draft, id);
 }
@@ -76,7 +84,7 @@ void forward_attachments(Draft& draft, VolumeId id, ClusterId to) {
   const GlobalId born = born_of(draft.map(), id);
   for (const Attachment& row : attachments_of(draft, id)) {
     if (!SP_PLANTED_BUG(departure_keeps_attachments)) draft.erase<Attachment>({id, row.client});
-    if (draft.map().service_of(row.client).instance != 1) continue;
+    if (!follows_move(draft.map(), row)) continue;
     draft.edit<Forward>({id, row.client}) = {id,
                                              row.client,
                                              to,
@@ -97,6 +105,7 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
   drop_pass_snapshots(draft, departure.base);
   rows.insert(rows.end(), departure.volumes.begin(), departure.volumes.end());
   for (const VolumeId row : rows) {
+    keep_export_behind(draft, row, departure.to);
     forward_attachments(draft, row, departure.to);
     draft.edit<Volume>(row).transit = id;
   }
@@ -113,14 +122,59 @@ Status hand_over_again(Draft& draft, const Departure& departure, const HandOver&
     return stale_departure();
   for (const VolumeId id : departure.volumes) {
     if (departure.cut == 0) SP_CHECK(check_not_in_cut(draft, id_text(draft, id), id));
-    drop_export(draft, id);
   }
   hand_rows_over(draft, departure.id, command.snapshots);
   draft.edit<Departure>(departure.id).is_in_doubt = false;
+  // The destination does not know the services that were chosen since the rebuild.
+  for (const VolumeId id : departure.volumes) {
+    const VolumeId key = export_key(draft.map(), id);
+    if (draft.find<RemoteExport>(key) != nullptr) choose_service_again(draft, key);
+  }
+  return {};
+}
+
+// A new row takes over its layer. The data may have been freed, so nothing may take that row for a
+// recovery point, or bill it.
+Status retire_row(Draft& draft, VolumeId id, ClusterId owner) {
+  SP_TRY(const VolumeId kept, new_volume_id(draft, id_text(draft, id)));
+  const Volume old = *draft.find<Volume>(id);
+  const VolumeId layer = lineage_of(draft, id).layer;
+  ++draft.edit<Layer>(layer).holders;
+  draft.edit<Lineage>(kept) = {.volume = kept, .layer = layer, .frozen = true, .source = kept};
+  draft.edit<Volume>(kept) = {
+      .id = kept,
+      .size_bytes = old.size_bytes,
+      .template_name = old.template_name,
+      .group = old.group,
+      .root = old.root,
+      .created_ms = old.created_ms,
+      .tags = {{"salvaged", "outdated"}, {"was", global_id_text(draft.map(), id)}}};
+  draft.erase<Shadow>(old.name);
+  const VolumeId key = export_key(draft.map(), id);
+  keep_export_behind(draft, id, owner);
+  drop_hidden_volume(draft, id);
+  if (draft.find<RemoteExport>(key) != nullptr) choose_service_again(draft, key);
   return {};
 }
 
 }  // namespace
+
+Status apply_one(Draft& draft, const RetireOutdated& command) {
+  SP_CHECK(check_other_member(draft, command.owner));
+  for (const auto& [id, moves] : command.items) {
+    const Volume* const row = draft.find<Volume>(id);
+    if (row == nullptr || row->moves >= moves || row->transit != 0 ||
+        departure_of(draft.map(), id) != nullptr || in_open_cut(draft.map(), id))
+      continue;
+    if (is_in_trash(draft.map(), id)) {
+      drop_volume_rows(draft, id);
+      continue;
+    }
+    if (draft.find<Move>(id) != nullptr && !apply_one(draft, CancelMove{id}).ok()) continue;
+    SP_CHECK(retire_row(draft, id, command.owner));
+  }
+  return {};
+}
 
 Status apply_one(Draft& draft, const BeginDeparture& command) {
   const Departure& asked = command.row;
@@ -160,6 +214,11 @@ Status apply_one(Draft& draft, const CancelDeparture& command) {
     return Error(Code::refused, "it has moved already; move it back");
   if (!row->is_open())
     for (const VolumeId id : row->volumes) draft.edit<Volume>(id).transit = 0;
+  // Else the move would begin again by itself.
+  for (const VolumeId id : row->volumes) {
+    for (const Attachment& attachment : attachments_of(draft, id))
+      draft.edit<Attachment>({id, attachment.client}).pulls = false;
+  }
   give_up_departure(draft, command.id);
   return {};
 }
@@ -175,7 +234,15 @@ Status apply_one(Draft& draft, const ReadForDeparture& command) {
   for (const VolumeId id : command.snapshots) {
     const bool is_of_pass =
         found->phase != DeparturePhase::settling && std::ranges::count(found->pass, id) != 0;
-    if (!is_of_pass && !std::ranges::binary_search(along, id)) return stale_departure();
+    if (!is_of_pass && !std::ranges::binary_search(along, id)) {
+      const auto images = images_of(draft.map(), *found, along);
+      if (found->image != 0 ||
+          std::ranges::none_of(images, [id](const auto& image) { return image.second == id; }))
+        return stale_departure();
+      draft.edit<Departure>(command.id).image = id;
+      // A new generation would fence the other move that reads it.
+      if (draft.find<Attachment>({id, command.client}) != nullptr) continue;
+    }
     if (auto attached = attach_mover(draft, id, command.client, Rights::read_only); !attached.ok())
       return std::move(attached).error();
   }

@@ -4,10 +4,12 @@
 
 #include "cluster/map/global_id.h"
 #include "cluster/map/network.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/targets.h"
 #include "platform/base/planted.h"
 
@@ -24,6 +26,11 @@ void set_owner(Draft& draft, VolumeId volume, ClientId to) {
   const ClientId from = owner_of(draft.map(), volume);
   const bool is_share = draft.find<Share>(volume) != nullptr;
   (is_share ? draft.edit<Share>(volume).owner : draft.edit<Export>(volume).owner) = to;
+  if (draft.find<RemoteExport>(volume) != nullptr) {
+    choose_service_again(draft, volume);
+    if (to != 0 && !is_share) return_portals(draft, to, draft.find<Export>(volume)->group);
+    return;
+  }
   if (from != 0 && !SP_PLANTED_BUG(target_moves_without_fence))
     draft.erase<Attachment>({volume, from});
   if (SP_PLANTED_BUG(target_forgets_registrations)) draft.erase<Reservation>(volume);
@@ -124,7 +131,9 @@ std::string target_name_tag(const Draft& draft, VolumeId volume) {
 
 void remember_target_name(Draft& draft, VolumeId volume) {
   const Export* const row = draft.find<Export>(volume);
-  if (row == nullptr || draft.map().cluster.feature_level < level_of_kept_target_names) return;
+  if (row == nullptr || draft.map().cluster.feature_level < level_of_kept_target_names ||
+      draft.find<RemoteExport>(volume) != nullptr)
+    return;
   const TargetGroup* const group = draft.find<TargetGroup>(row->group);
   const std::map<std::string, std::string> tag{{target_name_tag(draft, volume), row->name}};
   if ((group == nullptr || group->protocol == Protocol::iscsi) && check_tags(tag).ok())
@@ -153,6 +162,22 @@ Error not_exported(const Draft& draft, VolumeId volume) {
   return {Code::not_found, volume_text(draft, *row) + " is neither exported nor shared"};
 }
 
+bool has_export_row(const Draft& draft, VolumeId key) {
+  return draft.find<Export>(key) != nullptr || draft.find<Share>(key) != nullptr;
+}
+
+// Nothing for the key of an export that has ended.
+std::optional<Volume> volume_to_export(const Draft& draft, VolumeId key) {
+  const RemoteExport* const remote = draft.find<RemoteExport>(key);
+  return remote != nullptr && remote->is_ended ? std::nullopt : exported_volume(draft.map(), key);
+}
+
+void drop_export_rows(Draft& draft, VolumeId key) {
+  draft.erase<Export>(key);
+  draft.erase<Share>(key);
+  draft.erase<Reservation>(key);
+}
+
 }  // namespace
 
 void place_targets(Draft& draft) {
@@ -171,10 +196,13 @@ void return_portals(Draft& draft, ClientId client, const std::string& group) {
 }
 
 Status check_not_exported(const Draft& draft, const std::string& who, VolumeId volume) {
-  if (const Share* const share = draft.find<Share>(volume))
+  const VolumeId key = export_key(draft.map(), volume);
+  if (key == volume && !has_export_row(draft, key) && is_exported(draft.map(), volume))
+    return Error(Code::refused, who + " is exported or shared by another member; end that there");
+  if (const Share* const share = draft.find<Share>(key))
     return Error(Code::refused, who + " is served over NFS as share '" + share->name +
                                     "'; 'sp-share delete' ends that");
-  const Export* const row = draft.find<Export>(volume);
+  const Export* const row = draft.find<Export>(key);
   if (row == nullptr) return {};
   return Error(Code::refused, who + " is exported " +
                                   (row->group.empty() ? "as target '" + row->name
@@ -183,20 +211,19 @@ Status check_not_exported(const Draft& draft, const std::string& who, VolumeId v
 }
 
 void drop_export(Draft& draft, VolumeId volume) {
-  if (!is_exported(draft.map(), volume)) return;
+  draft.erase<ExportMark>(volume);
+  if (!has_export_row(draft, volume) || draft.find<RemoteExport>(volume) != nullptr) return;
   set_owner(draft, volume, 0);
   for (const Attachment& row : attachments_of(draft, volume)) {
     const Service* const service = draft.find<Service>(draft.map().service_of(row.client));
     if (service != nullptr && protocol_of(*service)) draft.erase<Attachment>({volume, row.client});
   }
-  draft.erase<Export>(volume);
-  draft.erase<Share>(volume);
-  draft.erase<Reservation>(volume);
+  drop_export_rows(draft, volume);
 }
 
 Status apply_one(Draft& draft, const PutExport& command) {
-  const Volume* const volume = draft.find<Volume>(command.volume);
-  if (volume == nullptr) return no_volume(draft, command.volume);
+  const std::optional<Volume> volume = volume_to_export(draft, command.volume);
+  if (!volume) return no_volume(draft, command.volume);
   const std::string who = volume_text(draft, *volume);
   if (draft.find<Export>(command.volume) == nullptr) {
     SP_CHECK(take_volume(draft, who, command.volume, command.force));
@@ -220,7 +247,7 @@ Status apply_one(Draft& draft, const PutExport& command) {
   if (row.physical_block_bytes != 512 && row.physical_block_bytes != 4096)
     return Error(Code::invalid, who + ": a physical block has 512 or 4096 bytes");
   const bool read_only =
-      is_snapshot(draft.map(), command.volume) || command.read_only.value_or(row.read_only);
+      exports_snapshot(draft.map(), command.volume) || command.read_only.value_or(row.read_only);
   if (read_only != row.read_only) {
     row.read_only = read_only;
     set_owner(draft, command.volume, row.owner);
@@ -230,20 +257,27 @@ Status apply_one(Draft& draft, const PutExport& command) {
 }
 
 Status apply_one(Draft& draft, const DeleteExport& command) {
-  if (!is_exported(draft.map(), command.volume)) return not_exported(draft, command.volume);
+  if (!has_export_row(draft, command.volume)) return not_exported(draft, command.volume);
   remember_target_name(draft, command.volume);
-  drop_export(draft, command.volume);
+  if (draft.find<RemoteExport>(command.volume) == nullptr) {
+    drop_export(draft, command.volume);
+  } else {
+    drop_export_rows(draft, command.volume);
+    draft.edit<RemoteExport>(command.volume).is_ended = true;
+    choose_service_again(draft, command.volume);
+  }
   place_targets(draft);  // its owner has room for another one
   return {};
 }
 
 Status apply_one(Draft& draft, const MoveExport& command) {
-  if (!is_exported(draft.map(), command.volume)) return not_exported(draft, command.volume);
+  if (!has_export_row(draft, command.volume)) return not_exported(draft, command.volume);
   const ClientId owner = owner_of(draft.map(), command.volume);
   if (command.to != 0 && command.to == owner) return {};
   std::vector<ClientId> others = possible_owners(draft.map(), command.volume);
   std::erase(others, owner);
-  const std::string who = volume_text(draft, *draft.find<Volume>(command.volume));
+  const std::string who =
+      volume_text(draft, exported_volume(draft.map(), command.volume).value_or(Volume()));
   if (others.empty())
     return Error(Code::refused, who + " cannot move: no other service that could serve it is up");
   if (command.to != 0 && std::ranges::find(others, command.to) == others.end())
@@ -256,8 +290,8 @@ Status apply_one(Draft& draft, const MoveExport& command) {
 
 Status apply_one(Draft& draft, const PutShare& command) {
   const Share& given = command.row;
-  const Volume* const volume = draft.find<Volume>(given.volume);
-  if (volume == nullptr) return no_volume(draft, given.volume);
+  const std::optional<Volume> volume = volume_to_export(draft, given.volume);
+  if (!volume) return no_volume(draft, given.volume);
   const std::string who = "share '" + given.name.substr(0, limits::name_bytes_max) + "'";
   if (command.create) {
     Share row;
@@ -288,11 +322,10 @@ Status apply_one(Draft& draft, const PutShare& command) {
 
 Status apply_one(Draft& draft, const SetReservation& command) {
   const Reservation& row = command.row;
-  const Attachment* const attachment = draft.find<Attachment>({row.volume, command.client});
   const Export* const exported = draft.find<Export>(row.volume);
   const std::string who = "reservation of " + id_text(draft, row.volume);
-  if (exported == nullptr || exported->owner != command.client || attachment == nullptr ||
-      attachment->generation != command.generation)
+  if (exported == nullptr || command.generation == 0 ||
+      generation_of_export(draft.map(), row.volume, command.client) != command.generation)
     return Error(Code::stale, who + ": " + target_text(command.client) + " does not own it");
   const Reservation* const known = draft.find<Reservation>(row.volume);
   if (known != nullptr && *known == row) return {};

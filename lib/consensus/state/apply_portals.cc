@@ -5,6 +5,7 @@
 #include "cluster/map/host_secrets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/node_addresses.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/sealing.h"
@@ -142,7 +143,8 @@ Status apply_one(Draft& draft, const NameTargets& command) {
   }
   draft.edit<TargetNames>(0).base = base;
   for (const VolumeId volume : unnamed)
-    draft.edit<Export>(volume).name = new_target_name(draft.map(), *draft.find<Volume>(volume));
+    draft.edit<Export>(volume).name =
+        new_target_name(draft.map(), exported_volume(draft.map(), volume).value_or(Volume()));
   return {};
 }
 

@@ -1,4 +1,5 @@
 // The member list of the system (map/system.h).
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/system_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/system_ties.h"
@@ -23,6 +24,8 @@ Status part_from(Draft& draft, ClusterId other) {
     if (draft.find<map::Arrival>(id) != nullptr)
       SP_CHECK(apply_one(draft, map::EndArrival{id, other, true}));
   SP_CHECK(apply_one(draft, map::DropForwards{keys_tied_to(draft, &map::Forward::to, other)}));
+  for (const VolumeId id : keys_tied_to(draft, &map::ExportMark::exporter, other))
+    if (!map::is_in_transit(draft.map(), id)) draft.erase<map::ExportMark>(id);
   for (const NodeId guest : keys_tied_to(draft, &map::ClientHost::home, other))
     SP_CHECK(apply_one(draft, map::RemoveHost{guest, true}));
   for (const auto& key : keys_tied_to(draft, &map::DirectoryEntry::owner, other))

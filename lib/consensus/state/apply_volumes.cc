@@ -171,6 +171,7 @@ Status check_deletable(Draft& draft, VolumeId volume) {
 void drop_volume_rows(Draft& draft, VolumeId volume) {
   drop_export(draft, volume);
   draft.erase<Volume>(volume);
+  draft.erase<Replica>(volume);
   draft.erase<Trim>(volume);
   draft.erase<Trashed>(volume);
   let_go_of_layer(draft, volume);

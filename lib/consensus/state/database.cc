@@ -11,7 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 6;
+constexpr int schema_version = 7;
 constexpr char from_schema_2[] =
     "BEGIN;"
     "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
@@ -42,7 +42,8 @@ constexpr char from_schema_2[] =
     "ALTER TABLE volumes ADD COLUMN moves INTEGER DEFAULT 0;"
     "ALTER TABLE volumes ADD COLUMN transit INTEGER DEFAULT 0;"
     "ALTER TABLE attachments ADD COLUMN device_generation INTEGER DEFAULT 0;"
-    "UPDATE meta SET value = '6' WHERE name = 'schema_version';"
+    "ALTER TABLE attachments ADD COLUMN pulls INTEGER DEFAULT 0;"
+    "UPDATE meta SET value = '7' WHERE name = 'schema_version';"
     "COMMIT";
 
 template <class F>

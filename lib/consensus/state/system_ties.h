@@ -22,6 +22,13 @@ void drop_hidden_volume(Draft& draft, VolumeId volume);  // with its attachments
 // A hidden row becomes a snapshot that people see. The tag `salvaged` gets the value `state`.
 void salvage(Draft& draft, VolumeId volume, const std::string& state);
 
+// The export has another service, or has ended. Its row in Map::remote_exports exists.
+void choose_service_again(Draft& draft, VolumeId key);
+// Before the attachments of a volume are handed over: its export or share, if any, stays here.
+void keep_export_behind(Draft& draft, VolumeId volume, ClusterId to);
+// After the volume of the mark has got its attachments.
+void mark_arrived(Draft& draft, const map::ExportMark& mark);
+
 // Code::transient for a row that only a move may change.
 Status check_not_in_transit(const Draft& draft, VolumeId volume);
 // For CloseCut. False: the cut is of no departure.

@@ -13,6 +13,7 @@ void return_portals(Draft& draft, ClientId client, const std::string& group = ""
 // Code::refused, with the way out, for a volume that is exported or shared.
 Status check_not_exported(const Draft& draft, const std::string& who, VolumeId volume);
 // Its export or share, if it has one, with reservations and the attachments of target services.
+// An export that has stayed behind a move loses only the mark here.
 void drop_export(Draft& draft, VolumeId volume);
 // No portal, share or node has this IP.
 Status check_ip_is_free(const Draft& draft, const std::string& who, const std::string& ip);

@@ -39,6 +39,7 @@ void drop_hidden_volume(Draft& draft, VolumeId volume) {
 void salvage(Draft& draft, VolumeId volume, const std::string& state) {
   if (draft.find<map::Volume>(volume) == nullptr) return;
   detach_mover(draft, volume);
+  draft.erase<map::ExportMark>(volume);
   auto& row = draft.edit<map::Volume>(volume);
   row.transit = 0;
   row.tags["salvaged"] = state;

@@ -86,6 +86,11 @@ Status read_item(const Value& item, Context& context, Plan& plan) {
   const bool force = fields.boolean("force").value_or(false);
   for (const char* only_between_clusters : {"allowRemoteExported", "mcMode", "onRemoteAttached"})
     fields.ignore(only_between_clusters);
+  const auto is_guest = [&map](ClientId client) {
+    return map::system_client(map, client).home != map.cluster.id;
+  };
+  const bool pulls = item["mcMode"].text_or_empty() != "export" &&
+                     std::ranges::any_of(reassignment.read_write, is_guest);
   for (const ClientId client : reassignment.read_write) {
     const auto& others = reassignment.read_only;
     if (std::find(others.begin(), others.end(), client) != others.end())
@@ -105,6 +110,7 @@ Status read_item(const Value& item, Context& context, Plan& plan) {
   auto volume = snapshot ? context.snapshot(*name) : context.volume(*name);
   if (!volume.ok()) return std::move(volume).error();
   reassignment.volume = (*volume)->id;
+  if (pulls) plan.pulled.insert(reassignment.volume);
   if (force) plan.forced.insert(reassignment.volume);
   plan.volumes.push_back(std::move(reassignment));
   return {};
@@ -231,7 +237,8 @@ void attachments_detailed(const ContextPtr& context) {
     if (is_held_by(map, context->caller(), row.volume) && row.device != map::mover_device)
       put_detailed(json, map, row);
   const auto put_unserved = [&](VolumeId volume, bool read_only) {
-    if (map::owner_of(map, volume) == 0 && is_held_by(map, context->caller(), volume))
+    if (map::owner_of(map, volume) == 0 && !map.remote_exports.contains(volume) &&
+        is_held_by(map, context->caller(), volume))
       put_detailed(json, map,
                    {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
   };

@@ -132,7 +132,7 @@ void iscsi_config(const ContextPtr& context) {
   for (const auto& [volume, row] : map.exports) {
     if (protocol_of_export(map, row) == map::Protocol::nvmf) continue;
     json.key(std::to_string(volume)).begin_object().put("name", row.name);
-    json.put("volume", shown_name(map, map.volumes.at(volume)));
+    json.put("volume", exported_name(map, volume));
     json.put_number("currentControllerId",
                     row.owner == 0 ? no_controller : controller_id(row.owner));
     json.end_object();

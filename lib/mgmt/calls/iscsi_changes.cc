@@ -47,8 +47,8 @@ Result<const map::TargetHost*> initiator_named(const map::Map& map, const std::s
 }
 
 Result<const map::Export*> target_of_volume(Context& context, const std::string& name) {
-  SP_TRY(const map::Volume* volume, volume_or_snapshot(context, name));
-  const auto row = context.map().exports.find(volume->id);
+  SP_TRY(const VolumeId key, export_key_named(context, name));
+  const auto row = context.map().exports.find(key);
   if (row != context.map().exports.end() &&
       protocol_of_export(context.map(), row->second) != map::Protocol::nvmf)
     return &row->second;

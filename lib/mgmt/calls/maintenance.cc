@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/stop_text.h"
@@ -40,8 +41,7 @@ void node_check_stop(const ContextPtr& context) {
   }
   json.end_array().key("attached").begin_array();
   for (const VolumeId volume : check.attached)
-    if (const auto at = map.volumes.find(volume); at != map.volumes.end())
-      json.text(shown_name(map, at->second));
+    if (const auto row = map::exported_volume(map, volume)) json.text(shown_name(map, *row));
   json.end_array().end_object();
   context->reply(json.take());
 }

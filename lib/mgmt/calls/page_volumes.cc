@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/point.h"
+#include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/attachments.h"
 #include "mgmt/calls/page.h"
 #include "mgmt/target_views.h"
@@ -183,8 +184,9 @@ void volume_overview(const ContextPtr& context) {
     json.key("keepDeletedSeconds").number(has_trash ? context->keep_deleted().count() / 1000 : 0);
     if (const auto group = map.groups.find(volume.group); group != map.groups.end())
       json.put_number("replication", group->second.copies);
-    put_exports(json.key("exports"), map, {volume.id}, TargetReports(map, *reports));
-    if (const auto share = map.shares.find(volume.id); share != map.shares.end())
+    const VolumeId key = map::export_key(map, volume.id);
+    put_exports(json.key("exports"), map, {key}, TargetReports(map, *reports));
+    if (const auto share = map.shares.find(key); share != map.shares.end())
       json.put("share", share->second.name);
     put_snapshots_of(json, *context, volume.id, paging);
     if (!context->caller().is_confined()) put_places_of(json, map, volume);

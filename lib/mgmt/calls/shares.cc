@@ -9,6 +9,8 @@
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/target_steps.h"
+#include "mgmt/target_views.h"
 
 namespace sp::api {
 
@@ -44,7 +46,10 @@ ShareState state_of_share(const map::Map& map, const map::Share& share,
   const std::string head = map::share_trouble_head(share.name);
   // A report that says "serving" may be of an earlier attachment.
   const map::Attachment* const row = map.attachment(share.volume, share.owner);
-  const bool ready = row != nullptr && row->state == map::AttachmentState::ready;
+  const auto remote = map.remote_exports.find(share.volume);
+  const bool ready = remote != map.remote_exports.end()
+                         ? remote->second.granted != 0
+                         : row != nullptr && row->state == map::AttachmentState::ready;
   for (const member::ServiceReport& report : *reports) {
     if (report.service != service_of_client(share.owner)) continue;
     const wire::TargetNews& news = report.report.news.target;
@@ -62,9 +67,11 @@ void put_share(Json& json, const map::Map& map, const map::Share& share,
   const bool v6 = share.ip.find(':') != std::string::npos;
   json.begin_object()
       .put("name", share.name)
-      .put("volume", shown_name(map, map.volumes.at(share.volume)))
+      .put("volume", exported_name(map, share.volume))
       .put("address", fmt::format("{}/{}", share.ip, share.prefix))
       .put("source", fmt::format("{}{}{}:/{}", v6 ? "[" : "", share.ip, v6 ? "]" : "", share.name));
+  if (const std::string member = member_of_export(map, share.volume); !member.empty())
+    json.put("member", member);
   json.key("clients").begin_array();
   std::istringstream words(share.clients);
   for (std::string word; words >> word;) json.text(word);
@@ -197,8 +204,13 @@ void share_move(const ContextPtr& context) {
 }
 
 void share_delete(const ContextPtr& context) {
-  if (const map::Share* const share = share_argument(*context))
-    context->command_and_confirm(map::DeleteExport{share->volume});
+  const map::Share* const share = share_argument(*context);
+  if (share == nullptr) return;
+  const VolumeId key = share->volume;
+  if (!context->map().remote_exports.contains(key))
+    return context->command_and_confirm(map::DeleteExport{key});
+  run_steps(context, {{{"", [key](Context&) { return decided(map::DeleteExport{key}); }}}}, {key},
+            [context](const TargetReports&) { context->reply_ok(); });
 }
 
 }  // namespace

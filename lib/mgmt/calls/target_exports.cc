@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "api/findings.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/scope.h"
@@ -36,10 +37,10 @@ Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
   wish.force = fields.boolean("force").value_or(false);
   SP_CHECK(fields.finish());
   for (const std::string& name : names) {
-    SP_TRY(const map::Volume* volume, volume_or_snapshot(context, name));
-    if (!is_held_by(context.map(), context.caller(), volume->id))
+    SP_TRY(const VolumeId key, export_key_named(context, name));
+    if (!holds_export(context.map(), context.caller(), key))
       return Error(Code::refused, fmt::format("'{}' is an image: create a volume from it", name));
-    if (std::ranges::count(wish.volumes, volume->id) == 0) wish.volumes.push_back(volume->id);
+    if (std::ranges::count(wish.volumes, key) == 0) wish.volumes.push_back(key);
   }
   for (const std::string& name : hosts) {
     const map::TargetHost* const host = find_host(context.map(), name);
@@ -53,9 +54,7 @@ Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
 }
 
 std::string quoted_volume(const map::Map& map, VolumeId volume) {
-  const auto row = map.volumes.find(volume);
-  return fmt::format("'{}'", row == map.volumes.end() ? "~" + global_id(map, volume)
-                                                      : shown_name(map, row->second));
+  return fmt::format("'{}'", exported_name(map, volume));
 }
 
 Result<std::string> only_group(const map::Map& map, const std::vector<std::string>& hosts) {
@@ -82,7 +81,7 @@ Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId vol
   if (!put.group && (row == nullptr || row->group.empty())) {
     SP_TRY(put.group, only_group(map, wish.hosts));
   }
-  if (wish.read_only == false && map::is_snapshot(map, volume))
+  if (wish.read_only == false && map::exports_snapshot(map, volume))
     return Error(Code::invalid, quoted_volume(map, volume) +
                                     " is a snapshot, which never changes; make a volume of it");
   const bool in_use = row != nullptr && (row->open || !row->hosts.empty());
@@ -103,6 +102,10 @@ Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId vol
 
 Status check_is_export(const map::Map& map, VolumeId volume) {
   if (map.exports.contains(volume)) return {};
+  if (!map.shares.contains(volume) && map.export_marks.contains(volume))
+    return Error(Code::refused,
+                 fmt::format("{} is {}; run the command there", quoted_volume(map, volume),
+                             exported_text(map, volume)));
   if (!map.shares.contains(volume))
     return Error(Code::not_found, quoted_volume(map, volume) + " is not exported");
   return Error(Code::refused, fmt::format("{} is {}; 'sp-share delete' ends that",
@@ -215,7 +218,7 @@ std::string export_moves_json(const map::Map& map, const std::vector<map::Export
   Json json;
   json.begin_array();
   for (const map::ExportMove& move : moves) {
-    json.begin_object().put("volume", shown_name(map, map.volumes.at(move.volume)));
+    json.begin_object().put("volume", exported_name(map, move.volume));
     json.put("protocol", map::name_of(*protocol_at(move.to)));
     json.put("from", service_words(move.from)).put("to", service_words(move.to)).end_object();
   }
@@ -264,9 +267,9 @@ void target_move(const ContextPtr& context) {
       fields.number("instance", 1, map::targets_per_node_max(map::Protocol::nvmf)).value_or(0));
   if (instance != 0 && !fields.has("node")) fields.fault("instance needs node");
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto found = volume_or_snapshot(*context, context->argument(0));
+  const auto found = export_key_named(*context, context->argument(0));
   if (!found.ok()) return context->fail(found.error());
-  const VolumeId volume = (*found)->id;
+  const VolumeId volume = *found;
   const auto decide = [=](Context& turn) {
     return decide_move(turn.map(), volume, node, instance);
   };

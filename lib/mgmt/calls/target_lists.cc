@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "api/fields.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/scope.h"
@@ -22,12 +23,12 @@ void put_addresses(Json& json, const map::Map& map, const std::string& group, bo
 void put_session(Json& json, const map::Map& map, ClientId service,
                  const wire::TargetSession& session) {
   const auto portal = map.portals.find(session.portal);
-  const auto volume = map.volumes.find(session.volume);
   json.begin_object().put("protocol", map::name_of(*protocol_at(service)));
   json.put("service", service_words(service)).put_number("node", service_of_client(service).node);
   json.put("host", session.host).put("peer", session.peer).put("portal", session.portal);
   json.put("group", portal == map.portals.end() ? "" : portal->second.group);
-  json.put("volume", volume == map.volumes.end() ? "" : shown_name(map, volume->second));
+  json.put("volume",
+           map::exported_volume(map, session.volume) ? exported_name(map, session.volume) : "");
   json.put_number("number", session.number).put_number("connections", session.connections);
   json.put_number("open", session.open).key("begun").number(session.begun_ms / 1000);
   json.put_number("reads", session.reads).put_number("writes", session.writes);
@@ -41,7 +42,7 @@ void target_groups(const ContextPtr& context) {
   const map::Map& map = context->map();
   std::map<std::string, uint64_t> exports;
   for (const auto& [volume, row] : map.exports)
-    if (is_held_by(map, context->caller(), volume)) ++exports[row.group];
+    if (holds_export(map, context->caller(), volume)) ++exports[row.group];
   Json json;
   json.begin_array();
   for (const auto& [name, group] : map.target_groups) {
@@ -80,7 +81,7 @@ void target_hosts(const ContextPtr& context) {
   std::map<uint32_t, uint64_t> exports;
   for (const auto& [volume, row] : map.exports)
     for (const uint32_t number : row.hosts)
-      if (is_held_by(map, context->caller(), volume)) ++exports[number];
+      if (holds_export(map, context->caller(), volume)) ++exports[number];
   Json json;
   json.begin_array();
   for (const auto& [name, row] : map.target_hosts) {
@@ -105,7 +106,7 @@ void target_exports(const ContextPtr& context) {
     const map::Map& map = context->map();
     std::vector<VolumeId> volumes;
     for (const auto& [volume, row] : map.exports)
-      if (is_held_by(map, context->caller(), volume)) volumes.push_back(volume);
+      if (holds_export(map, context->caller(), volume)) volumes.push_back(volume);
     Json json;
     put_exports(json, map, volumes, TargetReports(map, *reports));
     context->reply(json.take());

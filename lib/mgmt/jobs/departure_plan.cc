@@ -4,6 +4,7 @@
 #include <set>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/replica_rules.h"
 
 namespace sp::replicate {
 
@@ -12,6 +13,7 @@ namespace {
 constexpr size_t copies_at_once_max = 16;
 
 using Originals = std::set<VolumeId>;
+using Images = std::map<VolumeId, VolumeId>;  // by family
 
 Originals originals_of(const map::Arrival& arrival) {
   Originals originals;
@@ -27,10 +29,30 @@ bool can_compare_with(const map::Map& map, const map::Volume& target, VolumeId s
          row->second.group == target.group;
 }
 
+bool has_image(const map::Arrival& arrival, VolumeId image) {
+  return std::ranges::count(arrival.images, image) != 0;
+}
+
+// An image is copied as a family of its own, before its clone is begun.
+std::optional<CopyStep> step_to_image(const map::Map& map, const map::Departure& departure,
+                                      const map::Arrival& arrival, const Images& images) {
+  for (const auto& [volume, image] : images) {
+    if (has_image(arrival, image) || place_of_family(arrival, volume) < arrival.families.size())
+      continue;
+    const size_t at = place_of_family(arrival, image);
+    return CopyStep{{image, image, 0, map.volumes.at(image).size_bytes,
+                     map::template_at_destination(map, departure, volume)},
+                    true,
+                    at < arrival.families.size() && arrival.contents[at] == image,
+                    true};
+  }
+  return std::nullopt;
+}
+
 // Nothing if the copy is beyond this snapshot.
 std::optional<CopyStep> step_to(const map::Map& map, const map::Departure& departure,
                                 const map::Arrival& arrival, const Originals& originals,
-                                VolumeId target) {
+                                const Images& images, VolumeId target) {
   const map::Volume& row = map.volumes.at(target);
   const VolumeId family = map::family_of(map, target);
   const size_t at = place_of_family(arrival, family);
@@ -47,6 +69,10 @@ std::optional<CopyStep> step_to(const map::Map& map, const map::Departure& depar
     step.item.since = content;
     return step;
   }
+  if (const auto image = images.find(family); image != images.end() && image->second < target &&
+                                              has_image(arrival, image->second) &&
+                                              can_compare_with(map, row, image->second))
+    step.item.since = image->second;
   for (const VolumeId original : originals) {
     if (original < target && can_compare_with(map, row, original) &&
         map::family_of(map, original) == family)
@@ -65,14 +91,17 @@ size_t place_of_family(const map::Arrival& arrival, VolumeId family) {
 std::vector<CopyStep> next_steps(const map::Map& map, const map::Departure& departure,
                                  const map::Arrival& arrival) {
   const Originals originals = originals_of(arrival);
-  for (const VolumeId id : map::snapshots_along(map, departure)) {
+  const std::vector<VolumeId> along = map::snapshots_along(map, departure);
+  const Images images = map::images_of(map, departure, along);
+  if (const auto step = step_to_image(map, departure, arrival, images)) return {*step};
+  for (const VolumeId id : along) {
     if (!departure.pass.empty() && id > departure.pass.front()) break;
     if (originals.contains(id)) continue;
-    if (const auto step = step_to(map, departure, arrival, originals, id)) return {*step};
+    if (const auto step = step_to(map, departure, arrival, originals, images, id)) return {*step};
   }
   std::vector<CopyStep> steps;
   for (const VolumeId id : departure.pass) {
-    const auto step = step_to(map, departure, arrival, originals, id);
+    const auto step = step_to(map, departure, arrival, originals, images, id);
     if (step && !step->is_complete && steps.size() < copies_at_once_max) steps.push_back(*step);
   }
   return steps;

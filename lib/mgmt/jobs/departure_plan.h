@@ -10,9 +10,11 @@ struct CopyStep {
   map::BeginCopy::Item item;
   bool is_kept = false;      // the target is a snapshot that goes along
   bool is_complete = false;  // the copy is equal to it already, and only its snapshot is missing
+  bool is_image = false;     // it is kept as a replica (map/replica.h)
 };
 
-// One snapshot that goes along, or a few of the pass. Empty: nothing is left before the next pass.
+// One image, one snapshot that goes along, or a few of the pass. Empty: nothing is left before the
+// next pass.
 std::vector<CopyStep> next_steps(const map::Map& map, const map::Departure& departure,
                                  const map::Arrival& arrival);
 // Of the snapshots that are to go along, those that the destination has.

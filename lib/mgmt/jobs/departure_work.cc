@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
@@ -63,6 +64,11 @@ map::Manifest DepartureWork::manifest() const {
   return map::manifest_of(map(), *row(), map::snapshots_along(map(), *row()));
 }
 
+map::FindImages DepartureWork::find_images() const {
+  if (row() == nullptr) return {id_};
+  return {id_, map::moved_images(map(), *row())};
+}
+
 void DepartureWork::look() {
   const map::Departure* const now = row();
   if (now == nullptr) return;
@@ -99,16 +105,17 @@ void DepartureWork::expect(const map::Departure& now) {
   map::ExpectArrival command{id_, map().cluster.id, {{map().cluster.id, source_->client()}}};
   for (const map::MovedAttachment& moved : manifest().attachments)
     command.clients.push_back(moved.client);
-  check(now, true,
-        [this, command](const api::Value&) { tell({command}, [this] { step_over(); }); });
+  check(now, true, [this, command](const api::Value&) {
+    tell({command, find_images()}, [this] { step_over(); });
+  });
 }
 
 void DepartureWork::check(const map::Departure& now, bool with_room,
                           std::function<void(const api::Value&)> then) {
   busy_ = true;
   const map::Manifest all = manifest();
-  api::BytesByTemplate bytes;
-  for (const map::MovedRow& moved : all.rows) bytes[moved.template_name] = room_asked_bytes;
+  api::BytesToMove bytes;
+  for (const map::MovedRow& moved : all.rows) bytes.all[moved.template_name] = room_asked_bytes;
   api::ask_peer(core_, now.to, "check",
                 api::check_request(map(), now, all, core_.time_ms(), with_room ? &bytes : nullptr),
                 step_->guard([this, then = std::move(then)](const Result<api::Value>& answer) {
@@ -138,7 +145,8 @@ void DepartureWork::watch_room() {
 void DepartureWork::begin_copies(const map::Departure& now, const std::vector<CopyStep>& steps) {
   if (const CopyStep& first = steps.front(); first.is_complete)
     return tell(
-        {map::EndCopy{id_, {{first.item.family, first.item.target, 0, first.item.size_bytes}}}},
+        {map::EndCopy{id_, {{first.item.family, first.item.target, 0, first.item.size_bytes}}},
+         find_images()},
         [this] { step_over(); });
   const bool is_held = now.phase == map::DeparturePhase::held;
   map::BeginCopy begin{id_, source_->client(), is_held ? map::Limits() : now.pace};
@@ -147,7 +155,8 @@ void DepartureWork::begin_copies(const map::Departure& now, const std::vector<Co
   for (const CopyStep& step : steps) {
     begin.items.push_back(step.item);
     read.snapshots.push_back(step.item.target);
-    lacks_attachment |= map().attachment(step.item.target, source_->client()) == nullptr;
+    lacks_attachment |= map().attachment(step.item.target, source_->client()) == nullptr ||
+                        (step.is_image && now.image != step.item.target);
   }
   if (lacks_attachment) return say(read, [this] { step_over(); });
   tell({begin}, [this, steps] {
@@ -209,9 +218,11 @@ void DepartureWork::end_copies() {
     pass_bytes_ += one.work->data_bytes();
     core_.departures[id_].positions[item.family] = item.size_bytes;
   }
+  const bool was_image = copying_.front().step.is_image;
   copying_.clear();
   positions_.clear();
   troubles_ = 0;
+  if (was_image) return tell({end, find_images()}, [this] { step_over(); });
   const map::Departure* const now = row();
   // One request less while writes wait.
   if (now != nullptr && now->phase == map::DeparturePhase::held &&

@@ -40,6 +40,7 @@ class DepartureWork {
   const map::Map& map() const { return core_.member.map(); }
   const map::Departure* row() const;
   map::Manifest manifest() const;  // with all snapshots that are to go along
+  map::FindImages find_images() const;
 
   void step(const map::Departure& now);
   void expect(const map::Departure& now);

@@ -34,7 +34,7 @@ void find_unserved(const map::Map& map, Findings& findings) {
   NamesByGroup unserved;
   for (const auto& [volume, row] : map.exports)
     if (row.owner == 0 && (row.open || !row.hosts.empty()))
-      unserved[row.group].push_back(shown_name(map, map.volumes.at(volume)));
+      unserved[row.group].push_back(exported_name(map, volume));
   for (const auto& [group, volumes] : unserved) {
     const std::vector<ClientId> homes = homes_of(map, group);
     const bool full = std::ranges::any_of(homes, [&](ClientId id) { return target_runs(map, id); });
@@ -54,6 +54,20 @@ void find_unserved(const map::Map& map, Findings& findings) {
     findings.critical(FindingCode::export_unserved,
                       fmt::format("nobody serves the share{} {}, and hosts wait: start sp-nfs",
                                   shares.size() == 1 ? "" : "s", some_of(shares)));
+}
+
+// The member that has the volume has not granted it to the service (map/remote_export.h).
+void find_ungranted(const map::Map& map, Findings& findings) {
+  NamesByGroup waiting;  // by member
+  for (const auto& [key, row] : map.remote_exports) {
+    if (row.serial == 0 && !row.is_ended && row.granted == 0 && map::owner_of(map, key) != 0)
+      waiting[member_of_export(map, key)].push_back(exported_name(map, key));
+  }
+  for (const auto& [member, volumes] : waiting)
+    findings.critical(FindingCode::export_unserved,
+                      fmt::format("nobody serves {}, and hosts wait for member '{}', which has "
+                                  "the data: see 'sp-system list'",
+                                  some_of(volumes), member));
 }
 
 // `services`: all that could serve `what`. Who has only one has chosen so.
@@ -109,6 +123,7 @@ void put_targets(Json& json, const map::Map& map, const Reports& reports, int64_
   }
   put_counts(json, "targets", up, needed.size());
   find_unserved(map, findings);
+  find_ungranted(map, findings);
   find_loose_portals(map, in_use, findings);
   for (const std::string& group : in_use)
     find_alone(map, "target group " + group, homes_of(map, group), now_ms, findings);

@@ -6,6 +6,7 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/forecast.h"
@@ -124,6 +125,7 @@ void check_room_for(const PeerStep& step, const BytesByTemplate& bytes,
 map::MoveId move_of_command(const map::Command& command, ClusterId from) {
   if (const auto* c = command.get_if<map::ExpectArrival>()) return c->from == from ? c->id : 0;
   if (const auto* c = command.get_if<map::EndArrival>()) return c->from == from ? c->id : 0;
+  if (const auto* c = command.get_if<map::FindImages>()) return c->id;
   if (const auto* c = command.get_if<map::BeginCopy>()) return c->id;
   if (const auto* c = command.get_if<map::EndCopy>()) return c->id;
   if (const auto* c = command.get_if<map::PrepareArrival>()) return c->id;
@@ -214,8 +216,14 @@ void answer_check(const PeerStep& step) {
     }
     step.done(json.end_array().end_object().take());
   };
-  const auto bytes = unpacked<BytesByTemplate>(step.json["bytes"]);
-  bytes ? check_room_for(step, *bytes, reply) : reply();
+  auto bytes = unpacked<BytesByTemplate>(step.json["bytes"]);
+  if (!bytes) return reply();
+  for (const auto& [image, count] :
+       unpacked<ImageBytes>(step.json["images"]).value_or(ImageBytes())) {
+    uint64_t& needed = (*bytes)[image.template_name];
+    if (map::find_image(step.map(), image) != 0) needed -= std::min(needed, count);
+  }
+  check_room_for(step, *bytes, reply);
 }
 
 void answer_move(const PeerStep& step) {

@@ -19,22 +19,19 @@ namespace sp::api {
 namespace {
 
 // Code::not_found: it was deleted while the request waited.
-Result<map::Departure> wished_departure(Context& context, const DepartureWish& wish) {
-  const map::Map& map = context.map();
+Result<map::Departure> wished_departure(const map::Map& map, const DepartureWish& wish,
+                                        const std::string& tenant) {
   if (!map.volumes.contains(wish.volume) || !is_shown(map, wish.volume))
     return Error(Code::not_found, "the volume does not exist any more");
   SP_TRY(map::Departure departure, departure_for(map, wish.volume));
   SP_CHECK(check_in_no_plan(map, departure));
-  const auto is_own = [&](VolumeId id) {
-    return map.volumes.at(id).tenant == context.caller().tenant;
-  };
-  if (!context.caller().tenant.empty() && !std::ranges::all_of(departure.volumes, is_own))
+  const auto is_own = [&](VolumeId id) { return map.volumes.at(id).tenant == tenant; };
+  if (!tenant.empty() && !std::ranges::all_of(departure.volumes, is_own))
     return Error(Code::refused,
                  "its virtual machine has a volume of another owner; ask an administrator");
   departure.to = wish.to;
   departure.template_name = wish.template_name;
   departure.pace = wish.pace;
-  departure.started_ms = context.time_ms();
   return departure;
 }
 
@@ -112,29 +109,19 @@ void propose_departure(const ContextPtr& context, const DepartureWish& wish,
 }
 
 void check_departure(const ContextPtr& context, const DepartureWish& wish, const Usage& usage) {
-  const map::Map& map = context->map();
-  const auto departure = wished_departure(*context, wish);
-  if (!departure.ok()) return context->fail(departure.error());
-  const auto manifest = std::make_shared<const map::Manifest>(
-      map::manifest_of(map, *departure, map::snapshots_along(map, *departure)));
-  if (const Status status = check_may_depart(map, *manifest); !status.ok())
-    return context->fail(status.error());
-  if (!usage.missing.empty())
-    return context->fail(names::try_again, "its size is not known now: " + usage.missing);
+  auto planned = plan_departure(context->core(), wish, context->caller().tenant, usage);
+  if (!planned.ok()) return context->fail(planned.error());
   if (refuse_attached(*context, wish)) return;
-  const BytesByTemplate bytes = bytes_to_move(map, *manifest, usage);
-  uint64_t sum = 0;
-  for (const auto& [name, count] : bytes) sum += count;
   const auto place = wait_for_members(*context);
   if (!place) return;
-  ask_peer(context->core(), wish.to, "check",
-           check_request(map, *departure, *manifest, context->time_ms(), &bytes),
-           [context, wish, row = *departure, manifest, sum, place](const Result<Value>& answer) {
+  const auto plan = std::make_shared<const PlannedDeparture>(std::move(planned).value());
+  ask_peer(context->core(), wish.to, "check", plan->question,
+           [context, wish, plan, place](const Result<Value>& answer) {
              if (!answer.ok()) return fail_for_member(*context, answer.error());
-             const auto reply = [context, manifest, sum] {
-               reply_departure(context, *manifest, sum);
+             const auto reply = [context, plan] {
+               reply_departure(context, plan->manifest, plan->bytes);
              };
-             wish.is_dry_run ? reply() : propose_departure(context, wish, row, reply);
+             wish.is_dry_run ? reply() : propose_departure(context, wish, plan->row, reply);
            });
 }
 
@@ -145,6 +132,22 @@ std::string_view departure_phase_text(const map::Departure& row) {
 }
 
 }  // namespace
+
+Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& wish,
+                                        const std::string& tenant, const Usage& usage) {
+  const map::Map& map = core.member.map();
+  PlannedDeparture plan;
+  SP_TRY(plan.row, wished_departure(map, wish, tenant));
+  plan.row.started_ms = core.time_ms();
+  plan.manifest = map::manifest_of(map, plan.row, map::snapshots_along(map, plan.row));
+  SP_CHECK(check_may_depart(map, plan.manifest));
+  if (!usage.missing.empty())
+    return Error(Code::transient, "its size is not known now: " + usage.missing);
+  const BytesToMove bytes = bytes_to_move(map, plan.row, plan.manifest, usage);
+  for (const auto& [name, count] : bytes.all) plan.bytes += count;
+  plan.question = check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes);
+  return plan;
+}
 
 void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
   const map::Map& map = context->map();

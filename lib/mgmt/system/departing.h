@@ -18,6 +18,16 @@ struct DepartureWish {
   bool may_stay = false;  // it is no fault under the careful rules if it is there already
 };
 
+struct PlannedDeparture {
+  map::Departure row;  // without its id
+  map::Manifest manifest;
+  uint64_t bytes = 0;
+  std::string question;  // of the step "check", by which the destination may refuse it
+};
+// Refuses what this cluster cannot hand over. With a `tenant`, all volumes must be that tenant's.
+Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& wish,
+                                        const std::string& tenant, const Usage& usage);
+
 // Answers the request when the move has begun. A move that cannot succeed changes nothing.
 void begin_departure(const ContextPtr& context, const DepartureWish& wish);
 

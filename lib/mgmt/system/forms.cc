@@ -165,6 +165,8 @@ std::set<std::string> tied_members(const map::Map& map) {
     if (row.phase == map::ArrivalPhase::expected) ids.insert(row.from);
   for (const auto& [key, row] : map.attachments)
     if (map::is_host(row.client)) ids.insert(map::system_client(map, row.client).home);
+  for (const auto& [key, row] : map.remote_exports) ids.insert(row.at);
+  for (const auto& [volume, mark] : map.export_marks) ids.insert(mark.exporter);
   std::set<std::string> names;
   for (const auto* const peer : map::peers_of(map.system_members, map.cluster.id))
     if (ids.contains(peer->id)) names.insert(peer->name);

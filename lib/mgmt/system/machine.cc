@@ -10,6 +10,8 @@
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/departure_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "mgmt/system/peers.h"
 
 namespace sp::api {
@@ -101,30 +103,38 @@ Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
 }
 
 std::string check_request(const map::Map& map, const map::Departure& departure,
-                          const map::Manifest& manifest, int64_t now_ms,
-                          const BytesByTemplate* bytes) {
+                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes) {
   Json json;
   json.begin_object().put("move", packed(departure.id)).put("manifest", packed(manifest));
   json.key("now").number(now_ms).put("care", care_text_of(map)).key("templates").begin_array();
   for (const VolumeId id : departure.volumes) json.text(map.volumes.at(id).template_name);
   json.end_array();
-  if (bytes != nullptr) json.put("bytes", packed(*bytes));
+  if (bytes != nullptr) json.put("bytes", packed(bytes->all)).put("images", packed(bytes->images));
   return json.end_object().take();
 }
 
-// A family gets its own copy of the image that it stands on.
-BytesByTemplate bytes_to_move(const map::Map& map, const map::Manifest& manifest,
-                              const Usage& usage) {
-  BytesByTemplate bytes;
+BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
+                          const map::Manifest& manifest, const Usage& usage) {
+  BytesToMove bytes;
   std::set<std::pair<VolumeId, VolumeId>> counted;
-  for (const map::MovedRow& row : manifest.rows) {
+  const auto count = [&](VolumeId family, VolumeId serial) {
     uint64_t own = 0;
-    for (const VolumeId layer : map::chain_of(map, map::layer_of(map, row.serial))) {
-      if (!counted.emplace(row.family, layer).second) break;
+    for (const VolumeId layer : map::chain_of(map, map::layer_of(map, serial))) {
+      if (!counted.emplace(family, layer).second) break;
       if (const auto held = usage.held.find(layer); held != usage.held.end()) own += held->second;
     }
-    bytes[row.template_name] += own;
+    return own;
+  };
+  for (const map::MovedImage& image : map::moved_images(map, departure)) {
+    bytes.images.emplace_back(image, count(image.serial, image.serial));
+    bytes.all[image.template_name] += bytes.images.back().second;
   }
+  // So the layers of an image do not count again for its clones.
+  for (const auto& [volume, image] :
+       map::images_of(map, departure, map::snapshots_along(map, departure)))
+    count(volume, image);
+  for (const map::MovedRow& row : manifest.rows)
+    bytes.all[row.template_name] += count(row.family, row.serial);
   return bytes;
 }
 

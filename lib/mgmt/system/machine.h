@@ -19,14 +19,19 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume);
 // Code::refused if a plan of disaster recovery has these volumes.
 Status check_in_no_plan(const map::Map& map, const map::Departure& departure);
 
-// The step "check" for the destination. With `bytes`, that checks its free space too.
 using BytesByTemplate = std::map<std::string, uint64_t>;
+using ImageBytes = std::vector<std::pair<map::MovedImage, uint64_t>>;
+// What the copies will hold.
+struct BytesToMove {
+  BytesByTemplate all;  // by the templates at the destination
+  ImageBytes images;    // the part of that which is not needed where the image is already
+};
+BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
+                          const map::Manifest& manifest, const Usage& usage);
+
+// The step "check" for the destination. With `bytes`, that checks its free space too.
 std::string check_request(const map::Map& map, const map::Departure& departure,
-                          const map::Manifest& manifest, int64_t now_ms,
-                          const BytesByTemplate* bytes);
-// What the copies will hold, by the templates at the destination.
-BytesByTemplate bytes_to_move(const map::Map& map, const map::Manifest& manifest,
-                              const Usage& usage);
+                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes);
 
 // At the destination: a tenant must not get a volume into the virtual machine of someone else.
 Status check_joins_no_other_owner(const map::Map& map, const map::Manifest& manifest);

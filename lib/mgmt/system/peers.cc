@@ -64,7 +64,9 @@ void run_step(std::string_view name, const PeerStep& step) {
       {"guests", answer_guests},       {"forwards", answer_forwards},
       {"check", answer_check},         {"move", answer_move},
       {"departure", answer_departure}, {"share", answer_share},
-      {"entries", answer_entries},     {"has", answer_has}};
+      {"entries", answer_entries},     {"has", answer_has},
+      {"exports", answer_exports},     {"marks", answer_marks},
+      {"moved", answer_moved}};
   for (const auto& [known, answer] : steps) {
     if (known == name) return answer(step);
   }

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/client_id.h"
 #include "platform/base/units.h"
@@ -43,8 +44,7 @@ void add_targets(const map::Map& map, std::vector<Item>& items) {
                                  map.host_secrets.contains(name) ? ", with a secret" : "")});
   }
   const auto name_of_volume = [&map](VolumeId id) {
-    const auto volume = map.volumes.find(id);
-    return volume == map.volumes.end() ? "" : volume->second.name;
+    return map::exported_volume(map, id).value_or(map::Volume()).name;
   };
   for (const auto& [volume, row] : map.exports) {
     std::string to = row.open ? " all hosts" : "";

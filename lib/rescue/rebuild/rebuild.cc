@@ -98,11 +98,16 @@ class Work {
   // Target services that come up get them anew, under new generations.
   void free_exports() {
     std::erase_if(map_.attachments, [this](const auto& entry) {
-      const auto service = map_.services.find(service_of_client(entry.second.client));
+      const map::Attachment& row = entry.second;
+      // The exporter may have chosen another service since, and asks for a new grant.
+      if (map_.export_marks.contains(row.volume) && map::owner_of(map_, row.volume) == row.client)
+        return true;
+      const auto service = map_.services.find(service_of_client(row.client));
       return service != map_.services.end() && map::protocol_of(service->second);
     });
     for (auto& [volume, row] : map_.exports) row.owner = 0;
     for (auto& [volume, row] : map_.shares) row.owner = 0;
+    for (auto& [key, row] : map_.remote_exports) row.granted = 0;
     for (auto& [address, row] : map_.portals) row.holder = 0;
   }
 
@@ -377,8 +382,8 @@ class Work {
     for (auto& [owner, share] : map_.directory_shares) share.epoch = 0;
     if (map_.system_members.size() > 1)
       remark("system",
-             "volumes that have moved to another member since this state are listed here again: "
-             "see REBUILDING A MEMBER in sp-system(7) before you start sp-block");
+             "volumes that have moved since this state are listed here until their owners have "
+             "answered: see REBUILDING A MEMBER in sp-system(7) before you start sp-block");
   }
 
   // The state may be from before a revocation or a rotation.

@@ -61,7 +61,7 @@ std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
   return rebuild_stopped(cluster, draws.number() | 1);
 }
 
-std::string rebuild_stopped(Cluster& cluster, uint64_t era_id) {
+std::string rebuild_stopped(Cluster& cluster, uint64_t era_id, const map::Map* saved) {
   io::Host& host = cluster.world.add_host("rescue", "10.0.9.8").host();
   std::vector<rescue::Place> places;
   for (const Cluster::Node& node : cluster.nodes)
@@ -81,6 +81,10 @@ std::string rebuild_stopped(Cluster& cluster, uint64_t era_id) {
   });
   auto evidence = rescue::together(std::move(*seen));
   if (!evidence.ok()) return evidence.error().message();
+  if (saved != nullptr) {
+    evidence->state = *saved;
+    for (rescue::Source& source : evidence->sources) source.mark = map::mark_of(*saved);
+  }
   if (is_kept) {
     auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, era_id, 0});
     if (!rebuilt.ok()) return rebuilt.error().message();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/map/replica.h"
 #include "tools/cli/exit_code.h"
 
 namespace sp::cli {
@@ -25,13 +26,16 @@ class Drain {
     SP_TRY(const api::Value snapshots, remote_.get("SnapshotsList"));
     for (const api::Value& row : volumes.elements())
       if (!handled_.contains(row["name"].text_or_empty())) SP_CHECK(send(row, false));
-    // The others go along with their volumes.
+    // The others go along with their volumes, and replicas are deleted with their last clones.
     for (const api::Value& row : snapshots.elements()) {
-      if (!handled_.contains(row["name"].text_or_empty()) &&
+      if (row["tags"][map::replica_tag].is_null() &&
+          !handled_.contains(row["name"].text_or_empty()) &&
           !handled_.contains(row["onVolume"].text_or_empty()))
         SP_CHECK(send(row, true));
     }
     if (handled_.empty()) fmt::print("'{}' has no volumes and no snapshots\n", values_.name);
+    SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport"));
+    SP_CHECK(name_what_stays("SpSharesList", "share", "sp-share delete"));
     return code_;
   }
 
@@ -63,6 +67,17 @@ class Drain {
           fmt::format("--to: '{}' is no other active member: see 'sp-system list'", values_.to));
     if (destinations_.empty())
       return Error(Code::refused, "no other member is active: see 'sp-system list'");
+    return {};
+  }
+
+  // Their hosts know the portals of this member.
+  Status name_what_stays(const char* call, const char* kind, const char* command) {
+    SP_TRY(const api::Value rows, remote_.get(call));
+    for (const api::Value& row : rows.elements())
+      fmt::print(
+          "the {} of {} stays in '{}': before that member leaves, end it ({}) and create it in the "
+          "volume's member\n",
+          kind, row["volume"].text_or_empty(), values_.name, command);
     return {};
   }
 

@@ -263,9 +263,12 @@ TEST_CASE("a destination keeps its copy while the source is down, and when that 
   SUBCASE("it is forgotten") {
     rig.ok(rig.post(1, "SpSystemForget/simulated"));
     rig.until([&] { return rig.hosts[1].devices.empty(); });
-    rig.ok(rig.reassign(1, disk.id, "ro", "", "snapshot"));
-    CHECK_EQ(rig.row_in(1, disk.id)->tags.at("salvaged"), "complete");
-    rig.verify(disk);
+    const map::Volume& kept = *rig.map(1).find_volume("disk");
+    CHECK_EQ(kept.tags.at("salvaged"), "complete");
+    const std::string id = "~" + api::global_id(rig.map(1), kept.id);
+    CHECK_NE(id, disk.id);  // the source may start again
+    rig.ok(rig.reassign(1, id, "ro", "", "snapshot"));
+    rig.verify(SystemRig::Disk{id, disk.book, 1});
   }
 }
 
@@ -296,6 +299,60 @@ TEST_CASE("a rebuilt source serves nothing until the destination has answered") 
   CHECK(rig.map(1 - owner).volumes.empty());
   rig.goes_on(disk);
   rig.verify(disk);
+}
+
+TEST_CASE("a source that is rebuilt from a state before the move does not keep the volume") {
+  SystemRig rig(13, 2);
+  const auto disk = rig.use(1, rig.create(0, "disk"));
+  const auto taken = rig.snapshot(0, disk, R"({"name":"taken","tags":{"a":"b"}})");
+  const auto stayed = rig.use(1, rig.create(0, "stayed"));
+  const map::Map saved = rig.map(0);
+  SystemRig::ok(rig.move(0, disk.id, 1));
+  rig.until_moved(disk.id, 1);
+  rig.verify(stayed);
+  rig.end_member(0);
+  rig.hosts[0].kill();
+  REQUIRE_EQ(rebuild_stopped(rig.member(0), 13, &saved), "");
+  // Until the owner has answered, two members have the volume.
+  REQUIRE(rig.world().run_until(
+      [&] { return rig.map(0).index != 0 && rig.row_in(0, disk.id) == nullptr; }, 60s));
+  rig.world().run_for(3s);
+  CHECK(rig.row_in(0, taken.id) == nullptr);
+  CHECK(rig.row_in(0, stayed.id) != nullptr);
+  CHECK_EQ(SystemRig::ok(rig.get(0, "MultiCluster/VolumesList")).elements().size(), 2);
+  const api::Value kept = SystemRig::ok(rig.get(0, "SnapshotsList"));
+  REQUIRE_EQ(kept.elements().size(), 2);
+  for (const api::Value& row : kept.elements()) {
+    CHECK_EQ(row["tags"]["salvaged"].text_or_empty(), "outdated");
+    SystemRig::ok(rig.post(0, "SnapshotDelete/" + row["name"].text_or_empty()));
+  }
+  rig.goes_on(disk);
+  rig.verify(disk);
+}
+
+TEST_CASE("a machine follows its host after ten minutes, unless somebody has said no") {
+  SystemRig rig(12, 2, SystemRig::setup_of(1));
+  const auto attach = [&](size_t host, const std::string& id, const char* more = "") {
+    SystemRig::ok(rig.reassign(host, id, "rw", more));
+    return id;
+  };
+  const std::string root = attach(1, rig.create(0, "root", of_machine));
+  const std::string data = attach(1, rig.create(0, "data", of_machine));
+  const std::string idle = rig.create(0, "idle", of_machine);
+  const char* const of_other = R"(,"tags":{"cvm":"8"})";
+  const std::vector<std::string> staying{
+      attach(1, rig.create(0, "exported"), R"(,"mcMode":"export")"),
+      attach(1, rig.create(0, "tagged", R"(,"tags":{"sp-stay":"yes"})")),
+      attach(1, rig.create(0, "there", of_other)), attach(0, rig.create(0, "here", of_other)),
+      attach(1, rig.create(0, "cancelled"))};
+  SystemRig::ok(rig.move(0, staying.back(), 1));
+  SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/cancelled"));
+  rig.world().run_for(590s);
+  CHECK(rig.map(1).volumes.empty());
+  rig.until_moved(root, 1);
+  CHECK((rig.row_in(1, data) != nullptr && rig.row_in(1, idle) != nullptr));
+  rig.world().run_for(30s);
+  for (const std::string& id : staying) CHECK(rig.row_in(0, id) != nullptr);
 }
 
 }  // namespace

@@ -139,7 +139,6 @@ class FakeSteps final : public Steps {
     s_.abandoned = true;
     if (s_.hung) s_.host.reactor.post([hung = std::exchange(s_.hung, {})] { hung(); });
   }
-  void map_changed() override {}
   Health health() const override { return {.fenced = s_.fenced}; }
 
  private:

@@ -8,7 +8,12 @@
 namespace sp::map {
 
 inline Departure departure_sample() {
-  return {5, 7, DeparturePhase::held, {3}, 0, "e", "t", {1, 2}, 8, 9, 10, {11}, {12}, 12, 13, true};
+  return {5,    7, DeparturePhase::held, {3}, 0, "e", "t", {1, 2}, 8, 9, 10, {11}, {12}, 12, 13,
+          true, 14};
+}
+
+inline RemoteExport remote_export_sample() {
+  return {4, 7, 8, 9, true, 10, 11, false, 12, 13, "n", 14, "t"};
 }
 
 inline Map full_map() {
@@ -50,10 +55,14 @@ inline Map full_map() {
   map.visits[{1, 7}] = {1, 7, 1024, "a", "k"};
   map.departures[5] = departure_sample();
   map.forwards[{3, 1}] = {3, 1, 7, 8, 9, 10, true, false, 11, "d"};
-  map.arrivals[6] = {6, 7, ArrivalPhase::expected, {1}, {2}, {3}, {4}, {5}, {6}, true, 8};
+  map.arrivals[6] = {6,   7,   ArrivalPhase::expected, {1}, {2}, {3}, {4}, {5}, {6}, true, 8,
+                     {9}, {10}};
   map.directory[{9, 7}] = {9, 7, 10};
   map.directory_shares[7] = {7, 1, 2, 3, 4};
   map.shadows["n"] = {"n", 7};
+  map.remote_exports[4] = remote_export_sample();
+  map.export_marks[3] = {3, 7, 4, 5, 6};
+  map.replicas[3] = {3, 7, 8};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
   map.nodes[1] = {1, "one", "rack", true, true, "10.0.0.1:1"};
@@ -210,7 +219,8 @@ inline std::vector<Command> host_samples() {
 
 inline std::vector<Command> member_samples() {
   const Manifest manifest{{{1, 2, 3, true, 4, 5, 6, "n", 7, "t", 8, 9, {1, 2}, {{"k", "v"}}, "a"}},
-                          {{1, {2, 3}, true, false, 4, "d"}}};
+                          {{1, {2, 3}, true, false, 4, "d"}},
+                          {{1, 7, 2, 3, 4}}};
   return {ChangeSystem{1, {{7, "b", 8, MemberState::left, 2, 3, false, true, {4, "a", "k"}}}, {9}},
           AddGuests{{{7, 1}}},
           SetGuestKeys{7, {{1, "k", "n", true}}},
@@ -223,14 +233,18 @@ inline std::vector<Command> member_samples() {
           HandOver{5, 1, {2}, 3},
           EndDeparture{5, true},
           DropForwards{{{1, 2}}},
+          RetireOutdated{7, {{1, 2}}},
           ExpectArrival{5, 7, {{7, 1}}},
           BeginCopy{5, 1, {2, 3}, {{4, 5, 6, 7, "t"}}},
           EndCopy{5, {{1, 2, 3, 4}}},
           PrepareArrival{5, manifest},
           Arrive{5, manifest, 1},
           EndArrival{5, 7, true},
+          FindImages{5, {{1, 7, 2, "t", 3}}},
           ChangeDirectory{7, 1, 2, 3, {4}, {5}},
-          ChangeShadows{{{"n", 7}}, {"m"}}};
+          ChangeShadows{{{"n", 7}}, {"m"}},
+          GrantExports{{{{1, 7, 2, 3, 4}, true, false}}},
+          NoteRemoteExports{{remote_export_sample()}, {1}, 2, {3}}};
 }
 
 inline std::vector<Command> samples() {

@@ -250,6 +250,7 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE volumes DROP COLUMN moves;"
                        "ALTER TABLE volumes DROP COLUMN transit;"
                        "ALTER TABLE attachments DROP COLUMN device_generation;"
+                       "ALTER TABLE attachments DROP COLUMN pulls;"
                        "ALTER TABLE groups DROP COLUMN first_set_count;"
                        "ALTER TABLE groups DROP COLUMN sets_wanted;"
                        "ALTER TABLE disk_care DROP COLUMN healed_ms;"
