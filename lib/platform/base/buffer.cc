@@ -28,7 +28,7 @@ thread_local void (*empty_pool)() = nullptr;
 
 }  // namespace
 
-void spoil_freed_buffers() { spoils_freed = true; }
+void spoil_freed_buffers(bool spoils) { spoils_freed = spoils; }
 
 void set_buffer_source(BufferSource* source) {
   if (empty_pool != nullptr) empty_pool();

@@ -5,6 +5,6 @@
 
 namespace sp {
 
-void spoil_freed_buffers();
+void spoil_freed_buffers(bool spoils = true);
 
 }  // namespace sp

@@ -44,9 +44,11 @@ std::string Cluster::host_name(const std::string& name) const {
 }
 
 void Cluster::set_up() {
-  for (wire::ClusterKey& key : keys_) {
+  for (size_t node = 0; node < keys_.size(); ++node) {
+    wire::ClusterKey& key = keys_[node];
     key.bytes.fill(std::byte{7});
-    if (setup.node_keys) key.node_keys = std::make_shared<wire::MemoryKeyStore>();
+    if (setup.node_keys && (!setup.node_keys_on_storage || node <= setup.storage_nodes))
+      key.node_keys = std::make_shared<wire::MemoryKeyStore>();
   }
   management.keep_deleted(setup.keep_deleted);
   add_nodes();

@@ -1,6 +1,6 @@
 // Two to five members under faults, while volumes in use move between them. SP_TEST_FIRST_SEED and
 // SP_TEST_SEEDS choose the runs, and SP_TEST_LOG=1 prints the log of the services.
-#include "system_rig.h"
+#include "exporter.h"
 
 namespace sp::sim {
 namespace {
@@ -13,7 +13,9 @@ class Chaos {
     const size_t home = any_member();
     for (const char* name : {"root", "data"})
       disks_.push_back(rig_.use(any_member(), rig_.create(home, name, R"(,"tags":{"cvm":"1"})")));
-    disks_.push_back(rig_.use(any_member(), rig_.create(any_member(), "lone")));
+    disks_.push_back(rig_.use(any_member(), create_lone(seed)));
+    if (seed % 3 == 0)
+      exporter_.emplace(rig_, seed % 2 == 0 ? map::Protocol::nvmf : map::Protocol::iscsi);
   }
 
   void run() {
@@ -21,11 +23,12 @@ class Chaos {
     rig_.world().set_buggify(draws_.below(2) == 0);
     for (int round = 0; round < rounds; ++round) {
       const size_t to = any_member();
-      const SystemRig::Disk& disk = any_disk();
-      request(Management::post("SpVolumeMove/" + disk.id,
+      const std::string id = exporter_ && draws_.below(2) == 0 ? exporter_->id : any_disk().id;
+      request(Management::post("SpVolumeMove/" + id,
                                fmt::format(R"({{"to":"{}"}})", SystemRig::name(to))));
       for (uint64_t left = draws_.below(3); left > 0; --left) administrate();
       const auto source = reach_some_phase();
+      if (exporter_) disturb_export();
       inject(draws_.below(4) == 0 ? any_member() : draws_.below(2) == 0 ? source : to);
       for (uint64_t left = draws_.below(3); left > 0; --left) administrate();
       rig_.pass(milliseconds(draws_.below(3000)));
@@ -45,6 +48,15 @@ class Chaos {
     setup.direct_writes = (seed >> 2) % 2 == 0;
     setup.keep_deleted = std::chrono::hours((seed >> 3) % 2);
     return setup;
+  }
+  // Half of them are clones, so that an image is copied.
+  std::string create_lone(uint64_t seed) {
+    const size_t home = any_member();
+    std::string id = rig_.create(home, "lone");
+    if ((seed >> 1) % 2 == 0) return id;
+    SystemRig::ok(rig_.post(home, "VolumeFreeze/lone"));
+    const auto clone = rig_.post(home, "VolumeCreate", R"({"name":"clone","parent":"lone"})");
+    return "~" + SystemRig::ok(clone)["globalId"].text_or_empty();
   }
   size_t any_member() { return draws_.below(rig_.size()); }
   const SystemRig::Disk& any_disk() { return disks_[draws_.below(disks_.size())]; }
@@ -73,7 +85,7 @@ class Chaos {
         return;
       case 4: {
         const SystemRig::Answer list = request(Management::get("VolumesList"));
-        if (list.ok()) REQUIRE_EQ(list.data.elements().size(), disks_.size());
+        if (list.ok()) REQUIRE_EQ(list.data.elements().size(), disks_.size() + (exporter_ ? 1 : 0));
         return;
       }
       case 5:
@@ -135,12 +147,24 @@ class Chaos {
     }
   }
 
+  void disturb_export() {
+    TargetServices::Process* const owner = exporter_->services.owner_of(exporter_->key);
+    if (owner == nullptr || !owner->service) return;
+    switch (draws_.below(5)) {
+      case 0: return exporter_->services.end(*owner, SystemRig::Death::process);
+      case 1: return owner->host->pause(milliseconds(200 + draws_.below(4000)));
+      case 2: return exporter_->services.move(exporter_->key, 0);
+      default: return;
+    }
+  }
+
   void repair() {
     rig_.world().net().heal();
     for (size_t i = 0; i < rig_.size(); ++i) {
       rig_.start_member(i);
       rig_.member(i).tend();
     }
+    for (NodeId node = 1; node <= 3 && exporter_; ++node) exporter_->services.start(node);
   }
 
   void finish() {
@@ -148,6 +172,10 @@ class Chaos {
     rig_.world().set_buggify(false);
     rig_.pass(std::chrono::seconds(6));
     rig_.until_at_rest();
+    if (exporter_) {
+      exporter_->goes_on();
+      exporter_->verify();
+    }
     for (const SystemRig::Disk& disk : disks_) {
       rig_.goes_on(disk);
       rig_.verify(disk);
@@ -172,6 +200,7 @@ class Chaos {
 
   io::SeededRandom draws_;
   SystemRig rig_;
+  std::optional<Exporter> exporter_;
   std::vector<SystemRig::Disk> disks_;
   std::vector<SystemRig::Snapshot> snapshots_;
   uint32_t names_ = 0, moves_ = 0;

@@ -11,6 +11,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "member_links.h"
+#include "platform/base/spoil.h"
 
 namespace sp::sim {
 
@@ -38,7 +39,7 @@ class SystemRig {
     setup.clients_per_node = 0;
     setup.volumes = 0;
     setup.sets = 4;
-    setup.node_keys = true;
+    setup.node_keys = setup.node_keys_on_storage = true;
     setup.log_entries_kept = 2000;
     setup.keep_log = false;
     if (std::getenv("SP_TEST_LOG") != nullptr)
@@ -52,17 +53,23 @@ class SystemRig {
       Cluster& cluster = *clusters_.emplace_back(
           i == 0 ? std::make_unique<Cluster>(seed, setup)
                  : std::make_unique<Cluster>(member(0), static_cast<uint32_t>(i), setup));
+      // Spoiling touches all of each receive buffer, and many nodes have very many connections.
+      spoil_freed_buffers(setup.clients_on_storage);
       net.clusters.push_back(&cluster);
       cluster.management.make_links = [this](Management::Process& process) {
         return std::make_shared<SimLinks>(net, *process.host);
       };
       cluster.management.set_patient(false);
       REQUIRE_EQ(cluster.start(), "");
-      until([&] { return map(i).node_keys.size() == map(i).nodes.size(); });
+      until([&] { return map(i).node_keys.size() == setup.storage_nodes; });
+      // Else each member would be simulated in full while all later ones start.
+      for (Cluster::Node& node : cluster.nodes)
+        if (!node.server) cluster.end_node(node, Death::process);
       hosts.emplace_back(cluster, static_cast<NodeId>(setup.storage_nodes), member(0));
     }
     for (size_t i = 1; i < count && joined; ++i) join(i);
     if (joined) until_filled();
+    for (size_t i = 0; i < count && !setup.clients_on_storage; ++i) start_member(i);
   }
   ~SystemRig() {
     hosts.clear();
@@ -100,6 +107,7 @@ class SystemRig {
       if (world().now() >= end) return false;
       world().run_for(std::chrono::milliseconds(2));
       check_one_owner();
+      if (each_turn) each_turn();
     }
     return true;
   }
@@ -252,7 +260,8 @@ class SystemRig {
   }
 
   MemberNet net;
-  std::deque<BlockHost> hosts;  // one in each member
+  std::function<void()> each_turn;  // further checks
+  std::deque<BlockHost> hosts;      // one in each member
 
  private:
   // Servers of two clusters must never both be ready to answer a client for one volume.

@@ -1,0 +1,169 @@
+// Exports whose volumes move to other members.
+#include "exporter.h"
+#include "sim/fault/rebirth.h"
+
+namespace sp::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using HostKind = HostPath::Command::Kind;
+
+api::Value only_export(SystemRig& rig) {
+  return SystemRig::ok(rig.get(0, "SpTargetExports")).elements().at(0);
+}
+
+std::string sessions_begun(SystemRig& rig) {
+  const api::Value sessions = SystemRig::ok(rig.get(0, "SpTargetSessions"));
+  std::string times;
+  for (const api::Value& session : sessions.elements()) times += api::to_json(session["begun"]);
+  return times;
+}
+
+TEST_CASE("an export stays at its portals while its volume moves on and comes back") {
+  map::Protocol protocol = map::Protocol::nvmf;
+  SUBCASE("NVMe") {}
+  SUBCASE("iSCSI") { protocol = map::Protocol::iscsi; }
+  SystemRig rig(21, 3);
+  Exporter exporter(rig, protocol);
+  const api::Value before = only_export(rig);
+  using Action = target::ReservationRequest::Action;
+  uint64_t key = 7;
+  exporter.ask({.kind = HostKind::reserve, .request = {Action::add_key, 0, key}});
+  for (const size_t to : {1, 2, 0, 1}) {
+    CAPTURE(to);
+    rig.pass(3s);
+    const std::string sessions = sessions_begun(rig);
+    REQUIRE_NE(sessions, "");
+    SystemRig::ok(rig.move(0, exporter.id, to));
+    rig.until_moved(exporter.id, to);
+    exporter.goes_on();
+    rig.pass(3s);
+    CHECK_EQ(sessions_begun(rig), sessions);
+    rig.until([&] {
+      return only_export(rig)["member"].text_or_empty() == (to == 0 ? "" : SystemRig::name(to));
+    });
+    for (const char* member : {"volume", "globalId", "name", "uuid", "owner"})
+      CHECK_EQ(only_export(rig)[member].text_or_empty(), before[member].text_or_empty());
+
+    exporter.ask({.kind = HostKind::reserve, .request = {Action::replace_key, key, key + 1}});
+    ++key;
+    TargetServices::Process& former = exporter.owner();
+    exporter.services.end(former, SystemRig::Death::process);
+    exporter.goes_on();
+    CHECK(exporter.ask({HostKind::keys}).keys == std::vector{key});
+    exporter.services.start(former);
+    rig.until([&] { return exporter.services.unsettled().empty(); });
+    SystemRig::ok(
+        rig.post(0, "SpTargetMove/exported", fmt::format(R"({{"node":{}}})", former.node)));
+    exporter.goes_on();
+    rig.pass(12s);
+  }
+  exporter.verify();
+}
+
+TEST_CASE("an exported volume in another member is protected, renamed, resized and set free") {
+  SystemRig rig(22, 2);
+  Exporter exporter(rig, map::Protocol::nvmf);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  for (const auto& answer : {rig.post(1, "VolumeDelete/exported"),
+                             rig.reassign(1, exporter.id, "rw", R"(,"force":true)"),
+                             rig.post(1, "SpTargetUnexport", R"({"volumes":["exported"]})")})
+    CHECK_MESSAGE(answer.text.find("by member 'simulated'") != std::string::npos, answer.text);
+  CHECK_FALSE(rig.post(0, "SpSystemLeave/m1").ok());
+
+  SystemRig::ok(rig.post(1, "VolumeUpdate/exported", R"({"rename":"new","sizeAdd":4194304})"));
+  rig.until([&] { return only_export(rig)["volume"].text_or_empty() == "new"; });
+  const uint64_t end = TargetServices::export_bytes + 4194304;
+  CHECK(exporter.ask({HostKind::read, end - 512, 512}).verdict == target::Verdict::done);
+  exporter.verify();
+
+  // The name may mean another volume here by now.
+  rig.create(0, "exported", "", "");
+  CHECK_FALSE(rig.post(0, "SpTargetUnexport", R"({"volumes":["exported"],"force":true})").ok());
+  SystemRig::ok(rig.post(0, "SpTargetUnexport", R"({"volumes":["new"],"force":true})"));
+  CHECK(rig.map(0).remote_exports.empty());
+  SystemRig::ok(rig.post(1, "VolumeDelete/new"));
+}
+
+TEST_CASE("a new service of an export waits until the servers of the other member refuse the old") {
+  SystemRig rig(23, 2);
+  Exporter exporter(rig, map::Protocol::iscsi);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  const NodeId first = exporter.owner().node;
+  SystemRig::ok(rig.post(0, "SpTargetMove/exported"));
+  const map::ExportMark late = rig.map(1).export_marks.begin()->second;
+
+  // The first service is a guest already, so it is quick.
+  rig.member(1).node(3).server->host->pause(900ms);
+  exporter.services.move(exporter.key, first);
+  rig.pass(2s);
+  exporter.goes_on();
+
+  const uint32_t generation = rig.map(1).export_marks.begin()->second.generation;
+  rig.active_service(1)->service->member().command(map::GrantExports{{{late, true}}},
+                                                   [](const Result<uint64_t>&) {});
+  CHECK_FALSE(rig.within(
+      1s, [&] { return rig.map(1).export_marks.begin()->second.generation != generation; }));
+  exporter.verify();
+}
+
+TEST_CASE("an export waits for the member that has its volume, and says so") {
+  SystemRig rig(24, 2);
+  Exporter exporter(rig, map::Protocol::iscsi);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  rig.end_member(1);
+  exporter.services.end(exporter.owner(), SystemRig::Death::process);
+  rig.pass(6s);
+  CHECK_NE(api::to_json(SystemRig::ok(rig.get(0, "SpStatus"))).find("wait for member 'm1'"),
+           std::string::npos);
+
+  SUBCASE("it comes back") {
+    rig.start_member(1);
+    exporter.goes_on();
+    exporter.verify();
+  }
+  SUBCASE("it is forgotten") {
+    SystemRig::ok(rig.post(0, "SpSystemForget/m1"));
+    CHECK_FALSE(only_export(rig)["serving"].boolean_or_false());
+    SystemRig::ok(rig.post(0, "SpTargetUnexport", R"({"volumes":["exported"],"force":true})"));
+    rig.until([&] { return rig.map(0).remote_exports.empty(); });
+  }
+}
+
+TEST_CASE("a volume is free when the member that exported it is forgotten") {
+  SystemRig rig(25, 2);
+  Exporter exporter(rig, map::Protocol::nvmf);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  exporter.verify();
+  rig.end_member(0);
+  rig.pass(6s);
+  SystemRig::ok(rig.post(1, "SpSystemForget/simulated"));
+  SystemRig::ok(rig.reassign(1, exporter.id, "rw"));
+  rig.verify(SystemRig::Disk{exporter.id, Exporter::book, 1});
+}
+
+TEST_CASE("an export goes on after a rebuild of either state") {
+  size_t rebuilt = 0;
+  SUBCASE("the exporter") { rebuilt = 0; }
+  SUBCASE("the member that has the volume") { rebuilt = 1; }
+  SystemRig rig(26, 2);
+  Exporter exporter(rig, map::Protocol::iscsi);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  SystemRig::ok(rig.post(0, "SpTargetMove/exported"));
+  rig.end_member(rebuilt);
+  rig.hosts[rebuilt].kill();
+  REQUIRE_EQ(rebuild_stopped(rig.member(rebuilt), 26), "");
+  // A service that has seen a newer state does not go on with the rebuilt one.
+  for (NodeId node = 1; node <= 3; ++node) exporter.services.end(node, SystemRig::Death::process);
+  rig.start_member(0);
+  exporter.goes_on();
+  exporter.verify();
+}
+
+}  // namespace
+}  // namespace sp::sim

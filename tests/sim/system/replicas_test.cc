@@ -1,0 +1,168 @@
+// Clones that move to another member, and the replicas of their images.
+#include "system_rig.h"
+
+namespace sp::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+class Clones {
+ public:
+  static constexpr size_t blocks = 8;
+
+  explicit Clones(uint64_t seed) : rig(seed, 3, SystemRig::setup_of(1)) {}
+
+  // A snapshot whose blocks all hold `fill`. Its volume is deleted.
+  void add_image(const std::string& name, uint8_t fill) {
+    const std::string id = rig.create(0, "work");
+    SystemRig::ok(rig.reassign(0, id, "rw"));
+    for (size_t block = 0; block < blocks; ++block) write(id, block, fill);
+    SystemRig::ok(rig.post(0, "VolumeSnapshot/work", fmt::format(R"({{"name":"{}"}})", name)));
+    SystemRig::ok(rig.reassign(0, id, "detach"));
+    SystemRig::ok(rig.post(0, "VolumeDelete/work"));
+    fills_[name] = fill;
+  }
+  // It stays attached, and has one block of its own.
+  std::string add_clone(const std::string& image) {
+    const std::string json =
+        fmt::format(R"({{"name":"clone{}","parent":"{}"}})", expected_.size(), image);
+    std::string id =
+        "~" + SystemRig::ok(rig.post(0, "VolumeCreate", json))["globalId"].text_or_empty();
+    SystemRig::ok(rig.reassign(0, id, "rw"));
+    const size_t own = expected_.size() % blocks;
+    expected_[id].assign(blocks, fills_.at(image));
+    expected_[id][own] = static_cast<uint8_t>(100 + own);
+    write(id, own, expected_[id][own]);
+    return id;
+  }
+  void move(const std::string& id, size_t to) {
+    SystemRig::ok(rig.move(0, id, to));
+    rig.until_moved(id, to);
+  }
+  void remove(const std::string& id) {
+    SystemRig::ok(rig.reassign(0, id, "detach"));
+    SystemRig::ok(rig.post(0, "MultiCluster/VolumeDelete/" + id));
+    expected_.erase(id);
+  }
+
+  void verify() {
+    for (const auto& [id, fills] : expected_) {
+      std::vector<std::byte> data(blocks * limits::block_bytes);
+      bool is_read = false;
+      rig.hosts[0].at(id).device->read(0, data,
+                                       [&](const Status& status) { is_read = status.ok(); });
+      rig.until([&] { return is_read; });
+      std::vector<uint8_t> found;
+      for (size_t at = 0; at < data.size(); at += limits::block_bytes)
+        found.push_back(static_cast<uint8_t>(data[at]));
+      CHECK(found == fills);
+    }
+  }
+  uint64_t blocks_stored(size_t member) {
+    int64_t bytes = 0;
+    for (const char* call : {"VolumesSpace", "SnapshotsSpace"}) {
+      const api::Value rows = SystemRig::ok(rig.get(member, call));
+      for (const api::Value& row : rows.elements()) bytes += row["storedSize"].integer_or_zero();
+    }
+    return static_cast<uint64_t>(bytes) / limits::block_bytes;
+  }
+
+  SystemRig rig;
+
+ private:
+  void write(const std::string& id, size_t block, uint8_t fill) {
+    const std::vector<std::byte> data(limits::block_bytes, std::byte{fill});
+    bool is_written = false;
+    rig.hosts[0].at(id).device->write(block * data.size(), data,
+                                      [&](const Status& status) { is_written = status.ok(); });
+    rig.until([&] { return is_written; });
+  }
+
+  std::map<std::string, uint8_t> fills_;
+  std::map<std::string, std::vector<uint8_t>> expected_;
+};
+
+TEST_CASE("clones that move share one replica of their image, which goes with the last") {
+  Clones clones(31);
+  SystemRig& rig = clones.rig;
+  clones.add_image("debian", 1);
+  clones.add_image("fedora", 2);
+  const std::vector<std::string> ids{clones.add_clone("debian"), clones.add_clone("debian"),
+                                     clones.add_clone("debian"), clones.add_clone("fedora")};
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/clone1", R"({"name":"of-clone"})"));
+  for (const std::string& id : ids) clones.move(id, 1);
+  clones.verify();
+  CHECK_EQ(rig.map(1).replicas.size(), 2);
+  CHECK_EQ(clones.blocks_stored(1), 2 * Clones::blocks + ids.size());
+
+  // A replica of a replica is one of the same image, and at home the image itself is used.
+  clones.move(ids[0], 2);
+  clones.move(clones.add_clone("debian"), 2);
+  CHECK_EQ(clones.blocks_stored(2), Clones::blocks + 2);
+  clones.move(ids[3], 0);
+  CHECK(rig.map(0).replicas.empty());
+  CHECK_EQ(clones.blocks_stored(0), 2 * Clones::blocks + 1);
+  clones.verify();
+
+  clones.remove(ids[1]);
+  clones.remove(ids[2]);
+  SystemRig::ok(rig.post(1, "SnapshotDelete/of-clone"));
+  rig.until([&] { return rig.map(1).volumes.empty(); });
+  CHECK(rig.map(1).replicas.empty());
+}
+
+TEST_CASE("a clone arrives whole, whatever happens to its image and to the replica") {
+  Clones clones(32);
+  SystemRig& rig = clones.rig;
+  clones.add_image("debian", 1);
+  const std::string first = clones.add_clone("debian"), second = clones.add_clone("debian");
+  const auto begin_slowly = [&](const std::string& id, size_t to) {
+    SystemRig::ok(rig.move(0, id, to, R"(,"bw":4096)"));
+    rig.until([&] { return !rig.map(to).attachments.empty(); });
+  };
+  size_t second_in = 1;
+  SUBCASE("two moves read the image at once") {
+    second_in = 2;
+    begin_slowly(first, 1);
+    begin_slowly(second, 2);
+  }
+  SUBCASE("the image is deleted while it is copied") {
+    begin_slowly(first, 1);
+    SystemRig::ok(rig.post(0, "SnapshotDelete/debian"));
+    begin_slowly(second, 1);
+  }
+  SUBCASE("the replica is deleted") {
+    clones.move(first, 1);
+    const VolumeId replica = rig.map(1).replicas.begin()->first;
+    SystemRig::ok(rig.move(0, second, 1, R"(,"bw":4096)"));
+    rig.until([&] { return rig.map(1).arrivals.size() == 2; });
+    SystemRig::ok(rig.post(1, "SnapshotDelete/~" + api::global_id(rig.map(1), replica)));
+  }
+  SUBCASE("another snapshot has the tag of a replica") {
+    rig.create(1, "empty");
+    const std::string image = api::global_id(rig.map(0), rig.map(0).find_volume("debian")->id);
+    SystemRig::ok(rig.post(1, "VolumeSnapshot/empty",
+                           fmt::format(R"({{"tags":{{"sp-replica-of":"{}"}}}})", image)));
+    clones.move(first, 1);
+    clones.move(second, 1);
+  }
+  rig.until_moved(first, 1);
+  rig.until_moved(second, second_in);
+  clones.verify();
+  CHECK(rig.map(0).attachments.empty());
+}
+
+TEST_CASE("the replica of a cancelled move is deleted") {
+  Clones clones(33);
+  SystemRig& rig = clones.rig;
+  clones.add_image("debian", 1);
+  const std::string id = clones.add_clone("debian");
+  SystemRig::ok(rig.move(0, id, 1, R"(,"bw":4096)"));
+  rig.until([&] { return !rig.map(1).replicas.empty(); });
+  SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/" + id));
+  rig.until([&] { return rig.map(1).volumes.empty(); });
+  clones.verify();
+}
+
+}  // namespace
+}  // namespace sp::sim
