@@ -60,6 +60,9 @@ class ModelCluster final : public member::Member {
   Result<api::Value> get(const std::string& path);
   Result<api::Value> post(const std::string& path, const std::string& json = "");
 
+  Status apply(const map::Command& command);
+  void serve();  // closes cuts, and activates disk sets
+
   Content content_of(VolumeId volume) const;
   Block first_block_of(VolumeId volume) const;
   void write(VolumeId volume, uint32_t block, Block value);
@@ -80,9 +83,7 @@ class ModelCluster final : public member::Member {
 
  private:
   class Counter;
-  Status apply(const map::Command& command);
   void later(std::function<void()> work);
-  void serve();
   void finish_move(VolumeId volume);
   void sweep();
   const api::Usage& usage() const;

@@ -234,12 +234,17 @@ class ModelSession final : public dr::Peer {
 
 }  // namespace
 
-ModelSite::ModelSite(Calendar& calendar, cli::Remote& remote, std::string site_name, ClusterId id)
-    : Cluster(remote), name(std::move(site_name)), cluster(calendar, id), calendar_(calendar) {}
+ModelSite::ModelSite(Calendar& calendar, cli::Remote& remote, std::string own_name,
+                     std::string site_name, ClusterId id)
+    : Cluster(remote),
+      name(std::move(own_name)),
+      site(std::move(site_name)),
+      cluster(calendar, id),
+      calendar_(calendar) {}
 
 Result<std::unique_ptr<dr::Peer>> ModelSite::dial(ModelSite& other) {
   auto session = std::make_unique<ModelSession>(calendar_, *this, other);
-  SP_CHECK(session->open(name, other.name));
+  SP_CHECK(session->open(site, other.site));
   return std::unique_ptr<dr::Peer>(std::move(session));
 }
 

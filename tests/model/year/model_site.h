@@ -10,7 +10,8 @@ namespace sp::year {
 
 class ModelSite final : public vcctl::Cluster {
  public:
-  ModelSite(Calendar& calendar, cli::Remote& remote, std::string site_name, ClusterId id);
+  ModelSite(Calendar& calendar, cli::Remote& remote, std::string own_name, std::string site_name,
+            ClusterId id);
 
   // A session with `other`, which accepts it as this site.
   Result<std::unique_ptr<dr::Peer>> dial(ModelSite& other);
@@ -23,6 +24,7 @@ class ModelSite final : public vcctl::Cluster {
   int64_t wall_ms() const override { return calendar_.now_ms(); }
 
   const std::string name;
+  const std::string site;  // what the other site calls it; the members of a system share that
   ModelCluster cluster;
 
  private:

@@ -49,7 +49,7 @@ std::string label_of(const ModelSite& site, const map::Volume& volume) {
   if (volume.tags.contains("vmid")) return "vmid=" + volume.tags.at("vmid");
   return "volume=" + (volume.tags.contains("vc-id")
                           ? volume.tags.at("vc-id")
-                          : api::global_id(site.cluster.map().cluster.id, volume.id));
+                          : api::global_id(site.cluster.map(), volume.id));
 }
 
 std::vector<SeenPoint> points_at(const ModelSite& site) {
@@ -93,6 +93,28 @@ void Oracle::note_loss(const ModelSite& site) {
   kept_.erase(site.name);
   before_.erase(site.name);
   compared_.erase(site.name);
+}
+
+std::string Oracle::note_move(const ModelSite& from, const ModelSite& to, MachineId machine,
+                              const std::map<VolumeId, VolumeId>& serials) {
+  for (const auto& [id, there] : serials) {
+    if (kept_[from.name].erase(id) != 0) kept_[to.name].insert(there);
+  }
+  const auto living = machines_at(from);
+  std::vector<SeenPoint> stayed;
+  for (SeenPoint& point : before_[from.name]) {
+    const bool has_moved = serials.contains(point.snapshots[0]);
+    if (!point.received && (has_moved ? living.contains(point.machine) : point.machine == machine))
+      return fmt::format("a move of machine {} has parted the point {} of {} from machine {}",
+                         machine, point.slot, point.label, point.machine);
+    for (VolumeId& id : point.snapshots) {
+      if (serials.contains(id) != has_moved) return "a move has split the point " + point.slot;
+      if (has_moved) id = serials.at(id);
+    }
+    (has_moved ? before_[to.name] : stayed).push_back(point);
+  }
+  before_[from.name] = std::move(stayed);
+  return "";
 }
 
 bool Oracle::may_expire(const SeenPoint& point, int64_t span_s) const {

@@ -45,6 +45,9 @@ class Oracle {
 
   void note_deletion(MachineId machine) { deletions_.emplace(machine, calendar_.now_s()); }
   void note_loss(const ModelSite& site);
+  // `serials`: of the rows that have moved, by their serials at `from`.
+  std::string note_move(const ModelSite& from, const ModelSite& to, MachineId machine,
+                        const std::map<VolumeId, VolumeId>& serials);
   // Snapshots that stay until somebody lets them go: held ones, and copies.
   std::set<VolumeId>& kept(const ModelSite& site) { return kept_[site.name]; }
 

@@ -6,13 +6,15 @@
 
 #include "api/fields.h"
 #include "backup/volumecare/run.h"
+#include "model/year/model_mover.h"
 
 namespace sp::year {
 
 namespace {
 
-constexpr std::array<const char*, 2> site_names = {"berlin", "rome"};
-constexpr std::array<ClusterId, 2> site_ids = {0xbe41, 0x403e};
+constexpr std::array<const char*, 3> place_names = {"berlin", "rome", "potsdam"};
+constexpr std::array<const char*, 3> site_names = {"berlin", "rome", "berlin"};
+constexpr std::array<ClusterId, 3> site_ids = {0xbe41, 0x403e, 0x907d};
 
 Status store_pair(ModelSite& site, const std::string& bucket, const care::Tags& pairs) {
   SP_TRY(const vcctl::Bucket seen, site.read(bucket));
@@ -28,14 +30,22 @@ bool lacks_room_of_site(const Status& status) {
 }  // namespace
 
 Year::Year(uint64_t seed, Tally& tally) : random_(seed), tally_(tally), calendar_(seed) {
-  build(0);
-  build(1);
+  build_site(0);
+  build_site(1);
+}
+
+void Year::build_site(size_t index) {
+  build(index);
+  if (index == 1) return;
+  build(2);
+  join_members(places_[0].site->cluster, places_[2].site->cluster);
 }
 
 void Year::build(size_t index) {
   Place& place = places_[index];
   place.site.reset();
-  place = {std::make_unique<ModelSite>(calendar_, remote_, site_names[index], site_ids[index]),
+  place = {std::make_unique<ModelSite>(calendar_, remote_, place_names[index], site_names[index],
+                                       site_ids[index]),
            place.gold, "fast", "fast"};
   ModelCluster& cluster = place.site->cluster;
   for (const std::string name : {"fast", "slow"}) {
@@ -53,7 +63,7 @@ void Year::build(size_t index) {
   cluster.settle(true);
   store_policies(place);
   store_site(place);
-  store_plan(place);
+  if (index != 2) store_plan(place);
 }
 
 void Year::store_policies(Place& place) {
@@ -61,7 +71,7 @@ void Year::store_policies(Place& place) {
   std::string text = fmt::format(
       "[volumecare]\nmode = primary_backup\nremote = {}\npace = 1000\n[template:{}]\npolicy = "
       "gold\n[policy:gold]\nevery = 1d\nlast = {}\nmonthly = {}  # a comment\n",
-      site_names[&place == places_.data() ? 1 : 0], place.template_name, gold.last, gold.monthly);
+      site_names[index_of(other_than(place))], place.template_name, gold.last, gold.monthly);
   if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
   if (gold.remote_after_delete_s != 0)
     text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
@@ -69,10 +79,11 @@ void Year::store_policies(Place& place) {
 }
 
 void Year::store_site(Place& place) {
-  const size_t other = &place == places_.data() ? 1 : 0;
-  const std::string text = fmt::format(
+  const size_t other = index_of(other_than(place));
+  std::string text = fmt::format(
       "[site:{}]\nid = {}\nvia = pipe\naccept = *\ntemplate = {}\nroom = {}\n", site_names[other],
       api::location_id(site_ids[other]), place.template_now, room_blocks * limits::block_bytes);
+  if (other == 0) text += fmt::format("members = {}\n", api::location_id(site_ids[2]));
   must(store_pair(*place.site, api::sites_bucket, {{site_names[other], text}}), "site");
 }
 
@@ -153,7 +164,8 @@ void Year::step() {
       {&Year::edit_policy, 4},   {&Year::rename_template, 2},
       {&Year::toggle_timers, 2}, {&Year::toggle_link, 2},
       {&Year::reshape, 10},      {&Year::switch_over, 4},
-      {&Year::destroy, 1},       {&Year::create_huge, 1}};
+      {&Year::destroy, 1},       {&Year::create_huge, 2},
+      {&Year::change_member, 10}};
   uint32_t total = 0;
   for (const auto& [action, weight] : actions) total += weight;
   for (uint64_t count = 1 + random_.below(5); count > 0 && wrong_.empty(); --count) {
@@ -161,7 +173,7 @@ void Year::step() {
     const auto* chosen = actions;
     for (; drawn >= chosen->second; ++chosen) drawn -= chosen->second;
     calendar_.leapt_ms += 2000;
-    (this->*chosen->first)(places_[random_.below(2)]);
+    (this->*chosen->first)(places_[random_.below(places_.size())]);
     for (Place& place : places_) judge(place);
   }
   calendar_.leapt_ms += 1000 * static_cast<int64_t>(hour_s + random_.below(16 * day_s));

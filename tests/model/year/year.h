@@ -1,7 +1,7 @@
 // Year: a year in the life of two sites, drawn from a seed. Machines are made, retagged, renamed,
 // moved, reverted, deleted and made again under the same number. Policies are edited, links and
-// timers fail, sites are destroyed and set up again, and a plan switches over and back. The Oracle
-// judges after each step.
+// timers fail, sites are destroyed and set up again, and a plan switches over and back. The first
+// site has a second member, and machines move between the two. The Oracle judges after each step.
 #pragma once
 #include <array>
 #include <map>
@@ -36,6 +36,7 @@ class Year {
 
   // year.cc: setting up, the steps, and what timers do.
   void build(size_t index);
+  void build_site(size_t index);  // with its second member, if it has one
   void store_policies(Place& place);
   void store_site(Place& place);
   void must(const Status& status, const std::string& what);
@@ -47,7 +48,10 @@ class Year {
   void run_care(Place& place);
   void run_replication(Place& place);
   void judge(Place& place);
-  Place& other_than(const Place& place) { return places_[&place == places_.data() ? 1 : 0]; }
+  size_t index_of(const Place& place) const { return static_cast<size_t>(&place - places_.data()); }
+  Place& other_than(const Place& place) { return places_[index_of(place) == 1 ? 0 : 1]; }  // site
+  // The other member of its system, or itself.
+  Place& partner_of(const Place& place) { return places_[2 - index_of(place)]; }
   bool one_in(uint64_t n) { return random_.below(n) == 0; }
 
   // year_machines.cc: what clouds and users do.
@@ -61,6 +65,7 @@ class Year {
   void retag(Place& place);
   void rename(Place& place);
   void move(Place& place);
+  void change_member(Place& place);
   void remove(Place& place);
   void remove_machine(Place& place, const Volumes& volumes);
   void toggle_policy(Place& place);
@@ -87,7 +92,7 @@ class Year {
   cli::Options options_{"year", ""};
   cli::Remote remote_{options_};
   Oracle oracle_{calendar_};
-  std::array<Place, 2> places_;
+  std::array<Place, 3> places_;  // the first and the last are members of one system
   bool link_is_up_ = true;
   MachineId machine_last_ = 0;
   uint32_t stamp_last_ = 0, name_last_ = 0;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 
 #include "backup/volumecare/site_config.h"
 #include "mgmt/views.h"
@@ -43,8 +44,11 @@ void Year::edit_policy(Place& place) {
   place.gold = {static_cast<uint32_t>(1 + random_.below(4)),
                 static_cast<uint32_t>(2 * random_.below(3)), spans_s[random_.below(3)],
                 spans_s[random_.below(3)]};
-  place.template_name = place.template_now;
-  store_policies(place);
+  partner_of(place).gold = place.gold;
+  for (Place* const member : {&place, &partner_of(place)}) {
+    member->template_name = member->template_now;
+    store_policies(*member);
+  }
   note(place, "edit policy", {},
        fmt::format("last {} monthly {} after-delete {}d, remote {}d", place.gold.last,
                    place.gold.monthly, place.gold.after_delete_s / day_s,
@@ -115,7 +119,7 @@ void Year::store_plan(Place& place) {
 // Null while the sites disagree, or one of them is on its way.
 Year::Place* Year::owner_of_plan() {
   Place* owner = nullptr;
-  for (Place& place : places_) {
+  for (Place& place : std::span(places_).first(2)) {
     const auto site = dr::Site::open(*place.site, plan_name);
     if (!site.ok()) return nullptr;
     const std::string state = dr::state_text(site->ledger());
@@ -146,10 +150,12 @@ void Year::switch_over(Place& /*place*/) {
 
 // The site is set up again from its saved configuration, so its volume ids begin at 1 again.
 void Year::destroy(Place& place) {
+  if (index_of(place) == 2) return;  // it is destroyed with the first member
   Place& other = other_than(place);
   const bool ran_plan = owner_of_plan() == &place;
   note(place, "destroy", {});
   oracle_.note_loss(*place.site);
+  oracle_.note_loss(*partner_of(place).site);
   dr::Values values{.plan = plan_name, .fenced = "the model", .yes = true, .gone = true};
   values.dial = other.site->dialer(nullptr);
   if (ran_plan) {
@@ -164,7 +170,7 @@ void Year::destroy(Place& place) {
     }
   }
   calendar_.leapt_ms += 1000 * hour_s;
-  build(static_cast<size_t>(&place - places_.data()));
+  build_site(index_of(place));
   // It hears who has the plan.
   values.dial = place.site->dialer(other.site.get());
   values.alone = true;

@@ -5,6 +5,7 @@
 
 #include "api/fields.h"
 #include "mgmt/views.h"
+#include "model/year/model_mover.h"
 #include "model/year/year.h"
 #include "tools/vcctl/verbs.h"
 
@@ -16,7 +17,7 @@ constexpr size_t machines_max = 4;
 constexpr uint32_t blocks_of_small = 3;
 
 std::string path_of(const ModelSite& site, VolumeId id) {
-  return "~" + api::global_id(site.cluster.map().cluster.id, id);
+  return "~" + api::global_id(site.cluster.map(), id);
 }
 
 std::string json_with_tags(std::string members, const care::Tags& tags) {
@@ -58,8 +59,10 @@ Year::Volumes Year::some_machine(const Place& place) {
 std::string Year::free_number(const Place& place) {
   const bool of_plan = owner_of_plan() == &place && one_in(2);
   std::string number = of_plan ? plan_number : std::to_string(100 + random_.below(3));
-  for (const auto& [machine, volumes] : machines_at(*place.site))
-    if (api::tag_of(*volumes[0], "vmid") == number) return "";
+  for (const Place* const member : {&place, &std::as_const(partner_of(place))}) {
+    for (const auto& [machine, volumes] : machines_at(*member->site))
+      if (api::tag_of(*volumes[0], "vmid") == number) return "";
+  }
   return number;
 }
 
@@ -68,7 +71,9 @@ void Year::add_volume(Place& place, MachineId machine, const care::Tags& tags, u
   // As Proxmox names them, so that names come again as well.
   const std::string stem = tags.contains("vmid") ? tags.at("vmid") : "lone";
   std::string name;
-  for (int disk = 0; name.empty() || cluster.map().find_volume(name) != nullptr; ++disk)
+  for (int disk = 0; name.empty() || cluster.map().find_volume(name) != nullptr ||
+                     partner_of(place).site->cluster.map().find_volume(name) != nullptr;
+       ++disk)
     name = fmt::format("vm-{}-disk-{}", stem, disk);
   const std::string members =
       fmt::format(R"("name":"{}","template":"{}","size":{},"iops":{})", name, place.template_now,
@@ -102,6 +107,7 @@ void Year::create(Place& place) {
 
 // It cannot fit into the room of its site.
 void Year::create_huge(Place& place) {
+  if (index_of(place) == 2) return create_huge(partner_of(place));
   for (const auto& [machine, volumes] : machines_at(*place.site))
     if (api::tag_of(*volumes[0], "vmid") == "huge") return remove_machine(place, volumes);
   add_volume(place, ++machine_last_, {{"vmid", "huge"}}, huge_blocks);
@@ -158,6 +164,33 @@ void Year::move(Place& place) {
   place.site->cluster.settle(true);
 }
 
+void Year::change_member(Place& place) {
+  Place& to = partner_of(place);
+  const Volumes volumes = some_machine(place);
+  if (&to == &place || volumes.empty() || api::tag_of(*volumes[0], "vmid") == "huge") return;
+  ModelCluster& cluster = place.site->cluster;
+  const std::string label = label_of(*place.site, *volumes[0]);
+  const MachineId machine = machine_in(cluster, volumes[0]->id);
+  cluster.settle(true);
+  std::map<VolumeId, Content> contents;
+  const auto machines = machines_at(*place.site);
+  for (const map::Volume* const volume : machines.at(machine))
+    contents[volume->id] = cluster.content_of(volume->id);
+  const VolumeId first = contents.begin()->first;
+  const bool is_slow = cluster.map().volumes.at(first).template_name == "slow";
+  const auto moved =
+      move_to_member(cluster, to.site->cluster, first, is_slow ? "slow" : to.template_now);
+  if (!note(place, "change member", cli::checked(moved), label)) {
+    if (!cluster.map().departures.empty()) fail("a move has failed half-way");
+    return;
+  }
+  for (const auto& [id, content] : contents) {
+    if (!moved->contains(id) || to.site->cluster.content_of(moved->at(id)) != content)
+      fail(label + " has other data after its move");
+  }
+  fail(oracle_.note_move(*place.site, *to.site, machine, *moved));
+}
+
 void Year::remove_machine(Place& place, const Volumes& volumes) {
   const std::string label = label_of(*place.site, *volumes[0]);
   oracle_.note_deletion(machine_in(place.site->cluster, volumes[0]->id));
@@ -187,7 +220,7 @@ void Year::hold(Place& place) {
   const SeenPoint& point = points[random_.below(points.size())];
   const map::Map& map = place.site->cluster.map();
   const bool is_held = map.volumes.at(point.snapshots[0]).tags.contains("sp-hold");
-  const std::string site = point.received ? other_than(place).site->name + ":" : "";
+  const std::string site = point.received ? other_than(place).site->site + ":" : "";
   const vcctl::Values values{.entity = point.label, .point = site + point.slot};
   if (!note(place, is_held ? "release" : "hold",
             (is_held ? vcctl::release : vcctl::hold)(*place.site, values),
@@ -233,7 +266,7 @@ void Year::back_up(Place& place) {
   const Volumes volumes = some_machine(place);
   if (volumes.empty() || api::tag_of(*volumes[0], "vmid") == "huge") return;
   const std::string json = fmt::format(R"({{"volume":"{}","location":"{}"}})", volumes[0]->name,
-                                       other_than(place).site->name);
+                                       other_than(place).site->site);
   note(place, "backup", cli::checked(place.site->cluster.post("VolumeBackup", json)), json);
 }
 

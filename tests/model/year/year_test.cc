@@ -61,7 +61,8 @@ TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space 
   for (const char* const what :
        {"points deleted", "sent difference", "not sent", "retag", "move", "revert", "restore",
         "restore refused", "hold", "copy", "backup", "switch here", "destroy", "move bulk",
-        "remove disk", "remove disk refused", "rename template"})
+        "remove disk", "remove disk refused", "rename template", "change member",
+        "change member refused"})
     CHECK_MESSAGE(tally[what] > 0, "it never happened: ", std::string(what));
 }
 
