@@ -89,7 +89,9 @@ VolumeId find_image(const Map& map, const MovedImage& image) {
   const auto fits = [&](VolumeId id) {
     if (!can_carry_clones(map, id) || map.volumes.at(id).group != wanted->second.group)
       return false;
-    return origin_of_image(map, id) == origin ||
+    // A cluster that was restored from a backup gives out serials again.
+    return (origin_of_image(map, id) == origin &&
+            map.volumes.at(id).created_ms == image.created_ms) ||
            (map.replicas.contains(id) && SP_PLANTED_BUG(replica_of_another_image));
   };
   if (origin.cluster == map.cluster.id && fits(origin.serial)) return origin.serial;

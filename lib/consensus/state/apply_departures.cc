@@ -163,14 +163,21 @@ Status apply_one(Draft& draft, const RetireOutdated& command) {
   SP_CHECK(check_other_member(draft, command.owner));
   for (const auto& [id, moves] : command.items) {
     const Volume* const row = draft.find<Volume>(id);
-    if (row == nullptr || row->moves >= moves || row->transit != 0 ||
-        departure_of(draft.map(), id) != nullptr || in_open_cut(draft.map(), id))
-      continue;
+    if (row == nullptr || row->moves >= moves || row->transit != 0) continue;
+    // A state that was restored without a rebuild has no doubt about its moves.
+    if (const Departure* const departure = departure_of(draft.map(), id)) {
+      if (departure->is_in_doubt) continue;
+      give_up_departure(draft, departure->id);
+    }
+    if (in_open_cut(draft.map(), id)) continue;
     if (is_in_trash(draft.map(), id)) {
       drop_volume_rows(draft, id);
       continue;
     }
-    if (draft.find<Move>(id) != nullptr && !apply_one(draft, CancelMove{id}).ok()) continue;
+    const Move* move = draft.find<Move>(id);
+    if (move == nullptr) move = move_that_needs(draft.map(), id);
+    if (move != nullptr && !apply_one(draft, CancelMove{move->volume}).ok()) continue;
+    if (draft.find<Volume>(id) == nullptr) continue;
     SP_CHECK(retire_row(draft, id, command.owner));
   }
   return {};

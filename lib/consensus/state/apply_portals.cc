@@ -170,9 +170,10 @@ Status apply_one(Draft& draft, const DeleteTargetGroup& command) {
   for (const auto& [volume, row] : draft.map().exports) {
     if (row.group != command.name) continue;
     if (row.open || !row.hosts.empty())
-      return Error(Code::refused, in_quotes("target group", command.name) + " exports " +
-                                      volume_text(draft, *draft.find<Volume>(volume)) +
-                                      "; unexport that first");
+      return Error(Code::refused,
+                   in_quotes("target group", command.name) + " exports " +
+                       volume_text(draft, exported_volume(draft.map(), volume).value_or(Volume())) +
+                       "; unexport that first");
     unused.push_back(volume);
   }
   for (const VolumeId volume : unused) {
@@ -265,9 +266,10 @@ Status apply_one(Draft& draft, const DeleteTargetHost& command) {
   if (host == nullptr) return no_target_host(command.name);
   for (const auto& [volume, row] : draft.map().exports)
     if (std::ranges::binary_search(row.hosts, host->number))
-      return Error(Code::refused, in_quotes("host", command.name) + " may use " +
-                                      volume_text(draft, *draft.find<Volume>(volume)) +
-                                      "; unexport that from it first");
+      return Error(Code::refused,
+                   in_quotes("host", command.name) + " may use " +
+                       volume_text(draft, exported_volume(draft.map(), volume).value_or(Volume())) +
+                       "; unexport that from it first");
   draft.erase<TargetHost>(command.name);
   draft.erase<HostSecret>(command.name);
   secrets_changed(draft, false);

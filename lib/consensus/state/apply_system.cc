@@ -26,6 +26,8 @@ Status part_from(Draft& draft, ClusterId other) {
   SP_CHECK(apply_one(draft, map::DropForwards{keys_tied_to(draft, &map::Forward::to, other)}));
   for (const VolumeId id : keys_tied_to(draft, &map::ExportMark::exporter, other))
     if (!map::is_in_transit(draft.map(), id)) draft.erase<map::ExportMark>(id);
+  for (const VolumeId key : keys_tied_to(draft, &map::RemoteExport::at, other))
+    draft.edit<map::RemoteExport>(key).granted = 0;
   for (const NodeId guest : keys_tied_to(draft, &map::ClientHost::home, other))
     SP_CHECK(apply_one(draft, map::RemoveHost{guest, true}));
   for (const auto& key : keys_tied_to(draft, &map::DirectoryEntry::owner, other))

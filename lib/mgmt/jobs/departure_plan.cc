@@ -29,6 +29,13 @@ bool can_compare_with(const map::Map& map, const map::Volume& target, VolumeId s
          row->second.group == target.group;
 }
 
+// Empty: it is of no recovery point.
+std::string point_of_snapshot(const map::Volume& row) {
+  const auto entity = row.tags.find("vc-entity"), slot = row.tags.find("vc-slot");
+  return entity == row.tags.end() || slot == row.tags.end() ? ""
+                                                            : entity->second + ' ' + slot->second;
+}
+
 bool has_image(const map::Arrival& arrival, VolumeId image) {
   return std::ranges::count(arrival.images, image) != 0;
 }
@@ -111,7 +118,15 @@ std::vector<VolumeId> copied_snapshots(const map::Map& map, const map::Departure
                                        const map::Arrival& arrival) {
   const Originals originals = originals_of(arrival);
   std::vector<VolumeId> snapshots = map::snapshots_along(map, departure);
-  std::erase_if(snapshots, [&](VolumeId id) { return !originals.contains(id); });
+  // A recovery point may begin to go along when its first snapshots cannot be copied any more.
+  std::set<std::string> torn;
+  for (const VolumeId id : snapshots) {
+    if (!originals.contains(id)) torn.insert(point_of_snapshot(map.volumes.at(id)));
+  }
+  torn.erase("");
+  std::erase_if(snapshots, [&](VolumeId id) {
+    return !originals.contains(id) || torn.contains(point_of_snapshot(map.volumes.at(id)));
+  });
   return snapshots;
 }
 

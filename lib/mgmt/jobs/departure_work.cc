@@ -65,7 +65,7 @@ map::Manifest DepartureWork::manifest() const {
 }
 
 map::FindImages DepartureWork::find_images() const {
-  if (row() == nullptr) return {id_};
+  if (row() == nullptr || !row()->is_open()) return {id_};
   return {id_, map::moved_images(map(), *row())};
 }
 

@@ -105,6 +105,13 @@ void reply_about_exports(const PeerStep& step, const std::vector<ExportQuestion>
                             });
 }
 
+void note_no_mark(map::NoteRemoteExports& note, const map::RemoteExport& row) {
+  if (row.is_ended)
+    note.unmarked.push_back(row.key);
+  else if (row.granted != 0)
+    note.rows.emplace_back(row).granted = 0;
+}
+
 bool waits_for_owner(const ExportQuestion& question) {
   return question.row.is_ended || (question.service != 0 && question.row.granted == 0);
 }
@@ -183,8 +190,8 @@ void ExportKeeper::ask_owners() {
     round = {now, true, false};
     if (asked.size() > exports_asked_max) {
       const auto first = static_cast<ptrdiff_t>(core_->host.random.below(asked.size()));
-      std::ranges::rotate(asked, asked.begin() + first);
-      std::ranges::stable_partition(asked, waits_for_owner);
+      std::rotate(asked.begin(), asked.begin() + first, asked.end());
+      std::stable_partition(asked.begin(), asked.end(), waits_for_owner);
       asked.resize(exports_asked_max);
     }
     const std::string json = fmt::format(R"({{"exports":"{}"}})", packed(asked));
@@ -214,7 +221,7 @@ void ExportKeeper::take_answers(ClusterId owner, const std::vector<ExportQuestio
     } else if (answer.state == MarkState::absent) {
       search(row);
     } else if (answer.state == MarkState::unmarked) {
-      if (row.is_ended) note.unmarked.push_back(row.key);
+      note_no_mark(note, row);
     } else if (answer.state == MarkState::ahead) {
       note.behind.push_back(row.key);
       note.generation_seen = std::max(note.generation_seen, answer.row.generation);
@@ -251,9 +258,10 @@ void ExportKeeper::search(const map::RemoteExport& row) {
       rounds_[*owner].is_outdated = true;
       return ask_owners();
     }
-    if (is_missing && row.is_ended && core_->active())
-      core_->member.command(map::NoteRemoteExports{.unmarked = {row.key}},
-                            [](const Result<uint64_t>&) {});
+    map::NoteRemoteExports note;
+    if (is_missing) note_no_mark(note, row);
+    if (core_->active() && !(note.rows.empty() && note.unmarked.empty()))
+      core_->member.command(note, [](const Result<uint64_t>&) {});
   }));
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/system_rules.h"
 #include "mgmt/system/peers.h"
 
@@ -13,8 +14,9 @@ namespace {
 constexpr auto outdated_tick = std::chrono::milliseconds(500);
 constexpr size_t moved_rows_per_page = 4096;
 
-// By cluster and serial of birth: the number of moves.
-using MovedRows = std::map<std::pair<ClusterId, VolumeId>, uint32_t>;
+// By cluster and serial of birth: the time of creation, and the number of moves. A cluster that was
+// restored from a backup gives out serials again, and the time tells such rows apart.
+using MovedRows = std::map<std::pair<ClusterId, VolumeId>, std::pair<int64_t, uint32_t>>;
 
 }  // namespace
 
@@ -27,7 +29,7 @@ void answer_moved(const PeerStep& step) {
     const map::Volume& row = at->second;
     // A hidden copy has the id before it has arrived, and may never arrive.
     if (row.moves == 0 || step.map().arrivals.contains(row.transit)) continue;
-    rows[{row.born_in, row.born_as}] = row.moves;
+    rows[{row.born_in, row.born_as}] = {row.created_ms, row.moves};
     if (rows.size() == moved_rows_per_page) last = row.id;
   }
   step.done(fmt::format(R"({{"rows":"{}","next":{}}})", packed(rows), last));
@@ -70,15 +72,18 @@ void OutdatedRows::take_page(ClusterId member, const Value& page) {
   const auto rows = unpacked<MovedRows>(page["rows"]);
   if (!rows) return;
   map::RetireOutdated retire{member};
-  for (const auto& [born, moves] : *rows) {
+  Walk& walk = walks_[member];
+  for (const auto& [born, facts] : *rows) {
+    const auto [created_ms, moves] = facts;
     const map::Volume* const row =
         find_any_row(map(), core_->names, "~" + global_id(born.first, born.second));
-    if (row != nullptr && row->moves < moves && row->transit == 0)
-      retire.items.push_back({row->id, moves});
-  }
-  Walk& walk = walks_[member];
-  if (!retire.items.empty()) {
+    if (row == nullptr || row->created_ms != created_ms || row->moves >= moves || row->transit != 0)
+      continue;
     walk.has_found = true;
+    const map::Departure* const departure = map::departure_of(map(), row->id);
+    if (departure == nullptr || !departure->is_in_doubt) retire.items.push_back({row->id, moves});
+  }
+  if (!retire.items.empty()) {
     core_->host.log.warning(
         "volumes of the rebuilt state have moved to another member since",
         {{"member", member_name(map(), member)}, {"count", retire.items.size()}});

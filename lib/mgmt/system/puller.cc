@@ -24,8 +24,8 @@ void Puller::map_changed() {
 }
 
 bool Puller::is_due(const map::Attachment& row) const {
-  const auto since = since_.find(row.generation);
-  return since != since_.end() && core_->host.clock.now() - since->second >= pull_after;
+  const auto pull = pulls_.find(row.generation);
+  return pull != pulls_.end() && core_->host.clock.now() - pull->second.since >= pull_after;
 }
 
 ClusterId Puller::destination_of(const map::Departure& machine) const {
@@ -46,24 +46,24 @@ ClusterId Puller::destination_of(const map::Departure& machine) const {
 
 void Puller::tick() {
   map_changed();
-  if (!core_->in_place() || !core_->options.usage) return since_.clear();
+  if (!core_->in_place() || !core_->options.usage) return pulls_.clear();
   const io::Instant now = core_->host.clock.now();
-  std::map<uint32_t, io::Instant> pulling;
+  std::map<uint32_t, Pull> pulling;
   for (const auto& [key, row] : map().attachments) {
     if (!row.pulls || row.leaves() || map::departure_of(map(), row.volume) != nullptr) continue;
-    const auto known = since_.find(row.generation);
-    pulling[row.generation] = known == since_.end() ? now : known->second;
+    const auto known = pulls_.find(row.generation);
+    pulling[row.generation] = known == pulls_.end() ? Pull{now, now} : known->second;
   }
-  since_ = std::move(pulling);
+  pulls_ = std::move(pulling);
   size_t machines = 0;
   for (const auto& [key, row] : map().attachments) {
-    if (!is_due(row)) continue;
+    if (!is_due(row) || now < pulls_.at(row.generation).look_at) continue;
     if (!core_->active() || ++machines > machines_per_tick ||
         map().departures.size() >= pulled_departures_max)
       return;
     const auto machine = departure_for(map(), row.volume);
     const ClusterId to = machine.ok() ? destination_of(*machine) : 0;
-    since_[row.generation] = now;
+    pulls_.at(row.generation).look_at = now + io::Duration(pull_after);
     if (to == 0) continue;
     core_->options.usage->ask(lifetime_.guard(
         [this, volume = row.volume, to](const Usage& usage) { pull(volume, to, usage); }));

@@ -24,6 +24,11 @@ class Puller {
   void map_changed();
 
  private:
+  struct Pull {
+    io::Instant since;
+    io::Instant look_at;  // not before
+  };
+
   const map::Map& map() const { return core_->member.map(); }
   void tick();
   bool is_due(const map::Attachment& row) const;
@@ -33,7 +38,7 @@ class Puller {
 
   std::shared_ptr<Core> core_;
   io::Timer timer_;
-  std::map<uint32_t, io::Instant> since_;  // by the generation of the attachment
+  std::map<uint32_t, Pull> pulls_;  // by the generation of the attachment
   Lifetime lifetime_;
 };
 

@@ -99,8 +99,8 @@ class Exporter {
     for (size_t i = 0; i < rig_.size(); ++i) {
       rig_.member(i).each_serving([&](const std::string& server, const map::Map& known) {
         for (const auto& [at, row] : known.attachments) {
-          if (row.generation_of_device() < newest && map::born_of(known, row.volume) == born_ &&
-              !map::is_in_doubt(known, row.volume))
+          if (row.generation_of_device() < newest && row.device != map::mover_device &&
+              map::born_of(known, row.volume) == born_ && !map::is_in_doubt(known, row.volume))
             FAIL(server, " takes the writes of a former service");
         }
       });

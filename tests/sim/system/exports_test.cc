@@ -71,6 +71,10 @@ TEST_CASE("an exported volume in another member is protected, renamed, resized a
                              rig.post(1, "SpTargetUnexport", R"({"volumes":["exported"]})")})
     CHECK_MESSAGE(answer.text.find("by member 'simulated'") != std::string::npos, answer.text);
   CHECK_FALSE(rig.post(0, "SpSystemLeave/m1").ok());
+  for (const auto& answer :
+       {rig.post(0, "SpTargetGroupDelete/nvmf"),
+        rig.post(0, "SpTargetHostDelete", R"({"name":"nqn.2026-01.internal.simulated:host1"})")})
+    CHECK_MESSAGE(answer.text.find("'exported'") != std::string::npos, answer.text);
 
   SystemRig::ok(rig.post(1, "VolumeUpdate/exported", R"({"rename":"new","sizeAdd":4194304})"));
   rig.until([&] { return only_export(rig)["volume"].text_or_empty() == "new"; });
@@ -115,19 +119,23 @@ TEST_CASE("an export waits for the member that has its volume, and says so") {
   SystemRig::ok(rig.move(0, exporter.id, 1));
   rig.until_moved(exporter.id, 1);
   rig.end_member(1);
-  exporter.services.end(exporter.owner(), SystemRig::Death::process);
   rig.pass(6s);
-  CHECK_NE(api::to_json(SystemRig::ok(rig.get(0, "SpStatus"))).find("wait for member 'm1'"),
-           std::string::npos);
+  const auto says_so = [&rig] {
+    return api::to_json(SystemRig::ok(rig.get(0, "SpStatus"))).find("wait for member 'm1'") !=
+           std::string::npos;
+  };
 
   SUBCASE("it comes back") {
+    exporter.services.end(exporter.owner(), SystemRig::Death::process);
+    rig.until(says_so);
     rig.start_member(1);
     exporter.goes_on();
     exporter.verify();
   }
   SUBCASE("it is forgotten") {
     SystemRig::ok(rig.post(0, "SpSystemForget/m1"));
-    CHECK_FALSE(only_export(rig)["serving"].boolean_or_false());
+    CHECK(says_so());
+    rig.until([&] { return !only_export(rig)["serving"].boolean_or_false(); });
     SystemRig::ok(rig.post(0, "SpTargetUnexport", R"({"volumes":["exported"],"force":true})"));
     rig.until([&] { return rig.map(0).remote_exports.empty(); });
   }

@@ -337,6 +337,7 @@ TEST_CASE("a machine follows its host after ten minutes, unless somebody has sai
     return id;
   };
   const std::string root = attach(1, rig.create(0, "root", of_machine));
+  rig.world().run_for(20s);
   const std::string data = attach(1, rig.create(0, "data", of_machine));
   const std::string idle = rig.create(0, "idle", of_machine);
   const char* const of_other = R"(,"tags":{"cvm":"8"})";

@@ -166,7 +166,11 @@ class SystemRig {
     return disk;
   }
   void goes_on(const Disk& disk) {
-    const auto completed = [&] { return hosts[disk.host].at(disk.id).work->completed(); };
+    const auto completed = [&] {
+      const auto& work = hosts[disk.host].at(disk.id).work;
+      REQUIRE_MESSAGE(work != nullptr, disk.id, " has lost its device, and got another");
+      return work->completed();
+    };
     const uint64_t enough = completed() + 20;
     until([&] { return completed() >= enough; });
     REQUIRE_EQ(hosts[disk.host].at(disk.id).work->failure(), "");

@@ -167,7 +167,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 1982, 0x64e815efd48e1b2b, 0x19df79326d091ed3},
+    {9, 2112, 0x7d0ceb19fa9fb6da, 0xd58b7d3158069f98},
 };
 
 }  // namespace
@@ -219,7 +219,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xba6960074cbb7f60);
+  CHECK_EQ(crc64(bytes), 0xe3b748dcd7a3f729);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);

@@ -1,5 +1,6 @@
 // Moves between members, command by command: what a late or repeated command may not change.
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/replica_rules.h"
 #include "cluster/map/system_rules.h"
 #include "world.h"
 
@@ -134,6 +135,39 @@ TEST_CASE("a late change of the directory removes no key") {
   world.refused(removal, Code::stale, "has changed");
   world.refused(map::ChangeDirectory{other_member, 1, 10, 0, {}, {1}}, Code::stale, "has changed");
   CHECK_EQ(world.map().directory.size(), 1);
+}
+
+TEST_CASE("an outdated volume is retired, also if a restored state takes it for moving") {
+  MemberWorld world;
+  world.done(create_volume("v"));
+  world.done(reassign(1, {1}));
+  world.done(map::RetireOutdated{other_member, {{1, 0}}});
+  CHECK(world.map().volumes.contains(1));
+
+  world.done(map::BeginDeparture{{.id = the_move, .to = other_member, .volumes = {1}}});
+  world.done(map::RetireOutdated{other_member, {{1, 1}}});
+  CHECK(world.map().attachments.empty());
+  REQUIRE_EQ(world.map().volumes.size(), 1);
+  const map::Volume& kept = world.map().volumes.begin()->second;
+  CHECK(is_snapshot(world.map(), kept.id));
+  CHECK_NE(kept.id, 1);
+  CHECK_EQ(layer_of(world.map(), kept.id), 1);
+  world.done(map::EndDeparture{the_move, true});
+  CHECK_EQ(world.map().volumes.size(), 1);
+}
+
+TEST_CASE("a replica is not taken for a later snapshot that has the same id") {
+  MemberWorld world;
+  world.done(map::ExpectArrival{the_move, other_member});
+  world.done(map::BeginCopy{the_move, the_mover, {}, {{9, 9, 0, moved_bytes, "t"}}});
+  const uint32_t generation = world.map().attachments.begin()->second.generation;
+  world.done(map::EndCopy{the_move, {{9, 9, generation, moved_bytes}}});
+  world.done(map::CloseCut{world.map().cuts.begin()->first, true});
+  map::MovedImage image{9, other_member, 9, "t", 1000};
+  world.done(map::FindImages{the_move, {image}});
+  CHECK_NE(find_image(world.map(), image), 0);
+  image.created_ms = 2000;
+  CHECK_EQ(find_image(world.map(), image), 0);
 }
 
 }  // namespace
