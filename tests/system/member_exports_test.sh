@@ -65,7 +65,7 @@ facts=$(nfs facts kept | cut -d' ' -f1,2)
 
 echo "== the volumes move, and the hosts stay"
 move_to m1
-same "$(export_field in) $(export_field uuid) $(share_field in)" "m1 $uuid m1"
+same "$(export_field member) $(export_field uuid) $(share_field member)" "m1 $uuid m1"
 refused 5 "by member 'demo'" at 0 sp-volume delete data data
 refused 5 "detach or move them first" at 0 sp-system leave m1
 [[ $(at 0 sp-system drain demo) == *"the share of home stays in 'demo'"* ]] || fail "drain does not name the share"
@@ -82,7 +82,7 @@ cluster 0 start all >/dev/null
 
 echo "== the volumes come back"
 move_to demo
-same "$(export_field in)$(share_field in)" ""
+same "$(export_field member)$(share_field member)" ""
 same "$(nfs facts kept | cut -d' ' -f1,2)" "$facts"
 move_to m1
 

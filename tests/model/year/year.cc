@@ -163,7 +163,7 @@ void Year::step() {
       {&Year::restore, 12},      {&Year::revert, 4},
       {&Year::edit_policy, 4},   {&Year::rename_template, 2},
       {&Year::toggle_timers, 2}, {&Year::toggle_link, 2},
-      {&Year::reshape, 10},      {&Year::switch_over, 4},
+      {&Year::reshape, 15},      {&Year::switch_over, 4},
       {&Year::destroy, 1},       {&Year::create_huge, 2},
       {&Year::change_member, 10}};
   uint32_t total = 0;
