@@ -13,6 +13,7 @@ ip address add 10.99.0.4/24 dev port
 ip link set port up
 ip link set switch up
 . "$(dirname "$0")/members.sh"
+. "$(dirname "$0")/verified_load.sh"
 leave() { touch "$dir/enough"; }
 
 export_field() { at 0 sp-target exports --json | jq -r ".[0].$1 // empty"; }
@@ -20,18 +21,6 @@ share_field() { at 0 sp-share list --json | jq -r ".[0].$1 // empty"; }
 nfs() { timeout 20 "$build/tests/system/nfs_tool" 10.99.0.50 home "$@"; }
 reserve() { timeout 60 "$build/tests/system/reserve_tool" "iqn.2026-01.test:$1" "$locked" "$2"; }
 
-# Each write is read back, and so is an older one: a write that came late would show there.
-load() {
-  local n=0
-  until [ -e "$dir/enough" ] || [ ! -d "$dir" ]; do
-    echo "write -P $((n % 251)) $((n % 16 * 4096)) 4k"
-    echo "read -q -P $((n % 251)) $((n % 16 * 4096)) 4k"
-    [ "$n" -lt 8 ] || echo "read -q -P $(((n - 8) % 251)) $(((n - 8) % 16 * 4096)) 4k"
-    n=$((n + 1))
-    sleep 0.02
-  done
-}
-written() { grep -c 'wrote 4096/4096' "$dir/load.log" || true; }
 hosts_go_on() {
   wait_for "[ \$(written) -gt $(($(written) + 3)) ]"
   wait_for 'nfs read kept | cmp -s - "$dir/kept"'

@@ -5,6 +5,8 @@
 set -euo pipefail
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"
+# shellcheck source=tests/system/verified_load.sh
+. "$(dirname "$0")/verified_load.sh"
 one=iqn.2026-01.test:one other=iqn.2026-01.test:other
 url() { echo "iscsi://10.99.0.100/$(target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume) | .name')/0"; }
 io() { at 4 timeout 200 qemu-io -f raw "$@"; }
@@ -36,18 +38,6 @@ wait_for all_at_home
 exits 5 at 1 timeout 60 sp-iscsi --node 1
 exits 0 as_host "$one" reserve
 
-# Each write is read back, and so is the one that is half a round older: an earlier write that came late would show there.
-load() {
-  local n=0
-  until [ -e "$dir/enough" ] || [ ! -d "$dir" ]; do
-    echo "write -P $((n % 251)) $((n % 16 * 4096)) 4k"
-    echo "read -q -P $((n % 251)) $((n % 16 * 4096)) 4k"
-    [ "$n" -lt 8 ] || echo "read -q -P $(((n - 8) % 251)) $(((n - 8) % 16 * 4096)) 4k"
-    n=$((n + 1))
-    sleep 0.02
-  done
-}
-written() { grep -c 'wrote 4096/4096' "$dir/load.log" || true; }
 # What was under way may be one write: the others were taken after the call.
 goes_on() { local before; before=$(written); wait_for "[ \$(written) -gt $((before + 3)) ]"; }
 data=$(url data)
