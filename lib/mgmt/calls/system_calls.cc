@@ -7,6 +7,7 @@
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
+#include "mgmt/system/ties.h"
 
 namespace sp::api {
 
@@ -43,9 +44,12 @@ Result<map::MemberCard> usable_card(Context& context) {
                                             "all nodes, and run 'sp-node raise-level'",
                                             map::level_of_systems));
   map::MemberCard card = own_card(context.map());
-  if (!context.core().options.access.links || card.contact.keys.empty())
-    return Error(Code::refused,
-                 "no management node has enrolled a key. Wait until 'sp-node keys' shows one");
+  const NodeId node = context.core().options.self.node;
+  if (!context.core().options.access.links ||
+      !trust_in(card.id, card.contact.keys).nodes.contains(node))
+    return Error(Code::refused, fmt::format("management node {} has not enrolled a key. Wait until "
+                                            "'sp-node keys' shows one",
+                                            node));
   return card;
 }
 
@@ -143,34 +147,14 @@ void system_join(const ContextPtr& context) {
   });
 }
 
-// By the summaries, which may be two seconds old. What begins later loses no data, but is fenced.
-Status check_no_ties(Context& context, const map::SystemMember& leaver) {
-  for (const auto& [id, member] : context.map().system_members) {
-    if (!member.stays()) continue;
-    std::set<std::string> tied;
-    if (id == context.map().cluster.id) {
-      tied = tied_members(context.map());
-    } else if (const auto* const news = context.core().system->news_of(member)) {
-      for (const Value& name : news->summary["tiedTo"].elements())
-        tied.insert(name.text_or_empty());
-    }
-    if (id == leaver.id ? tied.empty() : !tied.contains(leaver.name)) continue;
-    return Error(
-        Code::refused,
-        fmt::format("'{}' has volumes that are attached in '{}', or a move between the two "
-                    "is not over: detach or move them first",
-                    member.name, id == leaver.id ? *tied.begin() : leaver.name));
-  }
-  return {};
-}
-
-Status check_end(Context& context, const map::SystemMember& member, bool is_lost, bool force) {
+Status check_end(Context& context, const map::SystemMember& member, bool is_lost, bool force,
+                 const TiesOfPeers& ties) {
   const bool is_own = member.id == context.map().cluster.id;
   const bool is_joining = member.state == map::MemberState::joining;
   if (!is_lost) {
     if (!member.stays() || (is_joining && !is_own)) return {};
     SP_CHECK(check_all_answer(context));
-    return check_no_ties(context, member);
+    return check_no_ties(context.map(), ties, member.id);
   }
   if (is_own)
     return Error(Code::refused,
@@ -184,7 +168,7 @@ Status check_end(Context& context, const map::SystemMember& member, bool is_lost
                   member.name, is_joining ? "has not joined yet" : "has answered in the last 5 s"));
 }
 
-void end_member(const ContextPtr& context, bool is_lost) {
+void end_member(const ContextPtr& context, bool is_lost, const TiesOfPeers& ties) {
   Fields fields(context->json());
   const bool force = is_lost && fields.boolean("force").value_or(false);
   const bool is_dry_run = fields.boolean("dryRun").value_or(false);
@@ -210,7 +194,7 @@ void end_member(const ContextPtr& context, bool is_lost) {
     if (!is_lost && id == self && now.at(id).state == map::MemberState::joining &&
         !check_all_answer(*context).ok())
       return map::dismissed(now, self);
-    SP_CHECK(check_end(*context, now.at(id), is_lost, force));
+    SP_CHECK(check_end(*context, now.at(id), is_lost, force, ties));
     return map::marked(now, self, id, is_lost);
   };
   change_members(context, next, [=, name = found->name] {
@@ -220,8 +204,11 @@ void end_member(const ContextPtr& context, bool is_lost) {
   });
 }
 
-void system_leave(const ContextPtr& context) { end_member(context, false); }
-void system_forget(const ContextPtr& context) { end_member(context, true); }
+void system_leave(const ContextPtr& context) {
+  ask_for_ties(context, [context](const TiesOfPeers& ties) { end_member(context, false, ties); });
+}
+
+void system_forget(const ContextPtr& context) { end_member(context, true, {}); }
 
 void system_news(const ContextPtr& context) {
   const auto& claim = context->request().member;

@@ -5,7 +5,6 @@
 #include <charconv>
 
 #include "api/findings.h"
-#include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "cluster/map/tenant_rules.h"
 #include "cluster/wire/route.h"
@@ -158,21 +157,6 @@ Result<map::MemberList> read_list(const Value& json) {
   return list;
 }
 
-std::set<std::string> tied_members(const map::Map& map) {
-  std::set<ClusterId> ids;
-  for (const auto& [id, row] : map.departures) ids.insert(row.to);
-  for (const auto& [id, row] : map.arrivals)
-    if (row.phase == map::ArrivalPhase::expected) ids.insert(row.from);
-  for (const auto& [key, row] : map.attachments)
-    if (map::is_host(row.client)) ids.insert(map::system_client(map, row.client).home);
-  for (const auto& [key, row] : map.remote_exports) ids.insert(row.at);
-  for (const auto& [volume, mark] : map.export_marks) ids.insert(mark.exporter);
-  std::set<std::string> names;
-  for (const auto* const peer : map::peers_of(map.system_members, map.cluster.id))
-    if (ids.contains(peer->id)) names.insert(peer->name);
-  return names;
-}
-
 // Without the findings about other members, which each member has for itself.
 Value summary_of(const Value& status, const map::Map& map) {
   Json json;
@@ -182,8 +166,6 @@ Value summary_of(const Value& status, const map::Map& map) {
   size_t templates = 0;
   for (const auto& [name, row] : map.templates)
     if (++templates <= summary_templates_max) json.text(name);
-  json.end_array().key("tiedTo").begin_array();
-  for (const std::string& name : tied_members(map)) json.text(name);
   json.end_array();
   std::string severity = "ok";
   size_t count = 0;

@@ -1,6 +1,5 @@
 // What members of a system tell each other, as JSON: cards, member lists and summaries. Pure.
 #pragma once
-#include <set>
 #include <string>
 
 #include "api/value.h"
@@ -27,7 +26,5 @@ std::optional<uint64_t> read_hex(const Value& text);
 
 // A few KiB, of the data of SpStatus.
 Value summary_of(const Value& status, const map::Map& map);
-// The names of the members that this cluster has a move with, or whose clients use its volumes.
-std::set<std::string> tied_members(const map::Map& map);
 
 }  // namespace sp::api

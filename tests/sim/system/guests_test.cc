@@ -29,6 +29,39 @@ TEST_CASE("a guest works while its own cluster is down, and only the owner fence
   rig.verify(SystemRig::Disk{disk.id, disk.book, 0});
 }
 
+TEST_CASE("a member cannot leave from the moment of an attachment to the moment of its end") {
+  SystemRig rig(3, 3, SystemRig::setup_of(1));
+  const std::string id = rig.create(1, "disk");
+  const auto outcome = [&](size_t asked, const char* leaver) {
+    return rig.post(asked, fmt::format("SpSystemLeave/{}", leaver), R"({"dryRun":true})").error;
+  };
+  for (size_t asked = 0; asked < rig.size(); ++asked) {
+    SystemRig::ok(rig.reassign(2, id, "rw"));
+    CHECK_EQ(outcome(asked, "m1"), "operationRefused");
+    CHECK_EQ(outcome(asked, "m2"), "operationRefused");
+    CHECK_EQ(outcome(asked, "simulated"), "");
+    rig.pass(5s);
+    SystemRig::ok(rig.reassign(2, id, "detach"));
+    CHECK_EQ(outcome(asked, "m1"), "");
+    CHECK_EQ(outcome(asked, "m2"), "");
+  }
+}
+
+TEST_CASE("a member cannot leave while the volume of its host is between two others") {
+  SystemRig rig(4, 3, SystemRig::setup_of(1));
+  const auto disk = rig.use(2, rig.create(0, "disk"));
+  SystemRig::ok(rig.move(0, disk.id, 1));
+  REQUIRE(rig.world().run_until(
+      [&] { return rig.is_in_phase(0, map::DeparturePhase::handed_over); }, 60s));
+  rig.net.lost_steps = {"move"};
+  rig.pass(3s);
+  REQUIRE(rig.row_in(1, disk.id) == nullptr);
+  CHECK_EQ(rig.post(2, "SpSystemLeave/m2").error, "operationRefused");
+  rig.net.lost_steps.clear();
+  rig.until_moved(disk.id, 1);
+  rig.verify(disk);
+}
+
 TEST_CASE("volumes of two members with the same name and serial are two devices") {
   SystemRig rig(2, 2);
   const auto own = rig.use(0, rig.create(0, "disk", "", ""));

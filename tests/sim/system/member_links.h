@@ -3,6 +3,7 @@
 #pragma once
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,7 +15,7 @@ namespace sp::sim {
 struct MemberNet {
   std::vector<Cluster*> clusters;
   bool is_lossy = false;
-  std::string lost_step;                   // no request of this name arrives
+  std::set<std::string> lost_steps;        // no request of these names arrives
   std::map<std::string, uint64_t> counts;  // of requests, by the last part of their path
 };
 
@@ -38,7 +39,11 @@ class SimLinks final : public api::MemberLinks {
     call->target = process_at(call->question.address);
     const bool is_late = net_.is_lossy && world_.random().below(40) == 0;
     if (is_late) end(*call, {Outcome::lost, 0, "the connection broke"});
-    if (step != net_.lost_step)
+    if (net_.lost_steps.contains(step))
+      world_.at(std::chrono::seconds(1), [call] {
+        end(*call, {Outcome::lost, 0, "the connection broke"});
+      });
+    else
       world_.at(is_late ? std::chrono::milliseconds(world_.random().below(3000)) : way(world_),
                 [&net = net_, &own = own_, call] { arrive(net, own, call); });
     if (call->question.is_brief)

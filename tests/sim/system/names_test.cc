@@ -115,7 +115,7 @@ TEST_CASE("a deletion that is repeated at once spares the volume of another memb
   SystemRig rig(8, 3, SystemRig::setup_of(1));
   const std::string theirs = rig.create(1, "twice");
   rig.pass(5s);
-  rig.net.lost_step = "share";
+  rig.net.lost_steps = {"share"};
   rig.create(0, "twice", "", "");
   rig.ok(rig.post(0, "MultiCluster/VolumeDelete/twice"));
   CHECK_EQ(rig.post(0, "MultiCluster/VolumeDelete/twice").error, "objectDoesNotExist");
@@ -139,7 +139,7 @@ TEST_CASE("while a newcomer gets its part of the directory, no name is missing")
   for (int i = 0; i < names; ++i) rig.create(1, fmt::format("v{}", i), "", "");
   rig.join(1);
   // The owner hears of the newcomers, but cannot send them its keys.
-  rig.net.lost_step = "share";
+  rig.net.lost_steps = {"share"};
   for (size_t i = 2; i < rig.size(); ++i) rig.join(i);
   rig.pass(5s);
   for (int i = 0; i < names; ++i) rig.ok(rig.get(0, fmt::format("MultiCluster/Volume/v{}", i)));
