@@ -13,6 +13,8 @@ namespace sp::api {
 
 namespace {
 
+constexpr auto tick_gap_max = std::chrono::milliseconds(500);
+
 Value error_in(const MemberAnswer& answer) {
   if (answer.outcome != MemberAnswer::Outcome::answered || answer.status == 200) return {};
   auto body = parse_json(answer.text);
@@ -27,6 +29,14 @@ std::string error_name_of(const MemberAnswer& answer) {
 
 void Courier::expect(const map::SystemMember& member) {
   routes_[member.membership].heard = clock_.now();
+}
+
+io::Duration Courier::own_stall() const {
+  return std::max<io::Duration>(clock_.now() - ticked_ - tick_gap_max, io::Duration::zero());
+}
+
+bool Courier::is_silent(const Route& route) const {
+  return clock_.now() - route.heard > silence_max + own_stall();
 }
 
 bool Courier::is_unreachable(const map::SystemMember& member) const {
@@ -97,6 +107,10 @@ void Courier::finish(Errands::iterator errand, MemberAnswer answer) {
 }
 
 void Courier::tick(const map::MemberList& list) {
+  const io::Duration stall = own_stall();
+  ticked_ = clock_.now();
+  for (auto& [membership, route] : routes_) route.heard = std::min(route.heard + stall, ticked_);
+  for (Errand& errand : errands_) errand.begun = std::min(errand.begun + stall, ticked_);
   std::set<uint64_t> used;
   for (const auto& [id, row] : list)
     if (row.stays()) used.insert(row.membership);

@@ -3,7 +3,8 @@
 //
 // A change is sent again only where it is known to have done nothing. A member that has been silent
 // for `silence_max` is unreachable: its open requests end, and new ones fail at once. Only brief
-// requests still go out, and the first answer to one of them ends that state.
+// requests still go out, and the first answer to one of them ends that state. Time in which this
+// service itself did not run is nobody's silence.
 // Thread rule: one reactor. Destroying the Courier drops what is open, without an answer.
 #pragma once
 #include <list>
@@ -21,7 +22,8 @@ class Courier {
   static constexpr auto silence_max = std::chrono::seconds(5);
   using Done = std::function<void(MemberAnswer)>;
 
-  Courier(const io::Clock& clock, MemberLinks* links) : clock_(clock), links_(links) {}
+  Courier(const io::Clock& clock, MemberLinks* links)
+      : clock_(clock), links_(links), ticked_(clock.now()) {}
 
   // A brief request tries each address once. `done` never runs inside send().
   void send(const map::SystemMember& to, Request request, bool is_brief, Done done);
@@ -50,10 +52,12 @@ class Courier {
   void try_next(Errands::iterator errand);
   void take_answer(Errands::iterator errand, MemberAnswer answer);
   void finish(Errands::iterator errand, MemberAnswer answer);
-  bool is_silent(const Route& route) const { return clock_.now() - route.heard > silence_max; }
+  io::Duration own_stall() const;  // since the last tick
+  bool is_silent(const Route& route) const;
 
   const io::Clock& clock_;
   MemberLinks* const links_;
+  io::Instant ticked_;
   std::map<uint64_t, Route> routes_;  // by membership
   Errands errands_;
   Lifetime lifetime_;

@@ -232,6 +232,18 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/c/VolumesList") == "ok");
 }
 
+TEST_CASE("a service that was stopped for a while takes no other member for unreachable") {
+  SystemBench bench;
+  bench.host.pause(8s);
+  bench.pass(7990ms);
+  bench.links->script = [](const MemberQuestion& question) -> std::optional<MemberAnswer> {
+    if (question.is_brief) return std::nullopt;
+    return member_says();
+  };
+  bench.pass(100ms);
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
+}
+
 TEST_CASE("a cluster that is told that it has departed is in no system any more") {
   SystemBench bench;
   bench.links->script = [](const MemberQuestion&) { return member_says(names::not_member); };
