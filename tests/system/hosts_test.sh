@@ -65,8 +65,7 @@ refused 5 "runs only sp-block" on_host sp-volume export data -
 on_host sp-attach data >/dev/null
 refused 5 "host 3007 (hv1)" sp-volume delete data data
 on_host storpool_mkconf --print | grep -A1 -Fx '[hv1]' | grep -qx SP_OURID=3007 || fail "storpool.conf lacks the number of the host"
-on_host sp-stat print >"$dir/metrics"
-grep -q '^sp_client_.*3007' "$dir/metrics" || fail "sp-stat shows nothing of the host"
+wait_for 'on_host sp-stat print >"$dir/metrics" && grep -q "^sp_client_.*3007" "$dir/metrics"'
 mkfs.ext4 -q -F "$dir/host-dev/data"
 mkdir "$dir/mnt"
 mount "$dir/host-dev/data" "$dir/mnt"

@@ -25,7 +25,7 @@ hosts_go_on() {
   wait_for "[ \$(written) -gt $(($(written) + 3)) ]"
   wait_for 'nfs read kept | cmp -s - "$dir/kept"'
   head -c 100000 /dev/urandom >"$dir/kept"
-  wait_for '[ -z "$(nfs write kept <"$dir/kept")" ]'
+  wait_for 'nfs write kept <"$dir/kept"'
 }
 move_to() {
   at 0 sp-volume move data --to "$1" --wait >/dev/null
@@ -49,7 +49,7 @@ wait_for 'reserve one reserve'
 load | timeout 280 qemu-io -f raw "iscsi://10.99.0.100/$(export_field name)/0" >"$dir/load.log" 2>&1 &
 loader=$!
 echo first >"$dir/kept"
-wait_for '[ -z "$(nfs write kept <"$dir/kept")" ]'
+wait_for 'nfs write kept <"$dir/kept"'
 facts=$(nfs facts kept | cut -d' ' -f1,2)
 
 echo "== the volumes move, and the hosts stay"

@@ -38,7 +38,7 @@ has_moved_to() {
   writes_go_on
 }
 
-# The phases last milliseconds, so one process starts the move, polls and kills. It fails if it misses the phase.
+# The phases last milliseconds, so one process starts the move, polls and kills. Exit code 3: it has missed the phase.
 kill_in_phase() { # destination, phase, process ids...
   python3 - "$dir/$owner" "$(at "$owner" sp-status --json | jq .cluster.activeMgmt)" $((port + 100 * owner + 1)) "$@" <<'PYTHON'
 import http.client, json, os, signal, sys, time
@@ -51,6 +51,7 @@ def call(method, path, body=None):
         answer = json.load(service.getresponse())
         if not answer.get("error", {}).get("transient"):
             return answer["data"]
+        service.close()
         time.sleep(0.1)
 call("POST", "SpVolumeMove/root", json.dumps({"to": to}))
 while moves := call("GET", "SpVolumesMoving"):
@@ -58,7 +59,7 @@ while moves := call("GET", "SpVolumesMoving"):
         for pid in pids:
             os.kill(int(pid), signal.SIGKILL)
         sys.exit(0)
-sys.exit(1)
+sys.exit(3)
 PYTHON
 }
 
@@ -68,7 +69,7 @@ leader_of() {
 
 # Sets `is_killed` if it has met the phase.
 move_and_kill() { # source|destination|host, service or all, phase
-  local to=$(((owner + 1) % count)) victim=$owner pids
+  local to=$(((owner + 1) % count)) victim=$owner pids code=0
   [ "$1" != destination ] || victim=$to
   case $2 in
     block) pids=("${block_pids[0]}") ;;
@@ -76,7 +77,9 @@ move_and_kill() { # source|destination|host, service or all, phase
     beacon) pids=("$(cat "$dir/$victim/run/beacon$(leader_of "$victim").pid")") ;;
     *) pids=("$(cat "$dir/$victim/run/$2$(at "$victim" sp-status --json | jq .cluster.activeMgmt).pid")") ;;
   esac
-  if kill_in_phase "$(name_of "$to")" "$3" "${pids[@]}"; then
+  kill_in_phase "$(name_of "$to")" "$3" "${pids[@]}" || code=$?
+  [[ $code = [03] ]] || fail "the move could not be started or watched"
+  if [ "$code" = 0 ]; then
     is_killed=yes
     if [ "$1" = host ]; then
       kill_block 0

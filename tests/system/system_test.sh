@@ -24,7 +24,16 @@ refused() { # EXIT-CODE TEXT COMMAND...
 column() { "${@:2}" --format=tsv --no-header | cut -f"$1" | xargs; }
 members() { column 1,2 "$1" sp-system list; }
 same() { [ "$1" = "$2" ] || fail "line ${BASH_LINENO[0]}: '$1' is not '$2'"; }
-api() { curl -sS -H "Authorization: Storpool v1:$(cat "$dir/a/token")" "${@:2}" "http://127.0.0.1:$((port + 1))/ctrl/1.0/$1"; }
+# Like the commands, it repeats a call while its own cluster cannot answer.
+api() {
+  local answer
+  for _ in $(seq 100); do
+    answer=$(curl -sS -H "Authorization: Storpool v1:$(cat "$dir/a/token")" "${@:2}" "http://127.0.0.1:$((port + 1))/ctrl/1.0/$1")
+    [[ $answer =~ ^\{\"error\":\{\"name\":\"(noQuorum|tryAgain|notActive)\" ]] || break
+    sleep 0.1
+  done
+  echo "$answer"
+}
 cleanup() {
   status=$?
   set +e
@@ -43,7 +52,7 @@ for shape in a:1 b:2 c:1; do
   starting+=($!)
 done
 for pid in "${starting[@]}"; do wait "$pid"; done
-for which in a b c; do wait_for "$which sp-system card"; done
+for which in a b c; do wait_for "$which sp-node keys --json | jq -e 'all(.state == \"enrolled\")' && $which sp-system card"; done
 b sp-volume create old --size 4M --template demo
 
 echo "== join"
@@ -61,7 +70,7 @@ b sp-system join "$dir/invitation"
 c sp-system card | b sp-system add - --as c | tee "$dir/invitation" | c sp-system join -
 for which in a b c; do wait_for '[ "$(column 1-3 "$which" sp-system list)" = "b active ok c active ok demo active ok" ]'; done
 a sp-system list
-[[ $(a sp-status) == *"member      b: ok, 2 of 2 nodes up"* ]] || fail "$(a sp-status)"
+wait_for '[[ $(a sp-status) == *"member      b: ok, 2 of 2 nodes up"* ]]'
 
 echo "== calls"
 a sp-volume create new --size 4M --template demo --in b
@@ -99,7 +108,7 @@ until [ "$(comm -12 <(echo "$keys") <(keys_of_b))" = "" ]; do
 done
 wait
 cluster b kill "$(b sp-status --json | jq .cluster.activeMgmt)" --only mgmt
-same "$(column 1 a sp-volume list --in b)" "old new mine"
+wait_for '[ "$(column 1 a sp-volume list --in b)" = "old new mine" ]'
 
 echo "== a member hangs"
 stopped=$(cat "$dir/c/run/mgmt1.pid")
