@@ -19,7 +19,7 @@ constexpr size_t batch_bytes_max = size_t{16} << 20;
 constexpr size_t encrypted_batch_bytes_max = size_t{256} << 10;
 // If this much block data is missing, it is received straight into its Buffer.
 constexpr size_t direct_receive_bytes = size_t{16} << 10;
-constexpr size_t spare_receive_bytes = 4096;
+constexpr size_t first_receive_bytes = 4096;
 
 }  // namespace
 
@@ -32,7 +32,7 @@ struct Path::Memory {
   Path* path = nullptr;          // nullptr: destroyed
   std::vector<std::byte> arena;  // headers and small bodies of the batch
   std::vector<Attached> attached;
-  Buffer in = Buffer::allocate(spare_receive_bytes);
+  Buffer in = Buffer::allocate(first_receive_bytes);
   std::optional<Message> partial;  // its block data is not complete yet
   Buffer encrypted_in;
   TlsSession::Records encrypted_out;
@@ -50,7 +50,8 @@ Path::Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
       self_(self),
       timer_(host.reactor),
       clear_text_timer_(host.reactor),
-      handshake_out_(handshake.hello().begin(), handshake.hello().end()) {
+      handshake_out_(handshake.hello().begin(), handshake.hello().end()),
+      receive_bytes_(first_receive_bytes) {
   memory_->path = this;
   timer_.arm(limits::connect_timeout, [this] {
     owner_->path_ended(*this,
@@ -187,10 +188,9 @@ MutableBytes Path::free_space() {
 }
 
 void Path::receive() {
-  if (receives_tls())
-    memory_->encrypted_in = tls_->input_buffer(carries_messages_ ? limits::connection_receive_bytes
-                                                                 : spare_receive_bytes);
+  if (receives_tls()) memory_->encrypted_in = tls_->input_buffer(receive_bytes_);
   MutableBytes into = receives_tls() ? memory_->encrypted_in.mutable_bytes() : free_space();
+  offered_bytes_ = into.size();
   if (const uint32_t draw = SP_BUGGIFY(wire_receives_little, host_))
     into = into.first(std::min<size_t>(into.size(), 1 + draw % 500));
   socket_->receive(into, [this, memory = memory_](const Result<size_t>& size) { received(size); });
@@ -205,6 +205,8 @@ void Path::received(const Result<size_t>& size) {
                                        : "handshake: the peer refused and ended the connection"));
   if (is_deaf()) return receive();  // only to notice the end
   bytes_in_ += *size;
+  if (carries_messages_ && *size == offered_bytes_)
+    receive_bytes_ = std::min<size_t>(2 * receive_bytes_, limits::connection_receive_bytes);
   if (receives_tls())
     tls_->received(*size);
   else
@@ -328,8 +330,7 @@ bool Path::take_data() {
 void Path::make_space(size_t wanted) {
   Buffer& in = memory_->in;
   if (begin_ == end_) begin_ = end_ = 0;
-  const size_t size =
-      std::max<size_t>(wanted, carries_messages_ ? limits::connection_receive_bytes : 0);
+  const size_t size = std::max(wanted, receive_bytes_);
   if (size <= in.size() && begin_ + wanted <= in.size() && end_ < in.size()) return;
   Buffer larger;
   if (size > in.size()) larger = Buffer::allocate(size);

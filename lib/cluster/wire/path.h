@@ -133,7 +133,9 @@ class Path final : private Trust::Watcher {
   size_t partial_bytes_ = 0;
   Receipt partial_receipt_;
   bool receives_directly_ = false;  // into the data of Memory::partial
-  bool carries_messages_ = false;   // a spare path does with a small buffer
+  bool carries_messages_ = false;
+  size_t receive_bytes_;      // of the buffers; it doubles when messages fill a receive
+  size_t offered_bytes_ = 0;  // to the receive that is open
 };
 
 }  // namespace sp::wire

@@ -5,6 +5,7 @@
 #include "cluster/wire/connection.h"
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
+#include "platform/base/buffer_source.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "platform/io/sim/world.h"
@@ -504,4 +505,27 @@ TEST_CASE("all that is sent in one turn goes out as one unit") {
   for (uint64_t i = 0; i < 200; ++i) pair.a.connection->send(message(MessageType::ping, i));
   REQUIRE(pair.world.run_until([&] { return pair.b.messages.size() == 200; }, 1s));
   CHECK(pair.world.event_count() - before < 60);
+}
+
+TEST_CASE("the receive buffer of a connection grows only with its load") {
+  struct Watch final : BufferSource {
+    std::byte* take(size_t size_bytes) override {
+      largest = std::max(largest, size_bytes);
+      return nullptr;
+    }
+    void give_back(std::byte* /*memory*/, size_t /*size_bytes*/) noexcept override {}
+    size_t largest = 0;
+  } watch;
+  Pair pair;
+  pair.join();
+  const auto send = [&](size_t count, size_t body) {
+    const size_t all = pair.b.messages.size() + count;
+    for (size_t i = 0; i < count; ++i) pair.a.connection->send(message(MessageType::read, i, body));
+    REQUIRE(pair.world.run_until([&] { return pair.b.messages.size() == all; }, 5s));
+  };
+  set_buffer_source(&watch);
+  for (int i = 0; i < 20; ++i) send(1, 100);
+  send(1, 5000);
+  CHECK_LE(watch.largest, 16u << 10);
+  set_buffer_source(nullptr);
 }
