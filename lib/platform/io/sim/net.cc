@@ -413,13 +413,7 @@ void SimNet::add_host(uint32_t host, const std::string& ip) {
     node = static_cast<uint32_t>(state_->nodes.size());
     state_->nodes.emplace_back().ip = ip;
     state_->addresses.emplace(ip, node);
-    const size_t count = state_->nodes.size();
-    std::vector<State::Link> links(count * count);
-    for (size_t from = 0; from + 1 < count; ++from) {
-      for (size_t to = 0; to + 1 < count; ++to)
-        links[from * count + to] = state_->links[from * (count - 1) + to];
-    }
-    state_->links = std::move(links);
+    state_->links.resize(state_->nodes.size() * state_->nodes.size());
     for (uint32_t other = 0; other < node && state_->options.link_spread > 1; ++other) {
       state_->link(node, other).slowness = state_->draw_slowness();
       state_->link(other, node).slowness = state_->draw_slowness();

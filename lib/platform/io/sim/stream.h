@@ -124,14 +124,18 @@ struct SimNet::State {
   std::map<uint32_t, HostRecord> hosts;
   std::map<std::string, uint32_t> addresses;
   std::map<std::string, uint8_t> networks;                          // by address
-  std::vector<Link> links;                                          // from * nodes + to
+  std::vector<Link> links;                                          // see link()
   std::set<std::tuple<uint32_t, uint32_t, uint16_t>> closed_ports;  // from, to
   std::map<ListenKey, std::shared_ptr<SimListening>> listeners;
   std::map<uint64_t, std::unique_ptr<SimConnection>> connections;
   std::map<uint64_t, ConnectAttempt> attempts;
   uint64_t next_id = 1;
   uint32_t node_named(const std::string& ip) const;
-  Link& link(uint32_t from, uint32_t to) { return links[from * nodes.size() + to]; }
+  // The links of a new node come behind all others.
+  Link& link(uint32_t from, uint32_t to) {
+    const size_t newer = std::max(from, to);
+    return links[newer * newer + newer + from - to];
+  }
   bool link_up(uint32_t from, uint32_t to) { return from == to || link(from, to).up; }
   bool passes(const SimConnection& connection, int side);
   bool carries(uint8_t network, uint32_t from, uint32_t to) const;
