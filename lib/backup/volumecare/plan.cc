@@ -91,6 +91,48 @@ bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
   return span_s && has_passed(now, *since_s, *span_s);
 }
 
+// The parts of a machine can come together from two clusters, each with points of its own. Such
+// points follow each other in a series, and have no volume in common. Returns their volumes.
+std::vector<VolumeSet> separate_parts(const std::vector<const Point*>& points) {
+  std::vector<VolumeSet> parts;
+  std::optional<VolumeSet> before;
+  for (const Point* const point : points) {
+    // With more snapshots, it is made of two points that were taken in the same second.
+    if (point->snapshots.size() != point->of) continue;
+    VolumeSet volumes = volumes_of(*point);
+    if (before && !before->overlaps(volumes)) {
+      for (const VolumeSet* const one : {&*before, &volumes}) {
+        const auto is_known = [one](const VolumeSet& part) { return one->covers(part); };
+        if (std::ranges::none_of(parts, is_known)) parts.push_back(*one);
+      }
+    }
+    before = std::move(volumes);
+  }
+  return parts;
+}
+
+// The rules hold for the series, and for each separate part of it. One candidate for each point.
+std::vector<Why> retain_each_part(const std::vector<const Point*>& points,
+                                  const std::vector<Candidate>& candidates, const Rules& rules) {
+  std::vector<Why> whys = retain(candidates, rules);
+  for (const VolumeSet& part : separate_parts(points)) {
+    std::vector<size_t> places;
+    for (size_t i = 0; i < points.size(); ++i)
+      if (volumes_of(*points[i]).overlaps(part)) places.push_back(i);
+    // A move gives new serials to old points.
+    std::stable_sort(places.begin(), places.end(), [&](size_t a, size_t b) {
+      return candidates[a].time_s > candidates[b].time_s;
+    });
+    std::vector<Candidate> own;
+    own.reserve(places.size());
+    for (const size_t i : places) own.push_back(candidates[i]);
+    const std::vector<Why> kept = retain(own, rules);
+    for (size_t i = 0; i < places.size(); ++i)
+      if (whys[places[i]] == Why::none) whys[places[i]] = kept[i];
+  }
+  return whys;
+}
+
 // What the rules say, as if the newest `skipped` points had not been taken.
 std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t skipped) {
   const bool received = !series[0].site.empty();
@@ -106,10 +148,12 @@ std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t ski
   const size_t newer = line.size();
   for (const Point& point : series) line.push_back(&point);
   std::vector<Candidate> candidates;
+  std::vector<const Point*> counted;
   std::vector<size_t> places;
   for (size_t i = skipped; i < line.size(); ++i) {
     if (!counts(*line[i])) continue;
     candidates.push_back({by_arrival ? line[i]->arrived_s : line[i]->time_s, line[i]->whole()});
+    counted.push_back(line[i]);
     places.push_back(i);
   }
   std::vector<Why> whys(series.size(), Why::none), kept;
@@ -119,7 +163,7 @@ std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t ski
     const Policy* const policy =
         policy_for(estate, successor != nullptr ? *successor : series, *line[places[n]]);
     if (policy != nullptr && policy != applied) {
-      kept = retain(candidates, received ? policy->remote_keep : policy->keep);
+      kept = retain_each_part(counted, candidates, received ? policy->remote_keep : policy->keep);
       applied = policy;
     }
     whys[places[n] - newer] = policy == nullptr ? Why::no_policy : kept[n];

@@ -57,6 +57,29 @@ TEST_CASE("a machine with the number of a deleted one displaces none of its poin
   CHECK(snapshots_of(shelf, "new") == 3);
 }
 
+TEST_CASE("the parts of a machine that come together from two clusters keep the points of both") {
+  constexpr char policy[] =
+      "[policy:p]\nevery = 1h\nlast = 3\ndaily = 4\nyearly = 9\n[template:*]\npolicy = p\n";
+  Shelf here(policy), there(policy);
+  there.serial = 10'000;
+  here.add_volume("root", {{"vmid", "100"}});
+  there.add_volume("data", {{"vmid", "100"}});
+  run_hours(here, epoch, 120);
+  run_hours(there, epoch, 1);  // in the same second as the oldest point here
+  run_hours(there, epoch + hour + 1, 119);
+  Shelf alone = here;
+  here.volumes.push_back(there.volumes.front());
+  here.snapshots.insert(here.snapshots.end(), there.snapshots.begin(), there.snapshots.end());
+  here.serial = there.serial;
+  CHECK(here.prune({epoch + 119 * hour, epoch + 119 * hour, epoch + 119 * hour}) == 0);
+  for (int64_t hours = 120; hours < 250; ++hours) {
+    for (Shelf* const shelf : {&here, &alone}) shelf->run(epoch + hours * hour);
+    for (const char* volume : {"root", "data"})
+      REQUIRE(snapshots_of(here, volume) >= snapshots_of(alone, "root"));
+  }
+  CHECK(snapshots_of(here, "root") <= snapshots_of(alone, "root") + 1);
+}
+
 TEST_CASE("a sender that was set up again continues no series, also none of version 0.1.0") {
   for (const int64_t born_s : {epoch - day, int64_t{0}}) {
     Shelf shelf(gold_for_all);
