@@ -36,7 +36,7 @@ class Cluster : public ClusterProcesses {
 
   Cluster(uint64_t seed, ClusterSetup setup);
   // One more cluster in the world of `first`, which outlives it. `place` counts from 1, and gives
-  // it other addresses, paths and another id. Most actors and faults know only the first cluster.
+  // it other addresses, paths and another id. Most actors know only the first cluster.
   Cluster(Cluster& first, uint32_t place, ClusterSetup setup);
   ~Cluster();
 

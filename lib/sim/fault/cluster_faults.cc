@@ -106,7 +106,7 @@ void ClusterFaults::end_service(const Draws& draws) {
       for (auto& node : cluster_.nodes) cluster_.start_node(node);
     });
   };
-  if (draws->below(4) == 0) {
+  if (has_clients() && draws->below(4) == 0) {
     Cluster::ClientProcess& client = cluster_.clients[draws->below(cluster_.clients.size())];
     if (!client.up || cluster_.holder_of(client.volume) != &client) return;
     return end_late(draws, *client.host, [this, &client, death, back] {
@@ -202,6 +202,7 @@ void ClusterFaults::cut_links(const Draws& draws) {
 // The clients of a host cannot reach one server, though everybody else can: for longer than they
 // may stand still.
 void ClusterFaults::close_port(const Draws& draws) {
+  if (!has_clients()) return;
   const Cluster::Node& host =
       cluster_.node(cluster_.clients[draws->below(cluster_.clients.size())].node);
   const Cluster::Node& node = any_storage_node(draws);
@@ -260,6 +261,7 @@ void ClusterFaults::trouble_management(const Draws& draws) {
 }
 
 void ClusterFaults::move_volume(const Draws& draws) {
+  if (!has_clients()) return;
   const VolumeId volume = cluster_.volumes[draws->below(cluster_.volumes.size())];
   Cluster::ClientProcess* const from = cluster_.holder_of(volume);
   std::vector<Cluster::ClientProcess*> free;

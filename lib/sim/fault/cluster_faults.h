@@ -159,6 +159,11 @@ class ClusterFaults {
   void follow_marks();
 
   void after(const Draws& draws, int64_t ms_max, std::function<void()> work);
+  // A member of a simulated system has no clients and no volumes of this kind.
+  bool has_clients() const { return !cluster_.clients.empty(); }
+  VolumeId draw_volume(const Draws& draws) const {
+    return has_clients() ? cluster_.volumes[draws->below(cluster_.volumes.size())] : 0;
+  }
   Death any_death(const Draws& draws);
   Cluster::Node& any_node(const Draws& draws);
   std::vector<Cluster::Node*> storage();  // nodes with disks that neither come nor go

@@ -36,7 +36,7 @@ void ClusterFaults::trouble_disk(const Draws& draws) {
       return replace_later();
     case 1: return disks.stall(path, milliseconds(1 + draws->below(3000)));
     case 2: {
-      const std::string log = "/log" + std::to_string(any_node(draws).id);
+      const std::string log = cluster_.path_prefix + "/log" + std::to_string(any_node(draws).id);
       const milliseconds time(1 + draws->below(1500));
       if (disks.exists(log)) disks.stall(log, time);
       return;
@@ -54,7 +54,7 @@ void ClusterFaults::trouble_disk(const Draws& draws) {
 
 // The beacon stops by itself and is started again.
 void ClusterFaults::trouble_log(const Draws& draws) {
-  const std::string path = "/log" + std::to_string(any_node(draws).id);
+  const std::string path = cluster_.path_prefix + "/log" + std::to_string(any_node(draws).id);
   const auto kind = draws->below(2) == 0 ? io::SimDisks::Kind::write : io::SimDisks::Kind::flush;
   if (cluster_.world.disks().exists(path)) cluster_.world.disks().fail_next(path, kind);
 }
@@ -82,7 +82,7 @@ void ClusterFaults::add_disk(const Draws& draws) {
   Cluster::Node& node = any_storage_node(draws);
   if (node.server->held > 0 || node.server->disks.size() >= disks_per_server_max) return;
   const DiskId id = ++disk_last_;
-  const std::string path = "/disk" + std::to_string(id);
+  const std::string path = cluster_.path_prefix + "/disk" + std::to_string(id);
   const Status added = cluster_.world.disks().add(path, cluster_.setup.disk_bytes);
   SP_ASSERT(added.ok());
   cluster_.note("disk is added disk=" + std::to_string(id) + " node=" + std::to_string(node.id));

@@ -22,6 +22,7 @@ void ClusterFaults::set_clock(const Draws& draws) {
 
 // At times the original stands still, so that the copy comes in, and then goes on.
 void ClusterFaults::copy_client(const Draws& draws) {
+  if (!has_clients()) return;
   const size_t position = draws->below(cluster_.clients.size());
   const milliseconds life(1000 + draws->below(draws->below(3) == 0 ? 15000 : 5000));
   const bool stands_still = draws->below(3) == 0;

@@ -58,10 +58,10 @@ bool ClusterFaults::is_untouched(const Slot& slot) const {
 // Of a volume, or of whatever stands on the same layers: its newest content, what it stands on, or
 // where it keeps which blocks were discarded.
 void ClusterFaults::spoil_block(const Draws& draws) {
-  const VolumeId worked_on = cluster_.volumes[draws->below(cluster_.volumes.size())];
+  const VolumeId worked_on = draw_volume(draws);
   const Slot slot = any_slot(draws);
   const uint64_t sector = 512 * draws->below(8);
-  const bool unreadable = draws->below(3) == 0, any_volume = draws->below(2) == 0;
+  const bool unreadable = draws->below(3) == 0, any_volume = draws->below(2) == 0 || worked_on == 0;
   if (!observe()) return;
   follow_marks();
   const map::Map& map = *cluster_.newest_map();
@@ -200,7 +200,7 @@ void ClusterFaults::mistake_disk(const Draws& draws) {
   auto& disks = cluster_.world.disks();
   cluster_.end_server(*slot.node, Death::power);
   if (disks.forgot(slot.path())) return;
-  const std::string shelf = "/shelf" + std::to_string(++shelves_);
+  const std::string shelf = cluster_.path_prefix + "/shelf" + std::to_string(++shelves_);
   Status moved = disks.add(shelf, cluster_.setup.disk_bytes);
   if (moved.ok()) moved = disks.swap(slot.path(), shelf);
   SP_ASSERT(moved.ok());
@@ -296,14 +296,15 @@ void ClusterFaults::damage_beacon(const Draws& draws) {
   Cluster::Node& node = any_node(draws);
   const uint64_t kind = draws->below(4);
   const uint64_t back = 1 + draws->below(6);
-  const std::string number = std::to_string(node.id), log = "/log" + number;
+  const std::string number = std::to_string(node.id), log = cluster_.path_prefix + "/log" + number;
   auto& disks = cluster_.world.disks();
   if (!disks.exists(log) || !node.beacon.up || !node.beacon.beacon->view().started) return;
   if (!observe() || !vote_as_agreed() || !atlas_.may_lose_log(node.id)) return;
   cluster_.end_beacon(node, Death::process);
   atlas_.lose_log(node.id);
   if (kind == 0 || kind == 1) disks.remove(log);
-  if (kind == 1 && disks.exists("/snapshot" + number)) disks.remove("/snapshot" + number);
+  if (kind == 1 && disks.exists(cluster_.path_prefix + "/snapshot" + number))
+    disks.remove(cluster_.path_prefix + "/snapshot" + number);
   if (kind >= 2) {
     const uint64_t newest = last_log_page(log);
     if (newest > back) disks.corrupt(log, (newest - back) * limits::block_bytes, 512);

@@ -23,7 +23,8 @@ void ClusterFaults::fail_at_io(const Draws& draws) {
     const auto& paths = node.server->paths;
     return paths[draws->below(paths.size())];
   };
-  const std::string path = beacon ? "/log" + std::to_string(node.id) : path_of();
+  const std::string path =
+      beacon ? cluster_.path_prefix + "/log" + std::to_string(node.id) : path_of();
   const uint64_t count = 1 + draws->below(draws->below(2) == 0 ? 6 : 60);
   const bool soon = draws->below(3) != 0;
   arm(node, path, beacon, count, [this, draws, id = node.id, soon] {
@@ -138,7 +139,8 @@ void ClusterFaults::swap_now(const Draws& draws, Cluster::Node& leader,
     switch (draws->below(4)) {
       case 0: break;
       case 1:  // when it writes next, such as its vote
-        arm(node, "/log" + std::to_string(node.id), true, 1 + draws->below(3), back);
+        arm(node, cluster_.path_prefix + "/log" + std::to_string(node.id), true,
+            1 + draws->below(3), back);
         break;
       default:
         cluster_.end_beacon(node, draws->below(2) == 0 ? Death::power : Death::process);
@@ -176,7 +178,7 @@ void ClusterFaults::end_late(const Draws& draws, io::SimHost& host, std::functio
 }
 
 void ClusterFaults::end_server(const Draws& draws, Cluster::Node& node, Death death) {
-  if (draws->below(3) == 0) {
+  if (has_clients() && draws->below(3) == 0) {
     Cluster::ClientProcess& client = cluster_.clients[draws->below(cluster_.clients.size())];
     if (client.up && cluster_.holder_of(client.volume) == &client) {
       cluster_.end_client(client, Death::process);
@@ -190,9 +192,8 @@ void ClusterFaults::end_server(const Draws& draws, Cluster::Node& node, Death de
 // sends again over new ones.
 void ClusterFaults::delay_sends(const Draws& draws) {
   Cluster::Node& node = any_storage_node(draws);
-  const VolumeId volume = cluster_.volumes[draws->below(cluster_.volumes.size())];
-  Cluster::ClientProcess* const client = cluster_.holder_of(volume);
-  const bool server = draws->below(3) == 0;
+  Cluster::ClientProcess* const client = cluster_.holder_of(draw_volume(draws));
+  const bool server = draws->below(3) == 0 || !has_clients();
   if (!server && client == nullptr) return;
   io::SimHost& host = server ? *node.server->host : *client->host;
   if (!host.alive()) return;

@@ -34,8 +34,10 @@ void ClusterFaults::join(const Draws& draws) {
   Cluster::Node& node = *outside[which % outside.size()];
   const std::string number = std::to_string(node.id);
   auto& disks = cluster_.world.disks();
-  if (keeps < 2 && disks.exists("/log" + number)) disks.remove("/log" + number);
-  if (keeps < 1 && disks.exists("/snapshot" + number)) disks.remove("/snapshot" + number);
+  if (keeps < 2 && disks.exists(cluster_.path_prefix + "/log" + number))
+    disks.remove(cluster_.path_prefix + "/log" + number);
+  if (keeps < 1 && disks.exists(cluster_.path_prefix + "/snapshot" + number))
+    disks.remove(cluster_.path_prefix + "/snapshot" + number);
   cluster_.note("node " + number + " joins");
   if (node.server) node.server->retired = false;
   membership_.join(node, voting);

@@ -239,7 +239,7 @@ void ClusterFaults::tend_beacon(Cluster::Node& node) {
       map != nullptr && map->nodes.count(node.id) != 0 && !map->nodes.at(node.id).voting;
   if (view.started && (view.voter || learns) && !view.abstains) atlas_.log_is_back(node.id);
   if (node.beacon.failure.find("comes back as a new member") == std::string::npos) return;
-  const std::string log = "/log" + std::to_string(node.id);
+  const std::string log = cluster_.path_prefix + "/log" + std::to_string(node.id);
   cluster_.end_beacon(node, Death::process);
   if (cluster_.world.disks().exists(log)) cluster_.world.disks().remove(log);
   cluster_.start_beacon(node);

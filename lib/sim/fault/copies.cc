@@ -59,7 +59,9 @@ struct Copies::Beacon {
 Copies::Copies(Cluster& cluster) : cluster_(cluster) {}
 Copies::~Copies() { end(); }
 
-std::string Copies::address() { return "10.0.8." + std::to_string(1 + count_++ % 250); }
+std::string Copies::address() {
+  return "10." + std::to_string(cluster_.place) + ".8." + std::to_string(1 + count_++ % 250);
+}
 
 void Copies::copy_client(size_t position, io::Duration life) {
   const Cluster::ClientProcess& original = cluster_.clients[position];

@@ -16,6 +16,8 @@ namespace sp::sim {
 
 class BlockHost : public attach::Presenter {
  public:
+  static constexpr uint32_t blocks_used = 16, block_stride = 300;
+
   struct Device {
     Item item;
     std::unique_ptr<client::BlockDevice> device;
@@ -67,8 +69,8 @@ class BlockHost : public attach::Presenter {
     one.work =
         std::make_unique<Workload>(process.host(), *one.device, books_.history, books_.last_stamp,
                                    WorkloadOptions{.volume = book,
-                                                   .blocks = 16,
-                                                   .stride = 300,
+                                                   .blocks = blocks_used,
+                                                   .stride = block_stride,
                                                    .think_mean = std::chrono::milliseconds(60)});
     one.work->start();
   }

@@ -1,6 +1,7 @@
 // Two to five members under faults, while volumes in use move between them. SP_TEST_FIRST_SEED and
 // SP_TEST_SEEDS choose the runs, and SP_TEST_LOG=1 prints the log of the services.
 #include "exporter.h"
+#include "member_faults.h"
 
 namespace sp::sim {
 namespace {
@@ -16,6 +17,7 @@ class Chaos {
     disks_.push_back(rig_.use(any_member(), create_lone(seed)));
     if (seed % 3 == 0)
       exporter_.emplace(rig_, seed % 2 == 0 ? map::Protocol::nvmf : map::Protocol::iscsi);
+    if ((seed >> 4) % 4 != 3) faults_.emplace(rig_, seed);
   }
 
   void run() {
@@ -29,6 +31,7 @@ class Chaos {
       for (uint64_t left = draws_.below(3); left > 0; --left) administrate();
       const auto source = reach_some_phase();
       if (exporter_) disturb_export();
+      if (faults_) faults_->start({source, to, any_member()});
       inject(draws_.below(4) == 0 ? any_member() : draws_.below(2) == 0 ? source : to);
       for (uint64_t left = draws_.below(3); left > 0; --left) administrate();
       rig_.pass(milliseconds(draws_.below(3000)));
@@ -47,6 +50,8 @@ class Chaos {
     ClusterSetup setup = SystemRig::setup_of(3);
     setup.direct_writes = (seed >> 2) % 2 == 0;
     setup.keep_deleted = std::chrono::hours((seed >> 3) % 2);
+    setup.work.blocks = BlockHost::blocks_used;
+    setup.work.stride = BlockHost::block_stride;
     return setup;
   }
   // Half of them are clones, so that an image is copied.
@@ -170,6 +175,7 @@ class Chaos {
   void finish() {
     rig_.net.is_lossy = false;
     rig_.world().set_buggify(false);
+    if (faults_) faults_->heal();
     rig_.pass(std::chrono::seconds(6));
     rig_.until_at_rest();
     if (exporter_) {
@@ -201,6 +207,7 @@ class Chaos {
   io::SeededRandom draws_;
   SystemRig rig_;
   std::optional<Exporter> exporter_;
+  std::optional<MemberFaults> faults_;
   std::vector<SystemRig::Disk> disks_;
   std::vector<SystemRig::Snapshot> snapshots_;
   uint32_t names_ = 0, moves_ = 0;

@@ -21,7 +21,7 @@ class Exporter {
     born_ = map::born_of(rig.map(0), key);
     id = "~" + api::global_id(rig.map(0), key);
     host.emplace(services.host(0).host(), TargetHost::Options{protocol, services.paths(key, 0)});
-    rig.each_turn = [this] {
+    rig.each_turn["exporter"] = [this] {
       services.tend();
       check_one_writer();
     };
@@ -34,7 +34,7 @@ class Exporter {
                                   .think_mean = std::chrono::milliseconds(60)});
     work_->start();
   }
-  ~Exporter() { rig_.each_turn = nullptr; }
+  ~Exporter() { rig_.each_turn.erase("exporter"); }
   Exporter(const Exporter&) = delete;
   Exporter& operator=(const Exporter&) = delete;
 

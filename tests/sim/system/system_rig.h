@@ -69,7 +69,11 @@ class SystemRig {
     }
     for (size_t i = 1; i < count && joined; ++i) join(i);
     if (joined) until_filled();
-    for (size_t i = 0; i < count && !setup.clients_on_storage; ++i) start_member(i);
+    // One after the other, because beacons that start together need much memory for a moment.
+    for (size_t i = 0; i < count && !setup.clients_on_storage; ++i) {
+      start_member(i);
+      world().run_for(std::chrono::milliseconds(250));
+    }
   }
   ~SystemRig() {
     hosts.clear();
@@ -107,7 +111,7 @@ class SystemRig {
       if (world().now() >= end) return false;
       world().run_for(std::chrono::milliseconds(2));
       check_one_owner();
-      if (each_turn) each_turn();
+      for (const auto& [owner, work] : each_turn) work();
     }
     return true;
   }
@@ -264,8 +268,8 @@ class SystemRig {
   }
 
   MemberNet net;
-  std::function<void()> each_turn;  // further checks
-  std::deque<BlockHost> hosts;      // one in each member
+  std::map<std::string, std::function<void()>> each_turn;  // further checks, by their owner
+  std::deque<BlockHost> hosts;                             // one in each member
 
  private:
   // Servers of two clusters must never both be ready to answer a client for one volume.
