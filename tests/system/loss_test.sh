@@ -8,6 +8,7 @@ set -euo pipefail
 cluster up --nodes 3 --disks 2 --size 96M >/dev/null
 head -c 40M /dev/urandom >"$dir/content"
 sp-volume import old "$dir/content" --template demo >/dev/null
+sp-snap create old@before >/dev/null
 cluster kill all --only serve
 rm "$dir"/cluster/disks/?01
 truncate -s 96M "$dir"/cluster/disks/{101,201,301}
@@ -34,3 +35,9 @@ sp-volume export old "$dir/image" --skip-damaged --map "$dir/map" 2>"$dir/said" 
 awk -F'\t' '{ for (at = $2; at < $2 + $3; at += 4194304) print at / 4194304 }' "$dir/going" | sort -n | cmp - "$dir/differ" || fail "other objects are lost than was said"
 sp-volume import new "$dir/content" --template demo >/dev/null
 sp-volume export new - | cmp - "$dir/content" || fail "a volume made later has lost something"
+
+# The lost blocks may have been written after the first snapshot, so a difference must not leave them out.
+sp-snap create old@after >/dev/null
+status=0
+sp-snap send old@after --from old@before >"$dir/stream" 2>"$dir/said" || status=$?
+[ "$status" -eq 9 ] || fail "an incremental stream hides what is lost: $status"

@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "backup/stream/catalogue.h"
+#include "cluster/map/loss_rules.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -105,7 +106,8 @@ void Arrival::land() {
   const auto token =
       Token::parse(there == nullptr ? "" : api::tag_of(*there, replicate::token_tag));
   const bool goes_on =
-      token.ok() && (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
+      token.ok() && !map::may_have_lost_data(home_.map(), *there) &&
+      (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
   marked_ = goes_on ? token->offset : 0;
   if (head.start > marked_ && !SP_PLANTED_BUG(sites_takes_stream_with_gap))
     return end(Error(Code::stale,

@@ -63,6 +63,7 @@ class Planner {
       std::string identity = api::identity_of(map_, row);
       if (!in_.holdings.snapshots.contains(identity)) continue;
       common_.insert(id);
+      if (in_.holdings.damaged.contains(identity)) continue;
       by_layer_[map::layer_of(map_, id)] = id;
       by_family_[family_of(row)] = id;
     }

@@ -16,6 +16,7 @@ namespace sp::sites {
 struct Holdings {
   std::set<std::string> snapshots;
   std::map<std::string, replicate::Token> partial;
+  std::set<std::string> damaged;  // of the snapshots: a difference would inherit what they lack
 };
 
 // Snapshots that get their names together.

@@ -84,6 +84,9 @@ void Caller::have(Gives<Holdings> holdings) {
     for (const api::Value& identity : page["snapshots"].elements())
       if (api::is_identity(identity.text_or_empty()))
         all->snapshots.insert(identity.text_or_empty());
+    for (const api::Value& identity : page["damaged"].elements())
+      if (all->snapshots.contains(identity.text_or_empty()))
+        all->damaged.insert(identity.text_or_empty());
     for (const api::Value& text : page["partial"].elements()) {
       const auto token = replicate::Token::parse(text.text_or_empty());
       if (token.ok() && api::is_identity(token->snapshot)) all->partial[token->snapshot] = *token;

@@ -6,6 +6,7 @@
 #include "backup/sites/server.h"
 #include "backup/stream/catalogue.h"
 #include "backup/volumecare/premises.h"
+#include "cluster/map/loss_rules.h"
 #include "platform/base/planted.h"
 
 namespace sp::sites {
@@ -33,7 +34,7 @@ bool are_of_one_point(const Pairs& a, const Pairs& b) {
 
 Status Server::have(const Question& question) {
   const map::Map& map = home_.map();
-  std::vector<std::string> partial;
+  std::vector<std::string> partial, damaged;
   api::Json json;
   json.begin_object().key("snapshots").begin_array();
   size_t rows = 0;
@@ -44,12 +45,17 @@ Status Server::have(const Question& question) {
     const map::Volume& row = at->second;
     if (!api::is_shared_with(row, site_.name) || home_.row(row.id) == nullptr) continue;
     ++rows;
-    if (map::is_snapshot(map, row.id))
+    const bool is_damaged = map::may_have_lost_data(map, row);
+    if (map::is_snapshot(map, row.id)) {
       json.text(api::identity_of(map, row));
-    else if (const auto token = api::tag_of(row, replicate::token_tag);
-             is_callers(token) && is_sent_by_caller(row))
+      if (is_damaged) damaged.push_back(api::identity_of(map, row));
+    } else if (const auto token = api::tag_of(row, replicate::token_tag);
+               is_callers(token) && is_sent_by_caller(row) && !is_damaged) {
       partial.emplace_back(token);
+    }
   }
+  json.end_array().key("damaged").begin_array();
+  for (const std::string& identity : damaged) json.text(identity);
   json.end_array().key("partial").begin_array();
   for (const std::string& token : partial) json.text(token);
   json.end_array().put_number("next", at == map.volumes.end() ? 0 : last);

@@ -31,6 +31,24 @@ void add_highest(std::vector<VolumeId>& layers, const Stand& stand, size_t count
                 stand.below.begin() + static_cast<std::ptrdiff_t>(count - 1));
 }
 
+// A loss has erased what the two differed in, so each block of the set counts as changed. Not so
+// for a rebase: its copy stands on `since`, and has lost the same blocks.
+bool has_lost_difference(const map::Map& map, SetId set, const Stand& stand, const Stand& other,
+                         VolumeId since) {
+  const auto loss = map.losses.find(set);
+  if (loss == map.losses.end()) return false;
+  const auto is_rebased = [&](const auto& entry) {
+    const map::Move& move = entry.second;
+    return move.parent == since && move.next != 0 && map::layer_of(map, move.next) == stand.layer;
+  };
+  const auto [of_stand, of_other] = apart(stand, other);
+  if (of_stand + of_other == 0 || std::ranges::any_of(map.moves, is_rebased)) return false;
+  std::vector<VolumeId> older{since};
+  add_highest(older, stand, of_stand);
+  add_highest(older, other, of_other);
+  return std::ranges::min(older) <= loss->second.last;
+}
+
 // The blocks of an object from this one of the volume on.
 BlockSet from_block(uint64_t block, uint32_t index) {
   const uint64_t begin = uint64_t{index} * limits::blocks_per_object;
@@ -120,7 +138,11 @@ void Primary::admit_blocks(ClientRequest request) {
     return std::nullopt;
   };
   std::pair<size_t, size_t> depth;
-  if (since != 0) depth = apart(context_.volume(volume).stand, context_.volume(since).stand);
+  if (since != 0) {
+    const Stand &stand = context_.volume(volume).stand, &other = context_.volume(since).stand;
+    depth = apart(stand, other);
+    if (has_lost_difference(map, set(), stand, other, since)) depth.first = stand.below.size() + 1;
+  }
   const auto held = look(volume, depth.first);
   if (!held) return;
   body.content = held->content;
@@ -158,6 +180,7 @@ void Primary::admit_objects(ClientRequest request) {
     add_highest(layers, other, of_other);
     // Behind the end of the snapshot there was nothing, whatever its layers hold.
     known_to = std::min(known_to, map.volumes.at(since).end() / limits::object_bytes);
+    if (has_lost_difference(map, set(), stand, other, since)) known_to = 0;
   }
   // What other primaries have ordered may be decided, and not be in the store yet.
   const bool unsure = fenced_records_ || !may_decide() || inherits();

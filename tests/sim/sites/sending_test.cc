@@ -127,6 +127,29 @@ TEST_CASE("the base stays until the next point is there, and no longer") {
   CHECK_EQ(sent(rig.run()), "");
 }
 
+TEST_CASE("a snapshot that has lost data at the site is no base") {
+  Rig rig;
+  REQUIRE(rig.call("PlacementGroupUpdate/far", R"({"addDisks":[3]})").ok());
+  REQUIRE(
+      rig.call("VolumeTemplateCreate", R"({"name":"far","placeAll":"far","replication":1})").ok());
+  rig.set_site("berlin", "accept = *\ntemplate = far");
+  rig.create("a", 100);
+  rig.write("a", 0, 100, 1);
+  rig.take("vm=1", {"a"});
+  CHECK_EQ(sent(rig.run()), "full 100");
+  rig.check_arrived();
+  rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  REQUIRE(rig.call("PlacementGroupUpdate/far", R"({"addDisks":[1,2]})").ok());
+  REQUIRE(rig.call("DiskIgnore/3", "{}").ok());
+  for (const char* expected : {"full 100", "difference 10"}) {
+    rig.write("a", 0, 10, static_cast<uint8_t>(*expected));
+    rig.take("vm=1", {"a"});
+    CHECK_EQ(sent(rig.run()), expected);
+    rig.check_arrived();
+  }
+}
+
 TEST_CASE("a tag that is set twice at once keeps nobody waiting") {
   Rig rig;
   rig.create("a", 1);
