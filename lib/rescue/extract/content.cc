@@ -70,6 +70,8 @@ Result<const map::Volume*> find_volume(const Disks& disks, const std::string& na
   const map::Map& map = *disks.map;
   std::vector<const map::Volume*> found;
   if (const map::Volume* const volume = map.find_volume(name)) found.push_back(volume);
+  for (const auto& [id, volume] : map.volumes)
+    if (name == "~" + map::global_id_text(map, id)) found.push_back(&volume);
   if (found.empty() || deleted)
     for (const auto& [id, trashed] : map.trash)
       if (trashed.name == name) found.push_back(&map.volumes.at(id));
@@ -116,6 +118,10 @@ VolumeId newer_layer(const Disks& disks, VolumeId known_last, const map::Stripin
 // See Content::doubt.
 std::string doubt_of(const Disks& disks, const map::Volume& volume, const Content& content) {
   const map::Map& map = *disks.map;
+  if (volume.transit != 0)
+    return "'" + content.name +
+           "' was moving between two members of a system, so this copy may be incomplete or old. "
+           "Read it in the other member, or give --outdated";
   if (map::is_snapshot(map, volume.id) || !content.striping) return {};
   const VolumeId layer = newer_layer(disks, map.cluster.volume_last, *content.striping);
   if (layer == 0) return {};
@@ -123,7 +129,7 @@ std::string doubt_of(const Disks& disks, const map::Volume& volume, const Conten
   for (const VolumeId below : content.layers) chain += "," + std::to_string(below);
   return "layer " + std::to_string(layer) + " is newer than the state on these disks, and may " +
          "hold the newest writes of '" + content.name + "'. Give the other disks too; or name " +
-         chain + " to read it with that layer";
+         chain + " to read it with that layer; --outdated reads it without";
 }
 
 // The volume or snapshot that has this layer, or one above it.

@@ -23,10 +23,10 @@ struct Content {
   std::string doubt;
 };
 
-// `name`: of a volume or snapshot, also of one in the trash; ~ID; or the numbers of layers, the
-// newest first, with commas between them. `size_bytes`: instead of what the state says. `deleted`:
-// the stores need not have anything of it; then the size may be 0. Code::invalid: the name fits
-// more than one; the message lists them.
+// `name`: of a volume or snapshot, also of one in the trash; ~ID or ~GLOBALID; or the numbers of
+// layers, the newest first, with commas between them. `size_bytes`: instead of what the state says.
+// `deleted`: the stores need not have anything of it; then the size may be 0. Code::invalid: the
+// name fits more than one; the message lists them.
 Result<Content> find_content(const Disks& disks, const std::string& name,
                              std::optional<uint64_t> size_bytes, bool deleted);
 

@@ -26,7 +26,7 @@ void Reading::opened() {
   if (!found.ok()) return end(std::move(found).error());
   content_ = std::move(found).value();
   if (!content_.doubt.empty() && !request_.outdated)
-    return end(Error(Code::damaged, content_.doubt + "; --outdated reads it without"));
+    return end(Error(Code::damaged, content_.doubt));
   if (!request_.deleted) return begin(held_by_copies(disks_, content_, request_.outdated));
   find_remains(host_, disks_, content_.layers,
                [this, weak = std::weak_ptr<char>(alive_)](std::shared_ptr<Remains> remains) {

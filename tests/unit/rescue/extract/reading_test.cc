@@ -196,6 +196,23 @@ TEST_CASE("a name that fits two deleted volumes, or a volume and a layer, is ref
   CHECK(disks.read(of("~9")).holds(0, 1));
 }
 
+TEST_CASE("a volume from another member is read by its global id, but not while it is moving") {
+  TwoDisks disks;
+  disks.write(0, Version(1, 1), 1);
+  disks.map.cluster.feature_level = map::level_of_systems;
+  map::Volume& row = disks.map.volumes.at(web);
+  row.born_in = 0xb0b;
+  row.born_as = 77;
+  row.moves = 1;
+  SUBCASE("it has arrived") {}
+  SUBCASE("it is moving") { row.transit = 5; }
+  disks.a.keep(disks.map);
+  bare::ReadRequest request = of("~" + map::global_id_text(0xb0b, 77));
+  CHECK_EQ(disks.read(request).status->ok(), row.transit == 0);
+  request.outdated = true;
+  CHECK(disks.read(request).holds(0, 1));
+}
+
 TEST_CASE("a volume is not read without a layer that is newer than the state, unless asked for") {
   TwoDisks disks;
   disks.write(0, Version(1, 1), 1);
