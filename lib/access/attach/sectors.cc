@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/map/map.h"
+#include "cluster/map/sector_rules.h"
 #include "platform/base/limits.h"
 
 namespace sp::attach {
@@ -143,24 +143,16 @@ class Search : public std::enable_shared_from_this<Search> {
 }  // namespace
 
 uint32_t sector_bytes_of(const std::map<std::string, std::string>& tags) {
-  const auto tag = tags.find(sector_size_tag);
+  const auto tag = tags.find(map::sector_size_tag);
   if (tag == tags.end()) return 0;
   for (const uint32_t bytes : {small_sector_bytes, large_sector_bytes})
     if (tag->second == std::to_string(bytes)) return bytes;
   return 0;
 }
 
-// Eras came with feature level 8, so the first one tells when that was reached. That of a cluster
-// which began with it lies at the very beginning of its log.
 uint32_t sector_bytes_of(const map::Map& map, const map::Volume& volume) {
-  constexpr uint64_t entries_of_a_new_cluster = 8;
   if (const uint32_t tagged = sector_bytes_of(volume.tags); tagged != 0) return tagged;
-  if (map.cluster.feature_level < map::level_of_eras) return large_sectors_if_possible;
-  const auto first = map.eras.find(1);
-  const bool is_older =
-      volume.moves == 0 && first != map.eras.end() && first->second.incarnation == 1 &&
-      first->second.index > entries_of_a_new_cluster && volume.created_ms < first->second.begun_ms;
-  return is_older ? large_sectors_if_possible : 0;
+  return map::prefers_large_sectors(map, volume) ? large_sectors_if_possible : 0;
 }
 
 void find_sector_bytes(client::BlockDevice& device, uint32_t wanted,

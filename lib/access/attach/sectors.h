@@ -20,8 +20,7 @@ namespace sp::attach {
 
 constexpr uint32_t small_sector_bytes = 512, large_sector_bytes = 4096;
 
-// The tag of a volume by which people decide it. 0: there is none, or it has no such value.
-constexpr char sector_size_tag[] = "sector-size";
+// By the tag `sector-size` of a volume. 0: there is none, or it has no such value.
 uint32_t sector_bytes_of(const std::map<std::string, std::string>& tags);
 
 // A volume from before feature level 8 had large sectors. It keeps them unless its content needs

@@ -5,6 +5,7 @@
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/sector_rules.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
@@ -108,6 +109,13 @@ std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure
   return snapshots;
 }
 
+// The destination cannot tell by the age of the volume.
+std::map<std::string, std::string> moved_tags(const Map& map, const Volume& row) {
+  std::map<std::string, std::string> tags = row.tags;
+  if (prefers_large_sectors(map, row)) tags.try_emplace(sector_size_tag, large_sectors_preferred);
+  return tags;
+}
+
 MovedRow moved_row(const Map& map, const Departure& departure, VolumeId id, VolumeId content) {
   const Volume& row = map.volumes.at(id);
   const GlobalId born = born_of(map, id);
@@ -125,7 +133,7 @@ MovedRow moved_row(const Map& map, const Departure& departure, VolumeId id, Volu
           .created_ms = row.created_ms,
           .delete_at_s = frozen ? map.lineages.at(id).delete_at_s : 0,
           .limits = row.limits,
-          .tags = row.tags,
+          .tags = moved_tags(map, row),
           .tenant = row.tenant};
 }
 
