@@ -297,6 +297,9 @@ void ServerImpl::sweep_sets(LocalDisk& disk) {
       // A primary may know a newer row than we do, which has us in again. What earlier processes
       // were told is older than the row that knows of this one.
       if (member || row->revision <= replica.revision()) continue;
+      // It may be the best copy that is left (map/loss.h).
+      const auto serves = [this](DiskId id) { return context_.map().disk_serves(id); };
+      if (std::none_of(row->base.begin(), row->base.end(), serves)) continue;
     }
     if (!removing_sets_.emplace(disk.id, record.set).second) continue;
     host_.log.info("set is removed from a disk",
