@@ -55,6 +55,9 @@ struct Core : std::enable_shared_from_this<Core> {
   struct Departing {
     std::string waits_for;
     std::map<VolumeId, uint64_t> positions;  // by volume
+    // By template at the destination. Known only for moves that this process has begun.
+    std::map<std::string, uint64_t> bytes_left;
+    std::optional<io::Instant> stuck_since;
   };
   std::map<map::MoveId, Departing> departures;
   std::list<std::pair<io::Timer, std::function<void()>>> delayed;

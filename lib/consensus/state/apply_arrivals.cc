@@ -2,8 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -136,9 +138,20 @@ Status keep_target(Draft& draft, Arrival& arrival, VolumeId copy, const EndCopy:
   return {};
 }
 
+// AcceptLoss ends such an arrival. A rebuild of the state may find a loss too.
+bool has_lost_data(const Draft& draft, const Arrival& arrival) {
+  const auto is_hit = [&draft](VolumeId id) {
+    const Volume* const row = draft.find<Volume>(id);
+    return row != nullptr && stands_on_loss(draft.map(), *row);
+  };
+  return std::ranges::any_of(arrival.copies, is_hit) ||
+         std::ranges::any_of(arrival.snapshots, is_hit);
+}
+
 // The rows here, by the serials of the source. Code::not_found if one lacks its content.
 using OwnRows = std::map<VolumeId, VolumeId>;
 Result<OwnRows> rows_for(const Draft& draft, const Arrival& arrival, const Manifest& manifest) {
+  if (has_lost_data(draft, arrival)) return Error(Code::not_found, "the copy has lost data");
   OwnRows own;
   for (const MovedRow& row : manifest.rows) {
     const size_t at = position_in(arrival.families, row.family);
@@ -246,6 +259,8 @@ Status apply_one(Draft& draft, const ExpectArrival& command) {
     return Error(Code::invalid, "this is no valid move");
   if (known == nullptr) draft.edit<Arrival>(command.id) = {.id = command.id, .from = command.from};
   if (known != nullptr && known->phase != ArrivalPhase::expected) return {};
+  if (known != nullptr && has_lost_data(draft, *known))
+    return apply_one(draft, EndArrival{command.id, command.from, true});
   // The source still copies, so it has handed nothing over.
   draft.edit<Arrival>(command.id).is_in_doubt = false;
   return apply_one(draft, AddGuests{command.clients});
@@ -313,6 +328,9 @@ Status apply_one(Draft& draft, const PrepareArrival& command) {
     if (!row.tenant.empty() && draft.find<Tenant>(row.tenant) == nullptr)
       return no_tenant(row.tenant);
   }
+  std::set<GroupId> groups;
+  for (const auto& [serial, id] : own) groups.insert(draft.find<Volume>(id)->group);
+  for (const GroupId group : groups) SP_CHECK(check_can_take_over(draft, "the move", group));
   SP_CHECK(check_room_at_clients(draft, command.manifest));
   describe_rows(draft, *arrival, command.manifest, own);
   return {};

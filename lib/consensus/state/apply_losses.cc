@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/map/band_rules.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -28,6 +29,38 @@ void leave_placement(Draft& draft, DiskId disk) {
   place_groups_of(draft, groups);
 }
 
+// Later passes bring only differences, so such a copy would replace an intact volume.
+Status end_moves_into(Draft& draft, const std::set<GroupId>& groups) {
+  const auto is_hit = [&](VolumeId id) {
+    const Volume* const row = draft.find<Volume>(id);
+    return row != nullptr && groups.contains(row->group);
+  };
+  std::vector<CancelMove> moves;
+  for (const auto& [volume, move] : draft.map().moves)
+    if (move.phase != MovePhase::switched && is_hit(move.copy)) moves.push_back({volume});
+  for (const CancelMove& command : moves) SP_CHECK(apply_one(draft, command));
+  // What is left is kept, because the source may be lost too.
+  std::vector<EndArrival> arrivals;
+  for (const auto& [id, row] : draft.map().arrivals) {
+    if (std::ranges::any_of(row.copies, is_hit) || std::ranges::any_of(row.snapshots, is_hit) ||
+        std::ranges::any_of(row.bases, is_hit))
+      arrivals.push_back({id, row.from, true});
+  }
+  for (const EndArrival& command : arrivals) SP_CHECK(apply_one(draft, command));
+  return {};
+}
+
+// Healing may have taken `keep` out of the target. Its copy then serves until the target is filled.
+SetEvent accept_loss_keeping_any(const DiskSet& set, DiskId disk, DiskId keep, const DiskUp& up) {
+  if (keep == 0 || std::count(set.target.begin(), set.target.end(), keep) != 0)
+    return accept_loss(set, disk, keep, up);
+  DiskSet wider = set;
+  wider.target.push_back(keep);
+  SetEvent event = accept_loss(wider, disk, keep, up);
+  if (event.changed && event.set.target.size() > 1) event.set.target.pop_back();
+  return event;
+}
+
 uint32_t objects_of(uint64_t size_bytes) {
   return static_cast<uint32_t>((size_bytes + limits::object_bytes - 1) / limits::object_bytes);
 }
@@ -47,13 +80,24 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     const Disk* const row = draft.find<Disk>(disk);
     return row != nullptr && row->up;
   };
+  std::set<GroupId> losing;
+  const bool knows_systems = draft.map().cluster.feature_level >= level_of_systems;
+  for (const SetId band : bands_lost_with(draft.map(), command.disk)) {
+    if (!knows_systems || (command.group != 0 && band.group != command.group)) continue;
+    losing.insert(band.group);
+    const SetId set = set_of_band(band, data_columns(draft.map().bands.at(band)), 0);
+    Loss& loss = draft.edit<Loss>(set);
+    loss.set = set;
+    loss.accepted_ms = command.accepted_ms;
+  }
   lose_columns(draft, command.disk, command.group);
   leave_placement(draft, command.disk);
   std::vector<DiskSet> changed;
   for (const auto& [id, set] : draft.map().sets) {
     if (command.group != 0 && id.group != command.group) continue;
     if (set.base != std::vector<DiskId>{command.disk}) continue;
-    SetEvent event = accept_loss(set, command.disk, command.keep, up);
+    SetEvent event = knows_systems ? accept_loss_keeping_any(set, command.disk, command.keep, up)
+                                   : accept_loss(set, command.disk, command.keep, up);
     if (!event.changed)
       return Error(Code::refused, text(id) +
                                       " has no other disk that is up: bring one, then "
@@ -73,8 +117,9 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     draft.edit<Loss>(loss.set) = std::move(loss);
     const SetId id = set.id;
     draft.edit<DiskSet>(id) = std::move(set);
+    losing.insert(id.group);
   }
-  return {};
+  return knows_systems ? end_moves_into(draft, losing) : Status();
 }
 
 // Behind its end nothing was when the loss was accepted, nor behind those of its relatives.

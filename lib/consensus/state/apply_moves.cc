@@ -2,9 +2,11 @@
 #include <algorithm>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
+#include "consensus/state/system_ties.h"
 #include "consensus/state/targets.h"
 
 namespace sp::state {
@@ -12,15 +14,19 @@ namespace {
 
 using namespace sp::map;
 
-// Whoever has it attached loses it.
-void drop_volume(Draft& draft, VolumeId id) {
-  if (draft.find<Volume>(id) == nullptr) return;
+void detach_all(Draft& draft, VolumeId id) {
   drop_export(draft, id);
   std::vector<AttachmentKey> attached;
   const auto& all = draft.map().attachments;
   for (auto at = all.lower_bound({id, 0}); at != all.end() && at->first.first == id; ++at)
     attached.push_back(at->first);
   for (const AttachmentKey& key : attached) draft.erase<Attachment>(key);
+}
+
+// Whoever has it attached loses it.
+void drop_volume(Draft& draft, VolumeId id) {
+  if (draft.find<Volume>(id) == nullptr) return;
+  detach_all(draft, id);
   draft.erase<Volume>(id);
   let_go_of_layer(draft, id);
 }
@@ -91,6 +97,13 @@ Status check_sets_decide(const Draft& draft, const std::string& who, GroupId gro
   return {};
 }
 
+Status check_can_take_over(const Draft& draft, const std::string& who, GroupId group) {
+  SP_CHECK(check_sets_decide(draft, who, group));
+  if (draft.map().cluster.feature_level < level_of_systems || can_read_all(draft.map(), group))
+    return {};
+  return Error(Code::transient, who + " has to wait: coded data at its new place cannot be read");
+}
+
 Status check_not_moving(const Draft& draft, const std::string& who, VolumeId volume) {
   if (departure_of(draft.map(), volume) != nullptr)
     return Error(Code::refused, who +
@@ -159,7 +172,7 @@ Status apply_one(Draft& draft, const BeginPass& command) {
   SP_CHECK(check_not_in_cut(draft, who, volume.id));
   SP_CHECK(check_sets_decide(draft, who, volume.group));
   if (command.last) {
-    SP_CHECK(check_sets_decide(draft, who, draft.find<Volume>(command.copy)->group));
+    SP_CHECK(check_can_take_over(draft, who, draft.find<Volume>(command.copy)->group));
     if (writers_of(draft, volume.id) > 1)
       return Error(Code::transient, who +
                                         " is attached read-write at several clients; it can only "
@@ -188,7 +201,7 @@ Status apply_one(Draft& draft, const NotePass& command) {
     move.position = command.position;
   } else if (move.phase == MovePhase::held) {
     const std::string who = volume_text(draft, *draft.find<Volume>(command.volume));
-    SP_CHECK(check_sets_decide(draft, who, draft.find<Volume>(move.copy)->group));
+    SP_CHECK(check_can_take_over(draft, who, draft.find<Volume>(move.copy)->group));
     SP_TRY(const VolumeId cut, new_volume_id(draft, who));
     let_go(draft, move);
     take_over(draft, move);
@@ -216,7 +229,15 @@ Status apply_one(Draft& draft, const CancelMove& command) {
   if (move.phase == MovePhase::switched)
     return Error(Code::refused, who + " has moved already; move it back");
   if (move.cut != 0) let_go(draft, move);
-  drop_volume(draft, move.copy);
+  // The copy may have blocks that the volume has lost.
+  if (move.parent == 0 && draft.map().cluster.feature_level >= level_of_systems &&
+      has_lost_since(draft.map(), volume->group, move.started_ms)) {
+    detach_all(draft, move.copy);
+    draft.edit<Volume>(move.copy).limits = {};
+    salvage(draft, move.copy, "partial");
+  } else {
+    drop_volume(draft, move.copy);
+  }
   drop_snapshot(draft, move, move.snapshot);
   drop_snapshot(draft, move, move.next);
   draft.erase<Move>(command.volume);

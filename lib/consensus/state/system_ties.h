@@ -29,6 +29,9 @@ void keep_export_behind(Draft& draft, VolumeId volume, ClusterId to);
 // After the volume of the mark has got its attachments.
 void mark_arrived(Draft& draft, const map::ExportMark& mark);
 
+// Code::transient unless a copy in this group could be read and written in place of its original.
+Status check_can_take_over(const Draft& draft, const std::string& who, GroupId group);
+
 // Code::transient for a row that only a move may change.
 Status check_not_in_transit(const Draft& draft, VolumeId volume);
 // For CloseCut. False: the cut is of no departure.

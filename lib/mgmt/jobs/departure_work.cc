@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/system/machine.h"
@@ -36,6 +38,17 @@ std::string keys_text_of(const map::Manifest& manifest) {
     keys.push_back(map::directory_key("~" + api::global_id(row.born_in, row.born_as)));
   }
   return api::packed(keys);
+}
+
+std::set<GroupId> groups_of(const map::Map& map, const map::Departure& departure) {
+  std::vector<VolumeId> ids = departure.volumes;
+  ids.push_back(departure.snapshot);
+  std::set<GroupId> groups;
+  for (const VolumeId id : ids) {
+    if (const auto row = map.volumes.find(id); row != map.volumes.end())
+      groups.insert(row->second.group);
+  }
+  return groups;
 }
 
 }  // namespace
@@ -75,7 +88,7 @@ void DepartureWork::look() {
   if (!copying_.empty() && !now->is_open()) return trouble(Error(Code::stale, "it was cancelled"));
   if (awaits_attachments_) return open_copies();
   if (busy_ || !core_.active()) return;
-  if (now->is_in_doubt || now->phase == map::DeparturePhase::cancelled) return revoke(false);
+  if (now->is_in_doubt || now->phase == map::DeparturePhase::cancelled) return give_up(*now);
   if (now->phase == map::DeparturePhase::handed_over) return announce();
   if (now->phase != map::DeparturePhase::settling) step(*now);
 }
@@ -85,7 +98,7 @@ void DepartureWork::step(const map::Departure& now) {
   if (!source.ok()) return trouble(source.error());
   source_ = std::move(source).value();
   if (!arrival_) return expect(now);
-  // The destination has given the move up after a rebuild of its state.
+  // The destination has given the move up, after a rebuild of its state or a loss of data.
   if (arrival_->phase != map::ArrivalPhase::expected)
     return say(map::CancelDeparture{id_}, [this] { step_over(); });
   auto destination = links_(now.to);
@@ -130,14 +143,42 @@ void DepartureWork::watch_room() {
   room_watch_.arm(room_every, [this] {
     const map::Departure* const now = row();
     if (now == nullptr || !now->is_open()) return;
-    for (const Copying& one : copying_) {
-      if (one.work) core_.departures[id_].positions[one.step.item.family] = one.work->position();
-    }
+    watch_progress();
     if (now->phase != map::DeparturePhase::copying) return watch_room();
     const bool was_busy = busy_;
     check(*now, true, [this](const api::Value&) { watch_room(); });
     busy_ = was_busy;
   });
+}
+
+void DepartureWork::note_progress() {
+  api::Core::Departing& news = core_.departures[id_];
+  for (Copying& one : copying_) {
+    if (!one.work) continue;
+    news.positions[one.step.item.family] = one.work->position();
+    const uint64_t more = one.work->data_bytes() - one.noted_bytes;
+    one.noted_bytes += more;
+    uint64_t& left = news.bytes_left[one.step.item.template_name];
+    if (!one.step.is_image) left -= std::min(left, more);
+  }
+}
+
+// A move that waits also copies a short pass now and then. That is no progress.
+void DepartureWork::watch_progress() {
+  note_progress();
+  uint64_t position = 0;
+  for (const Copying& one : copying_) position += one.work ? one.work->position() : 0;
+  const auto before = std::exchange(watched_position_, position);
+  if (copying_.empty()) return watched_position_.reset();
+  if (!before) return;
+  api::Core::Departing& news = core_.departures[id_];
+  if (position != *before) {
+    troubles_ = 0;
+    news.stuck_since.reset();
+    return news.waits_for.clear();
+  }
+  if (!news.stuck_since) news.stuck_since = core_.host.clock.now();
+  news.waits_for = "a read or a write of the copy waits; see sp-status in both members";
 }
 
 // copying
@@ -208,6 +249,10 @@ void DepartureWork::open_copies() {
 }
 
 void DepartureWork::end_copies() {
+  troubles_ = 0;
+  note_progress();
+  watched_position_.reset();
+  if (copying_.front().step.is_kept) core_.departures[id_].stuck_since.reset();
   map::EndCopy end{id_};
   map::Arrival after = *arrival_;
   for (const Copying& one : copying_) {
@@ -221,7 +266,6 @@ void DepartureWork::end_copies() {
   const bool was_image = copying_.front().step.is_image;
   copying_.clear();
   positions_.clear();
-  troubles_ = 0;
   if (was_image) return tell({end, find_images()}, [this] { step_over(); });
   const map::Departure* const now = row();
   // One request less while writes wait.
@@ -250,6 +294,10 @@ void DepartureWork::begin_pass(const map::Departure& now) {
 
 // A host that cannot reach the destination would hang after the move.
 void DepartureWork::when_ready_to_hold(const map::Departure& now, const Then& then) {
+  if (const Status status = api::check_in_no_plan(map(), now); !status.ok()) {
+    is_ready_ = false;
+    return trouble(status.error());
+  }
   const map::Manifest all = manifest();
   for (const map::MovedRow& moved : all.rows) {
     if (const std::string why = map::obstacle_of(map(), moved.serial); !why.empty()) {
@@ -362,6 +410,18 @@ void DepartureWork::settle() {
   });
 }
 
+// The copy at the destination may have blocks that exist nowhere else. Volumes in doubt cannot wait
+// until that is known.
+void DepartureWork::give_up(const map::Departure& now) {
+  bool has_lost = false, can_read = true;
+  for (const GroupId group : groups_of(map(), now)) {
+    has_lost = has_lost || map::has_lost_since(map(), group, now.started_ms);
+    can_read = can_read && map::can_read_all(map(), group);
+  }
+  if (can_read || has_lost || now.is_in_doubt) return revoke(has_lost || !can_read);
+  wait("its copy is kept until all disk sets here can be read", 1s);
+}
+
 // To ask is not enough, because an Arrive may be on its way.
 void DepartureWork::revoke(bool keeps_data) {
   tell({map::EndArrival{id_, map().cluster.id, keeps_data}}, [this] {
@@ -441,7 +501,11 @@ void DepartureWork::step_over() {
 
 void DepartureWork::wait(const std::string& why, io::Duration length) {
   busy_ = true;
-  if (row() != nullptr) core_.departures[id_].waits_for = why;
+  if (row() != nullptr) {
+    api::Core::Departing& news = core_.departures[id_];
+    news.waits_for = why;
+    if (is_stuck() && !news.stuck_since) news.stuck_since = core_.host.clock.now();
+  }
   pause_.arm(length, [this] {
     busy_ = false;
     look();
@@ -456,6 +520,7 @@ void DepartureWork::trouble(const Error& why) {
       positions_[{one.step.item.target, one.step.item.since, one.copy}] = one.work->position();
   }
   copying_.clear();
+  watched_position_.reset();
   awaits_attachments_ = false;
   patience_.cancel();
   room_watch_.cancel();

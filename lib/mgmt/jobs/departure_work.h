@@ -34,6 +34,7 @@ class DepartureWork {
     VolumeId copy = 0;
     uint32_t generation = 0;
     std::unique_ptr<SnapshotCopy> work{};
+    uint64_t noted_bytes = 0;
   };
   using Then = std::function<void()>;
 
@@ -47,6 +48,8 @@ class DepartureWork {
   void check(const map::Departure& now, bool with_room,
              std::function<void(const api::Value&)> then);
   void watch_room();
+  void note_progress();
+  void watch_progress();
   void begin_copies(const map::Departure& now, const std::vector<CopyStep>& steps);
   void open_copies();
   void end_copies();
@@ -57,6 +60,7 @@ class DepartureWork {
   void not_handed_over(VolumeId hold, const Error& why);
   void announce();
   void settle();
+  void give_up(const map::Departure& now);
   void revoke(bool keeps_data);
   void end_doubt();
 
@@ -80,6 +84,7 @@ class DepartureWork {
   std::vector<Copying> copying_;  // after the links: it goes before them
   bool awaits_attachments_ = false;
   size_t copies_open_ = 0;
+  std::optional<uint64_t> watched_position_;  // of these copies together, at the last look
   std::map<std::array<VolumeId, 3>, uint64_t> positions_;  // by target, `since` and copy
 
   std::optional<io::Instant> pass_begun_;

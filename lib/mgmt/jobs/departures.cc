@@ -49,14 +49,27 @@ void Departures::look() {
     own_.reset();
     return;
   }
-  // The number may go to another client of this node, which has the same key.
-  std::erase_if(guests_, [this](const auto& entry) {
-    const auto visit = map().visits.find({entry.second.visit.client, entry.first});
-    return visit == map().visits.end() || visit->second.number != entry.second.visit.number;
-  });
+  drop_outdated_guests();
   timer_.arm(departures_tick, [this] { look(); });
   fill_places();
   for (const auto& [id, work] : works_) work->look();
+}
+
+// The works go with their link. While the old link lives, the beacons refuse a new one as a double.
+void Departures::drop_outdated_guests() {
+  std::erase_if(guests_, [this](const auto& entry) {
+    const auto& [cluster, guest] = entry;
+    const auto now = map().visits.find({guest.visit.client, cluster});
+    // The number may go to another client of this node, which has the same key.
+    if (now != map().visits.end() && now->second.number == guest.visit.number &&
+        (guest.link->has_lease() ||
+         (now->second.trust == guest.visit.trust && now->second.beacons == guest.visit.beacons)))
+      return false;
+    std::erase_if(works_, [this, to = entry.first](const auto& work) {
+      return map().departures.at(work.first).to == to;
+    });
+    return true;
+  });
 }
 
 void Departures::fill_places() {
@@ -110,14 +123,12 @@ Result<std::shared_ptr<MoverLink>> Departures::link_to(ClusterId cluster) {
   const auto found = map().visits.find({own_->client(), cluster});
   if (found == map().visits.end()) return not_yet;
   const map::Visit& visit = found->second;
-  Guest& guest = guests_[cluster];
-  if (!guest.link || guest.visit.number != visit.number ||
-      (!guest.link->has_lease() &&
-       (guest.visit.trust != visit.trust || guest.visit.beacons != visit.beacons))) {
+  if (!guests_.contains(cluster)) {
     SP_TRY(member::Options options, client::guest_options(core_.host, client_, visit));
-    guest = {visit, std::make_shared<MoverLink>(core_.host, std::move(options),
-                                                [this] { map_changed(); })};
+    guests_[cluster] = {visit, std::make_shared<MoverLink>(core_.host, std::move(options),
+                                                           [this] { map_changed(); })};
   }
+  const Guest& guest = guests_.at(cluster);
   if (!guest.link->is_registered()) return not_yet;
   return guest.link;
 }

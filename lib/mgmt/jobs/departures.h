@@ -27,6 +27,7 @@ class Departures {
 
   const map::Map& map() const { return core_.member.map(); }
   void look();
+  void drop_outdated_guests();
   void fill_places();
   Result<std::shared_ptr<MoverLink>> link_to(ClusterId cluster);
 

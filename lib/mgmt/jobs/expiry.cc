@@ -1,6 +1,7 @@
 #include "mgmt/jobs/expiry.h"
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
 #include "platform/base/planted.h"
@@ -58,6 +59,7 @@ void Expiry::look() {
     any = true;
     if (!is_due(map, lineage, now_s, in_use) || lineage.cut != 0 || is_attached(map, id)) continue;
     if (map::move_that_needs(map, id) != nullptr || map::is_exported(map, id)) continue;
+    if (map::is_in_transit(map, id) || map::departure_of(map, id) != nullptr) continue;
     if (core_->updating.contains(id) || !core_->active()) continue;
     if (core_->expiring.size() < deletions_in_flight_max)
       remove(id);

@@ -6,6 +6,7 @@
 
 #include "backup/stream/fill.h"
 #include "backup/stream/scan.h"
+#include "cluster/map/loss_rules.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -110,6 +111,9 @@ void Mover::Work::look() {
   const map::Move* const now = move();
   if (busy_ || pause_.armed() || now == nullptr) return;
   if (now->phase == map::MovePhase::settling || now->phase == map::MovePhase::switched) return;
+  // Later passes would not bring again what the copy has lost.
+  if (now->parent == 0 && map::stands_on_loss(member_.map(), member_.map().volumes.at(copy_)))
+    return say(map::CancelMove{volume_}, &Work::step_over);
   if (has_to_ask_for_room()) return ask_for_room(&Work::step_over);
   if (!devices_[of_copy]) return attach(copy_, of_copy);
   if (!knows_attachment()) return;

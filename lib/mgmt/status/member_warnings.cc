@@ -35,6 +35,26 @@ void add_waiting_moves(Context& context, Findings& findings) {
                                   some_of(names), member_name(map, member)));
 }
 
+// The reason is left out. It changes, and would undo an acknowledgement.
+void add_stalled_moves(Context& context, Findings& findings) {
+  constexpr auto stalled_after = std::chrono::minutes(5);
+  const map::Map& map = context.map();
+  std::map<ClusterId, std::vector<std::string>> stalled;
+  for (const auto& [id, row] : map.departures) {
+    const auto news = context.core().departures.find(id);
+    if (!row.is_open() || row.is_in_doubt || news == context.core().departures.end()) continue;
+    const auto& since = news->second.stuck_since;
+    if (!since || context.host().clock.now() - *since < stalled_after) continue;
+    const VolumeId first = row.volumes.empty() ? row.snapshot : row.volumes.front();
+    stalled[row.to].push_back(shown_name(map, map.volumes.at(first)));
+  }
+  for (const auto& [member, names] : stalled)
+    findings.warn(FindingCode::move_stalled,
+                  fmt::format("the move of {} to cluster '{}' makes no progress: "
+                              "'sp-volume moving' says why",
+                              some_of(names), member_name(map, member)));
+}
+
 }  // namespace
 
 void put_members(Json& json, Context& context) {
@@ -76,6 +96,7 @@ void put_system(Json& json, Context& context, Findings& findings) {
                     unreachable_text(*peer, "no answer for more than 5 s"));
   }
   add_waiting_moves(context, findings);
+  add_stalled_moves(context, findings);
 }
 
 }  // namespace sp::api

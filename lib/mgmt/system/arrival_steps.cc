@@ -2,11 +2,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/replica_rules.h"
+#include "cluster/map/set_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/forecast.h"
@@ -87,6 +90,22 @@ Status check_arrival(const PeerStep& step, const map::Manifest& manifest) {
   SP_CHECK(check_joins_no_other_owner(step.map(), manifest));
   return check_same_care(step.map(), manifest, step.json["care"].text_or_empty(),
                          step.json["templates"]);
+}
+
+// PrepareArrival checks this too, but then writes are held already.
+Status check_disks_serve(const map::Map& map, const map::Manifest& manifest) {
+  std::set<GroupId> groups;
+  for (const map::MovedRow& row : manifest.rows)
+    groups.insert(map.templates.at(row.template_name).group);
+  for (const auto& [id, set] : map.sets) {
+    if (groups.contains(id.group) && !map::may_decide(set, map.groups.at(id.group).min_copies))
+      return Error(Code::transient, "a disk set has too few copies just now, or is changing");
+  }
+  for (const GroupId group : groups) {
+    if (!map::can_read_all(map, group))
+      return Error(Code::transient, "coded data cannot be read just now");
+  }
+  return {};
 }
 
 Status fits(const map::Map& map, const Forecast::Reports& reports, const Usage* usage,
@@ -205,6 +224,10 @@ class MoveStep : public std::enable_shared_from_this<MoveStep> {
 void answer_check(const PeerStep& step) {
   const auto manifest = unpacked<map::Manifest>(step.json["manifest"]);
   if (!manifest) return step.done(malformed_step());
+  // The source learns in its next step that the move has ended here.
+  const auto known = step.map().arrivals.find(unpacked<map::MoveId>(step.json["move"]).value_or(0));
+  if (known != step.map().arrivals.end() && known->second.phase != map::ArrivalPhase::expected)
+    return step.done(std::string("{}"));
   if (const Status status = check_arrival(step, *manifest); !status.ok())
     return step.done(status.error());
   const auto reply = [step, attachments = manifest->attachments] {
@@ -217,7 +240,10 @@ void answer_check(const PeerStep& step) {
     step.done(json.end_array().end_object().take());
   };
   auto bytes = unpacked<BytesByTemplate>(step.json["bytes"]);
-  if (!bytes) return reply();
+  if (!bytes) {
+    const Status status = check_disks_serve(step.map(), *manifest);
+    return status.ok() ? reply() : step.done(status.error());
+  }
   for (const auto& [image, count] :
        unpacked<ImageBytes>(step.json["images"]).value_or(ImageBytes())) {
     uint64_t& needed = (*bytes)[image.template_name];

@@ -85,27 +85,41 @@ void detach_others(const ContextPtr& context, const DepartureWish& wish,
   others.volumes.empty() || wish.on_attached == "fail" ? then() : reassign(context, others, then);
 }
 
-void reply_departure(const ContextPtr& context, const map::Manifest& manifest, uint64_t bytes) {
+void reply_departure(const ContextPtr& context, const PlannedDeparture& plan) {
   Json json;
   json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
   json.key("volumes").begin_array();
   size_t snapshots = 0;
-  for (const map::MovedRow& row : manifest.rows) {
+  for (const map::MovedRow& row : plan.manifest.rows) {
     if (row.is_snapshot)
       ++snapshots;
     else
       json.text(shown_name(row));
   }
-  json.end_array().put_number("snapshots", snapshots).put_number("bytes", bytes);
+  json.end_array().put_number("snapshots", snapshots).put_number("bytes", plan.bytes);
   context->reply(json.end_object().take());
 }
 
 void propose_departure(const ContextPtr& context, const DepartureWish& wish,
-                       map::Departure departure, const std::function<void()>& then) {
+                       const std::shared_ptr<const PlannedDeparture>& plan) {
+  map::Departure departure = plan->row;
   departure.id = context->host().random.number() | 1;
-  detach_others(context, wish, [context, departure, then] {
-    context->command(map::BeginDeparture{departure}, [then](uint64_t) { then(); });
+  detach_others(context, wish, [context, departure, plan] {
+    context->command(map::BeginDeparture{departure}, [context, plan, id = departure.id](uint64_t) {
+      context->core().departures[id].bytes_left = plan->own_bytes;
+      reply_departure(context, *plan);
+    });
   });
+}
+
+// What the open moves to this member have yet to bring to the same templates.
+void add_bytes_under_way(const Core& core, ClusterId to, BytesByTemplate& bytes) {
+  for (const auto& [id, row] : core.member.map().departures) {
+    const auto known = core.departures.find(id);
+    if (row.to != to || !row.is_open() || known == core.departures.end()) continue;
+    for (const auto& [name, count] : known->second.bytes_left)
+      if (bytes.contains(name)) bytes[name] += count;
+  }
 }
 
 void check_departure(const ContextPtr& context, const DepartureWish& wish, const Usage& usage) {
@@ -118,10 +132,8 @@ void check_departure(const ContextPtr& context, const DepartureWish& wish, const
   ask_peer(context->core(), wish.to, "check", plan->question,
            [context, wish, plan, place](const Result<Value>& answer) {
              if (!answer.ok()) return fail_for_member(*context, answer.error());
-             const auto reply = [context, plan] {
-               reply_departure(context, plan->manifest, plan->bytes);
-             };
-             wish.is_dry_run ? reply() : propose_departure(context, wish, plan->row, reply);
+             wish.is_dry_run ? reply_departure(context, *plan)
+                             : propose_departure(context, wish, plan);
            });
 }
 
@@ -143,8 +155,11 @@ Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& w
   SP_CHECK(check_may_depart(map, plan.manifest));
   if (!usage.missing.empty())
     return Error(Code::transient, "its size is not known now: " + usage.missing);
-  const BytesToMove bytes = bytes_to_move(map, plan.row, plan.manifest, usage);
+  BytesToMove bytes = bytes_to_move(map, plan.row, plan.manifest, usage);
   for (const auto& [name, count] : bytes.all) plan.bytes += count;
+  plan.own_bytes = bytes.all;
+  for (const auto& [image, count] : bytes.images) plan.own_bytes[image.template_name] -= count;
+  add_bytes_under_way(core, wish.to, bytes.all);
   plan.question = check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes);
   return plan;
 }

@@ -22,6 +22,8 @@ struct PlannedDeparture {
   map::Departure row;  // without its id
   map::Manifest manifest;
   uint64_t bytes = 0;
+  // By template at the destination, and without the images, which other moves may share.
+  std::map<std::string, uint64_t> own_bytes;
   std::string question;  // of the step "check", by which the destination may refuse it
 };
 // Refuses what this cluster cannot hand over. With a `tenant`, all volumes must be that tenant's.

@@ -75,13 +75,16 @@ void Puller::pull(VolumeId volume, ClusterId to, const Usage& usage) {
   if (!planned.ok()) return refused(volume, planned.error());
   map::Departure row = planned->row;
   row.id = core_->host.random.number() | 1;
-  const auto checked = [this, volume, row](const Result<Value>& answer) {
+  const auto bytes = std::make_shared<const BytesByTemplate>(planned->own_bytes);
+  const auto checked = [this, volume, row, bytes](const Result<Value>& answer) {
     if (!answer.ok()) return refused(volume, answer.error());
     if (!core_->active()) return;
-    core_->member.command(map::BeginDeparture{row},
-                          lifetime_.guard([this, volume](const Result<uint64_t>& index) {
-                            if (!index.ok()) refused(volume, index.error());
-                          }));
+    core_->member.command(
+        map::BeginDeparture{row},
+        lifetime_.guard([this, volume, id = row.id, bytes](const Result<uint64_t>& index) {
+          if (!index.ok()) return refused(volume, index.error());
+          core_->departures[id].bytes_left = *bytes;
+        }));
   };
   ask_peer(*core_, to, "check", planned->question, lifetime_.guard(checked));
 }

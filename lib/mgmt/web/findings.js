@@ -60,4 +60,5 @@ export const firstCommands = {
   'SECRET-LOCKED': 'sp-target secrets',
   'MEMBER-UNREACHABLE': 'sp-system list',
   'MOVE-WAITS': 'sp-volume moving',
+  'MOVE-STALLED': 'sp-volume moving',
 };

@@ -3,6 +3,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/stop_check.h"
 #include "consensus/state/apply.h"
 #include "platform/base/checksum.h"
@@ -391,7 +392,13 @@ TEST_CASE("coding: the last k columns of a band are given up only as an accepted
   cluster.done(NodeDown{static_cast<NodeId>(disks[0] / 10)});
   for (const auto& [set, row] : cluster.map().sets) cluster.done(SetActivated{set, row.epoch});
   cluster.refused(RemoveNode{static_cast<NodeId>(disks[0] / 10)}, "(in band 1.0)");
-  cluster.done(AcceptLoss{disks[0]});
+  CHECK_FALSE(can_read_all(cluster.map(), coded));
+  SUBCASE("at the level of coding") {}
+  SUBCASE("at the level of systems") { cluster.done(RaiseFeatureLevel{level_of_systems}); }
+  cluster.done(AcceptLoss{disks[0], 0, 5000});
+  CHECK_EQ(has_lost_since(cluster.map(), coded, 5000),
+           cluster.map().cluster.feature_level == level_of_systems);
+  CHECK_FALSE(has_losses(cluster.map(), coded, 1));
   CHECK_EQ(cluster.band().columns[0], 0);
   cluster.done(ForgetDisk{disks[0]});
   CHECK_EQ(cluster.settle(), 3);

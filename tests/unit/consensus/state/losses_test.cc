@@ -65,6 +65,36 @@ TEST_CASE(
   CHECK_EQ(below_with_lost(world.map(), id.group, old), std::vector<VolumeId>{layer_of_lost});
 }
 
+TEST_CASE("a move to disks that lose data is cancelled, from feature level 9 on") {
+  for (const uint32_t level : {level_of_losses, level_of_systems}) {
+    World world;
+    world.done(RaiseFeatureLevel{level});
+    const GroupId losing = world.set().id.group;
+    world.done(put_template("other", 8));
+    world.done(CreateVolume{"v", limits::object_bytes, "other"});
+    const VolumeId id = world.map().find_volume("v")->id;
+    world.done(MoveVolume{id, world.map().groups.at(losing).template_name, 0, {}, now});
+    world.done(AcceptLoss{lose_all_but_word(world), losing, now, 0});
+    CHECK_EQ(world.map().moves.contains(id), level == level_of_losses);
+  }
+}
+
+TEST_CASE("the copy of a cancelled move stays if the volume has lost data since its start") {
+  for (const int64_t started_ms : {now - 1, now + 1}) {
+    World world;
+    world.done(RaiseFeatureLevel{level_of_systems});
+    world.done(create_volume("v"));
+    const Volume volume = *world.map().find_volume("v");
+    world.done(put_template("other", 8));
+    world.done(MoveVolume{volume.id, "other", 0, {}, started_ms});
+    const VolumeId copy = world.map().moves.at(volume.id).copy;
+    world.done(AcceptLoss{lose_all_but_word(world), volume.group, now, 0});
+    world.done(CancelMove{volume.id});
+    CHECK_EQ(is_snapshot(world.map(), copy), started_ms < now);
+    CHECK_EQ(world.map().volumes.contains(copy), started_ms < now);
+  }
+}
+
 TEST_CASE("what a volume gains after a loss was never lost") {
   World world = founded();
   world.done(create_volume("old"));

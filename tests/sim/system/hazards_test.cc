@@ -1,0 +1,223 @@
+// What happens to the data, the space and the settings of either member while a move runs.
+#include "access/attach/sectors.h"
+#include "system_rig.h"
+
+namespace sp::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Each disk set has one copy, on one of two disks.
+ClusterSetup setup_with_two_disks() {
+  ClusterSetup setup = SystemRig::setup_of(1);
+  setup.disks_per_server = 2;
+  return setup;
+}
+
+void kill_first_disk(SystemRig& rig, size_t i) {
+  const auto& server = *rig.member(i).node(1).server;
+  rig.member(i).end_server(rig.member(i).node(1), SystemRig::Death::process);
+  rig.world().disks().set_dead(server.paths.at(0), true);
+  rig.member(i).start_server(rig.member(i).node(1));
+  rig.until([&] {
+    return !rig.map(i).disks.at(server.disks.at(0)).up &&
+           rig.map(i).disk_serves(server.disks.at(1));
+  });
+}
+
+void accept_loss(SystemRig& rig, size_t i) {
+  SystemRig::ok(
+      rig.post(i, fmt::format("DiskIgnore/{}", rig.member(i).node(1).server->disks.at(0))));
+}
+
+void put_in_plan(SystemRig& rig) {
+  SystemRig::ok(rig.post(0, "KV/Create/dr"));
+  SystemRig::ok(
+      rig.post(0, "KV/Set/dr",
+               R"({"set":{"plan.shop":"[plan:shop]\nsites = a b\ngroup.all = volume:disk\n"}})"));
+}
+
+bool shows_reason(SystemRig& rig, const char* text) {
+  return api::to_json(SystemRig::ok(rig.get(0, "SpVolumesMoving"))).find(text) != std::string::npos;
+}
+
+bool is_stalled(SystemRig& rig) {
+  const api::Value status = SystemRig::ok(rig.get(0, "SpStatus"));
+  return api::to_json(status["warnings"]).find("MOVE-STALLED") != std::string::npos;
+}
+
+void until_it_waits_for(SystemRig& rig, const char* text) {
+  rig.until([&] { return rig.open_moves().find(text) != std::string::npos; });
+  CHECK(shows_reason(rig, text));
+}
+
+void fill(SystemRig& rig, size_t host, const std::string& id, uint64_t from, uint64_t to) {
+  const std::vector<std::byte> ones(256u << 10, std::byte{1});
+  for (uint64_t at = from; at < to; at += ones.size()) {
+    bool is_written = false;
+    rig.hosts[host].at(id).device->write(at, ones,
+                                         [&](const Status& status) { is_written = status.ok(); });
+    rig.until([&] { return is_written; });
+  }
+}
+
+// A volume that is copied, and is not handed over until go_on().
+class PausedMove {
+ public:
+  explicit PausedMove(uint64_t seed) : rig(seed, 2, setup_with_two_disks()) {
+    disk = rig.use(0, rig.create(0, "disk"));
+    rig.verify(disk);
+    SystemRig::ok(rig.move(0, disk.id, 1, R"(,"iops":10)"));
+    put_in_plan(rig);
+    until_it_waits_for(rig, "in the plan 'shop'");
+  }
+  void go_on() { SystemRig::ok(rig.post(0, "KV/Delete/dr")); }
+
+  SystemRig rig;
+  SystemRig::Disk disk;
+};
+
+TEST_CASE("a machine that is put into a plan during its move stays, and the status says so") {
+  PausedMove move(31);
+  CHECK_FALSE(is_stalled(move.rig));
+  move.rig.pass(6min);
+  CHECK(is_stalled(move.rig));
+  CHECK(move.rig.row_in(0, move.disk.id) != nullptr);
+  move.go_on();
+  move.rig.until_moved(move.disk.id, 1);
+  CHECK_FALSE(is_stalled(move.rig));
+  move.rig.verify(move.disk);
+}
+
+TEST_CASE("a volume is not handed over to a copy that cannot be read, or that has lost data") {
+  PausedMove move(32);
+  SystemRig& rig = move.rig;
+  kill_first_disk(rig, 1);
+  move.go_on();
+  rig.pass(30s);
+  REQUIRE(rig.row_in(0, move.disk.id) != nullptr);
+  CHECK(shows_reason(rig, "too few copies"));
+
+  accept_loss(rig, 1);
+  rig.until_at_rest();
+  REQUIRE(rig.row_in(0, move.disk.id) != nullptr);
+  rig.verify(move.disk);
+  SystemRig::ok(rig.move(0, move.disk.id, 1));
+  rig.until_moved(move.disk.id, 1);
+  rig.verify(move.disk);
+}
+
+TEST_CASE("blocks that the source has lost do not arrive with older content") {
+  PausedMove move(33);
+  SystemRig& rig = move.rig;
+  rig.hosts[0].run(move.disk.id, move.disk.book);
+  rig.goes_on(move.disk);
+  rig.verify(move.disk);
+  kill_first_disk(rig, 0);
+  SUBCASE("the move is cancelled afterwards") {
+    accept_loss(rig, 0);
+    move.go_on();
+    until_it_waits_for(rig, "was given up");
+    SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/disk"));
+  }
+  SUBCASE("the move is cancelled before the loss is accepted") {
+    SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/disk"));
+    rig.pass(20s);
+    accept_loss(rig, 0);
+  }
+  // The older content may be the best that is left.
+  rig.until_at_rest();
+  CHECK(rig.row_in(0, move.disk.id) != nullptr);
+  REQUIRE_EQ(rig.map(1).volumes.size(), 1);
+  CHECK(rig.map(1).volumes.begin()->second.tags.contains("salvaged"));
+}
+
+TEST_CASE("a copy that waits for a disk is reported") {
+  SystemRig rig(36, 2, setup_with_two_disks());
+  const auto disk = rig.use(0, rig.create(0, "disk"));
+  rig.verify(disk);
+  SystemRig::ok(rig.move(0, disk.id, 1, R"(,"iops":1)"));
+  rig.pass(2s);
+  kill_first_disk(rig, 1);
+  rig.pass(6min);
+  CHECK(is_stalled(rig));
+}
+
+TEST_CASE("snapshots that wait for their move keep no other one from expiring") {
+  SystemRig rig(37, 2, SystemRig::setup_of(1));
+  rig.create(0, "disk");
+  constexpr int moving = 10;
+  for (int i = 0; i <= moving; ++i)
+    SystemRig::ok(
+        rig.post(0, "VolumeSnapshot/disk", fmt::format(R"({{"name":"s{}","deleteAfter":60}})", i)));
+  rig.net.lost_steps = {"move"};
+  for (int i = 0; i < moving; ++i)
+    SystemRig::ok(rig.post(0, fmt::format("SnapshotMoveToRemote/s{}", i), R"({"cluster":"m1"})"));
+  rig.until([&] { return rig.map(0).find_volume(fmt::format("s{}", moving)) == nullptr; });
+  CHECK_EQ(rig.map(0).departures.size(), moving);
+}
+
+TEST_CASE("a move goes on when the destination gets a new key and its beacon is out of reach") {
+  PausedMove move(35);
+  SystemRig& rig = move.rig;
+  const std::string &from = rig.member(0).node(1).ip, &to = rig.member(1).node(1).ip;
+  for (int round = 0; round < 6; ++round) {
+    rig.world().net().set_port(from, to, 4100, false);
+    rig.world().net().reset_connections(from, to);
+    SystemRig::ok(rig.post(1, "SpNodeRotateKey/1"));
+    rig.pass(25s + round * 300ms);
+    rig.world().net().set_port(from, to, 4100, true);
+    rig.pass(40s);
+    until_it_waits_for(rig, "in the plan");
+  }
+  move.go_on();
+  rig.until_moved(move.disk.id, 1);
+  rig.verify(move.disk);
+}
+
+TEST_CASE("a move is refused if it does not fit beside the moves that have begun") {
+  SystemRig rig(34, 2, SystemRig::setup_of(1));
+  const std::string first = rig.create(0, "first"), second = rig.create(0, "second");
+  const std::string filler = rig.create(1, "filler");
+  constexpr uint64_t each = 4u << 20, step = 256u << 10;
+  for (const std::string& id : {first, second}) {
+    SystemRig::ok(rig.reassign(0, id, "rw"));
+    fill(rig, 0, id, 0, each);
+  }
+  SystemRig::ok(rig.reassign(1, filler, "rw"));
+  uint64_t filled = 0;
+  for (; rig.move(0, first, 1, R"(,"dryRun":true)").ok(); filled += step) {
+    fill(rig, 1, filler, filled, filled + step);
+    rig.pass(200ms);
+  }
+  bool is_discarded = false;
+  rig.hosts[1].at(filler).device->discard(
+      0, each / 2, [&](const Status& status) { is_discarded = status.ok(); });
+  rig.until([&] { return is_discarded; });
+  rig.pass(5s);
+
+  SystemRig::ok(rig.move(0, first, 1, R"(,"iops":1)"));
+  CHECK_NE(rig.move(0, second, 1).text.find("not enough free space"), std::string::npos);
+  SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/first"));
+  rig.until_at_rest();
+  rig.pass(5s);
+  SystemRig::ok(rig.move(0, second, 1));
+  rig.until_moved(second, 1);
+}
+
+TEST_CASE("a volume from before feature level 8 keeps its large sectors in another member") {
+  map::Map source;
+  source.cluster.feature_level = map::level_of_systems;
+  source.eras[1] = {.number = 1, .index = 500, .begun_ms = 2000};
+  source.volumes[1] = {.id = 1, .created_ms = 1000};
+  source.volumes[2] = {.id = 2, .created_ms = 3000};
+  source.volumes[3] = {.id = 3, .created_ms = 1000, .tags = {{"sector-size", "512"}}};
+  for (const map::MovedRow& row : map::manifest_of(source, {.volumes = {1, 2, 3}}, {}).rows) {
+    const map::Volume arrived{.created_ms = row.created_ms, .tags = row.tags, .moves = row.moves};
+    CHECK_EQ(attach::sector_bytes_of(source, arrived),
+             attach::sector_bytes_of(source, source.volumes.at(row.serial)));
+  }
+}
+
+}  // namespace
+}  // namespace sp::sim
