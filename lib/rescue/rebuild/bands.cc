@@ -25,8 +25,9 @@ struct Holder {
 class GroupColumns {
  public:
   GroupColumns(map::Map& map, const map::AllocationGroup& group,
-               const std::map<DiskId, const Source*>& here, std::vector<Remark>& remarks)
-      : map_(map), group_(group), here_(here), remarks_(remarks) {
+               const std::map<DiskId, const Source*>& here, std::vector<Remark>& remarks,
+               int64_t now_ms)
+      : map_(map), group_(group), here_(here), remarks_(remarks), now_ms_(now_ms) {
     for (const auto& [id, disk] : map.disks)
       if (!here.contains(id)) away_.push_back(std::to_string(id));
   }
@@ -56,6 +57,14 @@ class GroupColumns {
   }
 
  private:
+  // As AcceptLoss does (map/loss_rules.h).
+  void note_loss(SetId set) {
+    if (map_.cluster.feature_level < map::level_of_systems) return;
+    map::Loss& loss = map_.losses[set];
+    loss.set = set;
+    loss.accepted_ms = now_ms_;
+  }
+
   // Without what no server would have written.
   std::vector<ColumnFacts> columns_of(const Source& source) const {
     std::vector<ColumnFacts> columns;
@@ -183,6 +192,7 @@ class GroupColumns {
       if (may_be_away) return refusal(lacks);
       // Their disks stay in the row, and make what can be made.
       lost_.push_back(map::band_text(band.id));
+      note_loss(map::set_of_band(band.id, k_, 0));
       return {};
     }
     for (const uint8_t position : missing)
@@ -198,6 +208,7 @@ class GroupColumns {
   const map::AllocationGroup& group_;
   const std::map<DiskId, const Source*>& here_;
   std::vector<Remark>& remarks_;
+  const int64_t now_ms_;
   std::vector<std::string> away_;  // disks
 
   // The life of its coding that counts.
@@ -214,10 +225,10 @@ class GroupColumns {
 
 Result<std::vector<Remark>> follow_columns(map::Map& map, uint64_t found_index,
                                            const std::map<DiskId, const Source*>& here,
-                                           const std::vector<Source>& sources) {
+                                           const std::vector<Source>& sources, int64_t now_ms) {
   std::vector<Remark> remarks;
   for (const auto& [id, group] : map.groups)
-    SP_CHECK(GroupColumns(map, group, here, remarks).follow(found_index, sources));
+    SP_CHECK(GroupColumns(map, group, here, remarks, now_ms).follow(found_index, sources));
   return remarks;
 }
 

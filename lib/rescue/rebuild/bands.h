@@ -22,7 +22,7 @@ namespace sp::rescue {
 // `found_index`: the one that it had. `here`: the disks that it knows, among `sources`.
 Result<std::vector<Remark>> follow_columns(map::Map& map, uint64_t found_index,
                                            const std::map<DiskId, const Source*>& here,
-                                           const std::vector<Source>& sources);
+                                           const std::vector<Source>& sources, int64_t now_ms);
 
 // The first few, and how many more.
 std::string listed(const std::vector<std::string>& names);

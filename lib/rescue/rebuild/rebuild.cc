@@ -226,7 +226,8 @@ class Work {
 
   Status follow_bands() {
     if (SP_PLANTED_BUG(rescue_believes_old_bands)) return {};
-    SP_TRY(const auto remarks, follow_columns(map_, old_.index, disks_, evidence_.sources));
+    SP_TRY(const auto remarks,
+           follow_columns(map_, old_.index, disks_, evidence_.sources, how_.now_ms));
     remarks_.insert(remarks_.end(), remarks.begin(), remarks.end());
     return {};
   }

@@ -1,6 +1,7 @@
 // A rebuilt state follows the columns on the disks where it is older than they are.
 #include "rescue/rebuild/bands.h"
 
+#include "cluster/map/loss_rules.h"
 #include "unit/consensus/state/world.h"
 
 using namespace sp;
@@ -103,6 +104,14 @@ TEST_CASE("a scheme that is newer than the state is restored and paused, an olde
   undone.map.codings.clear();
   undone.map.bands.clear();
   CHECK(undone.rebuilt()->codings.empty());
+}
+
+TEST_CASE("a band that lacks three columns is noted as a loss") {
+  Wreck wreck;
+  wreck.map.cluster.feature_level = map::level_of_systems;
+  CHECK(wreck.rebuilt()->losses.empty());
+  for (const DiskId disk : {10, 20, 30}) wreck.disks[disk].columns.clear();
+  CHECK(map::has_lost_since(*wreck.rebuilt(), 1, 3000));
 }
 
 TEST_CASE("no state is made under which the last columns of a stripe would go") {
