@@ -95,16 +95,24 @@ bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
 // points follow each other in a series, and have no volume in common. Returns their volumes.
 std::vector<VolumeSet> separate_parts(const std::vector<const Point*>& points) {
   std::vector<VolumeSet> parts;
+  const auto add = [&parts](const VolumeSet& volumes) {
+    const auto is_same_set = [&volumes](const VolumeSet& part) {
+      return volumes.covers(part) && part.covers(volumes);
+    };
+    if (std::ranges::none_of(parts, is_same_set)) parts.push_back(volumes);
+  };
   std::optional<VolumeSet> before;
   for (const Point* const point : points) {
-    // With more snapshots, it is made of two points that were taken in the same second.
-    if (point->snapshots.size() != point->of) continue;
+    if (!point->whole()) continue;
     VolumeSet volumes = volumes_of(*point);
+    // Two points that were taken in the same second look like one.
+    if (point->snapshots.size() > point->of) {
+      add(volumes);
+      continue;
+    }
     if (before && !before->overlaps(volumes)) {
-      for (const VolumeSet* const one : {&*before, &volumes}) {
-        const auto is_known = [one](const VolumeSet& part) { return one->covers(part); };
-        if (std::ranges::none_of(parts, is_known)) parts.push_back(*one);
-      }
+      add(*before);
+      add(volumes);
     }
     before = std::move(volumes);
   }
