@@ -32,7 +32,7 @@ sp-volume export old "$dir/image" --skip-damaged --map "$dir/map" 2>"$dir/said" 
 [ "$status" -eq 9 ] || fail "what was skipped is not told by the exit code: $status"
 # Each object that was named differs as a whole, and no other one does.
 { cmp -l "$dir/image" "$dir/content" || true; } | awk '{ print int(($1 - 1) / 4194304) }' | sort -un >"$dir/differ"
-awk -F'\t' '{ for (at = $2; at < $2 + $3; at += 4194304) print at / 4194304 }' "$dir/going" | sort -n | cmp - "$dir/differ" || fail "other objects are lost than was said"
+awk -F'\t' '$1 == "old" { for (at = $2; at < $2 + $3; at += 4194304) print at / 4194304 }' "$dir/going" | sort -n | cmp - "$dir/differ" || fail "other objects are lost than was said"
 sp-volume import new "$dir/content" --template demo >/dev/null
 sp-volume export new - | cmp - "$dir/content" || fail "a volume made later has lost something"
 
@@ -41,3 +41,11 @@ sp-snap create old@after >/dev/null
 status=0
 sp-snap send old@after --from old@before >"$dir/stream" 2>"$dir/said" || status=$?
 [ "$status" -eq 9 ] || fail "an incremental stream hides what is lost: $status"
+sp-attach old --socket "$dir/nbd" >/dev/null 2>&1 &
+server=$!
+wait_for "[ -S $dir/nbd ]"
+awk -F'\t' '$1 == "old" { print "write -P 7", $2, $3 }' "$dir/going" | qemu-io -f raw "nbd+unix://?socket=$dir/nbd" >/dev/null
+kill "$server"
+wait "$server" || true
+sp-snap create old@repaired >/dev/null
+sp-snap send old@repaired --from old@before >"$dir/stream" || fail "no incremental stream after the lost ranges were written"
