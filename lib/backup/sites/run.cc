@@ -261,6 +261,7 @@ void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
   } else {
     // A base that was deleted, or another session that was faster, is seen by looking again.
     const Code code = bytes.error().code();
+    if (code == Code::damaged) abandon(shipment);
     const bool again =
         !caller_.link().is_closed() && (may_pass(bytes.error()) || code == Code::exists ||
                                         code == Code::invalid || code == Code::not_found);
@@ -274,6 +275,20 @@ void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
   }
   report_.outcomes.push_back({shipment.entity, shipment.label, how_of(shipment),
                               bytes.ok() ? *bytes : 0, status_of(bytes)});
+}
+
+// A point that was begun goes before newer ones, and this one may never be readable.
+void Run::abandon(const Shipment& shipment) {
+  for (const Parcel& parcel : shipment.parcels) {
+    const map::Volume* const row = home_.row(parcel.snapshot);
+    if (row == nullptr) continue;
+    const std::string identity = api::identity_of(home_.map(), *row);
+    holdings_.partial.erase(identity);
+    wishes_.emplace_back([this, identity](const Done& done) {
+      caller_.ask("abandon", identity, "", [done](const Result<api::Value>&) { done({}); });
+      return nullptr;
+    });
+  }
 }
 
 void Run::drained() {

@@ -50,6 +50,7 @@ class Run {
   void begin(const Chore& chore);
   void ship(Shipment shipment);
   void shipped(const Shipment& shipment, const Result<uint64_t>& bytes);
+  void abandon(const Shipment& shipment);
   void drained();
   void note(const Status& status);
 

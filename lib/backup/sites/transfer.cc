@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "backup/stream/catalogue.h"
+#include "cluster/map/loss_rules.h"
 
 namespace sp::sites {
 
@@ -108,13 +109,16 @@ void Fetching::fetch(const api::Value& kin) {
   const std::string& site = caller_.site().name;
   replicate::Token from{.snapshot = identities_[landed_.size()]};
   const map::Volume* const landing = home.landing(from.snapshot, site);
+  const auto is_sound = [&home](const map::Volume* row) {
+    return row != nullptr && !map::may_have_lost_data(home.map(), *row);
+  };
   const auto begun = replicate::Token::parse(
-      landing == nullptr ? "" : api::tag_of(*landing, replicate::token_tag));
+      !is_sound(landing) ? "" : api::tag_of(*landing, replicate::token_tag));
   bool goes_on = begun.ok() && begun->base.empty();
   for (const api::Value& value : kin["snapshots"].elements()) {
     const std::string identity = value.text_or_empty();
     goes_on = goes_on || (begun.ok() && begun->base == identity);
-    if (from.base.empty() && home.snapshot(identity, site) != nullptr) from.base = identity;
+    if (from.base.empty() && is_sound(home.snapshot(identity, site))) from.base = identity;
   }
   if (goes_on) from = *begun;
   given_.reset();

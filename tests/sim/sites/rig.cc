@@ -161,9 +161,9 @@ void Rig::set_site(const std::string& name, const std::string& lines) {
           }).ok());
 }
 
-void Rig::create(const std::string& volume, uint64_t blocks) {
-  REQUIRE(call("VolumeCreate", fmt::format(R"({{"name":"{}","template":"work","size":{}}})", volume,
-                                           blocks * block))
+void Rig::create(const std::string& volume, uint64_t blocks, const char* template_name) {
+  REQUIRE(call("VolumeCreate", fmt::format(R"({{"name":"{}","template":"{}","size":{}}})", volume,
+                                           template_name, blocks * block))
               .ok());
   contents_[volume].resize(blocks);
 }

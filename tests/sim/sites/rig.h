@@ -28,7 +28,7 @@ class Rig {
   // As administrators and guests.
   Status call(const std::string& path, const std::string& json = "");
   void set_site(const std::string& name, const std::string& lines);
-  void create(const std::string& volume, uint64_t blocks);
+  void create(const std::string& volume, uint64_t blocks, const char* template_name = "work");
   void write(const std::string& volume, uint64_t first, uint64_t count,
              uint8_t value);  // 0: discard
   void resize(const std::string& volume, uint64_t blocks);

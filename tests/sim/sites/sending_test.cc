@@ -150,6 +150,34 @@ TEST_CASE("a snapshot that has lost data at the site is no base") {
   }
 }
 
+TEST_CASE("a point that the sender cannot read does not keep a newer one from being sent") {
+  Rig rig;
+  REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[3]})").ok());
+  REQUIRE(rig.call("VolumeTemplateCreate", R"({"name":"frail","placeAll":"frail","replication":1})")
+              .ok());
+  rig.set_site("berlin", "accept = *\ntemplate = work");
+  rig.create("a", 100);
+  rig.create("b", 100, "frail");
+  for (const char* volume : {"a", "b"}) rig.write(volume, 0, 100, 1);
+  rig.take("vm=1", {"a", "b"});
+  REQUIRE(rig.run().status().ok());
+  rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[1,2]})").ok());
+  REQUIRE(rig.call("DiskIgnore/3", "{}").ok());
+  rig.write("a", 0, 10, 2);
+  rig.take("vm=1", {"a", "b"});
+  const Status status = rig.run().status();
+  REQUIRE_FALSE(status.ok());
+  CHECK(status.error().code() == Code::damaged);
+  CHECK_EQ(rig.landings(), 0);
+
+  rig.write("b", 0, 100, 3);
+  rig.take("vm=1", {"a", "b"});
+  CHECK_EQ(sent(rig.run()), "difference 110");
+  rig.check_arrived();
+}
+
 TEST_CASE("a tag that is set twice at once keeps nobody waiting") {
   Rig rig;
   rig.create("a", 1);
