@@ -140,9 +140,13 @@ Status keep_target(Draft& draft, Arrival& arrival, VolumeId copy, const EndCopy:
 
 // AcceptLoss ends such an arrival. A rebuild of the state may find a loss too.
 bool has_lost_data(const Draft& draft, const Arrival& arrival) {
-  const auto is_hit = [&draft](VolumeId id) {
+  const Map& map = draft.map();
+  const bool was_rebuilt = arrival.is_in_doubt && !map.eras.empty();
+  const auto is_hit = [&](VolumeId id) {
     const Volume* const row = draft.find<Volume>(id);
-    return row != nullptr && stands_on_loss(draft.map(), *row);
+    if (row == nullptr) return false;
+    return stands_on_loss(map, *row) ||
+           (was_rebuilt && has_lost_since(map, row->group, map.eras.rbegin()->second.begun_ms));
   };
   return std::ranges::any_of(arrival.copies, is_hit) ||
          std::ranges::any_of(arrival.snapshots, is_hit);

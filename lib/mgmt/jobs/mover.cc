@@ -112,7 +112,7 @@ void Mover::Work::look() {
   if (busy_ || pause_.armed() || now == nullptr) return;
   if (now->phase == map::MovePhase::settling || now->phase == map::MovePhase::switched) return;
   // Later passes would not bring again what the copy has lost.
-  if (now->parent == 0 && map::stands_on_loss(member_.map(), member_.map().volumes.at(copy_)))
+  if (now->parent == 0 && map::may_have_lost_data(member_.map(), member_.map().volumes.at(copy_)))
     return say(map::CancelMove{volume_}, &Work::step_over);
   if (has_to_ask_for_room()) return ask_for_room(&Work::step_over);
   if (!devices_[of_copy]) return attach(copy_, of_copy);
@@ -442,6 +442,8 @@ void Mover::begin_anew(VolumeId volume, VolumeId copy) {
   const map::Map& map = member_.map();
   const auto move = map.moves.find(volume);
   if (move == map.moves.end() || move->second.copy != copy || !map.volumes.contains(copy)) return;
+  // The copy may have blocks that the volume has lost, so only an administrator gives it up.
+  if (map::has_lost_since(map, map.volumes.at(volume).group, move->second.started_ms)) return;
   const auto again = std::make_shared<map::MoveVolume>(
       map::MoveVolume{volume, map.volumes.at(copy).template_name, move->second.parent,
                       move->second.pace, move->second.started_ms});
