@@ -44,8 +44,9 @@ sp-snap send old@after --from old@before >"$dir/stream" 2>"$dir/said" || status=
 sp-attach old --socket "$dir/nbd" >/dev/null 2>&1 &
 server=$!
 wait_for "[ -S $dir/nbd ]"
-awk -F'\t' '$1 == "old" { print "write -P 7", $2, $3 }' "$dir/going" | qemu-io -f raw "nbd+unix://?socket=$dir/nbd" >/dev/null
+mapfile -t writes < <(awk -F'\t' '$1 == "old" { print "--cmd=discard", $2, $3 }' "$dir/going")
+timeout 60 qemu-io -d unmap -f raw "${writes[@]}" "nbd+unix:///old?socket=$dir/nbd" >/dev/null
 kill "$server"
 wait "$server" || true
 sp-snap create old@repaired >/dev/null
-sp-snap send old@repaired --from old@before >"$dir/stream" || fail "no incremental stream after the lost ranges were written"
+sp-snap send old@repaired --from old@before >"$dir/stream" || fail "no incremental stream after the lost ranges were discarded"

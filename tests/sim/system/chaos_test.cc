@@ -172,11 +172,24 @@ class Chaos {
     for (NodeId node = 1; node <= 3 && exporter_; ++node) exporter_->services.start(node);
   }
 
+  // After its clocks were far ahead, the time of a cluster stays there for an hour.
+  void cancel_moves_that_wait_for_clocks() {
+    const auto waits = [this] {
+      return rig_.open_moves().find("clock differs") != std::string::npos;
+    };
+    rig_.until([&] { return rig_.open_moves().empty() || waits(); });
+    if (!waits()) return;
+    for (const SystemRig::Disk& disk : disks_)
+      rig_.post(0, "MultiCluster/SpVolumeMoveCancel/" + disk.id);
+    if (exporter_) rig_.post(0, "MultiCluster/SpVolumeMoveCancel/" + exporter_->id);
+  }
+
   void finish() {
     rig_.net.is_lossy = false;
     rig_.world().set_buggify(false);
     if (faults_) faults_->heal();
     rig_.pass(std::chrono::seconds(6));
+    cancel_moves_that_wait_for_clocks();
     rig_.until_at_rest();
     if (exporter_) {
       exporter_->goes_on();
