@@ -125,7 +125,7 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   # A /dev of its own, with the links that udev would make.
   dev=$BATS_TEST_TMPDIR/dev
   mkdir "$dev"
-  run unshare --mount bash -ec "mount -t tmpfs dev $dev
+  run "$BATS_TEST_DIRNAME/../system/own_mounts.sh" bash -ec "mount -t tmpfs dev $dev
     cp -a /dev/{null,urandom,fd} $small $nameless $drive $dev
     mkdir -p $dev/disk/by-id
     ln -s $small $dev/disk/by-id/lvm-pv-uuid-1

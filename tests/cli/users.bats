@@ -21,7 +21,7 @@ teardown() {
 }
 
 # Runs a command in a mount namespace that has the users of the package.
-with_users() { unshare --mount sh -c 'mount --bind "$0/etc/passwd" /etc/passwd && mount --bind "$0/etc/group" /etc/group && exec "$@"' "$top" "$@"; }
+with_users() { "$BATS_TEST_DIRNAME/../system/own_mounts.sh" sh -c 'mount --bind "$0/etc/passwd" /etc/passwd && mount --bind "$0/etc/group" /etc/group && exec "$@"' "$top" "$@"; }
 as() { with_users setpriv --reuid "$1" --regid "$1" --init-groups "${@:2}"; }
 make_node() {
   unshare --mount true || skip "needs root"

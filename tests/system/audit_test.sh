@@ -5,7 +5,7 @@
 set -euo pipefail
 if [ -z "${SP_OWN_MOUNTS:-}" ]; then
   unshare --mount true || exit 77
-  SP_OWN_MOUNTS=1 exec unshare --mount "$0"
+  SP_OWN_MOUNTS=1 exec "$(dirname "$0")/own_mounts.sh" "$0"
 fi
 # shellcheck source=tests/system/one_cluster.sh
 . "$(dirname "$0")/one_cluster.sh"

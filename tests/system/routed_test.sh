@@ -17,7 +17,7 @@ start_frr() {
   touch "$own/vtysh.conf"
   for program in zebra bgpd; do
     # They keep notes in /var/tmp, wherever the rest is.
-    start "$1" unshare --mount sh -c 'mount -t tmpfs tmp /var/tmp; exec "$@"' sh "/usr/lib/frr/$program" --vty_port 0 --vty_socket "$own" \
+    start "$1" "$root/tests/system/own_mounts.sh" sh -c 'mount -t tmpfs tmp /var/tmp; exec "$@"' sh "/usr/lib/frr/$program" --vty_port 0 --vty_socket "$own" \
       --socket "$own/zserv" --pid_file "$own/$program.pid" --config_file /dev/null --log stdout
     wait_for '[ -S "$own/$program.vty" ]'
   done

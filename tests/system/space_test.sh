@@ -79,8 +79,7 @@ cluster stop 3 --only serve
 mv "$disk" "$dir/drive"
 loop=$(losetup --find --show "$dir/drive")
 ln -s "$loop" "$disk"
-unshare --mount --propagation private bash -ec '
-  findmnt -rno TARGET | grep -F "${TMPDIR:-/tmp}/sp-" | sort -r | xargs -r umount --lazy --no-canonicalize || true
+"$root/tests/system/own_mounts.sh" bash -ec '
   mount -t tmpfs none "/sys/block/${1#/dev/}/loop"
   "$2" start 3 --dir "$3"' bash "$loop" "$root/examples/local-cluster.sh" "$dir/cluster"
 wait_for 'sp-disk show 301 >/dev/null 2>&1'

@@ -45,7 +45,7 @@ AuthenticationMethods publickey
 END
   local apart=()
   # As root it wants /run/sshd: it gets a /run of its own.
-  [ "$(id -u)" -ne 0 ] || apart=(unshare --mount sh -c 'mount -t tmpfs -o mode=755 none /run && mkdir /run/sshd && exec "$@"' sh)
+  [ "$(id -u)" -ne 0 ] || apart=("$root/tests/system/own_mounts.sh" sh -c 'mount -t tmpfs -o mode=755 none /run && mkdir /run/sshd && exec "$@"' sh)
   : >"$dir/sshd.log"
   timeout 900 "${apart[@]}" /usr/sbin/sshd -D -e -f "$dir/sshd_config" 2>"$dir/sshd.log" &
   echo $! >"$dir/sshd.pid"
