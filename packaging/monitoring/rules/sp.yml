@@ -497,6 +497,16 @@ groups:
           when: 'The management service cannot reach another member of its system, or a cluster was added and has not joined. The volumes of this cluster are not affected.'
           fix: 'sp-system list'
           see: 'MEMBER-UNREACHABLE'
+      - alert: MoveStalled
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="MOVE-STALLED", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a move to another cluster makes no progress'
+          when: 'A move to another member of the system has waited or failed for five minutes. Its volumes stay in this cluster and in use.'
+          fix: 'sp-volume moving'
+          see: 'MOVE-STALLED'
       - alert: AuditLost
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="AUDIT-LOST", severity="warning"}[30s])) > 0
