@@ -110,6 +110,9 @@ TEST_CASE("split: a disk that has left one half while it was offline keeps the o
   rig.start_server(returned);
   rig.wait([&] { return returned.server->store(away) != nullptr; });
   const store::Store& store = *returned.server->store(away);
+  rig.wait([&] { return store.set_record({rig.group, 1}).has_value(); });
+  // The half that it has left goes when a complete copy of that is back.
+  rig.start_server(rig.servers[spare - 1U]);
   rig.wait([&] { return !store.set_record({rig.group, 0}); });
   CHECK(store.changed_objects({rig.group, 1}, {}, {}, SIZE_MAX).size() == split_objects / 2);
 }
