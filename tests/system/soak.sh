@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make soak: SEEDS fresh simulator seeds, and 10000 sequences of all that is done with volumes; then, on real processes, servers killed under a verified
 # load for SECONDS_LOAD seconds, and FAULTS faults of processes and links (as root), and SNAPSHOTS snapshots of a database at work.
-# The simulator measures the control plane with 756 servers, which takes 11 GB of memory, and with 100000 volumes and snapshots.
+# The simulator measures the control plane with 756 servers, which takes 11 GB of memory, and with 100000 volumes and snapshots. A system of 4032 nodes takes 21 GiB.
 # OLD=FOLDER: also an upgrade under load from the programs of an earlier release in that folder.
 # MINUTES (120): how long the memory of all services is watched under coding, snapshots and moves.
 set -euo pipefail
