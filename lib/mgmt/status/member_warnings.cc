@@ -35,7 +35,6 @@ void add_waiting_moves(Context& context, Findings& findings) {
                                   some_of(names), member_name(map, member)));
 }
 
-// The reason is left out. It changes, and would undo an acknowledgement.
 void add_stalled_moves(Context& context, Findings& findings) {
   constexpr auto stalled_after = std::chrono::minutes(5);
   const map::Map& map = context.map();
