@@ -3,12 +3,15 @@
 #include <isa-l/crc.h>
 #include <isa-l/crc64.h>
 
+#include "platform/base/crc64_folding.h"
 #include "platform/base/wide_registers.h"
 
 namespace sp {
 
 uint64_t crc64(Bytes bytes, uint64_t seed) {
   if (bytes.empty()) return seed;
+  static const bool folds = should_fold_crc64();
+  if (folds && bytes.size() >= crc64_folding_bytes_min) return folded_crc64(bytes, seed);
   const uint64_t crc =
       crc64_ecma_refl(seed, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
   leave_wide_registers();
