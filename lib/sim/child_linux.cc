@@ -23,6 +23,9 @@
 #define SP_LEAK_CHECK() 0
 #endif
 
+// Writes the counts of a build with -fprofile-generate, which _exit() does not. Null in any other.
+extern "C" [[gnu::weak]] void __gcov_dump();
+
 namespace sp::sim {
 
 namespace {
@@ -130,6 +133,7 @@ void Children::work_through(const Child& child) {
     std::fflush(nullptr);
     if (SP_LEAK_CHECK() != 0) _exit(leaked_code);
   }
+  if (__gcov_dump != nullptr) __gcov_dump();
   _exit(0);
 }
 
