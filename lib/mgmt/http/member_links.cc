@@ -15,10 +15,13 @@ namespace {
 
 // The member gives up before that. The Courier stops a request to a member that hangs.
 constexpr auto member_answers_within = limits::api_wait_max + 3 * limits::api_confirm_timeout;
+// Several addresses on a dead network must cost less than Courier::silence_max.
+constexpr auto member_connects_within = std::chrono::milliseconds(500);
 
 HttpQuestion http_question_of(const MemberQuestion& asked) {
   const Request& request = asked.request;
   HttpQuestion question;
+  question.connect_within = member_connects_within;
   for (const char c : request.path) question.target += c == '/' ? "/" : path_part({&c, 1});
   if (request.method == "POST")
     question.json = request.json;

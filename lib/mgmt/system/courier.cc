@@ -21,6 +21,21 @@ Value error_in(const MemberAnswer& answer) {
   return body.ok() ? body->take("error") : Value();
 }
 
+// The addresses in the reverse order of trying: `known`, which has answered last, is at the end.
+// A member lists its addresses node by node. So the neighbours of `known` are on other networks,
+// and one of them belongs to the same service. If a network fails, only one attempt waits for it.
+std::vector<std::string> nearest_last(const std::vector<std::string>& addresses,
+                                      const std::string& known) {
+  const auto middle = static_cast<size_t>(std::ranges::find(addresses, known) - addresses.begin());
+  std::vector<std::string> ordered;
+  for (size_t distance = addresses.size(); distance > 0; --distance) {
+    if (distance <= middle) ordered.push_back(addresses[middle - distance]);
+    if (middle + distance < addresses.size()) ordered.push_back(addresses[middle + distance]);
+  }
+  if (middle < addresses.size()) ordered.push_back(known);
+  return ordered;
+}
+
 }  // namespace
 
 std::string error_name_of(const MemberAnswer& answer) {
@@ -60,11 +75,8 @@ void Courier::send(const map::SystemMember& to, Request request, bool is_brief, 
   begin_round(std::prev(errands_.end()));
 }
 
-// The address that has answered last goes first. They are taken from the end.
 void Courier::begin_round(Errands::iterator errand) {
-  errand->untried = errand->addresses;
-  const auto known = std::ranges::find(errand->untried, routes_.at(errand->membership).address);
-  if (known != errand->untried.end()) std::iter_swap(known, std::prev(errand->untried.end()));
+  errand->untried = nearest_last(errand->addresses, routes_.at(errand->membership).address);
   if (!errand->untried.empty()) try_next(errand);
 }
 

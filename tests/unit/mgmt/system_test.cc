@@ -195,6 +195,36 @@ TEST_CASE("a change goes to the next service only if it has done nothing") {
   CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "objectDoesNotExist 1");
 }
 
+TEST_CASE("when a network fails, a member is asked only once on that network") {
+  for (const int active : {1, 2, 3}) {
+    for (const int failing : {1, 2}) {
+      CAPTURE(active);
+      CAPTURE(failing);
+      SystemBench bench;
+      map::MemberList list = bench.list();
+      list.at(id_of_b).contact = {
+          2, "10.1.0.1:81 10.2.0.1:81 10.1.0.2:81 10.2.0.2:81 10.1.0.3:81 10.2.0.3:81", ""};
+      int dead = 3 - failing, asked_in_vain = 0;
+      bench.links->script = [&](const MemberQuestion& question) {
+        if (question.cluster != id_of_b) return member_says();
+        if (question.address.starts_with(fmt::format("10.{}.", dead))) {
+          ++asked_in_vain;
+          return MemberAnswer{MemberAnswer::Outcome::not_sent};
+        }
+        const bool is_active = question.address.ends_with(fmt::format(".{}:81", active));
+        return member_says(is_active ? "" : names::not_active);
+      };
+      bench.change(list);
+      bench.pass(3s);
+      dead = failing;
+      asked_in_vain = 0;
+      bench.pass(10s);
+      CHECK(asked_in_vain == 1);
+      CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
+    }
+  }
+}
+
 TEST_CASE("a member that hangs holds few requests, for five seconds, and harms no other") {
   SystemBench bench;
   bool hangs = true;
