@@ -38,8 +38,14 @@ on_host sp-status --show-config >"$dir/shown.toml"
 sp-status --show-config --config "$dir/shown.toml" | cmp - "$dir/shown.toml" || fail "[host] is not shown as it is read"
 grep -qx 'block_threads = 2' "$dir/shown.toml" || fail "[host] is not shown"
 
+wait_for 'sp-node drain-network 2 >/dev/null 2>"$dir/drain.log"'
+[ ! -s "$dir/drain.log" ] || fail "a drain without hosts warns: $(cat "$dir/drain.log")"
+sp-node drain-network 2 --end >/dev/null
 (umask 077 && sp-host add hv1 >"$dir/ticket" && sp-host add hv2 --id 1024 >"$dir/ticket2")
 [ "$(column id) $(column state) $(column key)" = "3007 new invited" ] || fail "a new host is listed as $(sp-host list)"
+wait_for 'sp-node drain-network 2 >/dev/null 2>"$dir/drain.log"'
+grep -q "only the nodes were checked" "$dir/drain.log" || fail "a drain does not say that it has checked no host"
+sp-node drain-network 2 --end >/dev/null
 refused 1 "'sp-host invite hv1' prints a new ticket" sp-host add hv1
 refused 1 "is the name of a node" sp-host add node2
 refused 1 "client 1024 exists" sp-host add hv3 --id 1024

@@ -85,13 +85,32 @@ int show_networks(Remote& remote, const std::string& node) {
   return exit_done;
 }
 
+bool has_hosts_or_members(Remote& remote) {
+  const auto hosts = remote.get("SpHostsList");
+  if (hosts.ok() && !hosts->elements().empty()) return true;
+  const auto members = remote.get("ClustersList");
+  return members.ok() && !(*members)["clusters"].elements().empty();
+}
+
+// The beacons probe only the ways between nodes.
+void warn_of_unchecked_ways(uint64_t network) {
+  fmt::print(stderr,
+             "sp-node: warning: only the nodes were checked. Before you stop network {}, check "
+             "that all hosts and guests reach another one: see WORK ON A SWITCH in "
+             "sp-networks(7)\n",
+             network);
+}
+
 int drain_network(Remote& remote, const NetworkValues& values) {
   const uint64_t network = *parse_number(values.network, limits::networks_max);
   api::Json json;
   json.begin_object().put_number("network", network).put_boolean("end", values.end).end_object();
-  return remote.change(
+  const int code = remote.change(
       "SpNetworkDrain", json.take(),
       fmt::format("network {} is {}", network, values.end ? "not drained" : "drained"));
+  if (code == exit_done && !values.end && has_hosts_or_members(remote))
+    warn_of_unchecked_ways(network);
+  return code;
 }
 
 // The nodes, once each that is up has read its file, and the map has the result.
@@ -145,7 +164,7 @@ int reload_addresses(Remote& remote) {
   return code != exit_done ? code
                            : remote.told(begun,
                                          "all nodes that are up use the addresses of sp.toml; "
-                                         "restart sp-stat where they have changed");
+                                         "sp-networks(7) lists the services to restart");
 }
 
 }  // namespace
