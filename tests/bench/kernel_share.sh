@@ -47,7 +47,7 @@ trap 'exit 143' TERM HUP
 bench() { sp-bench bench --config "$work/$1/sp.toml" --yes --format=tsv --ramp 0s "${@:2}"; } # kind, options
 
 start() { # kind
-  local options=(--nodes 3 --disks 1 --size $((2 * size))M --port-base $((port += 100)) --devices "$work/dev-$1")
+  local options=(--clear-data --nodes 3 --disks 1 --size $((2 * size))M --port-base $((port += 100)) --devices "$work/dev-$1")
   [ "$1" = files ] || options+=(--memory)
   cluster "$1" up "${options[@]}"
   if [ "$1" = model ]; then

@@ -7,7 +7,7 @@
 #   single  a wrong MTU and loss on the only network; also works with the programs of 0.1.0
 #   spread  six servers and six clients: how the bytes spread, and the throughput at RATE (1gbit) for each port
 #   calm    moves in CALM_SECONDS (600) of full load, and while a server is stopped
-# KIND=routed puts a router in place of each switch.
+# KIND=routed puts a router in place of each switch. With TLS=1 the data is encrypted.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what the sourced files set and evaluate
 set -euo pipefail
 . "$(dirname "$0")/../system/switches.sh"
@@ -18,10 +18,11 @@ leave() {
 looks=3000
 
 begin() { # servers, other nodes, networks
-  local network
+  local network options=(--clear-data)
+  [ -z "${TLS:-}" ] || options=()
   make_nodes $(($1 + $2))
   for network in $(seq "$3"); do make_network "$network" "${KIND:-switched}"; done
-  cluster up --clear-data --nodes "$1" --others "$2" --networks "$3" --disks 1 --size 1G --memory >/dev/null
+  cluster up "${options[@]}" --nodes "$1" --others "$2" --networks "$3" --disks 1 --size 1G --memory >/dev/null
   sp-volume create paced --size 128M --template demo --iops 1000 >/dev/null
 }
 row() { echo "| $1 | $2 |"; }

@@ -218,7 +218,7 @@ Each table is one run on one medium, with all processes on this machine and TCP 
 Ours and the peer take turns of $seconds s on an image of $size MiB. Each figure is the median of a system's turns, of which there are $repeats. \
 A ratio is ours divided by the peer's: below 1 is better for times, above 1 for rates. \
 CPU is user and system time for each operation, of all services and of the program that makes the load; the kernel's share of the services' time is in brackets. \
-On tmpfs a flush has nothing to do.
+On tmpfs a flush has nothing to do. No system encrypts its data.
 END
   echo
   echo "| system | copies | checksums | before it acknowledges a write | load |"

@@ -2,7 +2,7 @@
 # make bench: what the data path costs, beside the floors of the same run. Prints a page in Markdown, and with KEEP=1
 # writes it to tests/bench/RESULTS.md, where sections that this run does not make stay.
 #
-# Three servers, three copies, one disk each, on loopback: disks in memory, on tmpfs through io_uring, and in files of DISK_DIR (default: TMPDIR). The
+# Three servers, three copies, one disk each, on loopback: disks in memory, on tmpfs, and in files of DISK_DIR (default: TMPDIR). The
 # volume and all places of the disks are written first. The floor of a row is the skeleton (the same processes, connections and bytes, and nothing else).
 # SECONDS_EACH=4: of each row. SKIP_FLOORS=1: without io_bench and sim_bench. INDEX_GIB=64: the size of the large disk.
 # VITASTOR=FOLDER, PEER="ceph nbdkit tgt": ours beside these, with the disks of both in files on the same medium (peers.sh); SKIP_OURS=1: nothing but these.
@@ -135,7 +135,7 @@ fi
 mkdir -p "$work/tmpfs" && dir=$work/tmpfs
 section "Disks in files" "Three servers with a disk each, three copies, on loopback (\`sp-bench\`). The *skeleton* has the same processes, connections and bytes, with CRC-64 and one copy into memory, and does nothing else. Its figures stand beside those of the servers and the client; a ratio is ours divided by its."
 start
-rows "files on tmpfs through io_uring"
+rows "files on tmpfs"
 cluster down >/dev/null
 dir=$(mktemp -d "${DISK_DIR:-${TMPDIR:-/tmp}}/sp-bench.XXXXXX")
 start

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make guest-test: what needs a kernel or a system that this machine is not. Without GUEST it is guest_boot.sh.
-# make guest-test GUEST=RUNNER: the block devices of lib/access/attach on the kernel drivers that this machine may lack (ublk, NBD), in a virtual machine.
+# make guest-test: what needs a kernel or a system that this machine is not. Without GUEST it is guest_kvm.sh and guest_boot.sh.
+# make guest-test GUEST=RUNNER: also the block devices of lib/access/attach on the kernel drivers that this machine may lack (ublk, NBD), in a virtual machine.
 # Then the scripts named at the end: stock hosts against our targets.
 #   RUNNER SCRIPT   runs a script as root on a stock kernel, with the modules of $MODULES loaded, within $TIME_LIMIT seconds, the host's libraries
 #                   in sight and the folder $SHARE as /share; its exit status is the script's.
@@ -10,7 +10,11 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 "$here/guest_kvm.sh" # QEMU and libvirt, with and without GUEST
-[ -n "${GUEST:-}" ] || exec "$here/guest_boot.sh"
+"$here/guest_boot.sh"
+if [ -z "${GUEST:-}" ]; then
+  echo "not run without GUEST=RUNNER: the tests of ublk, NBD, direct drives, iSCSI, NFS and NVMe/TCP under a stock kernel"
+  exit 0
+fi
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 runner=$GUEST
 share=$(mktemp -d "${TMPDIR:-/tmp}/sp-guest.XXXXXX")
