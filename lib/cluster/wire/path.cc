@@ -19,6 +19,8 @@ constexpr size_t batch_bytes_max = size_t{16} << 20;
 constexpr size_t encrypted_batch_bytes_max = size_t{256} << 10;
 // If this much block data is missing, it is received straight into its Buffer.
 constexpr size_t direct_receive_bytes = size_t{16} << 10;
+// A batch of so few frames was not cut short, so no frame waits for its end.
+constexpr size_t unhurried_frames_max = 16;
 constexpr size_t first_receive_bytes = 4096;
 
 }  // namespace
@@ -44,6 +46,7 @@ Path::Path(io::Host& host, Owner& owner, std::unique_ptr<io::Socket> socket,
       owner_(&owner),
       memory_(std::make_shared<Memory>()),
       socket_(std::move(socket)),
+      unhurried_(dynamic_cast<io::UnhurriedSender*>(socket_.get())),
       handshake_(handshake),
       trust_(std::move(trust)),
       watcher_id_(trust_->watch(*this)),
@@ -72,6 +75,7 @@ void Path::say(MessageType type, std::vector<std::byte> body) {
 }
 
 void Path::want_flush() {
+  if (is_sending_ && std::exchange(may_end_late_, false)) unhurried_->hurry();
   if (is_flush_wanted_ || is_sending_) return;
   is_flush_wanted_ = true;
   auto work = [memory = memory_] {
@@ -129,6 +133,8 @@ bool Path::fill_batch() {
   for (const Message& message : unsaid_) add(message, {});
   unsaid_.clear();
   owner_->path_wants_frames(*this);
+  may_end_late_ = unhurried_ != nullptr && batch_frames_ <= unhurried_frames_max &&
+                  batch_bytes_ < encrypted_batch_bytes_max;
   return encrypts;
 }
 
@@ -145,6 +151,7 @@ bool Path::encrypt_batch() {
 
 void Path::flush() {
   if (is_sending_) return;
+  may_end_late_ = false;
   const bool encrypts = fill_batch();
   if (arena_used_ == 0) return;
 
@@ -160,6 +167,7 @@ void Path::flush() {
   is_sending_ = true;
   if (encrypts && !encrypt_batch()) return;
   socket_->send(parts_, [this, memory = memory_](const Status& status) { sent(status); });
+  if (may_end_late_) unhurried_->allow_late_end();
 }
 
 void Path::sent(const Status& status) {

@@ -12,6 +12,7 @@
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/trust.h"
+#include "platform/io/unhurried_sender.h"
 
 namespace sp::wire {
 
@@ -105,6 +106,7 @@ class Path final : private Trust::Watcher {
   Place place_;
   const std::shared_ptr<Memory> memory_;
   std::unique_ptr<io::Socket> socket_;
+  io::UnhurriedSender* const unhurried_;  // socket_, or null if it is none
   Handshake handshake_;
   const std::shared_ptr<Trust> trust_;
   const uint64_t watcher_id_;
@@ -125,6 +127,7 @@ class Path final : private Trust::Watcher {
   uint64_t sequence_out_ = 0;
   bool is_sending_ = false;
   bool is_flush_wanted_ = false;
+  bool may_end_late_ = false;  // no frame waits for the end of the batch
 
   size_t begin_ = 0;  // from here to end_, Memory::in has bytes that are not parsed yet
   size_t end_ = 0;

@@ -16,6 +16,7 @@
 #include "platform/io/linux/file_lock.h"
 #include "platform/io/linux/socket_path.h"
 #include "platform/io/near_end.h"
+#include "platform/io/unhurried_sender.h"
 
 namespace sp::io {
 
@@ -97,7 +98,7 @@ Error stream_error(const Address& peer, int error_number) {
   }
 }
 
-class UringSocket final : public Socket, public NearEnd {
+class UringSocket final : public Socket, public NearEnd, public UnhurriedSender {
  public:
   UringSocket(UringReactor& reactor, OwnedFd fd, Address peer)
       : reactor_(reactor),
@@ -117,6 +118,8 @@ class UringSocket final : public Socket, public NearEnd {
   Address peer() const override { return peer_; }
   SegmentCounts segments() const override;
   void resend_early() override;
+  void allow_late_end() override;
+  void hurry() override { reactor_.expect_nothing_at_once(); }
   std::string near_ip() const override {
     SocketAddress near{};
     near.size = sizeof near.path;
@@ -130,6 +133,8 @@ class UringSocket final : public Socket, public NearEnd {
     UringSocket& socket;
   };
   static constexpr size_t parts_per_call_max = 1024;  // IOV_MAX
+  // A peer that answers also reads, so this many bytes after its last answer fit into the socket.
+  static constexpr size_t unanswered_bytes_max = size_t{16} << 10;
 
   void submit_receive();
   void submit_send();
@@ -147,6 +152,7 @@ class UringSocket final : public Socket, public NearEnd {
   Callback<void(Result<size_t>)> receive_done_;
   std::vector<iovec> parts_;
   size_t first_part_ = 0;
+  size_t unanswered_bytes_ = 0;  // sent since the last receive
   msghdr message_{};
   Callback<void(Status)> send_done_;
 };
@@ -188,6 +194,7 @@ void UringSocket::received(UringOperation& operation) {
   self.more_to_receive_ = (operation.flags & IORING_CQE_F_SOCK_NONEMPTY) != 0;
   if (result == -EINTR || result == -EAGAIN) return self.submit_receive();
   if (result < 0) return self.receive_done_.call_once(stream_error(self.peer_, -result));
+  self.unanswered_bytes_ = 0;
   self.receive_done_.call_once(static_cast<size_t>(result));
 }
 
@@ -198,11 +205,17 @@ void UringSocket::send(std::span<const Bytes> parts, Callback<void(Status)> done
   first_part_ = 0;
   for (const Bytes part : parts) {
     if (!part.empty()) parts_.push_back({const_cast<std::byte*>(part.data()), part.size()});
+    unanswered_bytes_ += part.size();
   }
   if (parts_.empty())
     reactor_.complete_later(send_, 0);
   else
     submit_send();
+}
+
+void UringSocket::allow_late_end() {
+  if (send_.state == UringOperation::State::in_kernel && unanswered_bytes_ <= unanswered_bytes_max)
+    reactor_.expect_at_once();
 }
 
 void UringSocket::submit_send() {

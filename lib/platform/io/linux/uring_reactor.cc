@@ -300,6 +300,7 @@ bool UringReactor::kernel_has_news() const {
 }
 
 void UringReactor::reap() {
+  expected_at_once_ = 0;
   unsigned head = 0;
   unsigned count = 0;
   io_uring_cqe* cqe = nullptr;
@@ -413,9 +414,14 @@ void UringReactor::wait(int64_t until_ns) {
     SP_ASSERT(result >= 0 || result == -EAGAIN || result == -EINTR || result == -EBUSY);
     return;
   }
-  const int64_t wait_ns = std::max<int64_t>(until_ns - clock_ns(), 0);
+  const int64_t now_ns = clock_ns();
+  // On an idle reactor no event would follow, and the limit would cost one more wake-up.
+  const bool is_busy = now_ns - std::exchange(last_wait_ns_, now_ns) < busy_wait_gap_ns;
+  const unsigned completions = 1 + (is_busy ? expected_at_once_ : 0);
+  const int64_t wait_ns =
+      std::clamp<int64_t>(until_ns - now_ns, 0, completions > 1 ? late_ns_max : INT64_MAX);
   __kernel_timespec timeout{wait_ns / 1'000'000'000, wait_ns % 1'000'000'000};
-  const int result = io_uring_submit_and_wait_timeout(&ring_, &cqe, 1, &timeout, nullptr);
+  const int result = io_uring_submit_and_wait_timeout(&ring_, &cqe, completions, &timeout, nullptr);
   SP_ASSERT(result >= 0 || result == -ETIME || result == -EAGAIN || result == -EINTR ||
             result == -EBUSY);
 }

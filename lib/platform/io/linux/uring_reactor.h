@@ -58,6 +58,10 @@ class UringReactor final : public Reactor, public FdWatcher, public PollingReact
   // call, then calls started().
   io_uring_sqe* entry();
   void started(io_uring_sqe* sqe, UringOperation& operation);
+  // The operation that was just started will very likely complete while it is submitted. That
+  // completion alone need not end the next wait. If it does not come, the next event is late.
+  void expect_at_once() { ++expected_at_once_; }
+  void expect_nothing_at_once() { expected_at_once_ = 0; }
   // Completes without the kernel, after the callback that is running.
   void complete_later(UringOperation& operation, int result);
   // None of these completes any more, and the kernel does not use their memory. May block while a
@@ -91,14 +95,18 @@ class UringReactor final : public Reactor, public FdWatcher, public PollingReact
   static constexpr unsigned completion_entries = 8192;
   static constexpr int64_t nap_ns_min = 50'000;
   static constexpr int64_t nap_ns_max = 1'000'000;
+  static constexpr int64_t late_ns_max = 8'000'000;  // of expect_at_once()
+  static constexpr int64_t busy_wait_gap_ns = 1'000'000;
 
   io_uring ring_{};
   bool ring_made_ = false;
   SpinPolicy spin_;
   bool yields_ = true;  // while it polls: the CPU is not its own
   uint64_t spins_ = 0;
-  std::vector<Poller*> pollers_;  // those that have ended are null
-  int64_t nap_ns_ = nap_ns_min;   // the next sleep while polled commands are open
+  std::vector<Poller*> pollers_;   // those that have ended are null
+  int64_t nap_ns_ = nap_ns_min;    // the next sleep while polled commands are open
+  unsigned expected_at_once_ = 0;  // of the entries that are not submitted yet
+  int64_t last_wait_ns_ = 0;
   TimerQueue timers_;
   std::vector<Callback<void()>> posted_;
   std::vector<Callback<void()>> last_;
