@@ -21,8 +21,12 @@ constexpr auto double_shown_for = std::chrono::seconds(5);
 
 // One that was seen beside the process at the address is a copy, and has not moved.
 bool Peers::has_moved(NodeId node, const Peer& peer, uint64_t start_id) const {
-  return peer.refused != start_id && peer.unanswered &&
-         host_.clock.now() - *peer.unanswered >= moved_after && !options_.is_heard(node);
+  const io::Instant now = host_.clock.now();
+  // The last process may have been taken as moved, long after the address fell silent.
+  const bool is_other = peer.start_id != 0 && peer.start_id != start_id;
+  if (is_other && now - peer.heard < moved_after) return false;
+  return peer.refused != start_id && peer.unanswered && now - *peer.unanswered >= moved_after &&
+         !options_.is_heard(node);
 }
 
 bool Peers::is_proved(NodeId node, const Peer& peer, uint64_t start_id) const {

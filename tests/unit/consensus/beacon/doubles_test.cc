@@ -160,6 +160,21 @@ TEST_CASE("a copy of a node that was refused does not become the node while that
   CHECK(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
 }
 
+TEST_CASE("an earlier outage of a node does not shorten the wait for its copy") {
+  Cluster cluster(3);
+  cluster.form();
+  cluster.kill(1);
+  cluster.world.run_for(8s);
+  cluster.restart(1);  // it dials first, so nobody asks at its address
+  REQUIRE(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
+  cluster.world.run_for(10s);
+
+  cluster.kill(1, Death::silent);
+  const auto copy = copy_node_1(cluster);
+  const auto is_taken = [&] { return copy->view().leader != 0; };
+  CHECK_FALSE(cluster.run_until(is_taken, 4s));
+}
+
 TEST_CASE("a node whose address was changed on purpose is taken before the others know it") {
   Cluster cluster(3);
   cluster.form();
