@@ -24,7 +24,7 @@ bool Peers::has_moved(NodeId node, const Peer& peer, uint64_t start_id) const {
   const io::Instant now = host_.clock.now();
   // The last process may have been taken as moved, long after the address fell silent.
   const bool is_other = peer.start_id != 0 && peer.start_id != start_id;
-  if (is_other && now - peer.heard < moved_after) return false;
+  if (is_other && (peer.ready || now - peer.away_since < moved_after)) return false;
   return peer.refused != start_id && peer.unanswered && now - *peer.unanswered >= moved_after &&
          !options_.is_heard(node);
 }

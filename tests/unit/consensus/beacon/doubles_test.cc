@@ -175,6 +175,22 @@ TEST_CASE("an earlier outage of a node does not shorten the wait for its copy") 
   CHECK_FALSE(cluster.run_until(is_taken, 4s));
 }
 
+TEST_CASE("beacons that have stood still ask for the original before they take its copy") {
+  Cluster cluster(3);
+  cluster.form();
+  cluster.kill(1);
+  cluster.world.run_for(8s);
+  cluster.restart(1);
+  REQUIRE(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
+  cluster.world.run_for(10s);
+
+  for (const NodeId observer : {2, 3}) cluster.nodes.at(observer)->host->pause(7s);
+  cluster.world.run_for(3s);
+  cluster.nodes.at(1)->host->pause(7s);
+  const auto copy = copy_node_1(cluster);
+  CHECK_FALSE(cluster.run_until([&] { return copy->view().leader != 0; }, 20s));
+}
+
 TEST_CASE("a node whose address was changed on purpose is taken before the others know it") {
   Cluster cluster(3);
   cluster.form();
