@@ -15,8 +15,9 @@ namespace {
 
 // The member gives up before that. The Courier stops a request to a member that hangs.
 constexpr auto member_answers_within = limits::api_wait_max + 3 * limits::api_confirm_timeout;
-// Several addresses on a dead network must cost less than Courier::silence_max.
-constexpr auto member_connects_within = std::chrono::milliseconds(500);
+// Linux repeats a lost SYN after a second. Three addresses on a dead network must cost less than
+// Courier::silence_max.
+constexpr auto member_connects_within = std::chrono::milliseconds(1200);
 
 HttpQuestion http_question_of(const MemberQuestion& asked) {
   const Request& request = asked.request;
