@@ -133,8 +133,8 @@ class UringSocket final : public Socket, public NearEnd, public UnhurriedSender 
     UringSocket& socket;
   };
   static constexpr size_t parts_per_call_max = 1024;  // IOV_MAX
-  // A peer that answers also reads, so this many bytes after its last answer fit into the socket.
-  static constexpr size_t unanswered_bytes_max = size_t{16} << 10;
+  // A guess at whether a send fits into the socket: a peer that answers usually also reads.
+  static constexpr size_t unanswered_bytes_max = size_t{32} << 10;
 
   void submit_receive();
   void submit_send();
@@ -152,7 +152,7 @@ class UringSocket final : public Socket, public NearEnd, public UnhurriedSender 
   Callback<void(Result<size_t>)> receive_done_;
   std::vector<iovec> parts_;
   size_t first_part_ = 0;
-  size_t unanswered_bytes_ = 0;  // sent since the last receive
+  size_t unanswered_bytes_ = 0;  // each send adds its size, and each receive takes half
   msghdr message_{};
   Callback<void(Status)> send_done_;
 };
@@ -194,7 +194,7 @@ void UringSocket::received(UringOperation& operation) {
   self.more_to_receive_ = (operation.flags & IORING_CQE_F_SOCK_NONEMPTY) != 0;
   if (result == -EINTR || result == -EAGAIN) return self.submit_receive();
   if (result < 0) return self.receive_done_.call_once(stream_error(self.peer_, -result));
-  self.unanswered_bytes_ = 0;
+  self.unanswered_bytes_ /= 2;
   self.receive_done_.call_once(static_cast<size_t>(result));
 }
 
