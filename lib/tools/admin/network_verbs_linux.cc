@@ -85,11 +85,13 @@ int show_networks(Remote& remote, const std::string& node) {
   return exit_done;
 }
 
-bool has_hosts_or_members(Remote& remote) {
+bool may_have_hosts_or_guests(Remote& remote) {
   const auto hosts = remote.get("SpHostsList");
-  if (hosts.ok() && !hosts->elements().empty()) return true;
-  const auto members = remote.get("ClustersList");
-  return members.ok() && !(*members)["clusters"].elements().empty();
+  if (!hosts.ok() || !hosts->elements().empty()) return true;
+  const auto clusters = remote.get("ClustersList");
+  // The list also has the clusters of other sites.
+  const auto is_member = [](const api::Value& row) { return !row["clusterId"].is_null(); };
+  return !clusters.ok() || std::ranges::any_of((*clusters)["clusters"].elements(), is_member);
 }
 
 // The beacons probe only the ways between nodes.
@@ -108,7 +110,7 @@ int drain_network(Remote& remote, const NetworkValues& values) {
   const int code = remote.change(
       "SpNetworkDrain", json.take(),
       fmt::format("network {} is {}", network, values.end ? "not drained" : "drained"));
-  if (code == exit_done && !values.end && has_hosts_or_members(remote))
+  if (code == exit_done && !values.end && may_have_hosts_or_guests(remote))
     warn_of_unchecked_ways(network);
   return code;
 }
