@@ -98,6 +98,7 @@ other=$(device_of "$mixed")p2
 mkfs.ext4 -q "$other"
 mount "$other" other
 
+install -d -g sp-direct -m 750 state1 state2 # the node keys get the group of this folder
 launch beacon1 sp-beacon --node 1 --bootstrap
 for node in 2 3; do launch "beacon$node" sp-beacon --node "$node"; done
 start_drive_service
@@ -108,6 +109,9 @@ wait_for 'disks_up 4'
 [ "$(driver_of "$shared") $(driver_of "$whole") $(driver_of "$mixed")" = 'vfio-pci vfio-pci nvme' ] || fail "the wrong drives are taken"
 grep -q 'driven by the kernel.*MIXED/1.*mounted or in use' serve3.log || fail "the server does not say that it uses the kernel"
 grep -q '^CapEff:.0*$' "/proc/${pid[serve1]}/status" || fail "server 1 has capabilities"
+for node in 1 2 3; do
+  grep -qx "Cpus_allowed_list:.$((node % $(nproc)))" "/proc/${pid[serve$node]}/status" || fail "server $node is not pinned"
+done
 wait_for 'sp-drive list --format=tsv | grep -E "^SHARED.*direct.*ok$"'
 status=0
 sp-drive release SHARED 2>release.log || status=$?
@@ -163,6 +167,8 @@ for name in block mgmt serve1 serve2 serve3; do end TERM "$name"; done
 for node in 1 2 3; do
   grep 'seat is left' "serve$node.log"
   grep -qE 'seat is left.* polled=[1-9]' "serve$node.log" || fail "server $node has polled no command"
+  ! grep 'seat is left.* copied_bytes=[1-9]' "serve$node.log" || fail "server $node has copied data for its drive"
+  ! grep 'cannot read the keys' "serve$node.log" || fail "server $node has no node key, so it uses no TLS"
 done
 
 sp-disk-read files nvme:SHARED/1 nvme:SHARED/2 nvme:WHOLE >image
