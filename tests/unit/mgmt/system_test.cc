@@ -195,7 +195,7 @@ TEST_CASE("a change goes to the next service only if it has done nothing") {
   CHECK(ask("POST RemoteCommand/b/VolumeDelete/v") == "objectDoesNotExist 1");
 }
 
-TEST_CASE("when a network fails, a member is asked only once on that network") {
+TEST_CASE("when a network fails, a request to a member waits only once for that network") {
   for (const int active : {1, 2, 3}) {
     for (const int failing : {1, 2}) {
       CAPTURE(active);
@@ -204,11 +204,12 @@ TEST_CASE("when a network fails, a member is asked only once on that network") {
       map::MemberList list = bench.list();
       list.at(id_of_b).contact = {
           2, "10.1.0.1:81 10.2.0.1:81 10.1.0.2:81 10.2.0.2:81 10.1.0.3:81 10.2.0.3:81", ""};
-      int dead = 3 - failing, asked_in_vain = 0;
+      int dead = 3 - failing;
+      std::map<std::string, int> in_vain;  // by the path of the request
       bench.links->script = [&](const MemberQuestion& question) {
         if (question.cluster != id_of_b) return member_says();
         if (question.address.starts_with(fmt::format("10.{}.", dead))) {
-          ++asked_in_vain;
+          ++in_vain[question.request.path];
           return MemberAnswer{MemberAnswer::Outcome::not_sent};
         }
         const bool is_active = question.address.ends_with(fmt::format(".{}:81", active));
@@ -217,9 +218,10 @@ TEST_CASE("when a network fails, a member is asked only once on that network") {
       bench.change(list);
       bench.pass(3s);
       dead = failing;
-      asked_in_vain = 0;
+      in_vain.clear();
       bench.pass(10s);
-      CHECK(asked_in_vain == 1);
+      REQUIRE_FALSE(in_vain.empty());
+      for (const auto& request : in_vain) CHECK_MESSAGE(request.second == 1, request.first);
       CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
     }
   }
