@@ -47,6 +47,11 @@ Management::Call remove_call(NodeId node) {
   return Management::post("SpNodeRemove/" + std::to_string(node), "{}");
 }
 
+bool lacks_space(const Management::Answer& answer) {
+  return answer.kind == Management::Answer::Kind::refused &&
+         answer.text.find("% full") != std::string::npos;
+}
+
 bool is_older(const Versions& versions) { return !(versions == Versions()); }
 
 }  // namespace
@@ -209,7 +214,15 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
       node.server->retired = false;
       return;
     }
-    if (!disks.empty()) return ask(change, group_call("rmDisks", disks));
+    if (!disks.empty()) {
+      if (!may_ask(change)) return;
+      return cluster_.administrate(
+          group_call("rmDisks", disks), [&node, &change](const Management::Answer& answer) {
+            // The other disks are too full for its data: it stays.
+            if (lacks_space(answer) && change.stage == Stage::leaving && !node.server->retired)
+              change.stage = Stage::joining;
+          });
+    }
     for (const DiskId disk : held)
       if (is_needed(map, disk)) return;
     node.server->retired = true;
