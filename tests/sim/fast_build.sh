@@ -24,4 +24,4 @@ if [ ! -e "$folder/counted" ]; then
   touch "$folder/counted"
 fi
 echo "building the optimised simulator into $folder/ ..."
-build "-fprofile-use -flto=$jobs -w -Wno-coverage-mismatch" ""
+build "-fprofile-use -flto=auto -w -Wno-coverage-mismatch" ""
