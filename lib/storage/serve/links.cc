@@ -84,6 +84,11 @@ void Links::take_request(Link& link, wire::Message message) {
 void Links::hand_on(Link& link, wire::Message request) {
   if (!link.left) return on_message(link.peer, std::move(request));
   SP_PROBE(serve_request_over_link_that_was_left);
+  // Start ids have no order, so a late message of a dead process can displace the living one. That
+  // one must learn of it: it then dials again, and speaks over the new link.
+  const wire::Identity& from = link.peer.identity;
+  if (spoken_[from.service].start_id != from.start_id)
+    drop(link.peer.link, Error(Code::transient, "another process of the service has spoken since"));
 }
 
 void Links::hold(Link& link, wire::Message message) {

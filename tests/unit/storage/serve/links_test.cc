@@ -16,11 +16,12 @@ using wire::MessageType;
 
 // A server that knows nothing but its connections, and notes what it is asked.
 struct Talker {
-  Talker(io::SimWorld& world, NodeId node)
-      : ip("10.0.0." + std::to_string(node)),
-        host(world.add_host("serve." + std::to_string(node), ip)),
+  Talker(io::SimWorld& world, NodeId node) : Talker(world, node, node) {}
+  Talker(io::SimWorld& world, NodeId node, uint64_t start_id)
+      : ip("10.0.0." + std::to_string(start_id)),
+        host(world.add_host("serve." + std::to_string(start_id), ip)),
         self{ServiceKind::server, node, 1},
-        links(host.host(), wire::ClusterKey{}, {1, 1, self, node}),
+        links(host.host(), wire::ClusterKey{}, {1, 1, self, start_id}),
         peers(host.host(), links, self) {
     links.on_ready = [this](const serve::Links::Peer& peer) {
       ready.push_back(peer.link);
@@ -114,6 +115,29 @@ TEST_CASE("what comes late over a connection that its sender has left is not hea
   std::vector<uint64_t> heard;
   for (const auto& [type, request] : b.asked) heard.push_back(request);
   CHECK(heard == std::vector<uint64_t>{1, 2, 5});
+}
+
+TEST_CASE("a late message of a server's last process does not silence the new one for ever") {
+  Pair pair;
+  Talker &dead = pair.a, &b = pair.b;
+  b.peers.want(dead.self);
+  pair.world.run_for(100ms);
+  REQUIRE_EQ(dead.ready.size(), 1);
+
+  Talker living(pair.world, dead.self.node, 7);
+  living.knows(b);
+  const auto is_heard = [&] {
+    b.asked.clear();
+    living.peers.request(b.self, MessageType::ask_space, {}, {},
+                         [](const Result<wire::Message>&) {});
+    pair.world.run_for(500ms);
+    return !b.asked.empty();
+  };
+  REQUIRE(is_heard());
+  dead.links.speak_over(dead.ready[0]);  // the network has kept this
+  pair.world.run_for(100ms);
+  is_heard();  // this request may be lost
+  CHECK(is_heard());
 }
 
 TEST_CASE("requests that a server leaves unanswered end, and its connection only if it is silent") {
