@@ -487,6 +487,7 @@ TEST_CASE_TEMPLATE_DEFINE("large streams both ways at once arrive whole", R, con
   CHECK(same(receivers[0].data(), data));
   CHECK(same(receivers[1].data(), data));
   CHECK(senders[0].failed + senders[1].failed == 0);
+  for (auto& socket : pair.socket) socket.reset();  // the last send may still use `data`
 }
 
 TEST_CASE_TEMPLATE_DEFINE("a send waits for a reader that does not read, and goes on when it does",
