@@ -51,6 +51,15 @@ std::unique_ptr<beacon::Beacon> copy_node_1(Cluster& cluster) {
   return std::move(made).value();
 }
 
+// It dials first, so the others take it as moved, and nobody asks at its address.
+void let_node_1_return_after_long_outage(Cluster& cluster) {
+  cluster.kill(1);
+  cluster.world.run_for(8s);
+  cluster.restart(1);
+  REQUIRE(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
+  cluster.world.run_for(10s);
+}
+
 }  // namespace
 
 TEST_CASE("a second process of a client gets neither map nor lease while the first one lives") {
@@ -163,11 +172,7 @@ TEST_CASE("a copy of a node that was refused does not become the node while that
 TEST_CASE("an earlier outage of a node does not shorten the wait for its copy") {
   Cluster cluster(3);
   cluster.form();
-  cluster.kill(1);
-  cluster.world.run_for(8s);
-  cluster.restart(1);  // it dials first, so nobody asks at its address
-  REQUIRE(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
-  cluster.world.run_for(10s);
+  let_node_1_return_after_long_outage(cluster);
 
   cluster.kill(1, Death::silent);
   const auto copy = copy_node_1(cluster);
@@ -178,11 +183,7 @@ TEST_CASE("an earlier outage of a node does not shorten the wait for its copy") 
 TEST_CASE("beacons that have stood still ask for the original before they take its copy") {
   Cluster cluster(3);
   cluster.form();
-  cluster.kill(1);
-  cluster.world.run_for(8s);
-  cluster.restart(1);
-  REQUIRE(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 10s));
-  cluster.world.run_for(10s);
+  let_node_1_return_after_long_outage(cluster);
 
   for (const NodeId observer : {2, 3}) cluster.nodes.at(observer)->host->pause(7s);
   cluster.world.run_for(3s);
