@@ -4,6 +4,8 @@ add_library(sp_test_main STATIC main.cc)
 target_include_directories(sp_test_main PUBLIC ${CMAKE_SOURCE_DIR}/lib ${CMAKE_CURRENT_SOURCE_DIR})
 # A check is then one call instead of a block that catches exceptions, which compiles much faster. An exception still fails its test.
 target_compile_definitions(sp_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+# For source_tree.h.
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/source_tree.txt "${CMAKE_SOURCE_DIR}\n")
 
 # What `make sanitize` runs, and so all that it has to build.
 # With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest.
@@ -39,7 +41,6 @@ function(sp_test kind folder)
   elseif(NOT kind STREQUAL "crash")
     add_dependencies(sanitized_long_tests ${kind}_${name})
   endif()
-  # Paths that ccache has made relative are so to the build folder.
   add_test(NAME ${kind}_${name} COMMAND ${kind}_${name} ${T_ARGUMENTS} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${kind}_${name} PROPERTIES LABELS ${kind} TIMEOUT 600)
   # The limit only ends a hang. With sanitizers the same work takes several times as long.

@@ -145,6 +145,9 @@ everywhere '[^_a-zA-Z.>:]exit\(|std::(exit|quick_exit)' 'return a Result; main t
 everywhere 'TODO|FIXME|XXX' 'name what is missing in an issue, and build it'
 everywhere '\bthrow\b|\bcatch \(\.\.\.\)' 'errors are Results; catch a library by its own exception type'
 everywhere 'co_await[^;]*(\{[^}]|\[[=a-z&])' 'build aggregates and closures on the line before (g++ 12 destroys them twice)'
+while IFS=: read -r file line _; do
+  fault "$file:$line: __FILE__ may name another checkout: use source_tree() of tests/source_tree.h"
+done < <(sources 'tests/*.cc' 'tests/*.h' | xargs grep -n __FILE__ /dev/null | grep -vE ':[0-9]+: *//')
 
 # --- lengths ------------------------------------------------------------------------------------------
 while read -r lines file; do

@@ -2,15 +2,15 @@
 // the sources, so this test also finds a file whose rows calls.cc does not name.
 #include <doctest/doctest.h>
 
-#include <filesystem>
 #include <fstream>
 #include <set>
 #include <string>
 
 #include "mgmt/calls.h"
+#include "source_tree.h"
 
 TEST_CASE("the table of calls and sp-api(7) have the same calls, each of them once") {
-  std::ifstream page(std::filesystem::path(__FILE__).parent_path() / "../../../man/sp-api.7");
+  std::ifstream page(sp::test::source_tree() / "man/sp-api.7");
   REQUIRE(page.is_open());
   std::set<std::string> entries;
   for (std::string line; std::getline(page, line);)

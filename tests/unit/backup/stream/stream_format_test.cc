@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "platform/base/checksum.h"
+#include "source_tree.h"
 
 using namespace sp;
 using namespace sp::replicate;
@@ -204,9 +205,7 @@ TEST_CASE("the worked example of sp-stream(5) is what the encoder makes") {
   append(stream, encoder.end());
   REQUIRE(decode(stream).whole());
 
-  std::string path = __FILE__;
-  path.resize(path.find("tests/unit/backup/stream/"));
-  std::ifstream page(path + "man/sp-stream.5");
+  std::ifstream page(sp::test::source_tree() / "man/sp-stream.5");
   REQUIRE_MESSAGE(page.good(), "man/sp-stream.5 is missing");
   size_t lines = 0, end = 0;
   for (std::string line; std::getline(page, line);) {

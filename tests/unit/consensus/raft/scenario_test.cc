@@ -20,6 +20,7 @@
 #include <sstream>
 
 #include "model/raft/group.h"
+#include "source_tree.h"
 
 using namespace raft_test;
 
@@ -305,7 +306,7 @@ class Story {
 std::vector<std::filesystem::path> scenario_files() {
   std::vector<std::filesystem::path> files;
   for (const auto& entry : std::filesystem::directory_iterator(
-           std::filesystem::path(__FILE__).parent_path() / "scenarios"))
+           sp::test::source_tree() / "tests/unit/consensus/raft/scenarios"))
     if (entry.path().extension() == ".txt") files.push_back(entry.path());
   std::sort(files.begin(), files.end());
   return files;

@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "crash/store/store_rig.h"
+#include "source_tree.h"
 #include "storage/store/log_page.h"
 #include "storage/store/record_views.h"
 #include "storage/store/slot_table.h"
@@ -65,9 +66,7 @@ TEST_CASE("the worked example in sp-disk-format(5) is what a disk holds, and dec
   show(home, 64 + 32);
   show(layout.data_offset, 16);
 
-  std::string path = __FILE__;
-  path.resize(path.find("tests/unit/storage/store/"));
-  std::ifstream page(path + "man/sp-disk-format.5");
+  std::ifstream page(sp::test::source_tree() / "man/sp-disk-format.5");
   REQUIRE_MESSAGE(page.good(), "man/sp-disk-format.5 is missing");
   std::string found;
   for (std::string line; std::getline(page, line);)
