@@ -15,6 +15,7 @@ namespace {
 // What a sender had queued when it was asked again is far less.
 constexpr size_t held_bytes_max = 256u << 20;
 constexpr auto garbled_said_each = std::chrono::minutes(1);
+constexpr size_t starts_remembered = 8;  // of each server
 
 size_t held_size(const wire::Message& message) {
   return sizeof message + message.body.size() + message.data.size();
@@ -140,19 +141,28 @@ void Links::count_garbled(uint64_t link) {
                      {"messages_so_far", garbled_}});
 }
 
+uint64_t& Links::Spoken::count_of(uint64_t start) {
+  for (auto& [known, count] : counts)
+    if (known == start) return count;
+  if (counts.size() == starts_remembered) counts.pop_front();
+  return counts.emplace_back(start, 0).second;
+}
+
 // What was sent over two links may arrive in any order; the higher count is the newer one.
 void Links::speaks_over(Link& link, uint64_t count) {
   const wire::Identity& from = link.peer.identity;
   Spoken& spoken = spoken_[from.service];
-  if (spoken.start_id == from.start_id && count <= spoken.count &&
-      !SP_PLANTED_BUG(serve_hears_late_requests)) {
+  uint64_t& highest = spoken.count_of(from.start_id);
+  if (count <= highest && !SP_PLANTED_BUG(serve_hears_late_requests)) {
     link.left = true;
     return;
   }
   const auto before = links_.find(spoken.link);
   if (before != links_.end() && !SP_PLANTED_BUG(serve_hears_late_requests))
     before->second->left = true;
-  spoken = {from.start_id, count, link.peer.link};
+  highest = count;
+  spoken.start_id = from.start_id;
+  spoken.link = link.peer.link;
   link.left = false;
 }
 
@@ -195,6 +205,14 @@ std::vector<uint64_t> Links::replaced_by(const wire::Identity& identity) const {
   return replaced;
 }
 
+bool Links::would_displace_named(const wire::Identity& identity,
+                                 const std::vector<uint64_t>& replaced) const {
+  return std::ranges::any_of(replaced, [&](uint64_t link) {
+    const wire::Identity& other = links_.at(link)->peer.identity;
+    return other.start_id != identity.start_id && is_named_by_map(other);
+  });
+}
+
 void Links::became_ready(uint64_t id, const wire::Identity& identity) {
   const auto found = links_.find(id);
   if (found == links_.end()) return;
@@ -205,6 +223,8 @@ void Links::became_ready(uint64_t id, const wire::Identity& identity) {
     // One that was opened earlier and is ready only now was given up meanwhile.
     if (std::any_of(replaced.begin(), replaced.end(), [id](uint64_t other) { return other > id; }))
       return drop(id, Error(Code::closed, "the service has opened another connection since"));
+    if (would_displace_named(identity, replaced))
+      return drop(id, Error(Code::closed, "the map names another process of the service"));
     for (const uint64_t other : replaced) {
       if (!SP_PLANTED_BUG(serve_applies_retries_again))
         drop(other, Error(Code::closed, "the service has opened another connection"));

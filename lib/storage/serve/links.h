@@ -13,7 +13,9 @@
 // A message is sent by the number of its link; one for a link that is gone is dropped. A new
 // connection that the same service opened (a reconnect, or a newer start) takes the place of the
 // old one, which is closed: what has not been read of the old one is never read. A client has one
-// connection for each lane, and a newer start closes those of all lanes. Thread rule: one reactor.
+// connection for each lane, and a newer start closes those of all lanes. But no other process takes
+// the place of the one that the map names: it may be a replaced one that still lives.
+// Thread rule: one reactor.
 #pragma once
 #include <deque>
 #include <functional>
@@ -37,6 +39,7 @@ class Links {
   ~Links();
 
   // To be set before there are any.
+  std::function<bool(const wire::Identity& process)> is_named_by_map;
   std::function<void(const Peer& peer)> on_ready;
   std::function<void(const Peer& from, wire::Message message)> on_message;
   // The last event of a link, also of one that was never ready, or was closed from here.
@@ -72,7 +75,9 @@ class Links {
     uint32_t tries = 0;  // of the first one
   };
   struct Spoken {  // over which link a server asks
-    uint64_t start_id = 0, count = 0, link = 0;
+    uint64_t start_id = 0, link = 0;
+    std::deque<std::pair<uint64_t, uint64_t>> counts;  // the highest, by start id
+    uint64_t& count_of(uint64_t start);
   };
   uint64_t start(std::unique_ptr<io::Socket> socket, bool accepted);
   void count_garbled(uint64_t link);
@@ -85,6 +90,8 @@ class Links {
   void speaks_over(Link& link, uint64_t count);
   void became_ready(uint64_t id, const wire::Identity& identity);
   std::vector<uint64_t> replaced_by(const wire::Identity& identity) const;
+  bool would_displace_named(const wire::Identity& identity,
+                            const std::vector<uint64_t>& replaced) const;
   void drop(uint64_t id, const Error& why);
 
   io::Host& host_;

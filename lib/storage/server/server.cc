@@ -22,6 +22,11 @@ ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& me
       detours_(host, context_.links),
       coder_(context_, [this](SetId set) { return work_of(set); }),
       tick_timer_(host.reactor) {
+  context_.links.is_named_by_map = [this](const wire::Identity& process) {
+    const auto row = context_.map().services.find(process.service);
+    return row != context_.map().services.end() && row->second.up &&
+           row->second.start_id == process.start_id;
+  };
   context_.links.on_ready = [this](const Links::Peer& peer) { context_.peers.link_ready(peer); };
   context_.links.on_message = [this](const Links::Peer& from, wire::Message message) {
     handle(from, std::move(message));

@@ -23,6 +23,9 @@ struct Talker {
         self{ServiceKind::server, node, 1},
         links(host.host(), wire::ClusterKey{}, {1, 1, self, start_id}),
         peers(host.host(), links, self) {
+    links.is_named_by_map = [this](const wire::Identity& process) {
+      return process.start_id == named_start;
+    };
     links.on_ready = [this](const serve::Links::Peer& peer) {
       ready.push_back(peer.link);
       peers.link_ready(peer);
@@ -51,6 +54,7 @@ struct Talker {
   ServiceId self;
   serve::Links links;
   serve::Peers peers;
+  uint64_t named_start = 0;
   std::vector<uint64_t> ready;
   std::vector<std::pair<MessageType, uint64_t>> asked;
 };
@@ -140,6 +144,31 @@ TEST_CASE("a late message of a server's last process does not silence the new on
   CHECK(is_heard());
 }
 
+TEST_CASE("what a process has abandoned is not heard after its successor has spoken") {
+  Pair pair;
+  Talker &dead = pair.a, &b = pair.b;
+  b.peers.want(dead.self);
+  pair.world.run_for(100ms);
+  REQUIRE_EQ(dead.ready.size(), 1);
+  const uint64_t abandoned = dead.ready[0];
+  const auto attempt = dead.host.host().net.connect(
+      {b.ip, 4100}, 1s, [&](auto socket) { dead.links.add(std::move(socket).value()); });
+  pair.world.run_for(100ms);
+  REQUIRE_EQ(dead.ready.size(), 2);
+  dead.say(dead.ready[1], MessageType::speaks_here, 20);
+  pair.world.run_for(100ms);
+
+  Talker living(pair.world, dead.self.node, 7);
+  living.knows(b);
+  living.peers.request(b.self, MessageType::ask_space, {}, {}, [](const Result<wire::Message>&) {});
+  pair.world.run_for(100ms);
+  dead.say(abandoned, MessageType::speaks_here, 19);  // the network has kept these
+  dead.say(abandoned, MessageType::begin_epoch, 1);
+  pair.world.run_for(100ms);
+  REQUIRE_EQ(b.asked.size(), 1);
+  CHECK(b.asked[0].first == MessageType::ask_space);
+}
+
 TEST_CASE("requests that a server leaves unanswered end, and its connection only if it is silent") {
   Pair pair;
   Talker &a = pair.a, &b = pair.b;
@@ -210,4 +239,15 @@ TEST_CASE("a client has one connection for each lane and its next process closes
   CHECK(open_after_connecting(5, 15) == 2);
   CHECK(open_after_connecting(5, 15) == 2);
   CHECK(open_after_connecting(6, 3) == 1);
+
+  SUBCASE("unless the map names the process that has them") {
+    pair.a.named_start = 6;
+    CHECK(open_after_connecting(6, 4) == 2);
+    const std::vector<uint64_t> of_named = pair.a.ready;
+    open_after_connecting(5, 0);
+    open_after_connecting(5, 3);
+    CHECK(pair.a.ready == of_named);
+    pair.a.named_start = 5;
+    CHECK(open_after_connecting(5, 0) == 1);
+  }
 }
