@@ -2,18 +2,26 @@
 //   drive_bench read DISK DEPTH SECONDS   random reads of 4 KiB from nvme:..., model:... or a path.
 //                                         Prints reads a second, the median in us, and CPU us a
 //                                         read.
+//   drive_bench cost DISK DEPTH COMMANDS  the same reads, without polling. Prints the ns that a
+//   read
+//                                         takes from a thread of idle priority on the same CPU, so
+//                                         interrupts and the kernel's threads count too.
 //   drive_bench count DEPTH COMMANDS      polled reads from a controller that does nothing. Under
 //                                         callgrind, `drive_one_batch` less `answer_all` is the
 //                                         driver.
+#include <sched.h>
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
+#include <thread>
 
 #include "platform/base/buffer.h"
 #include "platform/io/linux/real_host.h"
+#include "platform/io/pinning.h"
 #include "storage/nvme/seat_disk.h"
 #include "storage/nvme/server_disks_linux.h"
 
@@ -58,19 +66,24 @@ struct RandomReads {
   }
 };
 
-Status read_randomly(const std::string& path, uint32_t depth, io::Duration time) {
-  SP_TRY(const auto real, io::RealHost::create({.name = "drive_bench", .spin = 1ms}));
-  nvme::ServerDisks disks(*real);
-  const Buffer pages = Buffer::allocate(size_t{depth} * page_bytes);
+Result<std::unique_ptr<io::Disk>> open_disk(io::RealHost& real, nvme::ServerDisks& disks,
+                                            const std::string& path) {
   std::optional<Result<std::unique_ptr<io::Disk>>> disk;
   disks.prepare(path, [&](io::Host& host) {
     disk = host.disks.open(path, {.mode = io::OpenOptions::Mode::read_only});
   });
-  if (!real->run_until([&disk] { return disk.has_value(); }, 300s))
+  if (!real.run_until([&disk] { return disk.has_value(); }, 300s))
     return Error(Code::timed_out, "the drive service does not answer");
-  if (!disk->ok()) return disk->error();
+  return std::move(*disk);
+}
+
+Status read_randomly(const std::string& path, uint32_t depth, io::Duration time) {
+  SP_TRY(const auto real, io::RealHost::create({.name = "drive_bench", .spin = 1ms}));
+  nvme::ServerDisks disks(*real);
+  const Buffer pages = Buffer::allocate(size_t{depth} * page_bytes);
+  SP_TRY(const auto disk, open_disk(*real, disks, path));
   io::Clock& clock = real->host().clock;
-  RandomReads reads{clock, ***disk, clock.now() + time};
+  RandomReads reads{clock, *disk, clock.now() + time};
   const double cpu_before = cpu_us();
   for (size_t lane = 0; lane < depth; ++lane)
     reads.read(pages.mutable_bytes().subspan(lane * page_bytes, page_bytes), clock.now());
@@ -79,6 +92,69 @@ Status read_randomly(const std::string& path, uint32_t depth, io::Duration time)
   const auto count = static_cast<double>(reads.done);
   std::printf("%.0f\t%zu\t%.2f\n", count / std::chrono::duration<double>(time).count(),
               reads.median_us(), (cpu_us() - cpu_before) / count);
+  return {};
+}
+
+// Counts whenever nothing else wants the CPU of the thread that has made it.
+class IdleCounter {
+ public:
+  uint64_t count() const { return count_.load(std::memory_order_relaxed); }
+
+ private:
+  std::atomic<uint64_t> count_{0};
+  std::jthread thread_{[this](const std::stop_token& stop) {
+    const sched_param none{};
+    sched_setscheduler(0, SCHED_IDLE, &none);
+    while (!stop.stop_requested()) count_.store(count() + 1, std::memory_order_relaxed);
+  }};
+};
+
+struct CountedReads {
+  io::Disk& disk;
+  uint64_t left = 0, open = 0;
+  io::SeededRandom random{1};
+  uint64_t pages = disk.size_bytes() / page_bytes;
+  Status failure;
+
+  void read(MutableBytes page) {
+    if (left == 0) return;
+    --left;
+    ++open;
+    disk.read(random.below(pages) * page_bytes, page, [this, page](Status status) {
+      --open;
+      if (!status.ok()) failure = std::move(status);
+      if (failure.ok()) read(page);
+    });
+  }
+};
+
+Status measure_cost(const std::string& path, uint32_t depth, uint64_t commands) {
+  SP_CHECK(io::pin_to_cpu(static_cast<uint32_t>(sched_getcpu())));
+  SP_TRY(const auto real, io::RealHost::create({.name = "drive_bench"}));
+  nvme::ServerDisks disks(*real);
+  const Buffer pages = Buffer::allocate(size_t{depth} * page_bytes);
+  SP_TRY(const auto disk, open_disk(*real, disks, path));
+  CountedReads reads{*disk};
+  const auto read_all = [&](uint64_t count) {
+    reads.left = count;
+    for (size_t lane = 0; lane < depth; ++lane)
+      reads.read(pages.mutable_bytes().subspan(lane * page_bytes, page_bytes));
+    real->run_until([&reads] { return reads.open == 0; }, 1h);
+  };
+  read_all(uint64_t{10} * depth);  // the first ones wait for queues and fault pages in
+
+  const IdleCounter idle;
+  const auto ns_and_counts_of = [&](const auto& work) {
+    const io::Instant began = real->host().clock.now();
+    const uint64_t before = idle.count();
+    work();
+    return std::pair(static_cast<double>((real->host().clock.now() - began).count()),
+                     static_cast<double>(idle.count() - before));
+  };
+  const auto [rest_ns, rest_counts] = ns_and_counts_of([] { std::this_thread::sleep_for(200ms); });
+  const auto [ns, counts] = ns_and_counts_of([&] { read_all(commands); });
+  if (!reads.failure.ok()) return reads.failure;
+  std::printf("%.0f\n", (ns - counts * rest_ns / rest_counts) / static_cast<double>(commands));
   return {};
 }
 
@@ -175,18 +251,22 @@ Status count_commands(uint32_t depth, uint64_t commands) {
 
 int main(int argc, char** argv) {
   const std::string verb = argc > 1 ? argv[1] : "";
-  const bool reads = verb == "read" && argc == 5, counts = verb == "count" && argc == 4;
-  const long depth = reads || counts ? std::atol(argv[argc - 2]) : 0;
-  const long amount = reads || counts ? std::atol(argv[argc - 1]) : 0;
+  const bool is_known =
+      verb == "count" ? argc == 4 : (verb == "read" || verb == "cost") && argc == 5;
+  const long depth = is_known ? std::atol(argv[argc - 2]) : 0;
+  const long amount = is_known ? std::atol(argv[argc - 1]) : 0;
   if (depth < 1 || depth >= nvme::queue_entries_max || amount < 1) {
     std::fputs(
-        "usage: drive_bench read DISK DEPTH SECONDS | count DEPTH COMMANDS; DEPTH: 1 to 255\n",
+        "usage: drive_bench read DISK DEPTH SECONDS | cost DISK DEPTH COMMANDS | count DEPTH "
+        "COMMANDS; DEPTH: 1 to 255\n",
         stderr);
     return 2;
   }
-  const Status status =
-      reads ? read_randomly(argv[2], static_cast<uint32_t>(depth), std::chrono::seconds(amount))
-            : count_commands(static_cast<uint32_t>(depth), static_cast<uint64_t>(amount));
+  const auto lanes = static_cast<uint32_t>(depth);
+  const auto commands = static_cast<uint64_t>(amount);
+  const Status status = verb == "read" ? read_randomly(argv[2], lanes, std::chrono::seconds(amount))
+                        : verb == "cost" ? measure_cost(argv[2], lanes, commands)
+                                         : count_commands(lanes, commands);
   if (!status.ok()) std::fprintf(stderr, "drive_bench: %s\n", status.error().message().c_str());
   return status.ok() ? 0 : 1;
 }
