@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_direct.sh: the direct driver on vfio, in a machine with three emulated NVMe drives behind an IOMMU. guest_direct_host.sh is what
-# happens there. RUNNER: see guest.sh.
+# GUEST=RUNNER guest_direct.sh: the direct driver on vfio, in a machine with two NUMA nodes, and three emulated NVMe drives behind an IOMMU.
+# guest_direct_host.sh is what happens there. RUNNER: see guest.sh.
 set -euo pipefail
 : "${GUEST:?name the runner of a virtual machine: see guest.sh}"
 here=$(cd "$(dirname "$0")" && pwd)
@@ -27,5 +27,9 @@ add_drive SHARED 260M 512 ',128M\n,128M\n'
 add_drive WHOLE 128M 4096
 add_drive MIXED 100M 512 ',64M\n,32M\n'
 
-SHARE=$dir/share MEM=${MEM:-2048} APPEND='intel_iommu=on iommu=pt no_timer_check' MODULES='nvme vfio-pci vfio_iommu_type1 ublk_drv ext4' TIME_LIMIT=${TIME_LIMIT:-1200} \
+memory=${MEM:-2048}
+# Later types of machines cannot divide the one memory backend of the runner.
+machine+=(-machine pc-q35-5.0 -smp '2,sockets=2' -numa "node,cpus=0,mem=$((memory / 2))M" -numa "node,cpus=1,mem=$((memory / 2))M")
+
+SHARE=$dir/share MEM=$memory APPEND='intel_iommu=on iommu=pt no_timer_check' MODULES='nvme vfio-pci vfio_iommu_type1 ublk_drv ext4' TIME_LIMIT=${TIME_LIMIT:-1200} \
   "$GUEST" "$here/guest_direct_host.sh" "${machine[@]}"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Run by guest_direct.sh inside a virtual machine, as root. It overwrites the drives SHARED, WHOLE and MIXED.
 # Three pinned, polling servers are on nvme: disks. Two of them share a drive and have no privileges. ext4 on a volume is under a verifying load while a
-# server is killed, sp-drive is killed, a controller is reset and a drive is unplugged. Then sp-disk-read reads the volume from the drives.
+# server is killed, sp-drive is killed and upgraded, a controller is reset and a drive is unplugged. Then sp-disk-read reads the volume from the drives.
 # shellcheck disable=SC2016,SC2034 # wait_for expands its words
 set -euo pipefail
 dir=/run/direct
@@ -53,6 +53,11 @@ start_server() { # node
 address_of() { cat "$(dirname "$(grep -lE "^$1 *$" /sys/class/nvme/*/serial)")/address"; }
 device_of() { echo "/dev/$(basename "/sys/bus/pci/devices/$1"/nvme/nvme*/nvme*n1)"; } # address
 driver_of() { basename "$(readlink "/sys/bus/pci/devices/$1/driver")"; }
+local_memory_percent() { # process, NUMA node
+  awk -v node="N$2" '!/ file=/ {
+      for (i = 3; i <= NF; ++i) if (split($i, pair, "=") == 2 && pair[1] ~ /^N[0-9]+$/) { all += pair[2]; if (pair[1] == node) near += pair[2] }
+    } END { print int(100 * near / all) }' "/proc/$1/numa_maps"
+}
 disks_up() { [ "$(sp-disk list --format=tsv --no-header --timeout 20s 2>/dev/null | awk -F'\t' '$3 == -1' | wc -l)" -eq "$1" ]; }
 has_all_copies() { { sp-status --json --timeout 20s || true; } | jq -en 'input.sets | .all > 0 and .waiting + .readOnly + .degraded + .recovering == 0' >/dev/null; }
 healed() { wait_for 'disks_up 4 && has_all_copies'; }
@@ -126,6 +131,12 @@ mkfs.ext4 -q -b 4096 /dev/storpool/files
 mount /dev/storpool/files mnt
 launch load load
 load_goes_on "at first"
+[ "$(</sys/devices/system/node/online)" = 0-1 ] || fail "the machine does not have two NUMA nodes"
+for node in 1 2 3; do
+  percent=$(local_memory_percent "${pid[serve$node]}" $((node % 2)))
+  say "server $node has $percent % of its memory on the NUMA node of its CPU"
+  [ "$percent" -ge 90 ] || fail "the memory of server $node is not local"
+done
 
 end KILL serve1
 start_server 1
@@ -140,6 +151,15 @@ start_drive_service
 wait_for '[ "$(lines drive "taken over")" -eq 2 ]'
 [ "$(lines drive 'controller is reset')" -eq 0 ] || fail "the take-over has reset a controller"
 load_goes_on "sp-drive is back"
+
+# As a package does it: a new file takes the name of the running program, and the service is restarted.
+cp bin/sp-drive bin/sp-drive.new
+mv bin/sp-drive.new bin/sp-drive
+end TERM drive
+start_drive_service
+wait_for '[ "$(lines drive "taken over")" -eq 4 ]'
+[ "$(lines drive 'controller is reset')" -eq 0 ] || fail "the upgrade has reset a controller"
+load_goes_on "sp-drive is upgraded"
 
 sp-drive reset WHOLE --yes
 load_goes_on "a controller was reset"
