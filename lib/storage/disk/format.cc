@@ -1,8 +1,7 @@
 // Formatting in steps, each of which waits for the one before: old superblocks away, regions, first
 // superblock, last superblock.
-#include <algorithm>
+#include <deque>
 #include <memory>
-#include <vector>
 
 #include "platform/base/buffer.h"
 #include "platform/base/limits.h"
@@ -27,37 +26,30 @@ class Formatter : public std::enable_shared_from_this<Formatter> {
 
   void start() {
     const Layout& layout = superblock_.layout;
-    plan_.push_back({0, superblock_bytes, false});
-    plan_.push_back({last_offset(), superblock_bytes, false});
-    plan_flush();
+    const Step flush{Verb::flush};
+    plan_ = {
+        {Verb::zeros, 0, superblock_bytes}, {Verb::zeros, last_offset(), superblock_bytes}, flush};
     const uint64_t zero_end =
         options_.write_in_full ? last_offset() : layout.log_offset + layout.log_bytes;
-    for (uint64_t at = superblock_bytes; at < zero_end; at += chunk_bytes)
-      plan_.push_back({at, std::min(chunk_bytes, zero_end - at), false});
-    plan_flush();
-    plan_.push_back({0, superblock_bytes, true});
-    plan_flush();
-    plan_.push_back({last_offset(), superblock_bytes, true});
-    plan_flush();
-    if (options_.write_in_full) {
-      next();
-      return;
-    }
-    const uint64_t rest = layout.table_offset;
-    disk_.discard(rest, last_offset() - rest, [self = shared_from_this()](Status status) {
-      self->completed(std::move(status));
-    });
+    if (!options_.write_in_full)
+      plan_.push_back({Verb::discard, layout.table_offset, last_offset() - layout.table_offset});
+    plan_.insert(plan_.end(), {{Verb::zeros, superblock_bytes, zero_end - superblock_bytes},
+                               flush,
+                               {Verb::superblock, 0, superblock_bytes},
+                               flush,
+                               {Verb::superblock, last_offset(), superblock_bytes},
+                               flush});
+    next();
   }
 
  private:
+  enum class Verb : uint8_t { zeros, superblock, discard, flush };
   struct Step {
-    uint64_t offset;
-    uint64_t size;  // 0: a flush
-    bool superblock;
+    Verb verb;
+    uint64_t offset = 0, size = 0;
   };
 
   uint64_t last_offset() const { return superblock_.layout.device_bytes - superblock_bytes; }
-  void plan_flush() { plan_.push_back({0, 0, false}); }
 
   void completed(Status status) {
     if (!status.ok()) {
@@ -68,18 +60,35 @@ class Formatter : public std::enable_shared_from_this<Formatter> {
   }
 
   void next() {
-    if (at_ == plan_.size()) {
+    if (plan_.empty()) {
       done_.call_once(superblock_);
       return;
     }
-    const Step step = plan_[at_++];
+    const Step step = take_step();
     auto done = [self = shared_from_this()](Status status) { self->completed(std::move(status)); };
-    if (options_.progress) options_.progress(step.offset, superblock_.layout.device_bytes);
-    if (step.size == 0)
-      disk_.flush(std::move(done));
-    else
-      disk_.write(step.offset, (step.superblock ? page_ : zeros_).bytes().first(step.size),
-                  std::move(done));
+    switch (step.verb) {
+      case Verb::flush: return disk_.flush(std::move(done));
+      case Verb::discard: return disk_.discard(step.offset, step.size, std::move(done));
+      case Verb::superblock: return disk_.write(step.offset, page_.bytes(), std::move(done));
+      case Verb::zeros:
+        zeroed_bytes_ += step.size;
+        if (options_.progress) options_.progress(zeroed_bytes_, superblock_.layout.device_bytes);
+        return disk_.write(step.offset, zeros_.bytes().first(step.size), std::move(done));
+    }
+  }
+
+  // Of a long run of zeros, the next chunk.
+  Step take_step() {
+    Step& first = plan_.front();
+    Step step = first;
+    if (step.verb == Verb::zeros && step.size > chunk_bytes) {
+      step.size = chunk_bytes;
+      first.offset += chunk_bytes;
+      first.size -= chunk_bytes;
+    } else {
+      plan_.pop_front();
+    }
+    return step;
   }
 
   io::Disk& disk_;
@@ -88,8 +97,8 @@ class Formatter : public std::enable_shared_from_this<Formatter> {
   Callback<void(Result<Superblock>)> done_;
   Buffer zeros_;
   Buffer page_;
-  std::vector<Step> plan_;
-  size_t at_ = 0;
+  std::deque<Step> plan_;
+  uint64_t zeroed_bytes_ = 0;
 };
 
 Result<Superblock> plan_superblock(io::Host& host, const io::Disk& disk,

@@ -183,3 +183,24 @@ TEST_CASE("formatting that is interrupted leaves no disk, or a whole one") {
       CHECK(read->error().code() == Code::not_found);
   }
 }
+
+TEST_CASE("formatting discards nothing while the superblocks of the old disk are there") {
+  test::FakeMedium medium = test::StoreRig::formatted(test::small_layout());
+  medium.traits.wants_discards = true;
+  medium.hold_discards = true;
+  test::FakeMachine machine(1);
+  test::FakeDisk device(machine.reactor, medium);
+  format(machine.host, device,
+         {.cluster = 1, .disk = 9, .write_in_full = false, .layout = test::small_layout()},
+         [](Result<Superblock>) {});
+  while (machine.reactor.step()) {
+  }
+  REQUIRE_EQ(medium.held_discards.size(), 1);
+  CHECK(medium.unflushed.empty());
+  std::optional<Result<Superblock>> read;
+  read_superblock(machine.host, device,
+                  [&](Result<Superblock> superblock) { read = std::move(superblock); });
+  machine.reactor.run_until([&] { return read.has_value(); });
+  CHECK(!read->ok());
+  medium.held_discards.clear();
+}
