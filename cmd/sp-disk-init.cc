@@ -16,6 +16,7 @@
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/output.h"
+#include "tools/cli/progress.h"
 #include "tools/offline/disk_keys.h"
 
 using namespace sp;
@@ -75,15 +76,27 @@ Result<ClusterId> cluster_of(const std::string& text, const cli::ClusterOptions&
   return id;
 }
 
+std::function<void(uint64_t, uint64_t)> progress_of(const std::string& path) {
+  constexpr uint64_t shown_each_bytes = 256 << 20;
+  return [path, next = shown_each_bytes](uint64_t done, uint64_t total) mutable {
+    if (done < next) return;
+    next += shown_each_bytes;
+    cli::show_progress(path + ": " + cli::progress_text(done, total) +
+                       " zeroed (--sparse omits this)");
+  };
+}
+
 Result<std::vector<disk::MadeDisk>> make_disks(const disk::InitRequest& request,
                                                std::optional<uint64_t> parts) {
   SP_TRY(const auto host,
          io::RealHost::create({.name = "sp-disk-init", .log_least = LogLevel::warning}));
-  const auto initialise_now = [&host](const disk::InitRequest& one) {
+  const auto initialise_now = [&host](disk::InitRequest one) {
+    if (one.write_in_full) one.progress = progress_of(one.path);
     std::optional<Result<disk::Superblock>> made;
     disk::initialise(host->host(), one,
                      [&made](Result<disk::Superblock> result) { made = std::move(result); });
     host->run_until([&made] { return made.has_value(); }, std::chrono::hours(24 * 365));
+    cli::clear_progress();
     return std::move(*made);
   };
   if (parts) return disk::initialise_parts(request, static_cast<uint32_t>(*parts), initialise_now);
@@ -109,8 +122,9 @@ int main(int argc, char** argv) {
             "Create DEVICE as a new file of this size, such as 10G.")
       .number("--parts", 1, disk::parts_max, parts,
               "Split DEVICE into N equal disks (1 to 128), with consecutive ids from --id.")
-      .flag("--sparse", sparse,
-            "Leave a file sparse. Its blocks are allocated when they are first written.")
+      .flag(
+          "--sparse", sparse,
+          "Do not fill DEVICE with zeros. A drive is then ready at once, and a file stays sparse.")
       .flag("--encrypt", encrypts, "Encrypt the disk, for this node's secret and the recovery key.")
       .text("--recovery-public-key", "TEXT", public_key,
             "With --encrypt: the output of 'sp-encrypt public-key' (default: ask the cluster).")

@@ -243,7 +243,13 @@ check_disk() {
     *) fail "$code" "${name[$1]}: $3 cannot become a disk, and nothing was changed" ;;
   esac
 }
-make_disk() { [ -n "${serves[$1]}" ] || is_made "$@" || on "$1" sp-disk-init --id "$2" "${encryption[@]}" "${@:3}" >/dev/null </dev/null; }
+make_disk() {
+  local options=("${encryption[@]}")
+  if [ -n "${serves[$1]}" ] || is_made "$@"; then return; fi
+  # Zeros take hours on a large drive. A file needs them, and they hide what a drive held before it is encrypted.
+  [ -n "$encrypt" ] || on "$1" test -f "$3" </dev/null || options+=(--sparse)
+  on "$1" sp-disk-init --id "$2" "${options[@]}" "${@:3}" >/dev/null </dev/null
+}
 
 # This node comes first: a second run takes id, key and token from it.
 own_first() { echo "$own"; seq "$nodes" | grep -vx "$own" || true; }

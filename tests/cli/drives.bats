@@ -80,6 +80,37 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_output --partial "holds disk 8"
 }
 
+@test "--parts goes on after an interruption, and keeps the disks that are complete" {
+  make_drive 200M
+  init --id 7 --parts 3 "$drive"
+  whole=$output
+  first=$(head -c 4096 "${drive}p1" | cksum)
+  dd if=/dev/zero of="${drive}p3" bs=1M count=66 conv=fsync status=none
+  init --id 8 --parts 3 "$drive"
+  assert_failure 5
+  init --id 7 --parts 3 "$drive"
+  assert_success
+  assert_output "$whole"
+  assert_equal "$(head -c 4096 "${drive}p1" | cksum)" "$first"
+  init --id 9 --dry-run "${drive}p3"
+  assert_output --partial "holds disk 9"
+}
+
+@test "--parts finds what a removed table has left, before it writes anything" {
+  make_drive 200M
+  mkfs.ext4 -qF -E offset=1048576 "$drive" 50M
+  before=$(cksum <"$file")
+  for options in --dry-run ''; do
+    # shellcheck disable=SC2086
+    init --id 7 --parts 2 $options "$drive"
+    assert_failure 5
+    assert_output --regexp "part 1 .*--force-overwrite ext"
+    assert_equal "$(cksum <"$file")" "$before"
+  done
+  init --id 7 --parts 2 --force-overwrite ext "$drive"
+  assert_success
+}
+
 @test "128 TiB are 16 parts, and wrong numbers of parts are refused" {
   make_drive 128T
   init --id 101 --dry-run "$drive"

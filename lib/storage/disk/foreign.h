@@ -9,8 +9,9 @@
 namespace sp::disk {
 
 // Each once, by the names that probe() has for them, else by those of libblkid in lower case.
-// Code::io when it cannot be read.
-Result<std::vector<Holding>> foreign_holdings(const std::string& path);
+// Code::io when it cannot be read. With a size: of that range only.
+Result<std::vector<Holding>> foreign_holdings(const std::string& path, uint64_t offset = 0,
+                                              uint64_t size_bytes = 0);
 
 // Adds those of `more` whose names are not there yet.
 void merge_holdings(std::vector<Holding>& holds, std::vector<Holding> more);

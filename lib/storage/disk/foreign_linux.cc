@@ -39,10 +39,13 @@ class Prober {
   };
 
  public:
-  Prober(const std::string& path, int flags) : fd_(::open(path.c_str(), flags | O_CLOEXEC)) {
+  Prober(const std::string& path, int flags, uint64_t offset = 0, uint64_t size_bytes = 0)
+      : fd_(::open(path.c_str(), flags | O_CLOEXEC)),
+        offset_(static_cast<blkid_loff_t>(offset)),
+        size_(static_cast<blkid_loff_t>(size_bytes)) {
     if (fd_ < 0) return;
     probe_.reset(blkid_new_probe());
-    if (probe_ == nullptr || blkid_probe_set_device(probe_.get(), fd_, 0, 0) != 0) return;
+    if (probe_ == nullptr || blkid_probe_set_device(probe_.get(), fd_, offset_, size_) != 0) return;
     blkid_probe_enable_superblocks(probe_.get(), 1);
     blkid_probe_set_superblocks_flags(probe_.get(), BLKID_SUBLKS_TYPE | BLKID_SUBLKS_USAGE |
                                                         BLKID_SUBLKS_LABEL | BLKID_SUBLKS_MAGIC |
@@ -64,7 +67,8 @@ class Prober {
   // FAT and exFAT have the mark of such a table too, and disks often have an empty one.
   bool has_partitions() const {
     const std::unique_ptr<std::remove_pointer_t<blkid_probe>, Free> probe(blkid_new_probe());
-    if (probe == nullptr || blkid_probe_set_device(probe.get(), fd_, 0, 0) != 0) return true;
+    if (probe == nullptr || blkid_probe_set_device(probe.get(), fd_, offset_, size_) != 0)
+      return true;
     blkid_probe_enable_partitions(probe.get(), 1);
     const blkid_partlist list = blkid_probe_get_partitions(probe.get());
     return list != nullptr && blkid_partlist_numof_partitions(list) > 0;
@@ -79,6 +83,7 @@ class Prober {
 
  private:
   int fd_;
+  blkid_loff_t offset_, size_;
   std::unique_ptr<std::remove_pointer_t<blkid_probe>, Free> probe_;
   bool ready_ = false;
 };
@@ -122,10 +127,11 @@ void merge_holdings(std::vector<Holding>& holds, std::vector<Holding> more) {
   }
 }
 
-Result<std::vector<Holding>> foreign_holdings(const std::string& path) {
+Result<std::vector<Holding>> foreign_holdings(const std::string& path, uint64_t offset,
+                                              uint64_t size_bytes) {
   std::vector<Holding> found;
   errno = 0;
-  Prober prober(file_of(path), O_RDONLY);
+  Prober prober(file_of(path), O_RDONLY, offset, size_bytes);
   if (!prober.ready()) return unreadable(path);
   int more = 0;
   for (int i = 0; i < signatures_max && (more = prober.next()) == 0; i++)

@@ -27,7 +27,34 @@ Result<std::vector<MadeDisk>> plan_disks(const InitRequest& request, const Whole
   return disks;
 }
 
-Status initialise_each(InitRequest request, bool dry_run, std::vector<MadeDisk>& disks,
+// Before the table is written: a refusal then leaves the drive as it was.
+Status check_future_parts(const InitRequest& request, const WholeDrive& drive,
+                          const std::vector<Part>& parts) {
+  for (size_t index = 0; index < parts.size(); ++index) {
+    SP_TRY(const auto holds, drive.holdings_of(parts[index]));
+    SP_CHECK(may_overwrite(fmt::format("the place of part {} on {}", index + 1, request.path),
+                           holds, request.overwrite));
+  }
+  return {};
+}
+
+// The first parts, if an interrupted run has made them and they are not to be overwritten.
+Result<std::vector<Superblock>> made_earlier(const InitRequest& request, const WholeDrive& drive,
+                                             const std::vector<Part>& parts) {
+  std::vector<Superblock> made;
+  for (const Part& part : parts) {
+    SP_TRY(const auto holds, drive.holdings_of(part));
+    if (may_overwrite(request.path, holds, request.overwrite).ok()) return made;
+    const Superblock& there = holds.front().superblock;
+    if (there.cluster != request.cluster || there.disk != request.disk + made.size() ||
+        there.keys.in_use() != request.encrypt_for.has_value())
+      return made;
+    made.push_back(there);
+  }
+  return std::vector<Superblock>();  // that run was complete
+}
+
+Status initialise_each(InitRequest request, bool dry_run, std::span<MadeDisk> disks,
                        const InitialiseNow& initialise_now) {
   request.dry_run = dry_run;
   for (MadeDisk& disk : disks) {
@@ -55,13 +82,23 @@ Result<std::vector<MadeDisk>> initialise_parts(const InitRequest& request, uint3
   if (!has_parts) {
     InitRequest whole = request;
     whole.clear_only = true;
+    whole.dry_run = true;
     SP_CHECK(initialise_now(whole));
+    SP_CHECK(check_future_parts(request, drive, parts));
     if (request.dry_run) return disks;
+    whole.dry_run = false;
+    SP_CHECK(initialise_now(whole));
   }
   if (!request.dry_run) SP_CHECK(drive.lock());
   if (!has_parts) SP_CHECK(drive.write_table(parts));
-  SP_CHECK(initialise_each(request, true, disks, initialise_now));
-  if (!request.dry_run) SP_CHECK(initialise_each(request, false, disks, initialise_now));
+  SP_TRY(const std::vector<Superblock> kept, made_earlier(request, drive, parts));
+  for (size_t index = 0; index < kept.size(); ++index) disks[index].superblock = kept[index];
+  const std::span rest = std::span(disks).subspan(kept.size());
+  SP_CHECK(initialise_each(request, true, rest, initialise_now));
+  if (request.dry_run) return disks;
+  Status formatted = initialise_each(request, false, rest, initialise_now);
+  drive.announce(parts.size());
+  SP_CHECK(std::move(formatted));
   return disks;
 }
 

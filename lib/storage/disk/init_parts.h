@@ -1,5 +1,6 @@
 // Makes a drive several disks of a cluster: equal partitions, with ids in a row. A drive that has
-// exactly these partitions keeps its table, so a run that was interrupted can be repeated.
+// exactly these partitions keeps its table. A run that was interrupted can be repeated, and keeps
+// the disks that it has made.
 #pragma once
 #include <functional>
 #include <string>

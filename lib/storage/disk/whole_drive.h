@@ -6,6 +6,7 @@
 
 #include "platform/io/linux/file_lock.h"
 #include "storage/disk/large_drives.h"
+#include "storage/disk/probe.h"
 
 namespace sp::disk {
 
@@ -20,6 +21,8 @@ class WholeDrive {
   // Whether the kernel knows these partitions of it, and no others.
   bool has(const std::vector<Part>& parts) const;
   std::string part_path(size_t index) const;  // "/dev/nvme0n1p1" for 0
+  // What lies there, whether or not it is a partition yet.
+  Result<std::vector<Holding>> holdings_of(const Part& part) const;
 
   // Keeps udev from reading the table again, which takes the partitions away for a moment, while
   // this lives. Code::refused when another process holds the drive.
@@ -27,6 +30,9 @@ class WholeDrive {
   // Writes a GPT in place of what the first and the last MiB hold, and waits until the partitions
   // can be opened.
   Status write_table(const std::vector<Part>& parts);
+  // Has udev look at the drive and its partitions again. It gives up on a drive that stays locked
+  // for minutes, and makes no links in /dev/disk then.
+  void announce(size_t part_count) const;
 
  private:
   WholeDrive(std::string path, io::OwnedFd fd, std::string sysfs)

@@ -12,6 +12,7 @@
 #include <fstream>
 #include <memory>
 
+#include "storage/disk/foreign.h"
 #include "storage/disk/whole_drive.h"
 
 namespace sp::disk {
@@ -138,6 +139,32 @@ bool WholeDrive::has(const std::vector<Part>& parts) const {
     if (there != parts[index]) return false;
   }
   return true;
+}
+
+Result<std::vector<Holding>> WholeDrive::holdings_of(const Part& part) const {
+  constexpr size_t window_bytes = 128 << 10;
+  // The cache of the whole drive does not see what was written through a partition.
+  posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED);
+  std::vector<std::byte> head(window_bytes), tail(window_bytes);
+  const auto read_at = [&](uint64_t offset, std::vector<std::byte>& into) {
+    errno = EIO;  // of a short read
+    return pread(fd_.get(), into.data(), into.size(), static_cast<off_t>(part.offset + offset)) ==
+           std::ssize(into);
+  };
+  const uint64_t tail_offset = part.size_bytes - window_bytes;
+  if (!read_at(0, head) || !read_at(tail_offset, tail))
+    return io::system_error(path_, "read", errno);
+  const ProbeWindow windows[] = {{0, head}, {tail_offset, tail}};
+  std::vector<Holding> holds = recognise(windows, part.size_bytes);
+  SP_TRY(auto foreign, foreign_holdings(path_, part.offset, part.size_bytes));
+  merge_holdings(holds, std::move(foreign));
+  return holds;
+}
+
+void WholeDrive::announce(size_t part_count) const {
+  std::ofstream(sysfs_ + "/uevent") << "change";
+  for (size_t index = 0; index < part_count; ++index)
+    std::ofstream(sysfs_ + "/" + part_name(index) + "/uevent") << "change";
 }
 
 Status WholeDrive::lock() {
