@@ -85,7 +85,10 @@ void ServerImpl::tick() {
   ++ticks_;
   admission_.turn_over();
   if (ticks_ % admission_ticks == 0) admission_.tick(context_.disks.size());
-  if (ticks_ % encryption_ticks == 0) care_for_encryption();
+  if (ticks_ % encryption_ticks == 0) {
+    care_for_encryption();
+    retry_paths();
+  }
   if (ticks_ % sweep_ticks != 0) return;
   sweep();
   for (auto& [id, disk] : context_.disks) {

@@ -27,6 +27,9 @@ struct Opening {
 // From here on no program of this cluster is too old for such a disk.
 constexpr uint32_t level_of_disk_format_3 = 9;
 constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
+// After a power loss a drive may need minutes until the kernel shows it.
+constexpr io::Duration late_drive_patience = std::chrono::minutes(10);
+constexpr io::Duration late_drive_pause = std::chrono::seconds(5);
 
 void open_store(io::Host& host, const std::shared_ptr<Opening>& work) {
   *work->opened.counts = {};
@@ -92,6 +95,9 @@ void ServerImpl::open_disks() {
 void ServerImpl::open_path(const std::string& path, bool waits) {
   auto done = [this, path, waits, weak = std::weak_ptr<char>(alive_)](Result<OpenedDisk> disk) {
     if (!weak.lock()) return;
+    if (!disk.ok() && disk.error().code() == Code::not_found &&
+        context_.now() - opened_at_ < late_drive_patience)
+      retry_at_[path] = context_.now() + late_drive_pause;
     if (disk.ok() || disk.error().code() != Code::refused) return opened(path, std::move(disk));
     if (!waits)
       host_.log.error("disk cannot be opened yet",
@@ -107,12 +113,22 @@ void ServerImpl::open_path(const std::string& path, bool waits) {
     open_formatted_disk(host_, path, options_.store, std::move(done));
 }
 
+void ServerImpl::retry_paths() {
+  for (const auto& [path, when] : std::map(retry_at_)) {
+    if (context_.now() < when) continue;
+    retry_at_.erase(path);
+    ++opening_;
+    open_path(path, false);
+  }
+}
+
 void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
   --opening_;
   if (opened.ok() && opened->superblock && opened->superblock->keys.in_use())
     encrypted_paths_.insert(path);
   if (!opened.ok()) {
-    host_.log.error("disk cannot be opened", {{"path", path}, {"why", opened.error().message()}});
+    if (strangers_[path].why != opened.error().message())
+      host_.log.error("disk cannot be opened", {{"path", path}, {"why", opened.error().message()}});
     // Which disk it is only its path tells (mgmt/down_reasons.h).
     strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, opened.error().message()};
   } else if (opened->cluster != options_.self.cluster) {
@@ -120,7 +136,7 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
   } else if (opened->broken && opened->broken->code() == Code::not_authorised) {
     note_locked(path, *opened);
   } else if (opened->store == nullptr) {
-    if (encrypted_paths_.contains(path)) strangers_.erase(path);  // it is not locked any more
+    strangers_.erase(path);  // it is not locked or missing any more
     std::string why = why_useless(*opened->broken, opened->id, path);
     host_.log.error("disk cannot be opened", {{"path", path}, {"disk", opened->id}, {"why", why}});
     broken_[opened->id].why = std::move(why);

@@ -25,17 +25,11 @@ void ServerImpl::note_locked(const std::string& path, const OpenedDisk& disk) {
     host_.log.error("disk is locked", {{"path", path}, {"disk", disk.id}, {"why", why}});
   strangers_[path] = {wire::StrangerKind::unknown, disk.id, disk.uuid, path, why};
   broken_.erase(disk.id);
-  locked_until_[path] = context_.now() + locked_disk_pause;
+  retry_at_[path] = context_.now() + locked_disk_pause;
 }
 
 void ServerImpl::care_for_encryption() {
   for (const auto& [id, encrypter] : encrypters_) encrypter->tick();
-  for (const auto& [path, until] : std::map(locked_until_)) {
-    if (context_.now() < until) continue;
-    locked_until_.erase(path);
-    ++opening_;
-    open_path(path, false);
-  }
 }
 
 }  // namespace sp::server

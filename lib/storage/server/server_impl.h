@@ -46,6 +46,7 @@ class ServerImpl final : public Server {
  private:
   // server_disks.cc
   void open_path(const std::string& path, bool waits);
+  void retry_paths();
   void opened(const std::string& path, Result<OpenedDisk> disk);
   void take_in(const std::string& path, OpenedDisk disk);
   struct BrokenDisk {
@@ -140,10 +141,10 @@ class ServerImpl final : public Server {
   };
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   std::map<std::string, wire::Stranger> strangers_;
-  std::map<DiskId, io::Instant> doubted_since_;      // that the cluster has as another one
-  std::map<DiskId, BrokenDisk> broken_;              // could not be opened
-  std::map<std::string, io::Instant> locked_until_;  // by path: when it is tried again
-  std::set<std::string> encrypted_paths_;            // as they were opened
+  std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
+  std::map<DiskId, BrokenDisk> broken_;          // could not be opened
+  std::map<std::string, io::Instant> retry_at_;  // by path, of locked and of missing disks
+  std::set<std::string> encrypted_paths_;        // as they were opened
   std::map<DiskId, std::unique_ptr<upkeep::Encrypter>> encrypters_;
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>

@@ -72,6 +72,24 @@ void change_days(Cluster& cluster) {
 
 }  // namespace
 
+TEST_CASE("a drive that appears after its server has started is used") {
+  Cluster cluster(5, one_volume());
+  REQUIRE_EQ(cluster.start(), "");
+  run(cluster, 2s);
+  end_all(cluster);
+  auto& disks = cluster.world.disks();
+  copy_disk(cluster, "/disk1", "/away");
+  disks.remove("/disk1");
+  start_all(cluster);
+  run(cluster, 8s);
+  REQUIRE_EQ(strangers(cluster, 1).size(), 1);
+  copy_disk(cluster, "/away", "/disk1");
+  run(cluster, 8s);
+  CHECK(strangers(cluster, 1).empty());
+  REQUIRE(cluster.newest_map()->disks.at(1).up);
+  check_at_rest(cluster);
+}
+
 TEST_CASE("no disk serves under a state of an older day, and all do once the newest is back") {
   Cluster cluster(5, one_volume());
   REQUIRE_EQ(cluster.start(), "");
