@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,7 @@ struct DirectDrive {
   io::Duration age{0};             // of the SMART log
   std::string trouble;             // why the last attempt to read it has failed; empty: it has not
   std::vector<std::string> seats;  // a line each, for people: "seat 1: process 4711, partition 2"
-  uint64_t resets = 0;             // since it was taken
+  std::optional<uint64_t> resets = 0;  // since it was taken; none: not known at present
 };
 
 using DirectDrives = std::function<std::vector<DirectDrive>()>;

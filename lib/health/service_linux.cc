@@ -57,7 +57,9 @@ Service::Service(io::Host& host, const ServiceOptions& options)
 
 Result<std::unique_ptr<Service>> Service::start(io::Host& host, ServiceOptions options) {
   std::unique_ptr<Service> service(new Service(host, options));
-  SP_CHECK(service->survey());
+  // The same process drives the direct drives, which must not wait for space in /run.
+  if (Status first = service->survey(); !first.ok() && first.error().code() != Code::no_space)
+    return std::move(first).error();
   return service;
 }
 

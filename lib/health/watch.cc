@@ -114,8 +114,9 @@ void Watch::take_direct(const DirectDrive& told, int64_t now_ms) {
   drive.way = Way::direct;
   drive.why_kernel.clear();
   drive.seats = told.seats;
-  note_resets(drive.history, static_cast<int64_t>(std::min<uint64_t>(told.resets, INT32_MAX)),
-              now_ms);
+  if (told.resets)
+    note_resets(drive.history, static_cast<int64_t>(std::min<uint64_t>(*told.resets, INT32_MAX)),
+                now_ms);
   const int64_t read_ms =
       now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(told.age).count();
   if (!told.smart_log.empty()) {

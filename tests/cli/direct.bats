@@ -29,6 +29,18 @@ teardown() { [ -z "$service" ] || { kill "$service" && wait "$service"; }; }
   assert_output --partial "does not drive S1"
 }
 
+@test "the service starts although its folder is full" {
+  unshare --mount true || skip "no mount namespace here"
+  mkdir "$SP_DRIVES_DIR"
+  log=$BATS_TEST_TMPDIR/log
+  "$BATS_TEST_DIRNAME/../system/own_mounts.sh" sh -ec 'mount -t tmpfs -o size=4k full "$SP_DRIVES_DIR"
+    head -c 4096 /dev/zero >"$SP_DRIVES_DIR/filler"
+    exec timeout 100 sp-drive --sysfs "$1" serve' sh "$sys" 2>"$log" 3>&- &
+  service=$!
+  timeout 60 sh -c 'until grep -q ": ready" "$1"; do kill -0 "$2" || exit; sleep 0.05; done' sh "$log" "$service"
+  grep -q 'health of the drives cannot be told' "$log"
+}
+
 @test "offline commands take the names of sp.toml" {
   run sp-disk-init --id 7 --size 32M --sparse "$BATS_TEST_TMPDIR/disk"
   assert_success

@@ -52,13 +52,13 @@ void Drive::retire() {
 bool Drive::is_at_rest() const { return !busy_; }
 
 bool Drive::is_unknown() const {
-  return state_ == State::with_kernel && !busy_ && why_not_.empty() && resets_ == 0;
+  return state_ == State::with_kernel && !busy_ && why_not_.empty();
 }
 
 DriveFacts Drive::facts() const {
-  DriveFacts facts{serial_, state_ != State::with_kernel, why_not_, resets_};
+  DriveFacts facts{serial_, state_ != State::with_kernel, why_not_};
   if (ledger_ == nullptr) return facts;
-  facts.resets += ledger_->resets;
+  facts.resets = ledger_->resets;
   if (worked_) facts.identity.assign(ledger_->identity.begin(), ledger_->identity.end());
   for (const Ledger::Seat& seat : ledger_->seats) {
     if (seat.used == 0) continue;
@@ -174,7 +174,6 @@ bool Drive::step_leaving() {
   for (uint32_t seat = 1; seat <= seats_max; ++seat)
     if (device_->is_locked(seat)) return false;
   busy_ = true;
-  resets_ += ledger_->resets;
   controller_.reset();
   ledger_ = nullptr;
   holders_ = {};

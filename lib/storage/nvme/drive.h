@@ -95,9 +95,9 @@ class Drive {
   bool declined_ = false;  // it never did: it stays with the kernel
   std::string why_not_;
   std::optional<std::string> reset_reason_;
-  uint32_t troubles_ = 0;  // in a row
-  uint64_t resets_ = 0;    // while it was taken earlier
+  uint32_t troubles_ = 0, log_failures_ = 0;  // in a row
   io::Instant needed_at_;
+  std::optional<io::Instant> log_failed_at_;
   std::deque<Request> requests_;
   std::array<std::weak_ptr<Link>, seats_max + 1> holders_;
 

@@ -38,6 +38,16 @@ KernelDrive::Namespace namespace_at(const Roots& roots, const std::string& devic
   return found;
 }
 
+// The two ports of one drive have the same block devices, with native multipath.
+bool has_other_devices(const Roots& roots, const fs::path& controller, const KernelDrive& drive) {
+  return std::ranges::any_of(names_in(controller), [&](const std::string& name) {
+    const std::string path = roots.dev / device_of_path(name);
+    return name.starts_with("nvme") &&
+           std::ranges::none_of(drive.namespaces,
+                                [&](const auto& space) { return space.whole.path == path; });
+  });
+}
+
 }  // namespace
 
 std::string line_of(const fs::path& file) {
@@ -66,7 +76,10 @@ Result<KernelDrive> find_kernel_drive(const Roots& roots, const std::string& ser
   for (const std::string& controller : names_in(roots.sys / "class/nvme")) {
     const fs::path folder = roots.sys / "class/nvme" / controller;
     if (line_of(folder / "serial") != serial || line_of(folder / "transport") != "pcie") continue;
-    if (++drive.controllers > 1) continue;
+    if (++drive.controllers > 1) {
+      drive.has_twin = drive.has_twin || has_other_devices(roots, folder, drive);
+      continue;
+    }
     drive.address = line_of(folder / "address");
     drive.live = line_of(folder / "state") == "live";
     for (const std::string& name : names_in(folder)) {
@@ -82,6 +95,11 @@ Result<KernelDrive> find_kernel_drive(const Roots& roots, const std::string& ser
 
 Result<std::string> block_device_of(const Roots& roots, const Name& name) {
   SP_TRY(const KernelDrive drive, find_kernel_drive(roots, name.serial));
+  if (drive.has_twin)
+    return Error(
+        Code::invalid,
+        name.text() +
+            ": several drives have this serial number: name each by its path in /dev/disk/by-path");
   for (const KernelDrive::Namespace& space : drive.namespaces) {
     if (space.whole.extent.space != name.space) continue;
     if (name.partition == 0) return space.whole.path;

@@ -27,12 +27,14 @@ struct KernelDrive {
   };
   std::string address;       // "0000:3b:00.0"
   uint32_t controllers = 0;  // with this serial number
+  bool has_twin = false;     // another of them has block devices of its own
   bool live = false;
   std::vector<Namespace> namespaces;
 };
 
 // Code::not_found.
 Result<KernelDrive> find_kernel_drive(const Roots& roots, const std::string& serial);
+// Code::not_found; Code::invalid when the name could mean several.
 Result<std::string> block_device_of(const Roots& roots, const Name& name);
 
 // The first line of a file, without blanks around it; empty when it cannot be read.

@@ -10,9 +10,11 @@ Result<std::string> offline_path(const std::string& path) {
   if (!path.starts_with(io::direct_prefix)) return path;
   SP_TRY(const Name name, io::parse_drive_name(path));
   Status released = call_service(service_folder(), Verb::release, name.serial);
+  // What the kernel has under that serial number is then another drive.
+  if (!released.ok() && released.error().code() == Code::refused)
+    return std::move(released).error().with(path);
   auto device = block_device_of({}, name);
-  if (device.ok() || released.ok()) return device;
-  if (released.error().code() == Code::refused) return std::move(released).error().with(path);
+  if (device.ok() || released.ok() || device.error().code() != Code::not_found) return device;
   return Error(Code::not_found, device.error().message() + "; " + released.error().message());
 }
 

@@ -11,6 +11,7 @@ namespace sp::nvme {
 namespace {
 
 constexpr uint64_t discard_bytes_max = uint64_t{1} << 30;  // of one command
+constexpr uint16_t put_off_max = 300;                      // ticks: 30 s
 
 uint32_t offset_in_page(const std::byte* memory) {
   return static_cast<uint32_t>(reinterpret_cast<uintptr_t>(memory) % page_bytes);
@@ -58,7 +59,8 @@ inline SeatDisk::Slot& SeatDisk::take_slot(Request& request) {
   free_slots_.pop_back();
   Slot& slot = slots_[id];
   slot.request = &request;
-  slot.repeated = false;
+  slot.put_off = 0;
+  slot.waits_for_tick = slot.repeated = false;
   slot.command = {.opcode = request.opcode, .id = id, .space = name_.space};
   return slot;
 }
@@ -274,7 +276,7 @@ void SeatDisk::collect() {
     queue.reap(*device_, [this](uint16_t id, uint16_t status) {
       // Nothing can be known of the caller's memory with a controller that invents completions.
       SP_ASSERT(id < slots_.size() && slots_[id].request != nullptr);
-      complete(id, status);
+      if (status == good || !puts_off(slots_[id], status)) complete(id, status);
     });
   }
 }
@@ -331,10 +333,23 @@ Error SeatDisk::error_of(const Request& request) const {
   }
 }
 
+// A drive may say so while it rebuilds its tables after a reset or a power loss.
+bool SeatDisk::puts_off(Slot& slot, uint16_t status) {
+  if (status != NVME_SC_NS_NOT_READY && status != NVME_SC_CMD_INTERRUPTED) return false;
+  slot.waits_for_tick = ++slot.put_off <= put_off_max;
+  return slot.waits_for_tick;
+}
+
+void SeatDisk::submit_put_off() {
+  for (Slot& slot : slots_)
+    if (slot.request != nullptr && std::exchange(slot.waits_for_tick, false)) push(slot);
+}
+
 void SeatDisk::repeat_commands() {
   for (uint16_t id = 0; id < slots_.size(); ++id) {
     Slot& slot = slots_[id];
     if (slot.request == nullptr) continue;
+    slot.waits_for_tick = false;
     if (std::exchange(slot.repeated, true)) {
       complete(id, reset_twice);
     } else {

@@ -4,7 +4,8 @@
 // copied and counted. It needs the drive service only to get its queues, and after a reset. Then it
 // submits what was open once more; a command that meets a second reset fails. If a reset may have
 // emptied a volatile cache of writes that were not flushed, the disk fails for good: neither a read
-// nor a flush could be believed. A disk that has failed gives up its seat at once.
+// nor a flush could be believed. A disk that has failed gives up its seat at once. A command that
+// the drive is not ready for is submitted again with each tick, for a limited time.
 //
 // The destructor blocks while the drive may use the caller's memory. Thread rule: the reactor's.
 #pragma once
@@ -72,6 +73,8 @@ class SeatDisk final : public io::Disk, private io::Poller {
     Request* request = nullptr;
     uint32_t tick = 0;       // when it was submitted
     uint16_t copies = none;  // the first of its spare pages
+    uint16_t put_off = 0;    // how often the drive was not ready for it
+    bool waits_for_tick = false;
     bool repeated = false;
   };
   struct Copy {  // of a spare page
@@ -106,6 +109,8 @@ class SeatDisk final : public io::Disk, private io::Poller {
   void complete(uint16_t id, uint16_t outcome);
   void submit_waiting();
   void finish();
+  bool puts_off(Slot& slot, uint16_t status);
+  void submit_put_off();
   void repeat_commands();
   void fail_requests();
   Error error_of(const Request& request) const;

@@ -162,6 +162,7 @@ void SeatDisk::tick() {
   arm_tick();
   collect();
   follow_generation();
+  if (live_) submit_put_off();
   uint32_t age = 0;
   for (const Slot& slot : slots_)
     if (slot.request != nullptr) age = std::max(age, ticks_ - slot.tick);

@@ -22,8 +22,8 @@ struct ServiceOptions {
 struct DriveFacts {
   std::string serial;
   bool direct = false;
-  std::string why_not;  // a server has asked for it, and was sent to the kernel
-  uint64_t resets = 0;
+  std::string why_not;             // a server has asked for it, and was sent to the kernel
+  std::optional<uint64_t> resets;  // since it was taken; not known until it is taken over
   // Of a direct one:
   std::vector<Name> seats;
   std::vector<std::byte> identity;  // the data of Identify Controller

@@ -54,6 +54,8 @@ class SimController {
   void hang() { hung_ = true; }  // fetches nothing
   void turn_fatal() { hung_ = fatal_ = true; }
   void vanish();
+  void be_not_ready(io::Duration time) { not_ready_until_ = host_.clock.now() + time; }
+  void hang_at_log_pages() { hangs_at_log_pages_ = true; }
   void lose_interrupts(uint32_t count) { interrupts_to_lose_ = count; }
 
   bool is_enabled() const { return ready_; }
@@ -123,6 +125,8 @@ class SimController {
   Jobs jobs_, spare_jobs_;
   uint32_t configuration_ = 0;
   bool ready_ = false, hung_ = false, fatal_ = false, vanished_ = false, shut_down_ = false;
+  bool hangs_at_log_pages_ = false;
+  io::Instant not_ready_until_{INT64_MIN};
   uint32_t interrupts_to_lose_ = 0;
   uint64_t fetched_ = 0, forced_ = 0, resets_ = 0;
   io::Timer timer_;

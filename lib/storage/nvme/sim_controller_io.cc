@@ -15,9 +15,10 @@ void SimController::begin(uint16_t queue, const Command& command) {
   ++submissions_.at(queue).running;
   ++fetched_;
   if (command.space != 1) return end(job, NVME_SC_INVALID_NS);
+  if (host_.clock.now() < not_ready_until_) return end(job, NVME_SC_NS_NOT_READY);
   if (!medium_) {
     auto opened = options_.open_medium();
-    if (!opened.ok()) return end(job, NVME_SC_NS_NOT_READY);
+    if (!opened.ok()) return end(job, NVME_SC_INTERNAL);
     medium_ = std::move(opened).value();
   }
   uint64_t sector = command.words[0] | uint64_t{command.words[1]} << 32;

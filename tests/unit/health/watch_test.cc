@@ -283,3 +283,19 @@ TEST_CASE("three resets within an hour make a drive failing") {
   node.run(30 * minute_ms);
   CHECK_EQ(node.word("A"), "ok");
 }
+
+TEST_CASE("old resets are not counted again when the service takes a drive over") {
+  Node node;
+  node.direct = {taken("A")};
+  for (const uint64_t resets : {1, 2, 3}) {
+    node.direct[0].resets = resets;
+    node.run(61 * minute_ms);
+  }
+  node.restart(node.sheet);
+  node.direct[0].resets.reset();
+  node.run();
+  node.direct[0].resets = 3;
+  node.run();
+  CHECK_EQ(node.word("A"), "ok");
+  CHECK_EQ(node.drive("A").history.resets, 3);
+}

@@ -104,6 +104,19 @@ TEST_CASE("a name finds its block device, also behind native multipath") {
     CHECK(block_device_of(host.roots, absent).error().code() == Code::not_found);
 }
 
+TEST_CASE("a name is refused if two drives have its serial number, but not for two ports") {
+  const FakeHost host;
+  const fs::path second = "sys/class/nvme/nvme4";
+  host.put(second / "serial", "S1\n");
+  host.put(second / "transport", "pcie\n");
+  host.put(second / "nvme2c4n1/nsid", "5\n");
+  CHECK(block_device_of(host.roots, {"S1", 5, 0}).ok());
+  fs::rename(host.root / second / "nvme2c4n1", host.root / second / "nvme4n1");
+  const auto device = block_device_of(host.roots, {"S1", 5, 0});
+  REQUIRE(!device.ok());
+  CHECK(device.error().message().find("several drives") != std::string::npos);
+}
+
 TEST_CASE("a drive is not taken unless it is all ours, and alone behind an IOMMU") {
   FakeHost host;
   CHECK(host.why_not_taken() == "the module vfio-pci is not loaded");

@@ -83,6 +83,54 @@ TEST_CASE("a sweep that hangs ends with a reset") {
   CHECK(rig.facts().resets == 1);
 }
 
+TEST_CASE("a command waits for a drive that is not ready, but not for ever") {
+  Rig rig;
+  const Server& server = rig.open(1);
+  rig.controller->be_not_ready(20s);
+  CHECK(rig.await(server.write(0, 1), 21s).ok());
+  CHECK(rig.stored(1, 0) == 1);
+  CHECK(rig.facts().resets == 0);
+
+  rig.controller->be_not_ready(5s);
+  const Outcome across_reset = server.write(0, 2);
+  rig.world.run_for(1s);
+  REQUIRE(rig.call(Verb::reset).verb == Verb::done);
+  CHECK(rig.await(across_reset, 5s).ok());
+  CHECK(rig.stored(1, 0) == 2);
+
+  rig.controller->be_not_ready(1h);
+  CHECK(!rig.await(server.write(0, 3), 32s).ok());
+}
+
+TEST_CASE("a drive that hangs at its log pages is not reset again and again") {
+  Rig rig;
+  const Server& server = rig.open(1);
+  rig.controller->hang_at_log_pages();
+  for (int turn = 0; turn < 10; ++turn) {
+    std::optional<bool> is_read;
+    rig.service->read_log("S1", 2, 512, [&](const auto& page) { is_read = page.ok(); });
+    rig.world.run_for(60s);
+    CHECK(is_read == false);
+  }
+  CHECK(rig.facts().resets == 2);
+  CHECK(rig.await(server.write(0, 1)).ok());
+}
+
+TEST_CASE("resets are counted since the drive was taken, and are not 0 before a take-over") {
+  Rig rig;
+  Server& server = rig.open(1);
+  REQUIRE(rig.call(Verb::reset).verb == Verb::done);
+  rig.kill_service();
+  rig.start_service();
+  CHECK(!rig.facts().resets);
+  rig.world.run_for(1s);
+  CHECK(rig.facts().resets == 1);
+  server.kill();
+  rig.world.run_for(20s);
+  rig.open(1);
+  CHECK(rig.facts().resets == 0);
+}
+
 TEST_CASE("a drive that the kernel recalls fails its disks, and is let go of") {
   Rig rig;
   const Server& server = rig.open(1);
