@@ -132,7 +132,8 @@ class Sockets {
       return {};
     }
     if (port.is_in_use())
-      return Error(Code::refused, "a virtual machine is connected to its socket");
+      return Error(Code::refused,
+                   "a virtual machine is connected to its socket, or its requests still wait");
     if (host_.host().clock.now() < found->second->reconnects_until)
       return Error(Code::refused, "a virtual machine may be about to reconnect to its socket");
     port.set_accepting(false);

@@ -55,6 +55,9 @@ Status Session::resume() {
   unmap_removed_later();
   events_.save(&setup_);
   watch_connection();
+  // A guest that has ended meanwhile may run elsewhere: its old writes must not land any more.
+  check_connection();
+  if (has_ended_) return {};
   if (is_fenced() || setup_.values.tenure != options_.disk.tenure) {
     fence();
     return {};

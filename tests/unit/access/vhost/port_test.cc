@@ -156,6 +156,19 @@ TEST_CASE("a connection goes on after a restart at each message and with an open
   CHECK(machine.succeeded == 1);
 }
 
+TEST_CASE("a new process does not carry out the requests of a guest that has ended") {
+  Service service;
+  Machine machine(service);
+  machine.start();
+  machine.write_held();
+  service.port.reset();
+  machine.socket = {};
+  service.restart();
+  service.idle();
+  CHECK(service.device.operations_waiting() == 1);
+  CHECK(!service.port->is_in_use());
+}
+
 TEST_CASE("a fenced guest keeps its connection and gets errors") {
   Service service;
   Machine machine(service);
