@@ -184,8 +184,9 @@ class HolderStore final : public FdStore {
 
 class ServiceManagerStore final : public FdStore {
  public:
-  ServiceManagerStore(std::string notify_socket, const std::string& passed_names)
-      : path_(std::move(notify_socket)) {
+  ServiceManagerStore(std::string notify_socket, const std::string& passed_names,
+                      std::unique_ptr<FdStore> earlier)
+      : path_(std::move(notify_socket)), earlier_(std::move(earlier)) {
     int number = 3;
     for (size_t begin = 0; begin <= passed_names.size() && !passed_names.empty(); ++number) {
       const size_t end = std::min(passed_names.find(':', begin), passed_names.size());
@@ -202,8 +203,10 @@ class ServiceManagerStore final : public FdStore {
   Result<os::Fd> fetch(const std::string& name) override {
     const std::lock_guard lock(mutex_);
     const auto found = passed_.find(name);
-    if (found == passed_.end())
+    if (found == passed_.end()) {
+      if (auto held = earlier_->fetch(name); held.ok()) return held;
       return Error(Code::not_found, "the service manager passed no descriptor named " + name);
+    }
     const int copy = ::fcntl(found->second.number(), F_DUPFD_CLOEXEC, 3);
     if (copy < 0) return os::system_error("duplicate a descriptor", errno);
     return os::Fd(copy);
@@ -213,6 +216,7 @@ class ServiceManagerStore final : public FdStore {
       const std::lock_guard lock(mutex_);
       passed_.erase(name);
     }
+    SP_CHECK(earlier_->drop(name));
     return notify("FDSTOREREMOVE=1\nFDNAME=" + name, -1);
   }
 
@@ -225,6 +229,7 @@ class ServiceManagerStore final : public FdStore {
   }
 
   std::string path_;
+  std::unique_ptr<FdStore> earlier_;
   std::mutex mutex_;
   std::map<std::string, os::Fd> passed_;
 };
@@ -273,8 +278,10 @@ std::unique_ptr<FdStore> make_holder_store(std::string socket_path,
 }
 
 std::unique_ptr<FdStore> make_service_manager_store(std::string notify_socket,
-                                                    const std::string& passed_names) {
-  return std::make_unique<ServiceManagerStore>(std::move(notify_socket), passed_names);
+                                                    const std::string& passed_names,
+                                                    std::unique_ptr<FdStore> earlier) {
+  return std::make_unique<ServiceManagerStore>(std::move(notify_socket), passed_names,
+                                               std::move(earlier));
 }
 
 int run_fd_holder(int listening_socket) {

@@ -27,9 +27,11 @@ std::unique_ptr<FdStore> make_holder_store(std::string socket_path,
                                            std::vector<std::string> command);
 
 // Over $NOTIFY_SOCKET (given as `notify_socket`), with the descriptors that the manager passed on
-// at this start: `passed_names` is $LISTEN_FDNAMES, the first of them has the number 3.
+// at this start: `passed_names` is $LISTEN_FDNAMES, the first of them has the number 3. What is
+// not among them is asked of `earlier`, which served before the manager was upgraded.
 std::unique_ptr<FdStore> make_service_manager_store(std::string notify_socket,
-                                                    const std::string& passed_names);
+                                                    const std::string& passed_names,
+                                                    std::unique_ptr<FdStore> earlier);
 
 // The holder's main loop: returns when nothing is held and nobody is connected, or on SIGTERM once
 // no service runs that could need it (none has locked the folder of the socket). The socket's file

@@ -63,9 +63,9 @@ std::string weakness_of(Way way) {
 }
 
 std::shared_ptr<FdStore> make_store(const DriverOptions& options) {
-  if (!options.notify_socket.empty())
-    return make_service_manager_store(options.notify_socket, options.passed_names);
-  return make_holder_store(options.run_folder + "/holder.socket", options.holder_command);
+  auto holder = make_holder_store(options.run_folder + "/holder.socket", options.holder_command);
+  if (options.notify_socket.empty()) return holder;
+  return make_service_manager_store(options.notify_socket, options.passed_names, std::move(holder));
 }
 
 Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,
