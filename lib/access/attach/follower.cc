@@ -161,27 +161,40 @@ void Follower::follow_changes(Entry& entry, const map::Volume& volume) {
   const std::string name = volume.name == entry.item.name
                                ? volume.name
                                : name_for(entry.item.volume, volume, entry.item.id_text);
-  if (name != entry.item.name) {
-    entry.busy = true;
-    presenter_.rename(entry.item, name,
-                      [this, alive = alive_, id = entry.item.volume, wanted = name](Status status) {
-                        if (!*alive) return;
-                        Entry& renamed = *entries_.at(id);
-                        renamed.busy = false;
-                        if (!status.ok())
-                          return host_.log.warning(
-                              "a volume could not be renamed",
-                              {{"volume", renamed.item.name}, {"why", status.error().message()}});
+  if (name != entry.item.name) return rename(entry, name);
+  follow_size(entry, volume.size_bytes);
+}
+
+void Follower::rename(Entry& entry, const std::string& name) {
+  entry.busy = true;
+  presenter_.rename(entry.item, name,
+                    [this, alive = alive_, id = entry.item.volume, wanted = name](Status status) {
+                      if (!*alive) return;
+                      Entry& renamed = *entries_.at(id);
+                      renamed.busy = false;
+                      if (status.ok()) {
                         renamed.item.name = wanted;
                         renamed.path = presenter_.path(renamed.item);
                         renamed.told = false;
-                        look(id);
-                      });
-    return;
-  }
-  if (volume.size_bytes != entry.size_bytes) {
+                        return look(id);
+                      }
+                      host_.log.warning(
+                          "a volume could not be renamed",
+                          {{"volume", renamed.item.name}, {"why", status.error().message()}});
+                      // The volume that has the wanted name here may in turn wait for the name of
+                      // this one.
+                      if (status.error().code() == Code::exists && wanted != renamed.item.id_text &&
+                          renamed.item.name != renamed.item.id_text)
+                        return rename(renamed, renamed.item.id_text);
+                      if (const Owners::Attached* const now = attached(id))
+                        follow_size(renamed, now->volume->size_bytes);
+                    });
+}
+
+void Follower::follow_size(Entry& entry, uint64_t size_bytes) {
+  if (size_bytes != entry.size_bytes) {
     entry.busy = true;
-    entry.size_bytes = volume.size_bytes;
+    entry.size_bytes = size_bytes;
     presenter_.resized(entry.item, [this, alive = alive_, id = entry.item.volume](Status status) {
       if (!*alive) return;
       Entry& resized = *entries_.at(id);

@@ -90,6 +90,8 @@ class Follower {
   void withdraw(Entry& entry, bool force);
   void decline(Entry& entry, const Error& why);
   void follow_changes(Entry& entry, const map::Volume& volume);
+  void rename(Entry& entry, const std::string& name);
+  void follow_size(Entry& entry, uint64_t size_bytes);
   void tell_ready(const std::shared_ptr<Entry>& entry);
   void leave(DeviceId id, const Owners::Attached& attached);
   const Owners::Attached* attached(DeviceId id) const;

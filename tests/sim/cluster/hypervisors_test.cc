@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -185,6 +186,63 @@ TEST_CASE("a disk goes back to a snapshot of before it had another template, and
     CHECK_EQ(cloud.cluster.newest_map()->volumes.at(cloud.volume).template_name, "other");
     CHECK(host.content(cloud.volume, blocks) == expected);
   }
+}
+
+// Shows each volume under a name that no other one may have, as links in a folder do.
+struct NamingHost : Hypervisor {
+  using Hypervisor::Hypervisor;
+  void present(const Item& item, std::unique_ptr<client::BlockDevice> given,
+               Presented done) override {
+    names[item.name] = item.volume;
+    if (device) others.push_back(std::move(device));
+    Hypervisor::present(item, std::move(given), std::move(done));
+  }
+  void rename(const Item& item, const std::string& name, Done done) override {
+    Status status;
+    if (is_stuck)
+      status = Error(Code::io, "stuck");
+    else if (!names.emplace(name, item.volume).second)
+      status = Error(Code::exists, "the name is taken");
+    else
+      names.erase(item.name);
+    const auto both = std::make_shared<std::pair<Done, Status>>(std::move(done), status);
+    process.host().reactor.post([both] { both->first.call_once(both->second); });
+  }
+  void resized(const Item& item, Done done) override {
+    ++resizes;
+    Hypervisor::resized(item, std::move(done));
+  }
+
+  std::map<std::string, uint64_t> names;
+  std::vector<std::unique_ptr<client::BlockDevice>> others;
+  bool is_stuck = false;
+  int resizes = 0;
+};
+
+TEST_CASE("two attached volumes swap their names, and grow although a rename fails") {
+  Cloud cloud(1);
+  NamingHost host(cloud.cluster, 3);
+  const auto update = [&](const std::string& volume, const char* json) {
+    REQUIRE_EQ(cloud.ask("VolumeUpdate/" + volume, json).error, "");
+  };
+  for (const char* name : {"a", "b"}) {
+    cloud.disk = name;
+    const auto json = fmt::format(R"({{"name":"{}","template":"work","size":33554432}})", name);
+    REQUIRE_EQ(cloud.ask("VolumeCreate", json).error, "");
+    REQUIRE_EQ(cloud.reassign("rw", host).error, "");
+  }
+  const auto before = host.names;
+  host.is_stuck = true;
+  update("a", R"({"rename":"t"})");
+  update("b", R"({"rename":"a"})");
+  update("t", R"({"rename":"b"})");
+  update("a", R"({"size":67108864})");
+  cloud.cluster.world.run_for(3s);
+  CHECK_EQ(host.resizes, 1);
+  host.is_stuck = false;
+  cloud.cluster.world.run_for(5s);
+  CHECK(host.names ==
+        std::map<std::string, uint64_t>{{"a", before.at("b")}, {"b", before.at("a")}});
 }
 
 }  // namespace
