@@ -105,14 +105,21 @@ Status Networks::listen(const io::Address& address, bool is_ahead, Accepted acce
   return {};
 }
 
+void Networks::keep_listening_on(std::vector<std::string> ips) {
+  kept_ips_ = std::move(ips);
+  follow_own_addresses();
+}
+
 void Networks::follow_own_addresses() {
   const auto own = book_.nodes.find(self_.service.node);
   if (address_.port == 0 || own == book_.nodes.end()) return;
+  std::vector<std::string> ips = kept_ips_;
+  ips.insert(ips.end(), own->second.begin(), own->second.end());
   // The first address stays: the book may be older than the configuration of this process.
   std::erase_if(listeners_, [&](const auto& entry) {
-    return entry.first != address_.host && std::ranges::count(own->second, entry.first) == 0;
+    return entry.first != address_.host && std::ranges::count(ips, entry.first) == 0;
   });
-  for (const std::string& ip : own->second) {
+  for (const std::string& ip : ips) {
     if (ip.empty() || listeners_.contains(ip)) continue;
     auto listener = host_.net.listen_ahead(
         {ip, address_.port},

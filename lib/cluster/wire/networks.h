@@ -43,6 +43,9 @@ class Networks {
   // `is_ahead`: the host need not have `address` yet.
   Status listen(const io::Address& address, bool is_ahead, Accepted accepted);
   io::Address address() const { return address_; }
+  // Also on these, whatever the book says.
+  void keep_listening_on(std::vector<std::string> ips);
+  bool listens_on(const std::string& ip) const { return listeners_.contains(ip); }
 
   // Like Net::connect. It tries the next way if one fails or takes 20 ms. The first socket wins.
   [[nodiscard]] std::unique_ptr<io::Net::Attempt> dial(Route route, io::Duration timeout,
@@ -80,6 +83,7 @@ class Networks {
   std::map<std::string, io::Instant> useless_;
   io::Address address_;
   Accepted on_accepted_;
+  std::vector<std::string> kept_ips_;
   std::map<std::string, std::unique_ptr<io::Listener>> listeners_;  // by IP address
   io::Timer listen_again_;
 };

@@ -79,7 +79,23 @@ bool Addresses::follow(const map::Map& map) {
   book.nodes[self_] = map::ips_of(own());
   links_.networks().follow(std::move(book));
   links_.networks().trust().follow(map);
+  keep_earlier_addresses(map);
   return reads;
+}
+
+// The file may have changed since the last start. Services that have run since then dial the
+// earlier addresses, and learn the new ones only here.
+void Addresses::keep_earlier_addresses(const map::Map& map) {
+  const auto agreed = map.nodes.find(self_);
+  if (agreed == map.nodes.end() || std::exchange(knows_earlier_addresses_, true)) return;
+  const map::NodeIps now = map::ips_of(own());
+  std::vector<std::string> earlier;
+  for (const std::string& ip : map::ips_of(agreed->second)) {
+    if (ip.empty()) continue;
+    if (std::ranges::count(now, ip) != 0) return;  // they get here by this one
+    earlier.push_back(ip);
+  }
+  links_.networks().keep_listening_on(std::move(earlier));
 }
 
 // Each file may be right by itself, and yet two files may list the networks in different orders.

@@ -33,6 +33,7 @@ class Addresses {
  private:
   const map::Node& own() const;
   Status reload();
+  void keep_earlier_addresses(const map::Map& map);
   std::string conflict_with(const map::Map& map) const;
   void log_changes(const std::vector<wire::WayNews>& ways);
 
@@ -42,6 +43,7 @@ class Addresses {
   const std::function<Result<std::vector<map::Node>>()> read_nodes_;
   std::vector<map::Node> nodes_;
   uint32_t reloads_ = 0;
+  bool knows_earlier_addresses_ = false;
   std::string trouble_;
   std::string conflict_;
   io::Instant conflict_since_;

@@ -20,6 +20,9 @@ bool same_configuration(const map::Node& a, const map::Node& b) {
 void Leader::watch_nodes() {
   const io::Instant now = host_.clock.now();
   nodes_[options_.self].heard = now;
+  // A node may be added again with other addresses.
+  for (const auto& [id, node] : consensus_.state().map().removed_nodes)
+    if (const auto watch = nodes_.find(id); watch != nodes_.end()) watch->second.networks = {};
   for (const auto& [id, node] : consensus_.state().map().nodes) {
     NodeWatch& watch =
         nodes_

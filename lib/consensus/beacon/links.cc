@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/network.h"
 #include "cluster/map/node_roles.h"
 #include "cluster/wire/trust.h"
 
@@ -76,9 +77,15 @@ bool Links::is_confined(NodeId node) const {
 }
 
 bool Links::is_own(const std::string& ip) const {
-  if (ip == networks_.address().host || ip.starts_with("127.") || ip == "::1") return true;
+  if (networks_.listens_on(ip) || ip.starts_with("127.") || ip == "::1") return true;
   const auto own = networks_.book().nodes.find(networks_.self().service.node);
-  return own != networks_.book().nodes.end() && std::ranges::count(own->second, ip) != 0;
+  if (own == networks_.book().nodes.end()) return ip == networks_.address().host;
+  // sp.toml may spell an IPv6 address otherwise than the kernel.
+  return std::ranges::any_of(own->second, [&ip](const std::string& written) {
+    if (written == ip || written.find(':') == std::string::npos) return written == ip;
+    const auto parsed = map::Network::parse(written);
+    return parsed && parsed->ip() == ip;
+  });
 }
 
 std::vector<wire::WayNews> Links::ways(LinkId id) const { return links_.at(id).connection->ways(); }

@@ -48,7 +48,15 @@ void Peers::follow(const map::Map& map, const std::function<bool(NodeId)>& is_me
     if (added) SP_PROBE(beacon_peer_known_from_map);
   };
   for (const auto& [id, node] : map.nodes) know(id, node.address, node.other_addresses);
-  for (const auto& [id, node] : map.removed_nodes) know(id, node.address, "");
+  for (const auto& [id, node] : map.removed_nodes) {
+    know(id, node.address, "");
+    // A dial would reach the node that has its address now, and replace the link to that one.
+    const auto has_its_address = [&address = node.address](const auto& present) {
+      return present.second.address == address;
+    };
+    if (peers_.contains(id) && std::ranges::any_of(map.nodes, has_its_address))
+      peers_.at(id).address.reset();
+  }
   const raft::Config group = options_.group();
   const uint32_t incarnation = options_.incarnation();
   const bool changed = group != std::exchange(told_, group) ||

@@ -189,3 +189,39 @@ TEST_CASE("a node that knows the leader by the agreed map alone finds it again a
   cluster.restart(2);
   CHECK(cluster.run_until([&] { return cluster.view(2).leader == 4; }, 10s));
 }
+
+TEST_CASE("services find their beacon after it has restarted with another address") {
+  Nodes cluster(3);
+  const Cluster::Service& server = cluster.add_service(ServiceKind::server, 3);
+  REQUIRE(cluster.run_until([&] { return server.leased(); }, 10s));
+  cluster.world.net().assign_address(ip_of(3), "10.0.0.33");
+  cluster.rows[2].address = "10.0.0.33:4100";
+  cluster.kill(3);
+  cluster.world.run_for(5s);
+  REQUIRE(!server.leased());
+  cluster.restart(3);
+  CHECK(cluster.run_until([&] { return server.leased(); }, 30s));
+  CHECK(cluster.run_until([&] { return cluster.map(1).nodes.at(3).address == "10.0.0.33:4100"; },
+                          30s));
+
+  cluster.world.run_for(5s);
+  cluster.kill(3);
+  cluster.world.run_for(5s);
+  cluster.restart(3);
+  CHECK(cluster.run_until([&] { return server.leased(); }, 30s));
+}
+
+TEST_CASE("a node that is removed and added with another address keeps that one") {
+  Nodes cluster(4);
+  const NodeId replaced = cluster.leader() == 4 ? 3 : 4;
+  cluster.world.run_for(3s);
+  CHECK_EQ(cluster.refusal(map::RemoveNode{replaced}), "");
+  cluster.world.run_for(3s);
+  cluster.kill(replaced);
+  cluster.world.run_for(3s);
+  map::Node row = cluster.rows[replaced - 1u];
+  row.address = "10.0.0.44:4100";
+  CHECK_EQ(cluster.refusal(map::AddNode{row}), "");
+  cluster.world.run_for(5s);
+  CHECK_EQ(cluster.map(1).nodes.at(replaced).address, row.address);
+}

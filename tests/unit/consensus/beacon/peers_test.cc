@@ -23,6 +23,7 @@ struct Talker {
   beacon::Links::Events events() {
     beacon::Links::Events events;
     events.ready = [this](beacon::LinkId id, const wire::Identity& peer) {
+      ++links_made;
       if (!peers.ready(id, peer)) links.close(id);
     };
     events.message = [this](beacon::LinkId id, const wire::Message& message) {
@@ -39,6 +40,7 @@ struct Talker {
   beacon::Links links;
   beacon::Peers peers;
   io::Timer timer;
+  size_t links_made = 0;
 };
 
 beacon::Peers::Options options_of(NodeId self, std::map<NodeId, io::Address> addresses = {}) {
@@ -67,4 +69,21 @@ TEST_CASE("a node at whose address another one answered is dialled again") {
   REQUIRE(third.links.listen(address).ok());
   CHECK(world.run_until([&] { return first.peers.connected(3); }, 30s));
   CHECK_FALSE(first.peers.connected(2));
+}
+
+TEST_CASE("a removed node is not dialled at an address that another node has now") {
+  io::SimWorld world(1, {});
+  const io::Address address{"10.0.0.9", 4100};
+  Talker first(world, 1, "10.0.0.1", options_of(1, {{3, address}}));
+  Talker replacement(world, 4, "10.0.0.9", options_of(4));
+  REQUIRE(replacement.links.listen(address).ok());
+  map::Map map;
+  map.index = 7;
+  map.nodes[4].address = map.removed_nodes[3].address = address.text();
+  first.peers.follow(map, [](NodeId) { return false; });
+  world.run_for(2s);
+  REQUIRE(first.peers.connected(4));
+  const size_t links_before = first.links_made;
+  world.run_for(60s);
+  CHECK_EQ(first.links_made, links_before);
 }
