@@ -71,9 +71,18 @@ Figure wear_by_attributes(const Value& all) {
   // These two stay at 100 on some drives, which count down in the raw value.
   if (const Figure raw = count_in(either["raw"]["value"]); left == 100 && raw > 0 && raw < 100)
     left = raw;
+  // Some firmware of this controller has the used life in the value, and the rest in the raw one.
+  if (const Figure raw = count_in(either["raw"]["value"]);
+      all["model_family"].text_or_empty().starts_with("Phison") && left && raw > 0 &&
+      *left == 100 - *raw)
+    left = raw;
+  // With another number, an attribute of this name may count upwards.
+  const Value& indicator = attribute(all, {"Media_Wearout_Indicator"});
   if (!left)
-    left = count_in(attribute(all, {"Percent_Lifetime_Remain", "Percent_Life_Remaining",
-                                    "Media_Wearout_Indicator", "Wear_Leveling_Count"})["value"]);
+    left = first_of(
+        {count_in(attribute(all, {"Percent_Lifetime_Remain", "Percent_Life_Remaining"})["value"]),
+         indicator["id"].integer_or_zero() == 233 ? count_in(indicator["value"]) : Figure(),
+         count_in(attribute(all, {"Wear_Leveling_Count"})["value"])});
   // Of a drive that smartctl does not know, the name is a guess, and 0 more likely "not in use".
   if (!left || *left > 100 || (*left == 0 && !all["in_smartctl_database"].boolean_or_false()))
     return std::nullopt;
@@ -83,9 +92,11 @@ Figure wear_by_attributes(const Value& all) {
 void read_ata(const Value& all, Reading& reading) {
   const bool turns = all["rotation_rate"].integer_or_zero() > 0;
   const int64_t sector_bytes = count_in(all["logical_block_size"]).value_or(512);
+  // Some drives that do not count their wear say 255. smartctl's own figure is a guess, like ours.
+  const auto counted = [](Figure percent) { return percent == 255 ? Figure() : percent; };
   if (!turns)
-    reading.wear_percent =
-        first_of({statistic(all, 7, 0x08), reading.wear_percent, wear_by_attributes(all)});
+    reading.wear_percent = first_of(
+        {counted(statistic(all, 7, 0x08)), wear_by_attributes(all), counted(reading.wear_percent)});
   // On solid-state drives this count comes and goes in ordinary use.
   if (turns) reading.pending_sectors = raw_count(all, {"Current_Pending_Sector"});
   reading.media_errors = first_of(
@@ -107,6 +118,16 @@ void read_scsi(const Value& all, Reading& reading) {
   reading.wear_percent =
       first_of({count_in(all["scsi_percentage_used_endurance_indicator"]), reading.wear_percent});
   reading.remapped_sectors = count_in(all["scsi_grown_defect_list"]);
+  if (all["rotation_rate"].integer_or_zero() > 0)
+    reading.pending_sectors = count_in(all["scsi_pending_defects"]["count"]);
+  // smartctl calls every warning a failure, also those of SPC-5 about temperature and enclosure.
+  const Value& sense = all["smart_status"]["scsi"];
+  if (const int64_t kind = sense["ascq"].integer_or_zero();
+      sense["asc"].integer_or_zero() == 0x0b) {
+    const bool is_temperature = kind == 0x01 || (kind >= 0x0a && kind <= 0x0d);
+    if (is_temperature || kind == 0x02) reading.check_failed = 0;
+    if (is_temperature) reading.critical_warning = 2;  // as NVMe says it
+  }
   const Value& counters = all["scsi_error_counter_log"];
   for (const char* kind : {"read", "write", "verify"})
     if (const Figure count = count_in(counters[kind]["total_uncorrected_errors"]))

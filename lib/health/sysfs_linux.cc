@@ -110,10 +110,18 @@ Place place_of(const Path& sysfs, const std::string& name, bool& is_local) {
   return place;
 }
 
-void add_place(std::map<std::string, Place>& places, Place place) {
+// What the paths and namespaces of one drive share, and drives with a made-up serial number do not.
+std::string unit_of(const Path& sysfs, const Place& place) {
+  const Path folder = sysfs / "block" / place.devices.front();
+  if (place.kind != "nvme") return sysfs_text(folder / "device/wwid");
+  return resolved(folder / "device").string();  // the controller, or the subsystem
+}
+
+void add_place(const Path& sysfs, std::map<std::string, Place>& places, Place place) {
   const auto same = places.find(place.serial);
   if (same != places.end() && same->second.model == place.model &&
-      same->second.kind == place.kind && place.kind != "other") {
+      same->second.kind == place.kind && place.kind != "other" &&
+      unit_of(sysfs, same->second) == unit_of(sysfs, place)) {
     Place& first = same->second;
     first.devices.push_back(place.devices.front());
     for (const NamedDisk& disk : place.disks)
@@ -170,7 +178,7 @@ std::vector<Place> find_drives(const std::filesystem::path& sysfs,
     bool is_local = false;
     Place place = place_of(sysfs, name, is_local);
     if (has_disks) place.disks = disks_on[name];
-    if (has_disks || is_local) add_place(places, std::move(place));
+    if (has_disks || is_local) add_place(sysfs, places, std::move(place));
   }
   std::vector<Place> found;
   for (auto& [serial, place] : places) found.push_back(std::move(place));

@@ -76,7 +76,9 @@ std::string trimmed(std::string_view text) {
 // SATA and SAS drives: the page "unit serial number" of SPC-4, behind its header of 4 bytes.
 std::string scsi_serial(const fs::path& page) {
   std::ifstream file(page, std::ios::binary);
-  const std::string bytes((std::istreambuf_iterator<char>(file)), {});
+  std::string bytes(1024, '\0');
+  file.read(bytes.data(), std::ssize(bytes));  // an iterator would throw if the drive is pulled
+  bytes.resize(static_cast<size_t>(file.gcount()));
   return bytes.size() <= 4 ? "" : trimmed(std::string_view(bytes).substr(4));
 }
 

@@ -101,6 +101,11 @@ TEST_CASE("the wear of a SATA SSD is found where its maker keeps it") {
   CHECK_EQ(wear(an_attribute(177, "Wear_Leveling_Count", 91), statistics(R"(,"value":104)")), 104);
   CHECK_EQ(wear(an_attribute(177, "Wear_Leveling_Count", 91), statistics("")), 9);
   CHECK_EQ(wear("", R"("endurance_used":{"current_percent":7},)"), 7);
+  CHECK_EQ(wear(an_attribute(177, "Wear_Leveling_Count", 91), statistics(R"(,"value":255)")), 9);
+  const std::string phison = R"("model_family":"Phison Driven SSDs",)";
+  CHECK_EQ(wear(an_attribute(231, "SSD_Life_Left", 14, 86), phison), 14);
+  CHECK_EQ(wear(an_attribute(231, "SSD_Life_Left", 86, 86), phison), 14);
+  CHECK_EQ(wear(an_attribute(230, "Media_Wearout_Indicator", 1)), -1);
   // The same numbers mean other things on other drives.
   CHECK_EQ(wear(an_attribute(233, "Flash_Writes_GiB", 5)), -1);
   CHECK_EQ(wear(an_attribute(177, "Wear_Leveling_Count", 200)), -1);
@@ -123,6 +128,20 @@ TEST_CASE("a SAS drive that predicts its failure is read, whatever smartctl's ex
   CHECK(reading.media_errors == 7);
   CHECK(reading.remapped_sectors == 6);
   CHECK(reading.written_bytes == 51'234'567'000'000);
+}
+
+TEST_CASE("a SAS disk has pending sectors, and does not fail by being hot") {
+  const auto with_warning = [](int kind) {
+    return parsed(R"({"smartctl":{},"device":{"protocol":"SCSI"},"rotation_rate":7200,)"
+                  R"("scsi_pending_defects":{"count":40},)"
+                  R"("smart_status":{"passed":false,"scsi":{"asc":11,"ascq":)" +
+                  std::to_string(kind) + "}}}");
+  };
+  const Reading hot = with_warning(1), enclosure = with_warning(2), self_test = with_warning(3);
+  CHECK(hot.pending_sectors == 40);
+  CHECK((hot.check_failed == 0 && hot.critical_warning == 2));
+  CHECK((enclosure.check_failed == 0 && !enclosure.critical_warning));
+  CHECK(self_test.check_failed == 1);
 }
 
 TEST_CASE("an NVMe drive behind a bridge that is only hot has not failed its check") {

@@ -152,6 +152,19 @@ TEST_CASE("namespaces, and paths to one drive, are one drive; volumes from afar 
   CHECK((places[4].asked_at == "/dev/sda" && places[4].pci == "0000:5e:00.0"));
 }
 
+TEST_CASE("drives that share model and serial number are told apart") {
+  const Tree tree;
+  tree.nvme(0, "SAME", 0);
+  tree.nvme(1, "SAME", 0);
+  const std::string adapter = tree.pci("0000:5e:00.0", 0) + "/host0";
+  for (const std::string name : {"sda", "sdb"}) {
+    tree.scsi(name, adapter, "RAID", "R1");
+    tree.put("block/" + name + "/device/wwid", "naa." + name);
+  }
+  CHECK_EQ(tree.found(),
+           "R1 scsi sda 0; R1~sdb scsi sdb 0; SAME nvme nvme0n1 0; SAME~nvme1n1 nvme nvme1n1 0; ");
+}
+
 TEST_CASE("a disk is found on its partition, below a RAID, and on a virtual drive") {
   const Tree tree;
   const std::string partition = tree.nvme(0, "N0", 0) + "/nvme0n1/nvme0n1p2";
