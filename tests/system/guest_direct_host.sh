@@ -48,7 +48,8 @@ start_drive_service() {
 start_server() { # node
   local as=(setpriv --reuid nobody --regid sp-direct --clear-groups --bounding-set -all)
   [ "$1" -ne 3 ] || as=() # one of its disks is the kernel's
-  launch "serve$1" "${as[@]}" sp-serve --node "$1"
+  # It starts on the other NUMA node, and has to move by itself.
+  launch "serve$1" taskset -c $((($1 + 1) % 2)) "${as[@]}" sp-serve --node "$1"
 }
 address_of() { cat "$(dirname "$(grep -lE "^$1 *$" /sys/class/nvme/*/serial)")/address"; }
 device_of() { echo "/dev/$(basename "/sys/bus/pci/devices/$1"/nvme/nvme*/nvme*n1)"; } # address
@@ -135,7 +136,8 @@ load_goes_on "at first"
 for node in 1 2 3; do
   percent=$(local_memory_percent "${pid[serve$node]}" $((node % 2)))
   say "server $node has $percent % of its memory on the NUMA node of its CPU"
-  [ "$percent" -ge 90 ] || fail "the memory of server $node is not local"
+  # What it has allocated before it read its configuration stays on the other node.
+  [ "$percent" -ge 75 ] || fail "the memory of server $node is not local"
 done
 
 end KILL serve1
