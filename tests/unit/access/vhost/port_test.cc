@@ -163,7 +163,10 @@ TEST_CASE("a new process does not carry out the requests of a guest that has end
   machine.write_held();
   service.port.reset();
   machine.socket = {};
-  service.restart();
+  // Inside a turn of the reactor, as in sp-block: posted work then runs before the next poll.
+  io::Timer start(service.host->host().reactor);
+  start.arm({}, [&service] { service.restart(); });
+  service.wait([&] { return service.port.has_value(); });
   service.idle();
   CHECK(service.device.operations_waiting() == 1);
   CHECK(!service.port->is_in_use());
