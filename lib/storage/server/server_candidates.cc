@@ -55,7 +55,7 @@ void ServerImpl::take_candidates() {
     auto stranger = judge(map, identity);
     // Without a lease nobody knows whether this is the newest state that the cluster has.
     const bool is_newest = now < context_.member.lease_until();
-    if (stranger && (now - opened_at_ < doubt || !is_newest)) {
+    if (stranger && (now - at->second.since < doubt || !is_newest)) {
       ++at;
       continue;
     }

@@ -142,8 +142,11 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
     broken_[opened->id].why = std::move(why);
     broken_[opened->id].path = path;
   } else {
+    // Such a disk comes late, and has not had its time of doubt.
+    const bool was_absent = strangers_.erase(path) != 0;
     DiskIdentity identity = identity_of(path, *opened);
-    candidates_.emplace(path, Candidate{std::move(identity), std::move(opened).value()});
+    candidates_.emplace(path, Candidate{std::move(identity), std::move(opened).value(),
+                                        was_absent ? context_.now() : opened_at_});
   }
   take_candidates();
 }

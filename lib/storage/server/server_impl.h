@@ -138,6 +138,7 @@ class ServerImpl final : public Server {
   struct Candidate {
     DiskIdentity identity;
     OpenedDisk disk;
+    io::Instant since;
   };
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   std::map<std::string, wire::Stranger> strangers_;
