@@ -240,6 +240,7 @@ void Drive::drive(std::shared_ptr<io::Pci> device) {
   state_ = State::driven;
   recalled_ = worked_ = false;
   troubles_ = 0;
+  log_troubles_.clear();
   why_not_.clear();
   reset_reason_.reset();
   needed_at_ = host_.clock.now();

@@ -8,6 +8,7 @@
 // Thread rule: the reactor's thread.
 #pragma once
 #include <deque>
+#include <map>
 #include <optional>
 
 #include "storage/nvme/bus.h"
@@ -50,6 +51,10 @@ class Drive {
     Service::LogRead log_read;
     uint8_t log_page = 0;
     uint32_t log_bytes = 0;
+  };
+  struct LogTrouble {
+    uint32_t failures = 0;  // in a row
+    io::Instant last;
   };
 
   void step();
@@ -95,9 +100,9 @@ class Drive {
   bool declined_ = false;  // it never did: it stays with the kernel
   std::string why_not_;
   std::optional<std::string> reset_reason_;
-  uint32_t troubles_ = 0, log_failures_ = 0;  // in a row
+  uint32_t troubles_ = 0;  // in a row
   io::Instant needed_at_;
-  std::optional<io::Instant> log_failed_at_;
+  std::map<uint8_t, LogTrouble> log_troubles_;  // by page
   std::deque<Request> requests_;
   std::array<std::weak_ptr<Link>, seats_max + 1> holders_;
 

@@ -201,18 +201,18 @@ void Drive::make_queues(uint32_t seat) {
 }
 
 void Drive::fetch_log(const Request& request) {
-  if (log_failed_at_ && host_.clock.now() - *log_failed_at_ < log_pause)
+  LogTrouble& earlier = log_troubles_[request.log_page];
+  // The first time, the whole controller may have hung.
+  if (earlier.failures >= request_attempts_max && host_.clock.now() - earlier.last < log_pause)
     return refuse(Code::io,
                   serial_ + " has not answered for its health, and is asked again after a day");
   busy_ = true;
   const Command command{.opcode = nvme_admin_get_log_page,
                         .space = NVME_NSID_ALL,
                         .words = {(request.log_bytes / 4 - 1) << 16 | request.log_page}};
-  controller_->fetch(command, [this](const Result<Completion>& answer) {
-    log_failures_ = answer.ok() ? 0 : log_failures_ + 1;
+  controller_->fetch(command, [this, &earlier](const Result<Completion>& answer) {
+    earlier = {answer.ok() ? 0 : earlier.failures + 1, host_.clock.now()};
     if (!answer.ok()) {
-      // The first time, the whole controller may have hung.
-      if (log_failures_ >= request_attempts_max) log_failed_at_ = host_.clock.now();
       trouble(answer.error());
     } else if (answer->status() != 0) {
       refuse(Code::io,

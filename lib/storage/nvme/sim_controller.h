@@ -55,7 +55,7 @@ class SimController {
   void turn_fatal() { hung_ = fatal_ = true; }
   void vanish();
   void be_not_ready(io::Duration time) { not_ready_until_ = host_.clock.now() + time; }
-  void hang_at_log_pages() { hangs_at_log_pages_ = true; }
+  void hang_at_log_page(uint8_t page) { hanging_log_page_ = page; }
   void lose_interrupts(uint32_t count) { interrupts_to_lose_ = count; }
 
   bool is_enabled() const { return ready_; }
@@ -125,7 +125,7 @@ class SimController {
   Jobs jobs_, spare_jobs_;
   uint32_t configuration_ = 0;
   bool ready_ = false, hung_ = false, fatal_ = false, vanished_ = false, shut_down_ = false;
-  bool hangs_at_log_pages_ = false;
+  int hanging_log_page_ = -1;
   io::Instant not_ready_until_{INT64_MIN};
   uint32_t interrupts_to_lose_ = 0;
   uint64_t fetched_ = 0, forced_ = 0, resets_ = 0;

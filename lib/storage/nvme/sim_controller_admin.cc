@@ -26,7 +26,9 @@ void SimController::administer() {
   while (ring.head != ring.tail) {
     Ring ahead = ring;
     const Command command = take(ahead);
-    if (command.opcode == nvme_admin_get_log_page && hangs_at_log_pages_) return;
+    if (command.opcode == nvme_admin_get_log_page &&
+        static_cast<int>(command.words[0] & 0xff) == hanging_log_page_)
+      return;
     if (command.opcode == nvme_admin_delete_sq) {
       const auto queue = submissions_.find(static_cast<uint16_t>(command.words[0]));
       if (queue != submissions_.end() && queue->second.running > 0) return;

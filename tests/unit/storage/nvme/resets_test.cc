@@ -102,15 +102,16 @@ TEST_CASE("a command waits for a drive that is not ready, but not for ever") {
   CHECK(!rig.await(server.write(0, 3), 32s).ok());
 }
 
-TEST_CASE("a drive that hangs at its log pages is not reset again and again") {
+TEST_CASE("a drive that hangs at a log page is not reset again and again") {
   Rig rig;
   const Server& server = rig.open(1);
-  rig.controller->hang_at_log_pages();
+  rig.controller->hang_at_log_page(1);
   for (int turn = 0; turn < 10; ++turn) {
-    std::optional<bool> is_read;
-    rig.service->read_log("S1", 2, 512, [&](const auto& page) { is_read = page.ok(); });
+    std::vector<bool> is_read;
+    for (const uint8_t page : {1, 2})
+      rig.service->read_log("S1", page, 512, [&](const auto& log) { is_read.push_back(log.ok()); });
     rig.world.run_for(60s);
-    CHECK(is_read == false);
+    CHECK(is_read == std::vector<bool>{false, true});
   }
   CHECK(rig.facts().resets == 2);
   CHECK(rig.await(server.write(0, 1)).ok());
