@@ -45,7 +45,6 @@ class Networks {
   io::Address address() const { return address_; }
   // Also on these, whatever the book says.
   void keep_listening_on(std::vector<std::string> ips);
-  bool listens_on(const std::string& ip) const { return listeners_.contains(ip); }
 
   // Like Net::connect. It tries the next way if one fails or takes 20 ms. The first socket wins.
   [[nodiscard]] std::unique_ptr<io::Net::Attempt> dial(Route route, io::Duration timeout,

@@ -77,9 +77,9 @@ bool Links::is_confined(NodeId node) const {
 }
 
 bool Links::is_own(const std::string& ip) const {
-  if (networks_.listens_on(ip) || ip.starts_with("127.") || ip == "::1") return true;
+  if (ip == networks_.address().host || ip.starts_with("127.") || ip == "::1") return true;
   const auto own = networks_.book().nodes.find(networks_.self().service.node);
-  if (own == networks_.book().nodes.end()) return ip == networks_.address().host;
+  if (own == networks_.book().nodes.end()) return false;
   // sp.toml may spell an IPv6 address otherwise than the kernel.
   return std::ranges::any_of(own->second, [&ip](const std::string& written) {
     if (written == ip || written.find(':') == std::string::npos) return written == ip;

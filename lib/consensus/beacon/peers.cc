@@ -44,6 +44,7 @@ void Peers::follow(const map::Map& map, const std::function<bool(NodeId)>& is_me
     if (options_.addresses.count(node) == 0 || !at->second.address) at->second.address = *address;
     at->second.agreed = *address;
     at->second.agreed_others = others;
+    at->second.has_lost_address = false;
     if (added) at->second.away_since = host_.clock.now();
     if (added) SP_PROBE(beacon_peer_known_from_map);
   };
@@ -55,7 +56,7 @@ void Peers::follow(const map::Map& map, const std::function<bool(NodeId)>& is_me
       return present.second.address == address;
     };
     if (peers_.contains(id) && std::ranges::any_of(map.nodes, has_its_address))
-      peers_.at(id).address.reset();
+      peers_.at(id).has_lost_address = true;
   }
   const raft::Config group = options_.group();
   const uint32_t incarnation = options_.incarnation();
@@ -236,7 +237,8 @@ void Peers::tick() {
     else if (!peer.missed_since)
       peer.missed_since = now;
     const bool ours = node > options_.self || now - peer.away_since > dial_back_after;
-    if (peer.link == 0 && peer.address && ours && now >= peer.dial_at) peer.link = dial(node, peer);
+    if (peer.link == 0 && peer.address && !peer.has_lost_address && ours && now >= peer.dial_at)
+      peer.link = dial(node, peer);
   }
   look_for_moved();
 }

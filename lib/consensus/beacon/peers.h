@@ -82,6 +82,7 @@ class Peers {
     std::string agreed_others;                // map::Node::other_addresses
     std::optional<io::Instant> missed_since;  // it is up, and not connected
     LinkId link = 0;                          // connecting or connected
+    bool has_lost_address = false;            // it was removed, and another node has that
     bool ready = false;
     bool greeted = false;  // its hello came on this connection
     uint64_t log_id = 0;
