@@ -246,8 +246,8 @@ check_disk() {
 make_disk() {
   local options=("${encryption[@]}")
   if [ -n "${serves[$1]}" ] || is_made "$@"; then return; fi
-  # Zeros take hours on a large drive. A file needs them, and they hide what a drive held before it is encrypted.
-  [ -n "$encrypt" ] || on "$1" test -f "$3" </dev/null || options+=(--sparse)
+  # Zeros take hours on a large drive. A file needs them, also behind a loop device, and they hide what a drive held before it is encrypted.
+  [ -n "$encrypt" ] || on "$1" sh -c 'test -f "$1" || losetup "$1" >/dev/null 2>&1' sh "$3" </dev/null || options+=(--sparse)
   on "$1" sp-disk-init --id "$2" "${options[@]}" "${@:3}" >/dev/null </dev/null
 }
 
