@@ -229,6 +229,18 @@ Forecast::ByDisk Forecast::spread(GroupId group, uint64_t bytes) const {
   return parts;
 }
 
+// They are taken to be as large as the average one on a disk that has them.
+uint64_t Forecast::objects_of(const map::DiskSet& set, uint64_t bytes) const {
+  for (const DiskId id : set.acting) {
+    const auto disk = disks_.find(id);
+    if (disk == disks_.end() || disk->second.objects_used == 0) continue;
+    const uint64_t average = used_on(disk->second) / disk->second.objects_used;
+    return std::min(bytes / std::max<uint64_t>(average, limits::block_bytes),
+                    disk->second.objects_used);
+  }
+  return 0;
+}
+
 Forecast::Shift Forecast::shift_of(const Rearrangement& change) const {
   Shift shift;
   for (const auto& [id, after] : change.sets) {
@@ -240,8 +252,11 @@ Forecast::Shift Forecast::shift_of(const Rearrangement& change) const {
     const auto lacking = [&](DiskId disk) {
       return is_among(set->second.acting, disk) ? 0 : bytes;
     };
-    for (const DiskId disk : after)
-      if (!is_among(before, disk)) shift.comes[disk] += lacking(disk) + moving;
+    for (const DiskId disk : after) {
+      if (is_among(before, disk)) continue;
+      shift.comes[disk] += lacking(disk) + moving;
+      shift.objects[disk] += objects_of(set->second, lacking(disk));
+    }
     for (const DiskId disk : before) {
       if (is_among(after, disk)) continue;
       shift.stays_away[disk] += lacking(disk) + moving;
@@ -291,7 +306,26 @@ Status Forecast::judge(const Shift& shift, bool is_relief) {
   return {};
 }
 
-Status Forecast::check(const Rearrangement& change) { return judge(shift_of(change), false); }
+// With many small objects, a disk reaches their limit before it is full of bytes.
+Status Forecast::judge_objects(const Shift& shift) const {
+  for (const auto& [id, more] : shift.objects) {
+    const auto disk = disks_.find(id);
+    if (disk == disks_.end() || more == 0 || disk->second.objects_total == 0) continue;
+    const uint64_t percent = (disk->second.objects_used + more) * 100 / disk->second.objects_total;
+    if (percent > fill_percent_planned)
+      return Error(Code::refused,
+                   fmt::format("disk {} would be {} % full of objects; the limit is {} %", id,
+                               percent, fill_percent_planned));
+  }
+  return {};
+}
+
+Status Forecast::check(const Rearrangement& change) {
+  const Shift shift = shift_of(change);
+  SP_CHECK(judge(shift, false));
+  return judge_objects(shift);
+}
+
 Status Forecast::check_relief(const Rearrangement& change) { return judge(shift_of(change), true); }
 
 Status Forecast::check_undoing(GroupId group) {

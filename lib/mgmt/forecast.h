@@ -63,6 +63,7 @@ class Forecast {
  private:
   struct Shift {
     ByDisk comes, stays_away, leaves;  // stays_away: of what was under way
+    ByDisk objects{};                  // that come with copies
   };
   void estimate_sets();
   void add_copies_and_columns();
@@ -74,7 +75,9 @@ class Forecast {
   ByDisk undone(GroupId also) const;
   Shift shift_of(const Rearrangement& change) const;
   uint64_t under_way(DiskId disk) const;
+  uint64_t objects_of(const map::DiskSet& set, uint64_t bytes) const;
   Status judge(const Shift& shift, bool is_relief);
+  Status judge_objects(const Shift& shift) const;
 
   const map::Map& map_;
   const Usage* usage_;

@@ -350,6 +350,23 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits until the copies fit") {
   CHECK(healed(20));
 }
 
+TEST_CASE_FIXTURE(HealBench, "healing: it waits until the objects fit") {
+  fill(1000);
+  for (member::ServiceReport& service : member.report_list) {
+    member::DiskReport& disk = service.report.disks[0];
+    disk.objects_used = disk.blocks_used / 10;  // 9600 on average
+    disk.objects_total = 12'500;
+  }
+  fail_node(2);
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  CHECK(said().find("% full of objects") != std::string::npos);
+  for (member::ServiceReport& service : member.report_list)
+    service.report.disks[0].objects_total = 20'000;
+  pass(61);
+  CHECK(healed(20));
+}
+
 TEST_CASE_FIXTURE(HealBench, "healing: it waits while the free space is not known") {
   SUBCASE("a set does not answer") { stored->usage.missing = "disk set 1 of group 1: silent"; }
   SUBCASE("a disk has not reported") { member.report_list.pop_back(); }
