@@ -157,6 +157,12 @@ Result<ListColumns> columns_of_header(const ListRow& row, std::vector<std::strin
   return columns;
 }
 
+// "8x3.84TB", "960GB", or the "8x" of "8x 3.84TB".
+bool looks_like_drives(const std::string& cell) {
+  return parse_drives(cell).ok() ||
+         ((cell.ends_with('x') || cell.ends_with('X')) && parse_drives(cell + "1TB").ok());
+}
+
 Result<ListColumns> columns_without_header(const ListRow& row) {
   const size_t count = row.cells.size();
   if (count < 2 || count > 4 || !has_drives(row)) {
@@ -169,6 +175,10 @@ Result<ListColumns> columns_without_header(const ListRow& row) {
   if (count == 3 && parse_number(row.cells[1], UINT64_MAX).ok())
     return at_line(row.line, fmt::format("'{}' can be a rack or a number of drives; add the header "
                                          "'node,rack,size' or 'node,count,size'",
+                                         row.cells[1]));
+  if (count > 2 && looks_like_drives(row.cells[1]))
+    return at_line(row.line, fmt::format("'{}' stands in the place of a rack; write one row for "
+                                         "each kind of drive, such as 'node1,8x3.84TB'",
                                          row.cells[1]));
   ListColumns columns{.count = count};
   columns.of[node_field] = 0;

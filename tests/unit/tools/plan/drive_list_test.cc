@@ -70,6 +70,8 @@ TEST_CASE("a doubtful row is refused with its line and value") {
   const auto refuses = [](const char* text, const std::string& start) {
     CHECK(listed(text).substr(0, start.size()) == start);
   };
+  refuses("a,8x3.84TB,2x960GB\n", "line 1: '8x3.84TB' stands in the place of a rack");
+  refuses("a 8x 3.84TB\n", "line 1: '8x' stands in the place of a rack");
   refuses("a,8,3.84TB\n", "line 1: '8' can be a rack or a number of drives");
   refuses("node,size\r\n\r\na,4T\r\n", "line 3: '4T' can mean");
   refuses("node,size\na,3.84\n", "line 2: '3.84' is 3 B");
