@@ -29,6 +29,8 @@ metrics=$(sp-stat targets | jq -r '.[0].targets[0]')/metrics
 for node in 1 2 3; do
   if sp-mgmt --node "$node" --is-active 2>/dev/null; then active=$node; else passive=$node; fi
 done
+(umask 077 && echo 0123456789abcdef0123456789abcdef >refused.token)
+SP_TOKEN_FILE=$PWD/refused.token sp-mgmt --node "$active" --is-active || fail "a refused token would take the floating address away"
 api=127.0.0.$passive:$api_port
 list=ctrl/1.0/VolumesList
 echo "Authorization: Storpool v1:$(cat cluster/token)" >first.header

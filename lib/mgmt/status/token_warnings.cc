@@ -16,19 +16,29 @@ bool expires_in_use(const map::Token& row, int64_t now_ms) {
          row.expires_ms - now_ms < token_notice_ms && now_ms - row.used_ms < token_notice_ms;
 }
 
+bool has_expired_in_use(const map::Token& row, int64_t now_ms) {
+  return row.expires_ms != 0 && now_ms >= row.expires_ms &&
+         now_ms - row.expires_ms < token_notice_ms && expires_in_use(row, row.expires_ms - 1);
+}
+
 }  // namespace
 
 void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings) {
-  std::vector<std::string> expiring, suspended;
+  std::vector<std::string> expiring, expired, suspended;
   for (const auto& [id, row] : map.tokens) {
     if (row.is_suspended && row.revoked_ms == 0) suspended.push_back(row.name);
     if (expires_in_use(row, now_ms)) expiring.push_back(row.name);
+    if (has_expired_in_use(row, now_ms)) expired.push_back(row.name);
   }
   if (!expiring.empty())
     findings.warn(
         FindingCode::token_ends,
         fmt::format("tokens that are in use expire within 7 days: {}; extend or replace them",
                     some_of(expiring)));
+  if (!expired.empty())
+    findings.warn(FindingCode::token_ends,
+                  fmt::format("tokens that were in use have expired: {}; extend or revoke them",
+                              some_of(expired)));
   if (!suspended.empty())
     findings.warn(
         FindingCode::token_ends,

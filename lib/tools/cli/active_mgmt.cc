@@ -6,13 +6,24 @@
 
 namespace sp::cli {
 
+namespace {
+
+Result<api::Value> ask_for_services(api::ClientOptions options) {
+  options.timeout = std::chrono::seconds(1);
+  return api::Client(std::move(options)).get("ServersListBlocked");
+}
+
+}  // namespace
+
 Status check_active_mgmt(const ClusterOptions& cluster) {
   SP_TRY(const Config config, cluster.load());
   SP_TRY(const NodeConfig node, cluster.own(config));
   SP_TRY(api::ClientOptions options, own_api_options(config, node));
-  options.timeout = std::chrono::seconds(1);
-  api::Client own(std::move(options));
-  SP_TRY(const api::Value services, own.get("ServersListBlocked"));
+  Result<api::Value> answer = ask_for_services(std::move(options));
+  // The floating address serves all tokens, so it must not depend on the one of this node.
+  if (!answer.ok() && answer.error().code() == Code::not_authorised)
+    if (auto local = local_api_options(config, node)) answer = ask_for_services(std::move(*local));
+  SP_TRY(const api::Value services, std::move(answer));
   if (services["clusterStatus"].text_or_empty() == "down")
     return Error(Code::unreachable, fmt::format("node {} sees no quorum", node.id));
   if (!services["mgmt"][std::to_string(node.id)]["active"].boolean_or_false())

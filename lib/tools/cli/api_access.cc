@@ -149,6 +149,12 @@ Result<api::ClientOptions> own_api_options(const Config& config, const NodeConfi
   return options;
 }
 
+std::optional<api::ClientOptions> local_api_options(const Config& config, const NodeConfig& node) {
+  const auto socket = usable_socket(config, node.id);
+  if (!socket) return std::nullopt;
+  return api::ClientOptions{.addresses = {*socket}};
+}
+
 std::string local_socket_path(const Config& config, const NodeConfig& node) {
   const char* const given = std::getenv("RUNTIME_DIRECTORY");
   const bool is_unit = given != nullptr && std::string_view(given).find(mgmt_runtime_directory) !=

@@ -2,6 +2,7 @@
 // Thread rule: any thread. The functions read files.
 #pragma once
 #include <memory>
+#include <optional>
 
 #include "api/client.h"
 #include "api/client_transport.h"
@@ -28,6 +29,8 @@ std::shared_ptr<api::Transport> metrics_transport(const Config& config, NodeId n
 Result<api::ClientOptions> api_options(const Config& config, NodeId node = 0);
 // The same for the management service of one node.
 Result<api::ClientOptions> own_api_options(const Config& config, const NodeConfig& node);
+// The same through its unix socket, without a token. None: this user cannot use the socket.
+std::optional<api::ClientOptions> local_api_options(const Config& config, const NodeConfig& node);
 // Where this process, the management service of `node`, creates its socket.
 std::string local_socket_path(const Config& config, const NodeConfig& node);
 

@@ -130,6 +130,10 @@ TEST_CASE("the last use of a token is agreed seldom, and its end is announced") 
   row.created_ms -= four_weeks_ms;
   row.expires_ms -= four_weeks_ms;
   CHECK(mentions(bench.call("GET", "SpStatus"), "TOKEN-ENDS"));
+  row.expires_ms = row.used_ms + 1;
+  CHECK(mentions(bench.call("GET", "SpStatus"), "were in use have expired"));
+  row.expires_ms -= four_weeks_ms / 2;
+  CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "TOKEN-ENDS"));
 }
 
 TEST_CASE("guessing is slowed, and an outdated program slows nobody") {
