@@ -3,7 +3,10 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
+
+#include <algorithm>
 
 namespace sp::audit {
 
@@ -19,6 +22,17 @@ Status write_whole(const os::Fd& fd, std::string_view text, const std::string& p
     if (written > 0) text.remove_prefix(static_cast<size_t>(written));
   }
   return {};
+}
+
+// The beacon keeps its state on the same file system, and must be able to grow there.
+Status leave_room(const os::Fd& fd, const std::string& path) {
+  constexpr uint64_t reserve_bytes_max = 256 << 20, reserve_divisor = 20;
+  struct statvfs system {};
+  if (fstatvfs(fd.number(), &system) != 0) return {};
+  const uint64_t reserve_bytes =
+      std::min<uint64_t>(reserve_bytes_max, system.f_blocks * system.f_frsize / reserve_divisor);
+  if (system.f_bavail * system.f_frsize >= reserve_bytes) return {};
+  return os::system_error("write " + path + " and leave room for the beacon", ENOSPC);
 }
 
 // A crash may leave a part of a line at the end.
@@ -107,6 +121,7 @@ Status ChainWriter::append(const Record& record) {
     SP_CHECK(open_file());
   }
   if (size_bytes_ == 0) SP_CHECK(delete_oldest_files());
+  SP_CHECK(leave_room(fd_, path_));
   if (Status written = write_whole(fd_, line, path_); !written.ok()) {
     is_loaded_ = ftruncate(fd_.number(), static_cast<off_t>(size_bytes_)) == 0;
     (void)flush();
