@@ -15,7 +15,10 @@ constexpr const char* comments =
     "#      openssl rand -hex 32 >/etc/sp/key; openssl rand -hex 16 >/etc/sp/token\n"
     "#  - state_dir, block_dir, wait_for_room and table_memory are the usual ones. Where they "
     "were\n"
-    "#    others, write them in: the beacon looks for beacon.log in state_dir.\n";
+    "#    others, write them in: the beacon looks for beacon.log in state_dir.\n"
+    "#  - disk_secret, cert_file and tls_port are not in it either. Write them in if they were "
+    "set.\n"
+    "#    Without the right disk_secret, encrypted disks are locked: do not make a new secret.\n";
 
 NodeConfig node_of(const map::Node& row) {
   NodeConfig node;
