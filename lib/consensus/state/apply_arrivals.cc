@@ -346,6 +346,13 @@ Status apply_one(Draft& draft, const Arrive& command) {
   SP_TRY(Arrival* const arrival, expected_arrival(draft, command.id));
   give_up_cuts_of(draft, *arrival);
   SP_TRY(const OwnRows own, rows_for(draft, *arrival, command.manifest));
+  // After an arrival the source frees its copy, which may be the only one by now.
+  std::set<GroupId> groups;
+  for (const auto& [serial, id] : own) groups.insert(draft.find<Volume>(id)->group);
+  for (const GroupId group : groups) {
+    if (!can_read_all(draft.map(), group))
+      return Error(Code::transient, "the copy at the destination cannot be read just now");
+  }
   describe_rows(draft, *arrival, command.manifest, own);
   for (const MovedRow& moved : command.manifest.rows) {
     const VolumeId id = own.at(moved.serial);

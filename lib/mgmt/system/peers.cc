@@ -111,14 +111,15 @@ void ask_state_copies(Core& core, uint64_t index, std::function<void(bool)> done
                           const Result<std::vector<member::ServiceReport>>& reports) {
     if (kept->closed) return;
     if (!reports.ok()) return done(false);
-    size_t newer = 0, older = 0;
+    size_t reporting = 0, newer = 0, older = 0;
     for (const member::ServiceReport& service : *reports) {
       for (const wire::DiskNews& disk : service.report.news.disks) {
-        if (disk.state_index != 0 && kept->member.map().disk_serves(disk.disk))
-          ++(disk.state_index > index ? newer : older);
+        if (!kept->member.map().disk_serves(disk.disk)) continue;
+        ++reporting;
+        if (disk.state_index != 0) ++(disk.state_index > index ? newer : older);
       }
     }
-    done(newer >= older);
+    done(reporting > 0 && newer >= older);
   });
 }
 

@@ -50,7 +50,8 @@ void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json,
 bool is_silent(const Core& core, ClusterId member);
 std::string member_name(const map::Map& map, ClusterId member);
 
-// Whether most disks that keep copies of the state have one that is newer than this index.
+// Whether most disks that keep copies of the state have one that is newer than this index. False
+// while no disk reports.
 void ask_state_copies(Core& core, uint64_t index, std::function<void(bool)> done);
 
 // Rows and commands travel in their own encoding, as hexadecimal text.

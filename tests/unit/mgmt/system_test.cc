@@ -2,6 +2,7 @@
 #include "mgmt/http/member_links.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/passing.h"
+#include "mgmt/system/peers.h"
 #include "token_bench.h"
 
 namespace sp::api::test {
@@ -99,6 +100,24 @@ struct SystemBench : TokenBench {
 };
 
 }  // namespace
+
+TEST_CASE("the disks do not know of a move while none of them reports") {
+  SystemBench bench;
+  const auto disks_know = [&bench] {
+    std::optional<bool> answer;
+    ask_state_copies(bench.api->core(), 5, [&answer](bool knows) { answer = knows; });
+    bench.pass(100ms);
+    return answer.value();
+  };
+  bench.member.report_list.clear();
+  CHECK_FALSE(disks_know());
+  wire::DiskNews& disk = bench.member.report_list.emplace_back().report.news.disks.emplace_back();
+  disk.disk = bench.member.row.disks.begin()->first;
+  disk.state_index = 5;
+  CHECK_FALSE(disks_know());
+  disk.state_index = 6;
+  CHECK(disks_know());
+}
 
 TEST_CASE("a cluster that is in no system shows nothing of one") {
   TokenBench bench({.links = std::make_shared<ScriptedLinks>()});

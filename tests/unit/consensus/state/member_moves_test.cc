@@ -95,6 +95,16 @@ TEST_CASE("an earlier mover cannot change a copy that a later one has made") {
   CHECK_EQ(world.map().cluster.generation_last, 900);
 }
 
+TEST_CASE("volumes do not arrive while their copy cannot be read") {
+  MemberWorld world;
+  world.done(map::ExpectArrival{the_move, other_member});
+  world.done(MemberWorld::begin_copy(2, 0));
+  world.done(world.end_copy(2));
+  for (const NodeId node : {1, 2, 3, 4}) world.done(map::NodeDown{node});
+  world.refused(map::Arrive{the_move, manifest_with(2)}, Code::transient, "cannot be read");
+  CHECK(world.arrival().phase == map::ArrivalPhase::expected);
+}
+
 TEST_CASE("what was copied for another snapshot is discarded") {
   MemberWorld world;
   world.done(map::ExpectArrival{the_move, other_member});
