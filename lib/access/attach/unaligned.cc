@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "platform/base/limits.h"
 
@@ -22,6 +23,7 @@ struct Unaligned::Operation {
   Buffer* into_buffer;  // in place of `into`
   Buffer from_buffer;   // owns `from`
   bool partial;         // covers a part of a block
+  bool ordered;         // it is partial, or has waited: no change of its blocks may pass it
   uint32_t parts;       // under way
   size_t at;            // index in reads_ or active_
   Status status;
@@ -53,6 +55,7 @@ Unaligned::Operation* Unaligned::make(Kind kind, uint64_t offset, uint64_t size,
   operation->from = nullptr;
   operation->into_buffer = nullptr;
   operation->partial = (offset % block != 0 || size % block != 0) && !device_.takes_any_range();
+  operation->ordered = operation->partial;
   operation->parts = 0;
   operation->at = none;
   operation->status = ok_status();
@@ -112,7 +115,7 @@ void Unaligned::discard(uint64_t offset, uint64_t size, Done done) {
 void Unaligned::flush(Done done) { device_.flush(std::move(done)); }
 
 bool Unaligned::conflicts(const Operation& a, const Operation& b) const {
-  if (!a.partial && !b.partial) return false;
+  if (!a.ordered && !b.ordered) return false;
   return round_down(a.offset) < round_up(b.end()) && round_down(b.offset) < round_up(a.end());
 }
 
@@ -129,11 +132,12 @@ void Unaligned::remove(std::vector<Operation*>& list, Operation* operation) {
 }
 
 void Unaligned::enqueue(Operation* operation) {
-  if (operation->partial) ++partial_count_;
-  if (partial_count_ > 0) {
+  if (operation->ordered) ++ordered_count_;
+  if (ordered_count_ > 0) {
     const auto blocks = [&](const Operation* other) { return conflicts(*operation, *other); };
     if (std::any_of(active_.begin(), active_.end(), blocks) ||
         std::any_of(waiting_.begin(), waiting_.end(), blocks)) {
+      if (!std::exchange(operation->ordered, true)) ++ordered_count_;
       waiting_.push_back(operation);
       return;
     }
@@ -215,7 +219,7 @@ void Unaligned::finish(Operation* operation) {
     remove(reads_, operation);
   } else {
     remove(active_, operation);
-    if (operation->partial) --partial_count_;
+    if (operation->ordered) --ordered_count_;
     if (!waiting_.empty()) start_waiting(*operation);
   }
   operation->from_buffer = {};

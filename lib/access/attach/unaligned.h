@@ -2,8 +2,8 @@
 // write that covers part of a block reads the block, changes it and writes it back; such a write
 // and any other write, zeroing or discard of the same block follow one another in the order of
 // their arrival, so that no acknowledged byte is lost between the reading and the writing back.
-// Aligned operations pass straight through and do not wait for each other. Atomicity stays that of
-// the device: a block is old or new.
+// Aligned operations pass straight through, except behind one that had to wait. Atomicity stays
+// that of the device: a block is old or new.
 //
 // One adapter serves all connections to a device, else they could not be ordered: front ends of one
 // device share it. Either the operations end before the adapter goes (idle() tells), or the device
@@ -67,7 +67,7 @@ class Unaligned {
   std::vector<Operation*> active_;   // changes under way
   std::vector<Operation*> waiting_;  // changes that wait for an earlier one, in order of arrival
   std::vector<std::unique_ptr<Operation>> spare_;
-  size_t partial_count_ = 0;  // of both: changes with a part of a block
+  size_t ordered_count_ = 0;  // of both: changes that have a part of a block, or have waited
 };
 
 }  // namespace sp::attach

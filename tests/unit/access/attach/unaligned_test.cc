@@ -205,6 +205,21 @@ TEST_CASE("changes that wait for one another are made in the order of their arri
   CHECK(stage.all_are(stage.content(4096, 4096), 3));
 }
 
+TEST_CASE("an aligned write does not pass an earlier one that waits") {
+  Stage stage(4, 16 << 10);
+  const std::vector<std::byte> part(512, std::byte{1}), older(8192, std::byte{2}),
+      newer(4096, std::byte{3});
+  int done = 0;
+  const auto count = [&](const Status&) { ++done; };
+  stage.bytes.write(0, part, count);
+  stage.bytes.write(0, older, count);  // waits for the part
+  stage.bytes.write(4096, newer, count);
+  CHECK(stage.world.run_until([&] { return done == 3; }, 1s));
+  CHECK(stage.all_are(stage.content(0, 4096), 2));
+  CHECK(stage.all_are(stage.content(4096, 4096), 3));
+  CHECK(stage.bytes.idle());
+}
+
 TEST_CASE("two front ends of a shared device do not undo each other within a block") {
   Stage stage(1, 4096);
   attach::SharedDevice shared(client::make_memory_device(stage.host.host(), 4096));
