@@ -154,6 +154,8 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
         SP_TRY(const os::Fd socket,
                nbd_netlink::negotiate(socket_path, identity_of(key), described));
         if (anew) {
+          // One that could not be taken over still holds writes, and a later start would revive it.
+          for (const uint32_t old : numbers_of(key)) (void)nbd_netlink::disconnect(old);
           SP_TRY(*number, nbd_netlink::connect(described, socket));
         } else {
           SP_TRY(*number, reconnect_left_behind(key, described, socket));
