@@ -15,6 +15,8 @@ constexpr size_t copy_header_bytes = 16, copy_target_bytes = 32, copy_segment_by
 constexpr size_t copy_targets_max = 8, copy_segments_max = 8, copy_list_bytes_max = 1024;
 constexpr uint32_t segment_size_max = 16 << 20, copy_step_bytes = 2 << 20, copies_max = 32;
 constexpr uint8_t by_designator = 0xe4, block_to_block = 0x02;
+// After 15 s a host may have given up this path, and have written the same blocks by another one.
+constexpr auto copy_time_max = std::chrono::seconds(10);
 
 // Null: the host knows of no such export.
 const target::Exported* export_named(const Server& server, Octets descriptor) {
@@ -128,7 +130,8 @@ void step_read(Server& server, Job& job, Outcome& outcome) {
   Copy& copy = *job.copy;
   const Copy::Segment& segment = copy.segments[copy.progress.segments];
   target::Access* const to = access_to(server, copy, segment.to);
-  if (to == nullptr || server.find_export(segment.from) == nullptr)
+  if (to == nullptr || server.find_export(segment.from) == nullptr ||
+      server.now() - copy.began > copy_time_max)
     return server.fail(job, sense::copy_target_unreachable);
   const uint64_t offset = segment.to_offset + job.offset;
   auto written = server.then(job, step_written, copy_failed);
@@ -180,6 +183,7 @@ void extended_copy(Server& server, Job& job) {
     job.reply.status = task_set_full;
     return server.answer(job);
   }
+  copy->began = server.now();
   job.copy = std::move(copy);
   copy_next(server, job);
 }

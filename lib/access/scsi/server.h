@@ -24,6 +24,7 @@ struct Copy {
   std::vector<Segment> segments;
   std::optional<uint8_t> list;  // its identifier, if the host may ask for its progress
   Progress progress;
+  io::Instant began;
   uint64_t segment_bytes = 0;             // that are done of the present one
   VolumeId at = 0;                        // whose part is under way
   std::unique_ptr<target::Access> other;  // to that, if it is another export of this service
@@ -78,6 +79,7 @@ class Server : public std::enable_shared_from_this<Server> {
   static Step answer_good, answer_verdict;
 
   const target::View& view() const { return view_; }
+  io::Instant now() const { return host_.clock.now(); }
   const Nexus& nexus() const { return nexus_; }
   target::Access& access() { return access_; }
   // Null: there is none in the group, or the host may not use it.

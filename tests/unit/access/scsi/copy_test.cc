@@ -111,6 +111,19 @@ TEST_CASE("a copy that is ended while it reads another volume writes nothing") {
   }
 }
 
+TEST_CASE("a copy whose read takes long does not overwrite what another path has written") {
+  Shelf shelf;
+  Initiator host(shelf), other_path(shelf, "iqn.b");
+  shelf.memory[2]->hold(true);
+  const Told& told = start_copy(host, {{2, 1, 0, 0, 8}});
+  shelf.world.run_for(std::chrono::seconds(15));
+  other_path.write(0, blocks_of(8, 1));
+  shelf.memory[2]->hold(false);
+  shelf.settle();
+  CHECK_EQ(told.how(), "0a/0d/02");
+  CHECK(other_path.has(0, blocks_of(8, 1)));
+}
+
 TEST_CASE("the abort of a copy waits for its write to another volume, and no step follows") {
   Shelf shelf;
   Initiator host(shelf), second(shelf, "iqn.a", 2);
