@@ -311,7 +311,10 @@ Status Forecast::judge_objects(const Shift& shift) const {
   for (const auto& [id, more] : shift.objects) {
     const auto disk = disks_.find(id);
     if (disk == disks_.end() || more == 0 || disk->second.objects_total == 0) continue;
-    const uint64_t percent = (disk->second.objects_used + more) * 100 / disk->second.objects_total;
+    // What is on its way is taken to consist of such objects too.
+    const uint64_t average = std::max<uint64_t>(amount_at(shift.comes, id) / more, 1);
+    const uint64_t percent = (disk->second.objects_used + amount_at(copies_, id) / average + more) *
+                             100 / disk->second.objects_total;
     if (percent > fill_percent_planned)
       return Error(Code::refused,
                    fmt::format("disk {} would be {} % full of objects; the limit is {} %", id,
@@ -326,6 +329,7 @@ Status Forecast::check(const Rearrangement& change) {
   return judge_objects(shift);
 }
 
+Status Forecast::check_bytes(const Rearrangement& change) { return judge(shift_of(change), false); }
 Status Forecast::check_relief(const Rearrangement& change) { return judge(shift_of(change), true); }
 
 Status Forecast::check_undoing(GroupId group) {

@@ -43,6 +43,7 @@ class Forecast {
 
   // Each of these is Code::refused, and names the disk, where one would be above the limit.
   Status check(const Rearrangement& change);
+  Status check_bytes(const Rearrangement& change);  // for plans that know nothing of objects
   // Of disks that are added: that is the cure for full ones. It may fill a disk as far as the
   // fullest one is now, and what leaves a disk is taken off.
   Status check_relief(const Rearrangement& change);

@@ -141,7 +141,7 @@ Rearrangement rearrangement_of(const map::Map& map, const Sets& sets) {
 void apply_sets(const ContextPtr& context, const Sets& sets) {
   SpaceCheck check{.refusal = "this plan does not fit", .needs_all = true};
   check.judge = [sets](Forecast& forecast, const map::Map& map) -> Status {
-    const Status fits = forecast.check(rearrangement_of(map, sets));
+    const Status fits = forecast.check_bytes(rearrangement_of(map, sets));
     if (fits.ok()) return {};
     return Error(Code::refused, fits.error().message() + "; make another plan");
   };
