@@ -30,7 +30,8 @@ bool Peers::has_moved(NodeId node, const Peer& peer, uint64_t start_id) const {
 }
 
 bool Peers::is_proved(NodeId node, const Peer& peer, uint64_t start_id) const {
-  if (!peer.address || peer.proved == start_id || SP_PLANTED_BUG(peers_take_any_process))
+  if (!peer.address || peer.has_lost_address || peer.proved == start_id ||
+      SP_PLANTED_BUG(peers_take_any_process))
     return true;
   return has_moved(node, peer, start_id) && (!peer.ready || peer.start_id == start_id);
 }

@@ -77,7 +77,7 @@ std::string trimmed(std::string_view text) {
 std::string scsi_serial(const fs::path& page) {
   std::ifstream file(page, std::ios::binary);
   std::string bytes(1024, '\0');
-  file.read(bytes.data(), std::ssize(bytes));  // an iterator would throw if the drive is pulled
+  file.read(bytes.data(), std::ssize(bytes));  // an iterator raises an exception on an error
   bytes.resize(static_cast<size_t>(file.gcount()));
   return bytes.size() <= 4 ? "" : trimmed(std::string_view(bytes).substr(4));
 }

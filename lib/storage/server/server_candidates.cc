@@ -41,7 +41,8 @@ void ServerImpl::take_candidates() {
   const map::Map& map = context_.map();
   const io::Instant now = context_.now();
   if (candidates_.empty() || map.index == 0) return;
-  if (opening_ != 0 && now - opened_at_ < patience) return;
+  const auto is_recent = [now](const auto& one) { return now - one.second.since < patience; };
+  if (opening_ != 0 && std::ranges::any_of(candidates_, is_recent)) return;
   for (auto at = candidates_.begin(); at != candidates_.end();) {
     const DiskIdentity& identity = at->second.identity;
     const bool behind = std::any_of(candidates_.begin(), candidates_.end(), [&](const auto& other) {

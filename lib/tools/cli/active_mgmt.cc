@@ -18,10 +18,10 @@ Result<api::Value> ask_for_services(api::ClientOptions options) {
 Status check_active_mgmt(const ClusterOptions& cluster) {
   SP_TRY(const Config config, cluster.load());
   SP_TRY(const NodeConfig node, cluster.own(config));
-  SP_TRY(api::ClientOptions options, own_api_options(config, node));
-  Result<api::Value> answer = ask_for_services(std::move(options));
+  auto options = own_api_options(config, node);
+  Result<api::Value> answer = options.ok() ? ask_for_services(*options) : options.error();
   // The floating address serves all tokens, so it must not depend on the one of this node.
-  if (!answer.ok() && answer.error().code() == Code::not_authorised)
+  if (!options.ok() || (!answer.ok() && answer.error().code() == Code::not_authorised))
     if (auto local = local_api_options(config, node)) answer = ask_for_services(std::move(*local));
   SP_TRY(const api::Value services, std::move(answer));
   if (services["clusterStatus"].text_or_empty() == "down")

@@ -176,10 +176,6 @@ Result<ListColumns> columns_without_header(const ListRow& row) {
     return at_line(row.line, fmt::format("'{}' can be a rack or a number of drives; add the header "
                                          "'node,rack,size' or 'node,count,size'",
                                          row.cells[1]));
-  if (count > 2 && looks_like_drives(row.cells[1]))
-    return at_line(row.line, fmt::format("'{}' stands in the place of a rack; write one row for "
-                                         "each kind of drive, such as 'node1,8x3.84TB'",
-                                         row.cells[1]));
   ListColumns columns{.count = count};
   columns.of[node_field] = 0;
   columns.of[size_field] = count - 1;
@@ -267,6 +263,10 @@ Status add_row(const ListRow& row, const ListColumns& columns, bool with_racks,
   const std::string node = cell_of(row, columns, node_field),
                     rack = cell_of(row, columns, rack_field);
   if (node.empty()) return Error(Code::invalid, "the node is empty; name it in every row");
+  if (columns.header.empty() && looks_like_drives(rack))
+    return Error(Code::invalid, fmt::format("'{}' stands in the place of a rack; write one row for "
+                                            "each kind of drive, such as 'node1,8x3.84TB'",
+                                            rack));
   SP_CHECK(check_list_name(node));
   SP_CHECK(check_list_name(rack));
   for (const std::string_view sum : {"total", "totals", "sum", "subtotal", "grand total"})

@@ -71,6 +71,7 @@ TEST_CASE("a doubtful row is refused with its line and value") {
     CHECK(listed(text).substr(0, start.size()) == start);
   };
   refuses("a,8x3.84TB,2x960GB\n", "line 1: '8x3.84TB' stands in the place of a rack");
+  refuses("a,r1,4TB\nb,8x4TB,2x960GB\n", "line 2: '8x4TB' stands in the place of a rack");
   refuses("a 8x 3.84TB\n", "line 1: '8x' stands in the place of a rack");
   refuses("a,8,3.84TB\n", "line 1: '8' can be a rack or a number of drives");
   refuses("node,size\r\n\r\na,4T\r\n", "line 3: '4T' can mean");
