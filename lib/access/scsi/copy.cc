@@ -125,13 +125,27 @@ void step_written(Server& server, Job& job, Outcome&) {
   copy_next(server, job);
 }
 
+bool overwrites_its_source(const Copy& copy) {
+  return std::ranges::any_of(copy.segments, [&copy](const Copy::Segment& written) {
+    return std::ranges::any_of(copy.segments, [&written](const Copy::Segment& read) {
+      return read.from == written.to && read.from_offset < written.to_offset + written.size &&
+             written.to_offset < read.from_offset + read.size;
+    });
+  });
+}
+
+// A host repeats a copy that has failed, so one that has changed its own source must go on.
+bool is_given_up(const Server& server, const Copy& copy) {
+  return server.now() - copy.began > copy_time_max &&
+         (copy.progress.bytes == 0 || !overwrites_its_source(copy));
+}
+
 // What is thin stays thin.
 void step_read(Server& server, Job& job, Outcome& outcome) {
   Copy& copy = *job.copy;
   const Copy::Segment& segment = copy.segments[copy.progress.segments];
   target::Access* const to = access_to(server, copy, segment.to);
-  if (to == nullptr || server.find_export(segment.from) == nullptr ||
-      server.now() - copy.began > copy_time_max)
+  if (to == nullptr || server.find_export(segment.from) == nullptr || is_given_up(server, copy))
     return server.fail(job, sense::copy_target_unreachable);
   const uint64_t offset = segment.to_offset + job.offset;
   auto written = server.then(job, step_written, copy_failed);

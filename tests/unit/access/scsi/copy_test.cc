@@ -124,6 +124,19 @@ TEST_CASE("a copy whose read takes long does not overwrite what another path has
   CHECK(other_path.has(0, blocks_of(8, 1)));
 }
 
+TEST_CASE("a slow copy goes on if it has begun to overwrite its own source") {
+  Shelf shelf;
+  Initiator host(shelf);
+  host.write(0, blocks_of(8, 1));
+  shelf.memory[2]->hold(true);
+  const Told& told = start_copy(host, {{1, 1, 0, 4, 8}, {2, 1, 0, 64, 8}});
+  shelf.world.run_for(std::chrono::seconds(15));
+  shelf.memory[2]->hold(false);
+  shelf.settle();
+  CHECK_EQ(told.how(), "good");
+  CHECK(host.has(4, blocks_of(8, 1)));
+}
+
 TEST_CASE("the abort of a copy waits for its write to another volume, and no step follows") {
   Shelf shelf;
   Initiator host(shelf), second(shelf, "iqn.a", 2);
