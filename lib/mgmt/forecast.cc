@@ -306,15 +306,31 @@ Status Forecast::judge(const Shift& shift, bool is_relief) {
   return {};
 }
 
+Forecast::ByDisk Forecast::objects_under_way() const {
+  ByDisk objects, bytes;
+  for (const auto& [id, set] : map_.sets) {
+    for (const DiskId disk : map::final_target(map_, set)) {
+      if (is_among(set.acting, disk)) continue;
+      bytes[disk] += amount_at(set_bytes_, id);
+      objects[disk] += objects_of(set, amount_at(set_bytes_, id));
+    }
+  }
+  // The disk counts those that have arrived.
+  for (auto& [disk, count] : objects) {
+    if (const uint64_t left = amount_at(copies_, disk); left < bytes[disk])
+      count = count * (left * 100 / bytes[disk]) / 100;
+  }
+  return objects;
+}
+
 // With many small objects, a disk reaches their limit before it is full of bytes.
 Status Forecast::judge_objects(const Shift& shift) const {
+  const ByDisk on_their_way = objects_under_way();
   for (const auto& [id, more] : shift.objects) {
     const auto disk = disks_.find(id);
     if (disk == disks_.end() || more == 0 || disk->second.objects_total == 0) continue;
-    // What is on its way is taken to consist of such objects too.
-    const uint64_t average = std::max<uint64_t>(amount_at(shift.comes, id) / more, 1);
-    const uint64_t percent = (disk->second.objects_used + amount_at(copies_, id) / average + more) *
-                             100 / disk->second.objects_total;
+    const uint64_t then = disk->second.objects_used + amount_at(on_their_way, id) + more;
+    const uint64_t percent = then * 100 / disk->second.objects_total;
     if (percent > fill_percent_planned)
       return Error(Code::refused,
                    fmt::format("disk {} would be {} % full of objects; the limit is {} %", id,

@@ -77,6 +77,7 @@ class Forecast {
   Shift shift_of(const Rearrangement& change) const;
   uint64_t under_way(DiskId disk) const;
   uint64_t objects_of(const map::DiskSet& set, uint64_t bytes) const;
+  ByDisk objects_under_way() const;
   Status judge(const Shift& shift, bool is_relief);
   Status judge_objects(const Shift& shift) const;
 

@@ -367,6 +367,28 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits until the objects fit") {
   CHECK(healed(20));
 }
 
+TEST_CASE_FIXTURE(HealBench, "healing: the objects of an earlier drain count as on their way") {
+  add_node(5);
+  fill(1000);
+  for (member::ServiceReport& service : member.report_list) {
+    member::DiskReport& disk = service.report.disks[0];
+    disk.objects_used = disk.blocks_used / 10;  // 7680 on average
+    disk.objects_total = 13'000;
+  }
+  SUBCASE("one node fits") {
+    fail_node(2);
+    pass(600);
+    CHECK(healed(20));
+  }
+  SUBCASE("two do not") {
+    post("DiskSoftEject/30");
+    post("DiskSoftEject/31");
+    fail_node(2);
+    pass(600);
+    CHECK(said().find("% full of objects") != std::string::npos);
+  }
+}
+
 TEST_CASE_FIXTURE(HealBench, "healing: it waits while the free space is not known") {
   SUBCASE("a set does not answer") { stored->usage.missing = "disk set 1 of group 1: silent"; }
   SUBCASE("a disk has not reported") { member.report_list.pop_back(); }
