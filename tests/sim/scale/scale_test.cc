@@ -55,8 +55,10 @@ TEST_CASE("the map of a client does not grow with the volumes of others") {
 
 TEST_CASE("the turns of a leader at rest grow no faster than the servers") {
   sim::ScaleShape shape = small;
+  shape.phase_ms = 2000;  // some work comes once a second, so a shorter count depends on its start
+  const double turns_of_few = measure(shape).leader_turns_at_rest;
   shape.nodes = 3 * small.nodes;
-  CHECK(measure(shape).leader_turns_at_rest < 4 * of_small().leader_turns_at_rest);
+  CHECK(measure(shape).leader_turns_at_rest < 4 * turns_of_few);
 }
 
 TEST_CASE("a run that charges no CPU time is repeatable") {
