@@ -341,6 +341,7 @@ bool Columns::open(const Seat& seat) {
 // A map that knows this process is no older than any by which a column came to the disk.
 void Columns::sweep(LocalDisk& disk) {
   if (!context_.holds(disk.id) || disk.store->failure()) return;
+  if (disk.keeper && disk.keeper->holds_back_sets()) return;
   for (const store::SetRecord& record : disk.store->sets())
     if (map::is_column(record.set) && !seat_of(context_, disk, record.set))
       remove(disk, record.set);

@@ -345,7 +345,9 @@ void Primary::pump(Copy& copy) {
 // True when there is nothing to wait for.
 bool Primary::load(Write& write) {
   if (write.loading) return false;
-  if (context_.map().is_deleted(write.prepare.record.object.volume)) {
+  const VolumeId layer = map::layer_of_holes(write.prepare.record.object.volume);
+  if (context_.map().is_deleted(layer) &&
+      !(disk_.keeper && disk_.keeper->holds_back_freeing(layer))) {
     // Copies drop such content by themselves, and nobody will read it: as good as discarded.
     SP_PROBE(serve_record_of_deleted_volume);
     write.prepare.record.discard = true;

@@ -26,6 +26,15 @@ void StateFeed::map_changed(const std::vector<map::Change>& changes) {
   Writer out;
   for (const map::Change& change : changes) {
     encoder_.add(out, change);
+    const bool is_of_group =
+        change.table == map::Table::group || change.table == map::Table::coding;
+    if ((is_of_group && !change.row) || change.table == map::Table::loss)
+      sets_given_up_last_ = position() + 1;
+    if (change.table == map::Table::layer) {
+      // A splice gives the parent other children, and may leave its row as it is.
+      if (const auto id = map::decode_value<VolumeId>(change.key))
+        layers_changed_[*id] = layers_changed_[map::parent_of(map(), *id)] = position() + 1;
+    }
     if (change.table != map::Table::volume && change.table != map::Table::lineage) continue;
     if (const auto id = map::decode_value<VolumeId>(change.key))
       volumes_changed_[*id] = volume_changed_last_ = position() + 1;
@@ -45,7 +54,8 @@ void StateFeed::begin_anew() {
   for (const auto& [id, volume] : map().volumes)
     if (!map::is_snapshot(map(), id))
       volumes_changed_.emplace_hint(volumes_changed_.end(), id, first_);
-  volume_changed_last_ = first_;
+  layers_changed_.clear();
+  volume_changed_last_ = came_whole_last_ = sets_given_up_last_ = first_;
   encoder_.begin_at(map());
   for (Made& made : made_) made.image.reset();
 }
@@ -59,7 +69,17 @@ void StateFeed::tick(uint64_t needed) {
   if (mark_.index != 0) mark_ = map::mark_of(map());
   for (Made& made : made_) made.image.reset();
   drop_steps_to(making_ ? std::min(needed, making_->from) : needed);
-  std::erase_if(volumes_changed_, [needed](const auto& entry) { return entry.second <= needed; });
+  const auto is_known = [needed](const auto& entry) { return entry.second <= needed; };
+  std::erase_if(volumes_changed_, is_known);
+  std::erase_if(layers_changed_, is_known);
+}
+
+// The first layer of a volume has the id of the volume, and may have no row of its own.
+bool StateFeed::has_layer_changed(VolumeId layer, uint64_t position) const {
+  if (position < came_whole_last_) return true;
+  const auto found = layers_changed_.find(layer);
+  if (found != layers_changed_.end() && found->second > position) return true;
+  return !map().layers.contains(layer) && has_changed(layer, position);
 }
 
 disk::StateStamp StateFeed::stamp() const {

@@ -52,6 +52,10 @@ class StateFeed {
     const auto found = volumes_changed_.find(volume);
     return found != volumes_changed_.end() && found->second > position;
   }
+  // Whether the holders or the children of a layer may have changed behind a position.
+  bool has_layer_changed(VolumeId layer, uint64_t position) const;
+  // Whether a group or its coding may have ended behind a position, or a loss have been accepted.
+  bool has_given_up_sets(uint64_t position) const { return position < sets_given_up_last_; }
 
   // An image that is at hand until the next tick; null: there is none.
   const Image* image(Form form) const;
@@ -89,6 +93,8 @@ class StateFeed {
   uint64_t bytes_ = 0;                            // of all steps that ever were
   std::map<VolumeId, uint64_t> volumes_changed_;  // the position behind their last change
   uint64_t volume_changed_last_ = 0;
+  std::map<VolumeId, uint64_t> layers_changed_;  // as volumes_changed_
+  uint64_t came_whole_last_ = 0, sets_given_up_last_ = 0;
   std::optional<Making> making_;
   io::Timer slice_timer_;
   Made made_[2];  // by Form

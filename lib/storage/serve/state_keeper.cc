@@ -51,6 +51,12 @@ uint64_t StateKeeper::needed() const {
   return whole_ ? std::min(position_, whole_->position) : position_;
 }
 
+bool StateKeeper::holds_back_freeing(VolumeId layer) {
+  return (layer > copy_.volume_last || feed_.has_layer_changed(layer, position_)) && hurry();
+}
+
+bool StateKeeper::holds_back_sets() { return feed_.has_given_up_sets(position_) && hurry(); }
+
 StateFeed::Form StateKeeper::form() const {
   return store_.format_minor() >= disk::state_journal_minor_least ? StateFeed::Form::journal
                                                                   : StateFeed::Form::plain;

@@ -6,7 +6,9 @@
 // minor 2 has no journal, and gets whole copies only.
 //
 // A write to a volume waits until the copy on its primary's disk says where that write lies: see
-// holds_back(). Thread rule: the server's reactor.
+// holds_back(). Data is freed only when the copy says that nobody needs it. Otherwise a state that
+// is rebuilt from the disks could list a volume or a snapshot whose blocks are gone.
+// Thread rule: the server's reactor.
 #pragma once
 #include <functional>
 #include <memory>
@@ -39,6 +41,10 @@ class StateKeeper {
   bool holds_back(VolumeId volume, VolumeId layer) {
     return (layer > copy_.volume_last || feed_.has_changed(volume, position_)) && hurry();
   }
+  // The same for freeing or replacing blocks of a layer that the map has as deleted, or as a ghost.
+  bool holds_back_freeing(VolumeId layer);
+  // The same for removing disk sets and columns, and for beginning a disk set after a loss.
+  bool holds_back_sets();
 
   // Writes a page and flushes, to see whether the disk takes it.
   void try_disk(Callback<void(Status)> done);

@@ -80,6 +80,7 @@ void ServerImpl::tick() {
   constexpr uint32_t sweep_ticks = 20, mend_ticks = 10 * sweep_ticks;
   constexpr uint32_t admission_ticks = 4, encryption_ticks = 5;
   keep_state();
+  retry_removals();
   care_for_disks();
   keeper_.tick();
   ++ticks_;

@@ -284,7 +284,7 @@ void ServerImpl::sweep() {
   const std::vector<VolumeId> deleted = std::exchange(deleted_, {});
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed || !context_.holds(id)) continue;
-    sweep_sets(*disk);
+    if (!disk->keeper || !disk->keeper->holds_back_sets()) sweep_sets(*disk);
     context_.columns->sweep(*disk);
     sweep_volumes(*disk, deleted);
     choose_sums(context_, *disk);
@@ -345,11 +345,23 @@ void ServerImpl::sweep_volumes(LocalDisk& disk, const std::vector<VolumeId>& del
 
 void ServerImpl::remove_if_deleted(LocalDisk& disk, VolumeId volume) {
   if (!context_.map().is_deleted(volume)) return;
+  if (disk.keeper && disk.keeper->holds_back_freeing(map::layer_of_holes(volume))) {
+    held_removals_.emplace(disk.id, volume);
+    return;
+  }
   if (!removing_volumes_.emplace(disk.id, volume).second) return;
   disk.store->remove_volume(volume, [this, id = disk.id, volume](Status) {
     removing_volumes_.erase({id, volume});
     if ((volume & map::hole_bit) != 0) keeper_.layer_removed(id);
   });
+}
+
+// What is dropped here is found again by sweep_volumes().
+void ServerImpl::retry_removals() {
+  for (const auto& [id, volume] : std::exchange(held_removals_, {})) {
+    LocalDisk* const disk = context_.disk(id);
+    if (disk != nullptr && context_.holds(id)) remove_if_deleted(*disk, volume);
+  }
 }
 
 }  // namespace sp::server

@@ -63,6 +63,7 @@ class ServerImpl final : public Server {
   void sweep_sets(LocalDisk& disk);
   void sweep_volumes(LocalDisk& disk, const std::vector<VolumeId>& deleted);
   void remove_if_deleted(LocalDisk& disk, VolumeId volume);
+  void retry_removals();
   // server_candidates.cc
   static DiskIdentity identity_of(const std::string& path, const OpenedDisk& disk);
   void refuse_disk(wire::Stranger stranger);
@@ -155,8 +156,9 @@ class ServerImpl final : public Server {
   uint32_t ticks_ = 0;
   SetId ticked_first_;
   std::set<std::pair<DiskId, VolumeId>> removing_volumes_;
-  std::vector<VolumeId> deleted_;  // volumes and layers, since the last sweep
-  std::set<SetId> led_;            // whose primary the map has here
+  std::set<std::pair<DiskId, VolumeId>> held_removals_;  // wait for the copy of the state
+  std::vector<VolumeId> deleted_;                        // volumes and layers, since the last sweep
+  std::set<SetId> led_;                                  // whose primary the map has here
   // As of the last map, to tell which changes concern all sets.
   map::Cluster cluster_seen_;
   std::map<DiskId, ServiceId> servers_seen_;

@@ -146,7 +146,17 @@ void Merger::look() {
     end_pass();
 }
 
-// Orders the next step of this object, if it can. False: for more there is no room now.
+// A merge changes what the snapshots of all layers in the row would show.
+bool Merger::may_change_row() const {
+  const map::Map& map = primary_.context_.map();
+  for (VolumeId layer = at_.from; layer != 0; layer = map::parent_of(map, layer)) {
+    if (!orders_.may_free(layer)) return false;
+    if (layer == at_.into) break;
+  }
+  return true;
+}
+
+// Orders the next step of this object, if it can. False: no more can be ordered now.
 bool Merger::visit(uint32_t index) {
   const ObjectId upper{at_.from, index};
   const std::optional<BlockSet> known = present(upper);
@@ -154,6 +164,7 @@ bool Merger::visit(uint32_t index) {
   if (known && known->none() && !has_holes) return true;
   found_ = true;
   if (!known) return true;
+  if (!may_change_row()) return false;
   const BlockSet& content = *known;
   const auto unseen = sweeper_.unseen(at_.from, index);
   if (!unseen) return true;

@@ -74,6 +74,7 @@ class Merger {
   void begin_pass();
   void end_pass();
   void look();
+  bool may_change_row() const;
   bool visit(uint32_t index);
   bool move_holes(ObjectId upper, const BlockSet& content);
   bool move_content(ObjectId upper, const BlockSet& content);

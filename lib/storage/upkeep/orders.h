@@ -25,6 +25,10 @@ class Orders {
   bool is_open(ObjectId object, uint16_t first, uint16_t count) const {
     return primary_.writes_open_to(object, first, count);
   }
+  // The state on the disk has this layer as a ghost with these children (serve/state_keeper.h).
+  bool may_free(VolumeId ghost) const {
+    return !disk().keeper || !disk().keeper->holds_back_freeing(ghost);
+  }
   Version decided_to() const { return primary_.decided_to_; }
   Version ordered_to() const;  // all that is ordered by now is decided with this
 

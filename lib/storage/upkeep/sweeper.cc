@@ -85,6 +85,7 @@ bool Sweeper::step(ObjectId object) {
 // What none of the ghost's children shows. Of one of them it is known what it covers.
 std::optional<BlockSet> Sweeper::hidden(VolumeId ghost, ObjectId known,
                                         const BlockSet& by_known) const {
+  if (!orders_.may_free(ghost)) return std::nullopt;
   const map::Map& map = primary_.context_.map();
   BlockSet blocks = by_known;
   for (const VolumeId child : primary_.context_.facts.above(ghost).children) {

@@ -122,6 +122,9 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   const auto first = static_cast<uint16_t>(end_ > start ? end_ - start : 0);
   const auto count = static_cast<uint16_t>(limits::blocks_per_object - first);
   if (count == 0) return Step::done;
+  // A state that is rebuilt from the disks must have the new size.
+  StateKeeper* const keeper = orders_.disk().keeper.get();
+  if (keeper != nullptr && keeper->holds_back(at_.volume, stand_.layer)) return Step::later;
   const ObjectId top{stand_.layer, index};
   // Nobody can read there: its own content may go before the holes are written.
   Content& content = orders_.content();

@@ -198,6 +198,42 @@ TEST_CASE("only writes to a volume that has changed wait for the copy of the sta
   CHECK(kept.checked_index(medium) == kept.map.index);
 }
 
+TEST_CASE("data is freed only when the copy of the state has the change that allows it") {
+  test::FakeMedium medium = medium_with_homes();
+  Kept kept(medium, 3);
+  map::AllocationGroup group;
+  group.id = 1;
+  kept.agree({map::to_change(group)});
+  kept.settle();
+  StateKeeper& keeper = *kept.keeper;
+  std::function<bool()> is_held = [&] { return keeper.holds_back_freeing(2); };
+  SUBCASE("a layer becomes a ghost") {
+    kept.agree({map::to_change(map::Layer{.id = 2, .children = 1})});
+    CHECK_FALSE(keeper.holds_back_freeing(1));
+    CHECK_FALSE(keeper.holds_back_sets());
+  }
+  SUBCASE("a splice gives a ghost another child") {
+    kept.agree({map::to_change(map::Layer{.id = 3, .parent = 2, .holders = 1})});
+  }
+  SUBCASE("a loss is accepted") {
+    kept.agree({map::to_change(map::Loss{.set = {1, 0}})});
+    is_held = [&] { return keeper.holds_back_sets(); };
+  }
+  SUBCASE("an allocation group goes") {
+    map::Change removal = map::to_change(group);
+    removal.row.reset();
+    kept.agree({removal});
+    is_held = [&] { return keeper.holds_back_sets(); };
+  }
+  SUBCASE("it is not known what has changed") {
+    kept.come_whole();
+    CHECK(keeper.holds_back_sets());
+  }
+  CHECK(is_held());
+  REQUIRE(kept.rig.machine().reactor.run_until([&] { return !is_held(); }));
+  CHECK(kept.checked_index(medium) == kept.map.index);
+}
+
 TEST_CASE("a write waits for the copy when it is not known what has changed") {
   test::FakeMedium medium = medium_with_homes();
   const auto waits = [&medium](Kept& kept) {

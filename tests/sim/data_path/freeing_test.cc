@@ -1,0 +1,87 @@
+// A disk frees data only when its copy of the agreed state says that nobody needs the data. A state
+// that is rebuilt from the disks then lists nothing whose blocks are gone.
+#include <functional>
+
+#include "layer_rig.h"
+
+namespace sp::sim {
+
+namespace {
+
+struct FreeingRig : LayerRig {
+  void write_blocks(uint64_t first, uint64_t end) {
+    for (uint64_t block = first; block < end; ++block) REQUIRE(write(block, ++last_stamp).ok());
+  }
+
+  uint64_t state_index_of_primary() {
+    const DiskId primary = control.map().sets.begin()->second.acting.front();
+    for (ServerProcess& process : servers) {
+      const member::Report report = process.server->make_report();
+      for (const wire::DiskNews& news : report.news.disks)
+        if (news.disk == primary) return news.state_index;
+    }
+    return 0;
+  }
+
+  // Another ghost appears first, so that the change meets each phase of the periodic work.
+  void check_state_comes_first(VolumeId layer, io::Duration phase,
+                               const std::function<void()>& change) {
+    world.run_for(seconds(5));
+    agree(map::DeleteVolume{take(clients[1].volume_id, "other")});
+    world.run_for(phase);
+    const size_t before = held(layer);
+    change();
+    const uint64_t changed = control.map().index;
+    REQUIRE(world.run_until([&] { return held(layer) != before; }, seconds(10)));
+    CHECK_GE(state_index_of_primary(), changed);
+  }
+};
+
+void in_each_phase(const std::function<void(FreeingRig&, io::Duration)>& scenario) {
+  for (int phase_ms = 0; phase_ms < 2000; phase_ms += 250) {
+    CAPTURE(phase_ms);
+    FreeingRig rig;
+    rig.write_blocks(0, 8);
+    scenario(rig, milliseconds(phase_ms));
+  }
+}
+
+}  // namespace
+
+TEST_CASE("a deleted layer is removed only when the disk has the state without it") {
+  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+    rig.end_client(rig.clients[0], Death::process);
+    rig.control.detach(rig.source, rig.clients[0].id);
+    rig.check_state_comes_first(rig.source, phase,
+                                [&rig] { rig.agree(map::DeleteVolume{rig.source}); });
+  });
+}
+
+TEST_CASE("a deleted snapshot is swept only when the disk has the state without it") {
+  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+    const VolumeId snapshot = rig.take(rig.source, "snapshot");
+    rig.write_blocks(0, 4);
+    rig.check_state_comes_first(rig.source, phase, [&] { rig.agree(map::DeleteVolume{snapshot}); });
+  });
+}
+
+TEST_CASE("a deleted snapshot gets merged blocks only when the disk has the state without it") {
+  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+    const VolumeId lower = rig.take(rig.source, "lower");
+    rig.write_blocks(8, 12);
+    rig.agree(map::DeleteVolume{rig.take(rig.source, "upper")});
+    rig.check_state_comes_first(rig.source, phase, [&] { rig.agree(map::DeleteVolume{lower}); });
+  });
+}
+
+TEST_CASE("a volume is trimmed only when the disk has the state with its new size") {
+  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+    map::UpdateVolume shrink;
+    shrink.volume = rig.source;
+    shrink.size_bytes = 4 * limits::block_bytes;
+    shrink.shrink_ok = true;
+    rig.check_state_comes_first(rig.source, phase, [&] { rig.agree(shrink); });
+  });
+}
+
+}  // namespace sp::sim
