@@ -2,6 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+
 namespace sp::api {
 
 namespace {
@@ -17,6 +21,16 @@ std::string healing_disks_text(const std::vector<DiskId>& disks) {
 Severity severity_of_hindrance(map::Hindrance kind) {
   using enum map::Hindrance;
   return kind == off || kind == maintenance || kind == delay ? Severity::note : Severity::warning;
+}
+
+// Also between two epochs of a disk set, when no copy is recovering.
+bool lacks_copies(const map::Map& map) {
+  const auto serves = [&map](DiskId disk) { return map.disk_serves(disk); };
+  return map::is_rebuilding(map) || std::ranges::any_of(map.sets, [&](const auto& entry) {
+           const map::DiskSet& set = entry.second;
+           return std::ranges::count_if(set.acting, serves) <
+                  std::ranges::count_if(map::final_target(map, set), serves);
+         });
 }
 
 }  // namespace
@@ -37,9 +51,9 @@ void healing_warnings(const map::Map& map, const HealingWatch& watch, io::Instan
   for (const auto& [disk, care] : map.disk_care)
     if (map::is_healed(map, disk) && !map.disk_serves(disk)) healed.push_back(disk);
   if (healed.empty()) return;
-  findings.note(FindingCode::healing, fmt::format("the copies of {} {} rebuilt on other disks",
-                                                  healing_disks_text(healed),
-                                                  map::is_rebuilding(map) ? "are being" : "were"));
+  findings.note(FindingCode::healing,
+                fmt::format("the copies of {} {} rebuilt on other disks",
+                            healing_disks_text(healed), lacks_copies(map) ? "are being" : "were"));
 }
 
 }  // namespace sp::api

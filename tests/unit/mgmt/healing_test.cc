@@ -140,6 +140,9 @@ TEST_CASE_FIXTURE(HealBench, "healing: a disk that stays down is rebuilt after t
   pass(2);
   CHECK_EQ(targets(20), 0);
   CHECK_EQ(said(), "note: the copies of disk 20 are being rebuilt on other disks");
+  // A disk set begins its recovery only after its new epoch is active.
+  for (auto& [id, set] : member.row.sets) set.recovering.clear();
+  CHECK_EQ(said(), "note: the copies of disk 20 are being rebuilt on other disks");
   recover();
   CHECK(is_whole());
   CHECK_EQ(said(), "note: the copies of disk 20 were rebuilt on other disks");
