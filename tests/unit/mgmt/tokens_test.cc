@@ -136,6 +136,27 @@ TEST_CASE("the last use of a token is agreed seldom, and its end is announced") 
   CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "TOKEN-ENDS"));
 }
 
+TEST_CASE("the status names a rotated token whose old secret is still in use") {
+  constexpr int64_t hour_ms = 3'600'000;
+  const auto gate = std::make_shared<Gate>();
+  gate->set_tokens("secret-token", "");
+  TokenBench bench({gate});
+  bench.token("a", "'role':'viewer'");
+  map::Token& row = bench.member.row.tokens.at(2);
+  const int64_t now_ms = row.created_ms;
+  const auto is_named = [&] { return mentions(bench.call("GET", "SpStatus"), "old secrets"); };
+  row.old_until_ms = now_ms + hour_ms;
+  CHECK_FALSE(is_named());
+  row.old_used_ms = now_ms - hour_ms;
+  CHECK(is_named());
+  row.used_ms = now_ms;
+  CHECK_FALSE(is_named());
+  row.old_used_ms = now_ms - 1;
+  CHECK(is_named());
+  row.old_until_ms = now_ms - 1;
+  CHECK_FALSE(is_named());
+}
+
 TEST_CASE("guessing is slowed, and an outdated program slows nobody") {
   const auto gate = std::make_shared<Gate>();
   gate->set_tokens("secret-token", "");
