@@ -58,6 +58,7 @@ struct Core : std::enable_shared_from_this<Core> {
     // By template at the destination. Known only for moves that this process has begun.
     std::map<std::string, uint64_t> bytes_left;
     std::optional<io::Instant> stuck_since;
+    std::optional<io::Instant> refused_since;  // it is handed over, and cannot arrive
   };
   std::map<map::MoveId, Departing> departures;
   std::list<std::pair<io::Timer, std::function<void()>>> delayed;

@@ -53,19 +53,30 @@ std::set<GroupId> groups_of(const map::Map& map, const map::Departure& departure
 
 }  // namespace
 
-DepartureWork::DepartureWork(api::Core& core, map::MoveId id, Links links)
+DepartureWork::DepartureWork(api::Core& core, map::MoveId id, Links links, Progress progress)
     : core_(core),
       id_(id),
       links_(std::move(links)),
       pause_(core.host.reactor),
       room_watch_(core.host.reactor),
       patience_(core.host.reactor),
+      positions_(std::move(progress.positions)),
+      is_ready_(progress.is_ready),
       hold_ms_(hold_first_ms) {}
 
 DepartureWork::~DepartureWork() = default;
 
 bool DepartureWork::is_stuck() const {
   return troubles_ >= troubles_when_stuck || slow_rounds_ >= slow_rounds_when_stuck;
+}
+
+DepartureWork::Progress DepartureWork::progress() const {
+  Progress now{positions_, is_ready_};
+  for (const Copying& one : copying_) {
+    if (one.work)
+      now.positions[{one.step.item.target, one.step.item.since, one.copy}] = one.work->position();
+  }
+  return now;
 }
 
 const map::Departure* DepartureWork::row() const {
@@ -163,7 +174,7 @@ void DepartureWork::note_progress() {
   }
 }
 
-// A move that waits also copies a short pass now and then. That is no progress.
+// A move that waits also copies a short pass or a new snapshot now and then. That is no progress.
 void DepartureWork::watch_progress() {
   note_progress();
   uint64_t position = 0;
@@ -174,7 +185,7 @@ void DepartureWork::watch_progress() {
   api::Core::Departing& news = core_.departures[id_];
   if (position != *before) {
     troubles_ = 0;
-    news.stuck_since.reset();
+    if (is_ready_) news.stuck_since.reset();
     return news.waits_for.clear();
   }
   if (!news.stuck_since) news.stuck_since = core_.host.clock.now();
@@ -252,7 +263,7 @@ void DepartureWork::end_copies() {
   troubles_ = 0;
   note_progress();
   watched_position_.reset();
-  if (copying_.front().step.is_kept) core_.departures[id_].stuck_since.reset();
+  if (copying_.front().step.is_kept && is_ready_) core_.departures[id_].stuck_since.reset();
   map::EndCopy end{id_};
   map::Arrival after = *arrival_;
   for (const Copying& one : copying_) {
@@ -391,7 +402,12 @@ void DepartureWork::announce() {
   if (arrival_ && arrival_->phase == map::ArrivalPhase::arrived) return settle();
   tell({map::Arrive{id_, manifest(), map().cluster.generation_last}}, "",
        [this](const Result<api::Value>& answer) {
-         if (answer.ok()) return step_over();
+         auto& refused_since = core_.departures[id_].refused_since;
+         if (answer.ok()) {
+           refused_since.reset();
+           return step_over();
+         }
+         if (!refused_since) refused_since = core_.host.clock.now();
          // The state of the destination was rebuilt, and lacks the copy.
          if (answer.error().code() == Code::not_found) return revoke(true);
          trouble(answer.error());
@@ -515,10 +531,7 @@ void DepartureWork::wait(const std::string& why, io::Duration length) {
 // Answers to what is open are dropped.
 void DepartureWork::trouble(const Error& why) {
   step_ = std::make_unique<Lifetime>();
-  for (const Copying& one : copying_) {
-    if (one.work)
-      positions_[{one.step.item.target, one.step.item.since, one.copy}] = one.work->position();
-  }
+  positions_ = progress().positions;
   copying_.clear();
   watched_position_.reset();
   awaits_attachments_ = false;

@@ -23,10 +23,17 @@ class DepartureWork {
   // The link to this cluster, or to a destination. An error says what it waits for.
   using Links = std::function<Result<std::shared_ptr<MoverLink>>(ClusterId cluster)>;
 
-  DepartureWork(api::Core& core, map::MoveId id, Links links);
+  // What a move keeps while other moves have its place.
+  struct Progress {
+    std::map<std::array<VolumeId, 3>, uint64_t> positions;  // by target, `since` and copy
+    bool is_ready = true;  // the last check found nothing in the way
+  };
+
+  DepartureWork(api::Core& core, map::MoveId id, Links links, Progress progress);
   ~DepartureWork();
   void look();
   bool is_stuck() const;  // it has failed several times in a row, or does not get to its end
+  Progress progress() const;
 
  private:
   struct Copying {
@@ -85,12 +92,12 @@ class DepartureWork {
   bool awaits_attachments_ = false;
   size_t copies_open_ = 0;
   std::optional<uint64_t> watched_position_;  // of these copies together, at the last look
-  std::map<std::array<VolumeId, 3>, uint64_t> positions_;  // by target, `since` and copy
+  decltype(Progress::positions) positions_;
 
   std::optional<io::Instant> pass_begun_;
   uint64_t pass_bytes_ = 0;
   bool may_hold_ = false;  // the last pass was short enough
-  bool is_ready_ = true;   // the last check found nothing in the way
+  bool is_ready_;          // as in Progress
   bool was_held_ = false;  // for the pass that runs
   uint32_t passes_ = 0, slow_rounds_ = 0, hold_ms_;
   bool is_confirmed_ = false;  // no server serves the volumes any more

@@ -45,6 +45,7 @@ void Departures::look() {
   std::erase_if(core_.departures, is_over);
   if (!core_.in_place() || map().departures.empty()) {
     works_.clear();
+    gave_way_.clear();  // another service may change the copies meanwhile
     guests_.clear();
     own_.reset();
     return;
@@ -75,13 +76,14 @@ void Departures::drop_outdated_guests() {
 void Departures::fill_places() {
   const auto start = [this](map::MoveId id) {
     works_[id] = std::make_unique<DepartureWork>(
-        core_, id, [this](ClusterId cluster) { return link_to(cluster); });
+        core_, id, [this](ClusterId cluster) { return link_to(cluster); },
+        std::exchange(gave_way_[id].progress, {}));
   };
   std::vector<std::tuple<uint64_t, uint64_t, map::MoveId>> waiting;
   for (const auto& [id, row] : map().departures) {
     if (works_.contains(id)) continue;
     if (needs_place(row))
-      waiting.emplace_back(gave_way_[id], row.begun_index, id);
+      waiting.emplace_back(gave_way_[id].turn, row.begun_index, id);
     else
       start(id);
   }
@@ -89,7 +91,7 @@ void Departures::fill_places() {
   for (auto at = works_.begin(); at != works_.end();) {
     const bool has_place = needs_place(map().departures.at(at->first));
     if (has_place && !waiting.empty() && at->second->is_stuck()) {
-      gave_way_[at->first] = ++turns_;
+      gave_way_[at->first] = {++turns_, at->second->progress()};
       at = works_.erase(at);
       continue;
     }

@@ -25,6 +25,11 @@ class Departures {
     std::shared_ptr<MoverLink> link;
   };
 
+  struct Waiting {
+    uint64_t turn = 0;  // in which it gave way; the later, the higher
+    DepartureWork::Progress progress;
+  };
+
   const map::Map& map() const { return core_.member.map(); }
   void look();
   void drop_outdated_guests();
@@ -38,7 +43,7 @@ class Departures {
   std::shared_ptr<MoverLink> own_;
   std::map<ClusterId, Guest> guests_;
   std::map<map::MoveId, std::unique_ptr<DepartureWork>> works_;
-  std::map<map::MoveId, uint64_t> gave_way_;  // the later, the higher
+  std::map<map::MoveId, Waiting> gave_way_;
   uint64_t turns_ = 0;
 };
 

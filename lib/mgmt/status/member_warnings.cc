@@ -11,6 +11,8 @@ namespace sp::api {
 
 namespace {
 
+constexpr auto refused_after = std::chrono::seconds(10);  // longer than an election
+
 std::string_view shown_state(const map::SystemMember& member, bool is_unreachable) {
   if (member.is_lost) return map::state_text(map::MemberState::forgotten);
   if (member.is_leaving) return "leaving";
@@ -32,6 +34,27 @@ void add_waiting_moves(Context& context, Findings& findings) {
     findings.critical(FindingCode::move_waits,
                       fmt::format("{} cannot be used until cluster '{}' answers, because it may be "
                                   "the new owner: start that cluster",
+                                  some_of(names), member_name(map, member)));
+}
+
+// The other member answers, but does not take the volumes.
+void add_refused_moves(Context& context, Findings& findings) {
+  const map::Map& map = context.map();
+  std::map<ClusterId, std::vector<std::string>> refused;
+  for (const auto& [id, row] : map.departures) {
+    const auto news = context.core().departures.find(id);
+    if (row.phase != map::DeparturePhase::handed_over || is_silent(context.core(), row.to) ||
+        news == context.core().departures.end())
+      continue;
+    const auto& since = news->second.refused_since;
+    if (!since || context.host().clock.now() - *since < refused_after) continue;
+    for (const VolumeId volume : row.volumes)
+      refused[row.to].push_back(shown_name(map, map.volumes.at(volume)));
+  }
+  for (const auto& [member, names] : refused)
+    findings.critical(FindingCode::move_waits,
+                      fmt::format("{} cannot be used until cluster '{}' takes over: "
+                                  "'sp-volume moving' says why it does not",
                                   some_of(names), member_name(map, member)));
 }
 
@@ -95,6 +118,7 @@ void put_system(Json& json, Context& context, Findings& findings) {
                     unreachable_text(*peer, "no answer for more than 5 s"));
   }
   add_waiting_moves(context, findings);
+  add_refused_moves(context, findings);
   add_stalled_moves(context, findings);
 }
 

@@ -89,6 +89,60 @@ TEST_CASE("a machine that is put into a plan during its move stays, and the stat
   move.rig.verify(move.disk);
 }
 
+TEST_CASE("new snapshots of a volume do not hide that its move waits") {
+  PausedMove move(41);
+  for (int minute = 0; minute < 6; ++minute) {
+    move.rig.snapshot(0, move.disk, fmt::format(R"({{"name":"minute{}"}})", minute));
+    move.rig.pass(1min);
+  }
+  REQUIRE_GE(move.rig.map(1).arrivals.begin()->second.snapshots.size(), 6);
+  CHECK(is_stalled(move.rig));
+}
+
+TEST_CASE("the status names a volume that is handed over to a copy that cannot be read") {
+  PausedMove move(42);
+  SystemRig& rig = move.rig;
+  move.go_on();
+  rig.until([&] { return rig.is_in_phase(0, map::DeparturePhase::handed_over); });
+  rig.net.lost_steps = {"move"};
+  kill_first_disk(rig, 1);
+  rig.net.lost_steps.clear();
+  rig.pass(20s);
+  REQUIRE(shows_reason(rig, "cannot be read"));
+  const std::string status = api::to_json(SystemRig::ok(rig.get(0, "SpStatus"))["warnings"]);
+  CHECK_NE(status.find("disk cannot be used until cluster 'm1' takes over"), std::string::npos);
+}
+
+TEST_CASE("a move that gave its place to others continues where it was") {
+  constexpr uint64_t filled_bytes = 20u << 20;
+  SystemRig rig(43, 2, SystemRig::setup_of(1));
+  const std::string id = rig.create(0, "large");
+  SystemRig::ok(rig.reassign(0, id, "rw"));
+  rig.until([&] { return rig.hosts[0].find(id) != nullptr; });
+  fill(rig, 0, id, 0, filled_bytes);
+  const VolumeId large = rig.row_in(0, id)->id;
+  SystemRig::ok(rig.move(0, id, 1, R"(,"bw":524288)"));
+  const map::MoveId move = rig.map(0).departures.begin()->first;
+  const auto position = [&] {
+    const auto& positions =
+        rig.active_service(0)->service->api().core().departures.at(move).positions;
+    return positions.contains(large) ? positions.at(large) : 0;
+  };
+  rig.pass(1s);
+  rig.until([&] { return position() >= filled_bytes / 2; });
+
+  rig.net.lost_steps = {"move"};
+  for (const char* name : {"second", "third"}) SystemRig::ok(rig.move(0, rig.create(0, name), 1));
+  rig.net.lost_steps = {"check"};
+  rig.pass(2min);
+  const uint64_t reached = position();
+  REQUIRE_LT(reached, filled_bytes);
+  rig.net.lost_steps.clear();
+  rig.until([&] { return position() != reached; });
+  CHECK_GT(position(), reached);
+  rig.until_moved(id, 1);
+}
+
 TEST_CASE("a volume is not handed over to a copy that cannot be read, or that has lost data") {
   PausedMove move(32);
   SystemRig& rig = move.rig;
