@@ -108,19 +108,22 @@ struct AttachManager::Making {
 };
 
 // Taking the device over would let the kernel repeat writes that were fenced, over newer ones.
-void AttachManager::make_anew(std::unique_ptr<Making> making) {
+void AttachManager::make_anew(std::unique_ptr<Making> making, bool keeps_socket) {
   const uint64_t id = making->spec.id;
   Driver* chosen = making->driver;
   host_.log.warning("a device of an earlier attachment is made anew; what had it open gets errors",
                     {{"volume", id}});
-  chosen->destroy(id, true, [this, making = std::move(making)](Status status) {
+  Driver::Done create = [this, making = std::move(making)](Status status) {
+    if (status.ok()) given_up_.erase(making->spec.id);
     if (!status.ok())
       left_behind_.try_emplace(making->spec.id, making->driver->way());
     else
       status = mark(making->spec.id, making->generation);
     if (!status.ok()) return making->created.call_once(std::move(status).error());
     making->driver->create(making->spec, std::move(making->device), std::move(making->created));
-  });
+  };
+  if (keeps_socket) return chosen->abandon(id, std::move(create));
+  chosen->destroy(id, true, std::move(create));
 }
 
 void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockDevice> device,
@@ -138,7 +141,8 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
   const auto left = left_behind_.find(request.id);
   const bool taken_over =
       status.ok() && left != left_behind_.end() && left->second == chosen->way();
-  const bool anew = taken_over && outdated(request);
+  const bool is_fenced = taken_over && outdated(request);
+  const bool anew = is_fenced || (taken_over && given_up_.contains(request.id));
   if (status.ok() && !anew) status = mark(request.id, request.generation);
   if (!status.ok()) {
     struct Refusal {
@@ -165,16 +169,23 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
     std::string name;
     Attached attached;
   };
-  auto created = [this, has_socket, id = request.id,
+  const bool revives = taken_over && !anew && chosen->way() != Way::vhost;
+  auto created = [this, has_socket, revives, way = chosen->way(), id = request.id,
                   pending = std::make_unique<Pending>(Pending{request.name, std::move(attached)})](
                      Result<std::string> node) {
+    // The kernel may still hold writes of the old device, so it has to end before another is made.
+    if (!node.ok() && revives) {
+      left_behind_[id] = way;
+      given_up_.insert(id);
+    }
     // A virtual machine may still wait at the socket.
     if (!node.ok() && has_socket) left_behind_.try_emplace(id, Way::vhost);
     made(pending->name, std::move(node), std::move(pending->attached));
   };
   if (anew)
     make_anew(std::make_unique<Making>(
-        Making{chosen, spec, request.generation, std::move(device), std::move(created)}));
+                  Making{chosen, spec, request.generation, std::move(device), std::move(created)}),
+              !is_fenced);
   else if (taken_over)
     chosen->take_over(spec, std::move(device), std::move(created));
   else
@@ -372,6 +383,7 @@ void AttachManager::take_down_left_behind(bool force, Done done, const std::set<
       sweeping_.erase(id);
       if (status.ok()) {
         left_behind_.erase(id);
+        given_up_.erase(id);
         forget_mark(id);
         host_.log.info("device of an earlier life taken down", {{"volume", id}});
       } else if (sweep->first_error.ok()) {

@@ -101,7 +101,7 @@ class AttachManager {
   bool outdated(const AttachRequest& request) const;
   Status mark(uint64_t id, uint32_t generation) const;
   void forget_mark(uint64_t id);
-  void make_anew(std::unique_ptr<Making> making);
+  void make_anew(std::unique_ptr<Making> making, bool keeps_socket);
   void made(const std::string& name, Result<std::string> node, Attached attached);
   Result<std::string> link(const AttachedDevice& device) const;
   void tell(const AttachedDevice& device) const;
@@ -115,6 +115,7 @@ class AttachManager {
   std::vector<std::unique_ptr<Driver>> drivers_;
   std::map<uint64_t, Way> left_behind_;
   std::set<uint64_t> sweeping_;  // those of them that are being taken down
+  std::set<uint64_t> given_up_;  // those of them that could not be taken over
   std::map<std::string, AttachedDevice> devices_;
 };
 

@@ -63,6 +63,9 @@ class Driver {
   // for operations that are under way: the BlockDevice is destroyed first. A device still being
   // created or taken over: Code::transient.
   virtual void destroy(uint64_t id, bool force, Done done) = 0;
+  // Takes down by force a device that is not served. A virtual machine at its socket goes on
+  // waiting.
+  virtual void abandon(uint64_t id, Done done) { destroy(id, true, std::move(done)); }
 
   // Answers what was taken from the kernel and takes nothing more, so that a successor can go on
   // where the kernel does not repeat requests. `done` may run inside the call. Only destroying the

@@ -270,6 +270,7 @@ class DevicesAndSockets final : public Driver {
   Way way() const override { return devices_->way(); }
   std::vector<uint64_t> left_behind() override { return devices_->left_behind(); }
   void rest(Callback<void()> done) override { devices_->rest(std::move(done)); }
+  void abandon(uint64_t id, Done done) override { devices_->abandon(id, std::move(done)); }
 
   void create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice> device,
               Created created) override {

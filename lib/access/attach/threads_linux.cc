@@ -96,6 +96,12 @@ class Threads::Forwarder final : public Driver {
       parts.drivers[index]->destroy(id, force, ended);
     });
   }
+  void abandon(uint64_t id, Done done) override {
+    Lane& lane = threads_.lane_of(static_cast<DeviceId>(id));
+    lane.worker->post([index = index_, id, ended = on_main(std::move(done))](Worker::Parts& parts) {
+      parts.drivers[index]->abandon(id, ended);
+    });
+  }
   void resized(uint64_t id, Done done) override {
     Lane& lane = threads_.lane_of(static_cast<DeviceId>(id));
     lane.worker->post([index = index_, id, ended = on_main(std::move(done))](Worker::Parts& parts) {

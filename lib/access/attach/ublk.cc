@@ -271,12 +271,14 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
         host_.host().log.warning(
             "device cannot be taken over and is made anew; what had it open gets errors",
             {{"volume", id}, {"why", status.error().message()}});
-        const auto make_anew = [this, spec, setup](const Status&) {
+        const auto make_anew = [this, spec, setup](const Status& cleared) {
           auto kept = std::move(volumes_.at(spec.id)->device);
           volumes_.erase(spec.id);
-          create(spec, std::move(kept), std::move(setup->created));
+          if (cleared.ok()) return create(spec, std::move(kept), std::move(setup->created));
+          kept.reset();
+          setup->created.call_once(cleared.error());
         };
-        if (!setup->number) return make_anew(status);  // there is nothing to take down
+        if (!setup->number) return make_anew(ok_status());  // there is nothing to take down
         take_down(id, *setup->number, true, make_anew);
       });
 }

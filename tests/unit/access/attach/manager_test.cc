@@ -21,6 +21,7 @@ struct Kernel {
   std::vector<std::string> calls;
   bool in_use = false;
   bool broken = false;
+  bool stuck = false;  // a device cannot be abandoned
 };
 
 class FakeDriver final : public Driver {
@@ -43,6 +44,11 @@ class FakeDriver final : public Driver {
     const bool refused = kernel_.in_use && !force;
     if (!refused) kernel_.devices.erase(id);
     answer(refused ? Status(Error(Code::refused, "in use")) : ok_status(), std::move(done));
+  }
+  void abandon(uint64_t id, Done done) override {
+    kernel_.calls.push_back("abandon " + std::to_string(id));
+    if (!kernel_.stuck) kernel_.devices.erase(id);
+    answer(kernel_.stuck ? Status(Error(Code::io, "stuck")) : ok_status(), std::move(done));
   }
   void resized(uint64_t id, Done done) override {
     kernel_.calls.push_back("resized " + std::to_string(id));
@@ -261,4 +267,25 @@ TEST_CASE("a renamed volume keeps its device") {
   CHECK_FALSE(stage.outcome([&](auto done) { stage.manager->resized("fresh", done); }).has_value());
   CHECK(stage.first.calls.back() == "resized 7");
   CHECK_FALSE(stage.detach("fresh").has_value());
+}
+
+TEST_CASE("a device that could not be taken over ends before another is made") {
+  ManagerStage stage;
+  REQUIRE(stage.attach({"vol", 7, "", false, Way::fuse}).ok());
+  stage.restart();
+  stage.second.broken = true;
+  CHECK_FALSE(stage.attach({"vol", 7}).ok());
+  CHECK(stage.manager->left_behind() == std::map<uint64_t, Way>{{7, Way::fuse}});
+  stage.second.broken = false;
+  stage.second.stuck = true;
+  CHECK_FALSE(stage.attach({"vol", 7}).ok());
+  stage.second.stuck = false;
+  REQUIRE(stage.attach({"vol", 7}).ok());
+  // "force 7" would cut off a virtual machine at the socket.
+  CHECK(stage.second.calls ==
+        std::vector<std::string>{"create 7", "take over 7", "abandon 7", "abandon 7", "create 7"});
+  CHECK(stage.first.calls.empty());
+  stage.restart();
+  REQUIRE(stage.attach({"vol", 7}).ok());
+  CHECK(stage.second.calls.back() == "take over 7");
 }
