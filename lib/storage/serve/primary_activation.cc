@@ -14,8 +14,11 @@ void Primary::drive() {
   const io::Instant now = context_.now();
   if (phase_ == Phase::collecting) {
     // A state that is rebuilt without the loss would take the new, empty copy for a complete one.
-    if (context_.map().losses.contains(set()) && disk_.keeper && disk_.keeper->holds_back_sets())
+    if (context_.map().losses.contains(set()) && disk_.keeper && disk_.keeper->holds_back_sets()) {
+      for (Copy& copy : copies_)
+        if (copy.begin == Begin::idle) copy.begin_since = {};
       return;
+    }
     for (Copy& copy : copies_) {
       if (copy.begin == Begin::idle && now >= copy.begin_next) ask_begin(copy);
       // begin_since is the first unanswered question's time, kept over lost connections.

@@ -123,6 +123,7 @@ bool Primary::discards_nothing(const wire::WriteRequest& w) {
   const Stand& stand = volume.stand;
   const ObjectId top{stand.layer, w.object.index};
   if (!may_decide() || inherits() || is_ending_grant() || volume.is_switched) return false;
+  if (disk_.keeper && disk_.keeper->holds_back(w.object.volume, stand.layer)) return false;
   if (!SP_PLANTED_BUG(serve_skips_discards_behind_writes) &&
       (writes_open_to(top, w.first_block, w.block_count) || writes_open_to(holes_of(top), 0, 1)))
     return false;

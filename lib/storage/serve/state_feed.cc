@@ -14,6 +14,25 @@ constexpr uint64_t steps_bytes_max = 32 << 20;  // a disk that is further behind
 constexpr io::Duration image_pause_min = std::chrono::seconds(1);
 constexpr uint64_t image_bytes_per_second = 4 << 20;  // on average
 
+// The volume whose writes rely on this change. Without it, a rebuilt state would not find them,
+// would let a fenced writer overwrite them, or would not know what the copy of a move holds.
+std::optional<VolumeId> volume_that_waits_for(const map::Map& map, const map::Change& change) {
+  switch (change.table) {
+    case map::Table::volume:
+    case map::Table::lineage:
+    case map::Table::reservation: return map::decode_value<VolumeId>(change.key);
+    case map::Table::attachment: {
+      const auto key = map::decode_value<map::AttachmentKey>(change.key);
+      return key ? std::optional(key->first) : std::nullopt;
+    }
+    case map::Table::move: {
+      const auto move = map.moves.find(map::decode_value<VolumeId>(change.key).value_or(0));
+      return move != map.moves.end() ? std::optional(move->second.copy) : std::nullopt;
+    }
+    default: return std::nullopt;
+  }
+}
+
 }  // namespace
 
 StateFeed::StateFeed(io::Host& host, std::function<const map::Map&()> map)
@@ -35,8 +54,7 @@ void StateFeed::map_changed(const std::vector<map::Change>& changes) {
       if (const auto id = map::decode_value<VolumeId>(change.key))
         layers_changed_[*id] = layers_changed_[map::parent_of(map(), *id)] = position() + 1;
     }
-    if (change.table != map::Table::volume && change.table != map::Table::lineage) continue;
-    if (const auto id = map::decode_value<VolumeId>(change.key))
+    if (const auto id = volume_that_waits_for(map(), change))
       volumes_changed_[*id] = volume_changed_last_ = position() + 1;
   }
   const uint64_t size = out.size();

@@ -191,7 +191,12 @@ TEST_CASE("only writes to a volume that has changed wait for the copy of the sta
   kept.settle();
   map::Volume grown = kept.map.volumes.at(2);
   grown.size_bytes = 1 << 30;
-  kept.agree({map::to_change(grown)});
+  SUBCASE("its size") { kept.agree({map::to_change(grown)}); }
+  SUBCASE("its reservation") { kept.agree({map::to_change(map::Reservation{.volume = 2})}); }
+  SUBCASE("an attachment") { kept.agree({map::to_change(map::Attachment{.volume = 2})}); }
+  SUBCASE("the move of which it is the copy") {
+    kept.agree({map::to_change(map::Move{.volume = 1, .copy = 2})});
+  }
   CHECK_FALSE(kept.keeper->holds_back(1, 1));
   CHECK(kept.keeper->holds_back(2, 2));
   REQUIRE(kept.wait_for(2));

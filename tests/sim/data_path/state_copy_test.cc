@@ -1,5 +1,5 @@
-// A disk frees data only when its copy of the agreed state says that nobody needs the data. A state
-// that is rebuilt from the disks then lists nothing whose blocks are gone.
+// What a server does only when the copy of the agreed state on its disk has the change that allows
+// it. A state that is rebuilt from the disks then fits their data.
 #include <functional>
 
 #include "layer_rig.h"
@@ -8,7 +8,7 @@ namespace sp::sim {
 
 namespace {
 
-struct FreeingRig : LayerRig {
+struct StateCopyRig : LayerRig {
   void write_blocks(uint64_t first, uint64_t end) {
     for (uint64_t block = first; block < end; ++block) REQUIRE(write(block, ++last_stamp).ok());
   }
@@ -37,10 +37,10 @@ struct FreeingRig : LayerRig {
   }
 };
 
-void in_each_phase(const std::function<void(FreeingRig&, io::Duration)>& scenario) {
+void in_each_phase(const std::function<void(StateCopyRig&, io::Duration)>& scenario) {
   for (int phase_ms = 0; phase_ms < 2000; phase_ms += 250) {
     CAPTURE(phase_ms);
-    FreeingRig rig;
+    StateCopyRig rig;
     rig.write_blocks(0, 8);
     scenario(rig, milliseconds(phase_ms));
   }
@@ -49,7 +49,7 @@ void in_each_phase(const std::function<void(FreeingRig&, io::Duration)>& scenari
 }  // namespace
 
 TEST_CASE("a deleted layer is removed only when the disk has the state without it") {
-  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
     rig.end_client(rig.clients[0], Death::process);
     rig.control.detach(rig.source, rig.clients[0].id);
     rig.check_state_comes_first(rig.source, phase,
@@ -58,7 +58,7 @@ TEST_CASE("a deleted layer is removed only when the disk has the state without i
 }
 
 TEST_CASE("a deleted snapshot is swept only when the disk has the state without it") {
-  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
     const VolumeId snapshot = rig.take(rig.source, "snapshot");
     rig.write_blocks(0, 4);
     rig.check_state_comes_first(rig.source, phase, [&] { rig.agree(map::DeleteVolume{snapshot}); });
@@ -66,7 +66,7 @@ TEST_CASE("a deleted snapshot is swept only when the disk has the state without 
 }
 
 TEST_CASE("a deleted snapshot gets merged blocks only when the disk has the state without it") {
-  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
     const VolumeId lower = rig.take(rig.source, "lower");
     rig.write_blocks(8, 12);
     rig.agree(map::DeleteVolume{rig.take(rig.source, "upper")});
@@ -75,13 +75,37 @@ TEST_CASE("a deleted snapshot gets merged blocks only when the disk has the stat
 }
 
 TEST_CASE("a volume is trimmed only when the disk has the state with its new size") {
-  in_each_phase([](FreeingRig& rig, io::Duration phase) {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
     map::UpdateVolume shrink;
     shrink.volume = rig.source;
     shrink.size_bytes = 4 * limits::block_bytes;
     shrink.shrink_ok = true;
     rig.check_state_comes_first(rig.source, phase, [&] { rig.agree(shrink); });
   });
+}
+
+TEST_CASE("a new attachment writes only when the disk has the state that fences the old one") {
+  StateCopyRig rig;
+  rig.write_blocks(0, 1);
+  for (int round = 0; round < 3; ++round) {
+    const uint64_t before = rig.control.map().index;
+    rig.give(0, rig.source);
+    rig.write_blocks(0, 1);
+    CHECK_GT(rig.state_index_of_primary(), before);
+  }
+}
+
+TEST_CASE("a discard of nothing is answered only when the disk has the state of the volume") {
+  StateCopyRig rig;
+  rig.write_blocks(0, 1);
+  for (const char* name : {"first", "second", "third"}) {
+    rig.take(rig.source, name);
+    const uint64_t taken = rig.control.map().index;
+    REQUIRE(rig.world.run_until([&] { return rig.servers[0].member->map().index >= taken; },
+                                seconds(10)));
+    rig.discard(0, 100, 1);
+    CHECK_GE(rig.state_index_of_primary(), taken);
+  }
 }
 
 }  // namespace sp::sim
