@@ -27,6 +27,7 @@ namespace {
 
 constexpr size_t message_bytes_max = 512;  // a verb and a name
 constexpr int connections_max = 64;
+constexpr int tries_max = 3;  // of one question
 constexpr int inherited_descriptors_max = 4096;
 // How long a holder that is told to end looks whether its service ends too.
 constexpr int end_polls_max = 10, end_poll_ms = 100;
@@ -122,16 +123,20 @@ class HolderStore final : public FdStore {
   }
 
  private:
+  // A holder ends when it holds nothing, and resets a connection that arrives at that moment.
   Result<Received> ask(const std::string& question, int passed, bool may_start) {
     const std::lock_guard lock(mutex_);
-    auto socket = connect();
-    if (!socket.ok() && may_start && socket.error().code() == Code::not_found) {
-      SP_CHECK(start_holder());
-      socket = connect();
+    for (int tries = 1;; ++tries) {
+      auto socket = connect();
+      if (!socket.ok() && may_start && socket.error().code() == Code::not_found) {
+        SP_CHECK(start_holder());
+        socket = connect();
+      }
+      if (!socket.ok()) return std::move(socket).error();
+      const Status sent = send_message(socket->number(), question, passed);
+      auto answer = sent.ok() ? receive_message(socket->number()) : Result<Received>(sent.error());
+      if ((answer.ok() && !answer->text.empty()) || tries == tries_max) return answer;
     }
-    if (!socket.ok()) return std::move(socket).error();
-    SP_CHECK(send_message(socket->number(), question, passed));
-    return receive_message(socket->number());
   }
 
   Result<os::Fd> connect() {

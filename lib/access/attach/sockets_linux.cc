@@ -195,8 +195,10 @@ class Sockets {
     const auto hold = [this](const os::Fd& handle) -> Result<std::string> {
       std::string name = fenced_prefix + std::to_string(host_.host().random.number());
       SP_CHECK(os::write_small_file(options_.list_folder + "/" + name, ""));
-      SP_CHECK(store_->hold(name, handle));
-      return name;
+      const Status held = store_->hold(name, handle);
+      if (held.ok()) return name;
+      drop_fenced(name);
+      return held.error();
     };
     return {hold, [this](const std::string& name) { drop_fenced(name); }};
   }

@@ -1,39 +1,60 @@
-// The store of the service manager, after an upgrade of that manager.
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
-#include <set>
+#include <array>
+#include <cstdlib>
+#include <filesystem>
+#include <thread>
 
 #include "access/attach/fd_store_linux.h"
 
 namespace sp::attach {
+
 namespace {
 
-struct EarlierStore final : FdStore {
-  explicit EarlierStore(std::set<std::string>& held) : names(held) {}
-  Status hold(const std::string& /*name*/, const os::Fd& /*fd*/) override {
-    return Error(Code::failed, "nothing new is held here");
-  }
-  Result<os::Fd> fetch(const std::string& name) override {
-    if (!names.contains(name)) return Error(Code::not_found, "not held");
-    return os::Fd(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-  }
-  Status drop(const std::string& name) override {
-    names.erase(name);
-    return {};
-  }
-  std::set<std::string>& names;
-};
+os::Fd listen_as_holder(const std::string& path) {
+  sockaddr_un address{.sun_family = AF_UNIX};
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  os::Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
+  ::unlink(path.c_str());
+  CHECK_EQ(::bind(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+  CHECK_EQ(::listen(socket.number(), 1), 0);
+  return socket;
+}
 
-TEST_CASE("what the holder process has kept is found and dropped under a newer systemd") {
-  std::set<std::string> held{"vhost-7"};
-  const auto store =
-      make_service_manager_store("/dev/null/no-socket", "", std::make_unique<EarlierStore>(held));
-  CHECK(store->fetch("vhost-7").ok());
-  CHECK(store->fetch("vhost-8").error().code() == Code::not_found);
-  CHECK(!store->drop("vhost-7").ok());  // there is no manager to tell
-  CHECK(held.empty());
+bool is_called(const os::Fd& listener) {
+  constexpr int hang_ms = 20'000;
+  pollfd polled{listener.number(), POLLIN, 0};
+  return ::poll(&polled, 1, hang_ms) == 1;
 }
 
 }  // namespace
+
+TEST_CASE("a descriptor goes to the next holder if the holder ends just as it is called") {
+  std::string folder = "/tmp/fd-store-test.XXXXXX";
+  REQUIRE(::mkdtemp(folder.data()) != nullptr);
+  const std::string path = folder + "/holder";
+  os::Fd ending = listen_as_holder(path);
+  std::array<char, 64> question{};
+  std::thread holders([&] {
+    if (!is_called(ending)) return;
+    const os::Fd next = listen_as_holder(path);
+    ending = {};
+    if (!is_called(next)) return;
+    const os::Fd connection(::accept4(next.number(), nullptr, nullptr, SOCK_CLOEXEC));
+    CHECK_GT(::recv(connection.number(), question.data(), question.size() - 1, 0), 0);
+    CHECK_EQ(::send(connection.number(), "ok", 2, MSG_NOSIGNAL), 2);
+  });
+
+  const os::Fd file(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  CHECK(make_holder_store(path, {"/bin/false"})->hold("name", file).ok());
+  holders.join();
+  CHECK_EQ(std::string(question.data()), "hold name");
+  std::filesystem::remove_all(folder);
+}
+
 }  // namespace sp::attach
