@@ -16,7 +16,7 @@ void Primary::drive() {
     // A state that is rebuilt without the loss would take the new, empty copy for a complete one.
     if (context_.map().losses.contains(set()) && disk_.keeper && disk_.keeper->holds_back_sets()) {
       for (Copy& copy : copies_)
-        if (copy.begin == Begin::idle) copy.begin_since = {};
+        if (copy.begin == Begin::idle) copy.begin_since = copy.begin_next = {};
       return;
     }
     for (Copy& copy : copies_) {
