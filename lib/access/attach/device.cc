@@ -141,7 +141,8 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
   const auto left = left_behind_.find(request.id);
   const bool taken_over =
       status.ok() && left != left_behind_.end() && left->second == chosen->way();
-  const bool is_fenced = taken_over && outdated(request);
+  // Also if only a socket is left: the new device would serve its virtual machine.
+  const bool is_fenced = status.ok() && outdated(request);
   const bool anew = is_fenced || (taken_over && given_up_.contains(request.id));
   if (status.ok() && !anew) status = mark(request.id, request.generation);
   if (!status.ok()) {

@@ -97,6 +97,8 @@ struct ManagerStage {
     std::vector<std::unique_ptr<Driver>> drivers;
     drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::ublk, first));
     drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::fuse, second));
+    if (!sockets.devices.empty())
+      drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::vhost, sockets));
     manager = std::make_unique<AttachManager>(
         host.host(), std::move(drivers),
         AttachOptions{folder + "/name", folder + "/id", folder + "/generation"});
@@ -128,7 +130,7 @@ struct ManagerStage {
   io::SimWorld world;
   io::SimHost& host;
   std::string folder;
-  Kernel first, second;
+  Kernel first, second, sockets;
   std::unique_ptr<AttachManager> manager;
 };
 
@@ -288,4 +290,20 @@ TEST_CASE("a device that could not be taken over ends before another is made") {
   stage.restart();
   REQUIRE(stage.attach({"vol", 7}).ok());
   CHECK(stage.second.calls.back() == "take over 7");
+}
+
+TEST_CASE("a socket that is left without its device is fenced by a new generation") {
+  ManagerStage stage;
+  REQUIRE(stage.attach({.name = "vol", .id = 7, .generation = 1}).ok());
+  stage.first = {};
+  stage.sockets.devices = {7};
+  stage.restart();
+  SUBCASE("the same generation") {
+    REQUIRE(stage.attach({.name = "vol", .id = 7, .generation = 1}).ok());
+    CHECK(stage.first.calls == std::vector<std::string>{"create 7"});
+  }
+  SUBCASE("a new generation") {
+    REQUIRE(stage.attach({.name = "vol", .id = 7, .generation = 2}).ok());
+    CHECK(stage.first.calls == std::vector<std::string>{"force 7", "create 7"});
+  }
 }
