@@ -119,7 +119,7 @@ groups:
         labels: {severity: critical, sc: "yes", source: management}
         annotations:
           summary: 'volumes wait for the cluster that they move to'
-          when: 'Volumes cannot be used, because they may belong to another member of the system, and that member does not answer.'
+          when: 'Volumes cannot be used, because they may belong to another member of the system, and that member does not answer or does not take them.'
           fix: 'sp-volume moving'
           see: 'MOVE-WAITS'
       - alert: StateOld
