@@ -505,9 +505,10 @@ void BeaconMember::on_map(Bytes bytes, uint64_t index) {
   beacon_index_ = index;
   std::vector<map::Era> eras;
   for (const auto& [number, era] : map->eras) eras.push_back(era);
-  if (index < map_.index ? !knows_eras(eras)
-                         : map::kinship(*map, map::mark_of(map_)) == map::Kinship::foreign)
-    return leave_other_past();
+  if (index < map_.index && !knows_eras(eras)) return leave_other_past();
+  if (index >= map_.index && map::kinship(*map, map::mark_of(map_)) != map::Kinship::past &&
+      !follows_other_past(*map))
+    return;
   if (index < map_.index)
     return;  // another beacon that is behind: its deltas will bring it past ours, until then ours
              // is newer

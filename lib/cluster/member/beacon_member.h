@@ -85,6 +85,7 @@ class BeaconMember final : public Member {
   void take_time(const wire::ClusterTime& time);
   void look_for_removal();
   bool knows_eras(const std::vector<map::Era>& eras) const;
+  bool follows_other_past(const map::Map& other);  // false: the connection was dropped
   void leave_other_past();
   void on_command_reply(const wire::Message& message);
   void on_reports_reply(const wire::Message& message);
@@ -117,7 +118,8 @@ class BeaconMember final : public Member {
   bool told_refused_ = false;      // logged once, unless whoever waits is told
   bool told_removed_ = false;
   bool told_past_ = false;
-  uint64_t beacon_index_ = 0;  // of the newest map that this connection has told of
+  uint32_t refused_incarnation_ = 0;  // later changes of a rebuilt state do not make it acceptable
+  uint64_t beacon_index_ = 0;         // of the newest map that this connection has told of
   io::Timer connect_timer_;
   io::Timer tick_timer_;
   io::Timer fencing_timer_;

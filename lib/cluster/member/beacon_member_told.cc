@@ -3,9 +3,18 @@
 #include <utility>
 
 #include "cluster/member/beacon_member.h"
+#include "cluster/member/rebuilt_state.h"
+#include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
 namespace sp::member {
+
+namespace {
+
+// Each attempt costs a whole map and two entries in the log of the beacons.
+constexpr auto other_past_pause = std::chrono::seconds(1);
+
+}  // namespace
 
 void BeaconMember::on_refused(const wire::Message& message) {
   const auto body = wire::decode<wire::RegisterRefused>(message.body);
@@ -56,6 +65,26 @@ bool BeaconMember::knows_eras(const std::vector<map::Era>& eras) const {
   });
 }
 
+bool BeaconMember::follows_other_past(const map::Map& other) {
+  const bool was_refused = other.cluster.incarnation == refused_incarnation_ ||
+                           SP_PLANTED_BUG(member_refuses_rebuilt_state);
+  const RebuiltState verdict =
+      was_refused ? RebuiltState::refuse : judge_rebuilt_state(map_, other, options_.self.service);
+  if (verdict == RebuiltState::follow) {
+    host_.log.warning("the agreed state was rebuilt without its last changes; this service goes on",
+                      {{"index", map_.index}});
+    return true;
+  }
+  if (verdict == RebuiltState::refuse) {
+    refused_incarnation_ = other.cluster.incarnation;
+    leave_other_past();
+    return false;
+  }
+  backoff_ = other_past_pause;
+  drop_connection("no disk serves under the rebuilt state yet");
+  return false;
+}
+
 // The beacons were given a state of an older day. What is newer here is not mixed with it: once the
 // right one is back this service goes on.
 void BeaconMember::leave_other_past() {
@@ -63,8 +92,11 @@ void BeaconMember::leave_other_past() {
     SP_PROBE(member_meets_other_past);
     host_.log.error("the beacons have a state of an older day than this service has served under",
                     {{"index", map_.index},
-                     {"what to do", "put their newer logs back, or see sp-recovery(7)"}});
+                     {"what to do",
+                      "put their newer logs back; after a rebuild of the state, see STATE-LOST in "
+                      "sp-recovery(7)"}});
   }
+  backoff_ = other_past_pause;
   drop_connection("the agreed state is of an older day");
 }
 

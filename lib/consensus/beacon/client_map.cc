@@ -52,7 +52,11 @@ map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
     volumes_.insert(row.volume);
   }
   std::erase_if(volumes_, [&](VolumeId id) { return !map.volumes.contains(id); });
-  for (const VolumeId id : volumes_) part.volumes.emplace(id, map.volumes.at(id));
+  for (const VolumeId id : volumes_) {
+    part.volumes.emplace(id, map.volumes.at(id));
+    if (const auto row = map.lineages.find(id); row != map.lineages.end())
+      part.lineages.insert(*row);
+  }
   return part;
 }
 
@@ -73,7 +77,7 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
     } else if (change.table == map::Table::forward) {
       if (map::decode_value<map::AttachmentKey>(change.key)->second == client_)
         part.push_back(change);
-    } else if (change.table == map::Table::volume) {
+    } else if (change.table == map::Table::volume || change.table == map::Table::lineage) {
       const VolumeId id = *map::decode_value<VolumeId>(change.key);
       if (volumes_.contains(id)) due.insert(id);
     } else if (change.table == map::Table::attachment) {
@@ -92,6 +96,9 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
       volumes_.erase(id);
       part.push_back(map::to_removal<map::Volume>(id));
     }
+    const auto lineage = map.lineages.find(id);
+    part.push_back(lineage != map.lineages.end() ? map::to_change(lineage->second)
+                                                 : map::to_removal<map::Lineage>(id));
   }
   return part;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/field_codec.h"
+#include "platform/base/planted.h"
 
 namespace sp::serve {
 
@@ -22,6 +23,7 @@ std::optional<VolumeId> volume_that_waits_for(const map::Map& map, const map::Ch
     case map::Table::lineage:
     case map::Table::reservation: return map::decode_value<VolumeId>(change.key);
     case map::Table::attachment: {
+      if (SP_PLANTED_BUG(serve_writes_before_fence_is_kept)) return std::nullopt;
       const auto key = map::decode_value<map::AttachmentKey>(change.key);
       return key ? std::optional(key->first) : std::nullopt;
     }

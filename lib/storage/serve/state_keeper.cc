@@ -52,6 +52,7 @@ uint64_t StateKeeper::needed() const {
 }
 
 bool StateKeeper::holds_back_freeing(VolumeId layer) {
+  if (SP_PLANTED_BUG(serve_frees_before_state)) return false;
   return (layer > copy_.volume_last || feed_.has_layer_changed(layer, position_)) && hurry();
 }
 

@@ -10,9 +10,9 @@ struct WithVolumes {
   explicit WithVolumes(Versions versions = {}) {
     c.versions[1] = versions;
     c.form();
-    Cluster::Service& server = c.add_service(ServiceKind::server, 1);
+    server = &c.add_service(ServiceKind::server, 1);
     mgmt = &c.add_management(1);
-    REQUIRE(c.run_until([&] { return server.leased() && c.map(1).disks.size() == 1; }, 10s));
+    REQUIRE(c.run_until([&] { return server->leased() && c.map(1).disks.size() == 1; }, 10s));
     agree(map::UpdatePlacementGroup{.name = "all", .add = {c.map(1).disks.begin()->first}});
     map::PutTemplate put{.set_count = 2};
     put.row.name = "t";
@@ -51,7 +51,7 @@ struct WithVolumes {
   }
 
   Cluster c{1};
-  Cluster::Service *mgmt = nullptr, *client = nullptr;
+  Cluster::Service *server = nullptr, *mgmt = nullptr, *client = nullptr;
 };
 
 }  // namespace
@@ -79,6 +79,31 @@ TEST_CASE("a client follows the volumes that are attached to it, and no others")
   REQUIRE(w.c.run_until([&] { return w.c.leader() == 1 && w.mgmt->member->connected(); }, 30s));
   w.attach("d", 1);
   CHECK_EQ(w.seen(), "x*d*");
+}
+
+TEST_CASE("a client knows the layer of its own volumes, and of no others") {
+  WithVolumes w;
+  for (const auto& [id, set] : std::map(w.c.map(1).sets))
+    if (!set.activated) REQUIRE(w.c.command(*w.server, map::SetActivated{id, set.epoch}).ok());
+  const auto snapshot = [&w](const char* volume, const char* name) {
+    w.agree(map::OpenCut{.items = {{.volume = w.id(volume), .name = name}}});
+    w.server->report.settled_index = w.c.map(1).index;
+    REQUIRE(w.c.run_until([&] { return w.c.map(1).cuts.empty(); }, 10s));
+  };
+  const auto knows_layer = [&w] {
+    CHECK_EQ(w.seen(), "a*");
+    CHECK_NE(map::layer_of(w.c.map(1), w.id("a")), w.id("a"));
+    CHECK_EQ(map::layer_of(w.client->member->map(), w.id("a")),
+             map::layer_of(w.c.map(1), w.id("a")));
+    CHECK_EQ(w.client->member->map().lineages.size(), 1);
+  };
+  w.attach("a", 1);
+  snapshot("a", "a1");
+  w.start_client("");
+  knows_layer();
+  snapshot("a", "a2");
+  snapshot("b", "b1");
+  knows_layer();
 }
 
 TEST_CASE("a client gets the volume that it names, also when the name comes later") {

@@ -1,0 +1,64 @@
+#include "cluster/member/rebuilt_state.h"
+
+#include <algorithm>
+
+namespace sp::member {
+
+namespace {
+
+// A rebuild skips so many epochs and generations (rescue/rebuild/rebuild.h).
+constexpr uint64_t changes_lost_max = 1024;
+
+bool was_rebuilt_shortly_before(const map::Map& own, const map::Map& rebuilt) {
+  // The first era of the next incarnation begins at the index of the state that was found.
+  const auto first = std::ranges::find_if(rebuilt.eras, [&own](const auto& era) {
+    return era.second.incarnation > own.cluster.incarnation;
+  });
+  if (first == rebuilt.eras.begin() || first == rebuilt.eras.end()) return false;
+  const map::Era& last = std::prev(first)->second;
+  const uint64_t found = first->second.index;
+  return own.eras.contains(last.number) && found < own.index &&
+         own.index - found < changes_lost_max &&
+         map::kinship(own, {last.incarnation, last.number, last.id, found}) == map::Kinship::past;
+}
+
+// One change can raise these by any amount, when a volume arrives from another member.
+bool has_passed_all_numbers(const map::Cluster& own, const map::Cluster& rebuilt) {
+  return rebuilt.generation_last >= own.generation_last && rebuilt.volume_last >= own.volume_last;
+}
+
+// Otherwise acknowledged writes may be missing, and an application must not go on as if they were
+// there. An attachment that the rebuilt state lacks ends in the usual way.
+bool keeps_place_of_writes(const map::Map& own, const map::Map& rebuilt,
+                           const map::AttachmentKey& key) {
+  const auto kept = rebuilt.attachments.find(key);
+  if (kept == rebuilt.attachments.end() ||
+      kept->second.generation != own.attachments.at(key).generation)
+    return true;
+  const auto was = own.volumes.find(key.first), is = rebuilt.volumes.find(key.first);
+  return was != own.volumes.end() && is != rebuilt.volumes.end() &&
+         was->second.size_bytes == is->second.size_bytes && was->second.group == is->second.group &&
+         was->second.root == is->second.root &&
+         map::layer_of(own, key.first) == map::layer_of(rebuilt, key.first);
+}
+
+}  // namespace
+
+RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other,
+                                 const ServiceId& self) {
+  if (self.kind == ServiceKind::server || !was_rebuilt_shortly_before(own, other) ||
+      !has_passed_all_numbers(own.cluster, other.cluster))
+    return RebuiltState::refuse;
+  bool has_attachments = false;
+  for (const auto& [key, row] : own.attachments) {
+    if (own.service_of(row.client) != self) continue;
+    has_attachments = true;
+    if (row.rights == map::Rights::read_write && !keeps_place_of_writes(own, other, key))
+      return RebuiltState::refuse;
+  }
+  const bool has_served =
+      std::ranges::any_of(other.sets, [](const auto& set) { return set.second.activated; });
+  return has_attachments && !has_served ? RebuiltState::wait : RebuiltState::follow;
+}
+
+}  // namespace sp::member

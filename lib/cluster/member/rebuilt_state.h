@@ -1,0 +1,23 @@
+// Whether a service that has run on through a rebuild of the agreed state (sp-state(8)) may follow
+// the rebuilt state, although that lacks the last changes which the service has seen.
+#pragma once
+#include "cluster/map/map.h"
+
+namespace sp::member {
+
+enum class RebuiltState : uint8_t {
+  follow,
+  // No disk has accepted the state yet, so a second rebuild may undo it. Following it now could
+  // end an attachment for nothing.
+  wait,
+  refuse,
+};
+
+// `own`: the last map of the service. `other`: a map that does not have `own` in its past. Both may
+// be a client's part. It is refused unless
+//  - it was rebuilt from a state a few changes before `own`, so that no number is used twice;
+//  - the service is no server, whose disks may have acted on the lost changes; and
+//  - each volume that the service goes on writing still has the place where its writes went.
+RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self);
+
+}  // namespace sp::member

@@ -1,0 +1,67 @@
+// Clients that run on while the agreed state is lost and rebuilt from the disks.
+#include <doctest/doctest.h>
+
+#include "sim/fault/rebirth.h"
+#include "stage.h"
+
+namespace sp::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+void end_servers(Cluster& cluster) {
+  for (auto& node : cluster.nodes) cluster.end_server(node, Cluster::Death::power);
+}
+
+void end_beacons(Cluster& cluster) {
+  for (auto& node : cluster.nodes) cluster.end_beacon(node, Cluster::Death::power);
+}
+
+const map::Map& map_of_writer(Cluster& cluster) {
+  return cluster.holder_of(cluster.volumes.front())->attached->member().map();
+}
+
+}  // namespace
+
+TEST_CASE("a client that has seen the servers go down works on under the rebuilt state") {
+  Cluster cluster(21, one_volume());
+  REQUIRE_EQ(cluster.start(), "");
+  run(cluster, 2s);
+  const uint64_t on_disks = cluster.newest_map()->index;
+  end_servers(cluster);
+  run(cluster, 2s);
+  REQUIRE_GT(map_of_writer(cluster).index, on_disks);
+  end_beacons(cluster);
+  const uint64_t done_before = cluster.operations();
+
+  REQUIRE_EQ(rebuild_stopped(cluster, 77), "");
+  run(cluster, 10s);
+  CHECK_EQ(map_of_writer(cluster).cluster.incarnation, 2);
+  CHECK_FALSE(cluster.holder_of(cluster.volumes.front())->fenced);
+  CHECK_GT(cluster.operations(), done_before + 50);
+}
+
+TEST_CASE("a client does not take a state from several leaders ago, and asks for it seldom") {
+  Cluster cluster(22, one_volume());
+  REQUIRE_EQ(cluster.start(), "");
+  const map::Map saved = *cluster.newest_map();
+  REQUIRE_EQ(cluster.call_now(Management::post("VolumeSnapshot/volume1", "{}")), "");
+  for (int leader = 0; leader < 4; ++leader) {
+    end_beacons(cluster);
+    for (auto& node : cluster.nodes) cluster.start_beacon(node);
+    run(cluster, 4s);
+  }
+  end_servers(cluster);
+  end_beacons(cluster);
+
+  REQUIRE_EQ(rebuild_stopped(cluster, 77, &saved), "");
+  run(cluster, 6s);
+  REQUIRE_EQ(cluster.newest_map()->cluster.incarnation, 2);
+  REQUIRE_LT(mark_of(*cluster.newest_map()).era, mark_of(map_of_writer(cluster)).era);
+  const uint64_t index = cluster.newest_map()->index;
+  run(cluster, 5s);
+  CHECK_EQ(map_of_writer(cluster).cluster.incarnation, 1);
+  CHECK_LT(cluster.newest_map()->index - index, 100);
+}
+
+}  // namespace sp::sim

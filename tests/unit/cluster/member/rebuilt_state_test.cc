@@ -1,0 +1,92 @@
+// Which services go on under a rebuilt state that lacks the last changes they have seen.
+#include "cluster/member/rebuilt_state.h"
+
+#include <doctest/doctest.h>
+
+#include "platform/base/client_id.h"
+
+namespace sp::member {
+namespace {
+
+constexpr VolumeId attached_volume = 5;
+constexpr uint64_t index_found = 500;
+
+// A client writes a volume. The state was rebuilt from a copy three changes before its map.
+struct AfterRebuild {
+  explicit AfterRebuild(ClientId client = client_of(1, 1)) : key(attached_volume, client) {
+    own.index = index_found + 3;
+    own.cluster.incarnation = 1;
+    own.cluster.volume_last = own.cluster.generation_last = 9;
+    own.eras[1] = {1, 11, 0, 1, 0};
+    own.eras[2] = {2, 22, 100, 1, 0};
+    own.volumes[attached_volume] = {.id = attached_volume, .size_bytes = 1 << 20, .group = 1};
+    own.attachments[key] = {.volume = attached_volume, .client = client, .generation = 7};
+    own.sets[{1, 0}].activated = true;
+    if (map::is_host(client)) own.client_hosts[client] = {};
+    self = own.service_of(client);
+    rebuilt = own;
+    rebuilt.index = index_found + (1 << 20);
+    rebuilt.cluster.incarnation = 2;
+    rebuilt.cluster.volume_last = rebuilt.cluster.generation_last = 1000;
+    rebuilt.eras[3] = {3, 33, index_found, 2, 0};
+  }
+  RebuiltState verdict() const { return judge_rebuilt_state(own, rebuilt, self); }
+
+  map::AttachmentKey key;
+  map::Map own, rebuilt;
+  ServiceId self;
+};
+
+}  // namespace
+
+TEST_CASE("a client follows a rebuilt state that lacks a few changes, and a server does not") {
+  AfterRebuild after;
+  SUBCASE("in the same era") {}
+  SUBCASE("among them a new leader") { after.own.eras[3] = {3, 44, index_found + 1, 1, 0}; }
+  CHECK(after.verdict() == RebuiltState::follow);
+  after.self.kind = ServiceKind::server;
+  CHECK(after.verdict() == RebuiltState::refuse);
+}
+
+TEST_CASE("a state is refused unless it was rebuilt from the recent past of the service") {
+  AfterRebuild after;
+  SUBCASE("restored from a backup") {
+    after.rebuilt.cluster.incarnation = after.rebuilt.eras[3].incarnation = 1;
+  }
+  SUBCASE("of another cluster") { after.rebuilt.eras[2].id = 99; }
+  SUBCASE("from long ago") { after.own.index = index_found + 1024; }
+  SUBCASE("from a past that had ended") { after.own.eras[3] = {3, 44, index_found - 1, 1, 0}; }
+  SUBCASE("without a generation") { after.own.cluster.generation_last = 1001; }
+  SUBCASE("without a volume id") { after.own.cluster.volume_last = 1001; }
+  CHECK(after.verdict() == RebuiltState::refuse);
+}
+
+TEST_CASE("a writer refuses a rebuilt state that does not know where its writes went") {
+  for (const ClientId client : {client_of(1, 1), ClientId{map::host_number_first}}) {
+    CAPTURE(client);
+    const auto changes = {+[](map::Map& own) {
+                            own.lineages[attached_volume] = {attached_volume, 8};
+                          },
+                          +[](map::Map& own) { own.volumes[attached_volume].size_bytes *= 2; },
+                          +[](map::Map& own) { own.volumes[attached_volume].group = 2; },
+                          +[](map::Map& own) { own.volumes[attached_volume].root = 8; }};
+    for (const auto change : changes) {
+      AfterRebuild after(client);
+      change(after.own);
+      CHECK(after.verdict() == RebuiltState::refuse);
+      // The attachment ends then, so nothing goes on without the writes.
+      after.rebuilt.attachments[after.key].generation = 6;
+      CHECK(after.verdict() == RebuiltState::follow);
+    }
+  }
+}
+
+TEST_CASE("a client with an attachment waits until a disk has accepted the rebuilt state") {
+  AfterRebuild after;
+  after.rebuilt.sets.begin()->second.activated = false;
+  CHECK(after.verdict() == RebuiltState::wait);
+  after.self.kind = ServiceKind::mgmt;
+  CHECK(after.verdict() == RebuiltState::follow);
+}
+
+}  // namespace sp::member
