@@ -20,6 +20,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
+#include "sim/fault/last_second.h"
 #include "sim/fault/network_faults.h"
 #include "sim/fault/rebirth.h"
 #include "sim/workload/read_back.h"
@@ -37,8 +38,11 @@ constexpr auto tend_interval = milliseconds(100);
 constexpr auto heal_limit = seconds(60);
 constexpr auto networks_alone_for = seconds(3);
 constexpr auto idle_limit = seconds(30);
+// What was agreed in the last second may be on no disk (sp-state(8)).
+constexpr auto state_on_disks_within = milliseconds(1500);
 constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
 constexpr int64_t beyond_copies = 1, beyond_clocks = 2;  // the knob
+constexpr int64_t rebuild_suddenly = 2;                  // the knob
 
 // 1: some, the first one among them, so that the cluster begins at their feature level; 2: all.
 uint64_t older_nodes(uint64_t seed, uint32_t how) {
@@ -311,10 +315,35 @@ class Run {
     const bool kept = advance([this] { return !targets_.is_reserving(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
     if (!kept) return "liveness: a reservation is not answered" + targets_.waiting();
-    // What was agreed in the last second may be on no disk (sp-state(8)).
-    if (advance([] { return false; }, milliseconds(1500)); !wrong_.empty()) return wrong_;
+    // Disks of the older version keep no state.
+    if (knobs_[Knob::rebuild] == rebuild_suddenly && works_beside(knobs_) &&
+        cluster_.setup.older == 0) {
+      const Status status = rebuild_in_last_second();
+      if (!wrong_.empty() || status.ok()) return wrong_;
+      return "rebuild: " + status.error().message();
+    }
+    if (advance([] { return false; }, state_on_disks_within); !wrong_.empty()) return wrong_;
     if (auto wrong = rebuild_from_disks(cluster_, options_.seed); !wrong.empty())
       return "rebuild: " + wrong;
+    return heal_after_rebuild();
+  }
+
+  Status rebuild_in_last_second() {
+    const auto status_of = [](const std::string& wrong) {
+      return wrong.empty() ? Status() : Status(Error(Code::invalid, wrong));
+    };
+    LastSecond last(cluster_, options_.seed, checked_advance());
+    SP_CHECK(last.prepare());
+    advance([] { return false; }, state_on_disks_within);
+    SP_CHECK(status_of(wrong_));
+    SP_CHECK(last.change_and_fail());
+    SP_CHECK(status_of(rebuild_stopped(cluster_, mix64(options_.seed) | 1)));
+    SP_CHECK(last.check_fence());
+    SP_CHECK(status_of(heal_after_rebuild()));
+    return last.check_contents();
+  }
+
+  std::string heal_after_rebuild() {
     targets_.keep_reservations(false);
     const auto unsettled = [this] {
       return faults_.unsettled() + cluster_.unsettled() + targets_.unsettled();
@@ -322,6 +351,12 @@ class Run {
     const bool settled = advance([&] { return unsettled().empty(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
     return settled ? "" : "liveness: not healed after a rebuild: " + unsettled();
+  }
+
+  Advance checked_advance() {
+    return [this](const auto& reached, io::Duration limit) {
+      return wrong_.empty() && advance(reached, limit);
+    };
   }
 
   // More is lost than may be. Nothing has to make progress then but what Beyond asks for.
@@ -339,9 +374,7 @@ class Run {
       if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     }
     is_beyond_now_ = went_beyond_ = true;
-    Beyond beyond(cluster_, options_.seed, [this](const auto& reached, io::Duration limit) {
-      return wrong_.empty() && advance(reached, limit);
-    });
+    Beyond beyond(cluster_, options_.seed, checked_advance());
     std::string wrong = beyond.execute();
     destroyed_ = beyond.destroyed();
     is_beyond_now_ = false;
@@ -429,8 +462,7 @@ class Run {
     if (auto wrong = read_back(); !wrong.empty()) return wrong;
     if (auto wrong = stripes_at_rest(); !wrong.empty()) return wrong;
     if (auto difference = compare(); !difference.empty()) return difference;
-    advance([this] { return cluster_.leaks().empty() && targets_.leaks().empty(); }, idle_limit);
-    if (!wrong_.empty()) return wrong_;
+    if (await_rest(); !wrong_.empty()) return wrong_;
     cluster_.note("all is at rest");
     if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
     if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
@@ -441,6 +473,17 @@ class Run {
     if (auto wrong = forget_at_rest(rows); !wrong.empty()) return wrong;
     if (auto wrong = cluster_.check_disks(); !wrong.empty()) return "disk check: " + wrong;
     return "";
+  }
+
+  // Scrubbing orders checks of parity. With a short period and slow links they never all end.
+  void await_rest() {
+    const auto rests = [this] { return cluster_.leaks().empty() && targets_.leaks().empty(); };
+    if (advance(rests, idle_limit) || !wrong_.empty()) return;
+    if (knobs_[Knob::scrub_ms] == 0 || cluster_.setup.coding == 0) return;
+    cluster_.note("scrubbing is paused");
+    for (const auto& [id, disk] : cluster_.newest_map()->disks)
+      cluster_.administrate(Management::post("DiskScrubPause/" + std::to_string(id), "{}"));
+    advance(rests, idle_limit);
   }
 
   std::string end_work() {

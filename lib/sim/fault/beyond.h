@@ -20,15 +20,13 @@
 
 #include "platform/io/random.h"
 #include "sim/check/coded_blocks.h"
+#include "sim/cluster/advance.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
 class Beyond {
  public:
-  // Lets the world run until the predicate holds, or for so long; false: something was wrong on the
-  // way, or it did not come to hold.
-  using Advance = std::function<bool(const std::function<bool()>& reached, io::Duration limit)>;
   Beyond(Cluster& cluster, uint64_t seed, Advance advance);
 
   // What is wrong, or nothing. `destroyed`: nothing can be compared any more.
