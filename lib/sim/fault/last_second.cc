@@ -7,6 +7,8 @@
 #include <set>
 #include <utility>
 
+#include "cluster/map/band_rules.h"
+#include "cluster/map/split_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/limits.h"
 
@@ -35,6 +37,11 @@ std::vector<uint64_t> blocks_within(uint64_t size) {
 
 std::string nth_snapshot(const std::string& volume, uint32_t number) {
   return fmt::format("{}.{}", volume, number);
+}
+
+// A refusal, as during a move, changes nothing and is no fault.
+Status unless_refused(Status status) {
+  return !status.ok() && status.error().code() == Code::refused ? Status() : std::move(status);
 }
 
 const map::Volume* listed_row(const map::Map& map, const std::string& name) {
@@ -104,15 +111,17 @@ Status LastSecond::make_volume(const std::string& name) {
 // The last second
 
 Status LastSecond::change_and_fail() {
+  // Its later steps fall into the last second.
+  if (draws_.below(2) == 0) {
+    SP_CHECK(unless_refused(change_cluster()));
+    SP_CHECK(wait(std::chrono::milliseconds(draws_.below(1500))));
+  }
   // The disks write this change at once, and later ones only after a pause.
   SP_CHECK(call(std::string("VolumeUpdate/") + idle_volume, R"({"tags":{"last":"second"}})"));
   SP_CHECK(wait(2 * limits::server_tick));
   for (uint64_t left = 1 + draws_.below(last_changes_max); left > 0; --left) {
-    if (draws_.below(9) == 0) {
-      SP_CHECK(take_over());
-    } else if (Status status = change(); !status.ok() && status.error().code() != Code::refused) {
-      return status;  // a refusal, as during a move, changes nothing and is no fault
-    }
+    const uint64_t kind = draws_.below(9);
+    SP_CHECK(kind == 0 ? take_over() : unless_refused(kind == 1 ? change_cluster() : change()));
     if (draws_.below(3) == 0) SP_CHECK(write(written_volume));
   }
   SP_CHECK(wait(std::chrono::milliseconds(draws_.below(draws_.below(4) == 0 ? 20 : 700))));
@@ -134,6 +143,28 @@ Status LastSecond::change() {
   if (kind == 6) return resize(idle_volume, last_size_step * (1 + draws_.below(4)));
   return kind == 7 ? revert(idle_volume, nth_snapshot(idle_volume, old))
                    : remove(idle_volume, false);
+}
+
+// No content changes by these. Servers move, convert and free data because of them.
+Status LastSecond::change_cluster() {
+  const map::Map& map = *cluster_.newest_map();
+  const map::AllocationGroup& group = map.groups.at(map.find_volume(written_volume)->group);
+  const ClusterSetup& setup = cluster_.setup;
+  const uint64_t kind = draws_.below(3);
+  if (kind == 0)
+    return call("SpTemplateSplit/" + group.template_name,
+                fmt::format(R"({{"diskSets":{}}})", 2 * group.set_count));
+  if (kind == 1 && setup.coding != 0) {
+    const map::Coding* const coding = map::coding_of(map, group.id);
+    return call("SpTemplateErasure/" + group.template_name,
+                coding != nullptr && !coding->thawed
+                    ? R"({"scheme":"none"})"
+                    : fmt::format(R"({{"scheme":"{}+2","afterMs":50}})", setup.coding));
+  }
+  if (std::exchange(has_removed_disk_, true)) return {};
+  const auto disk =
+      std::next(map.disks.begin(), static_cast<std::ptrdiff_t>(draws_.below(map.disks.size())));
+  return call("PlacementGroupUpdate/all", fmt::format(R"({{"rmDisks":[{}]}})", disk->first));
 }
 
 LastSecond::Images& LastSecond::next_version(const std::string& changed) {
@@ -236,10 +267,14 @@ Status LastSecond::check_fence() {
 Status LastSecond::check_contents() {
   const auto is_quiet = [this] {
     const map::Map* const map = cluster_.newest_map();
-    return map != nullptr && map->moves.empty() && map->cuts.empty();
+    return map != nullptr && map->moves.empty() && map->cuts.empty() &&
+           std::ranges::all_of(map->groups, [map](const auto& group) {
+             return group.second.set_count >= map::set_count_goal(*map, group.second);
+           });
   };
   if (!advance_(is_quiet, last_patience))
-    return Error(Code::timed_out, "a move or a snapshot does not end");
+    return Error(Code::timed_out,
+                 "a move, a snapshot or a split does not end" + cluster_.waiting());
   std::set<std::string> names;
   for (const Images& version : versions_)
     for (const auto& [name, image] : version) names.insert(name);

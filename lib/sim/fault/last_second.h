@@ -43,6 +43,7 @@ class LastSecond {
   Status make_volume(const std::string& name);
   Status write(const std::string& name);
   Status change();
+  Status change_cluster();
   Status take_over();
   Status snapshot(const std::string& source, const std::string& name);
   Status resize(const std::string& name, uint64_t size);
@@ -64,6 +65,7 @@ class LastSecond {
   size_t written_changed_ = 0;
   uint32_t generation_written_ = 0;  // of the attachment that wrote last
   uint32_t snapshots_ = 0;
+  bool has_removed_disk_ = false;
   uint64_t stamp_last_ = 0;
 };
 
