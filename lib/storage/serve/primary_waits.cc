@@ -72,6 +72,9 @@ std::string Primary::overdue() const {
     return "a decision or a fence: the read of volume " +
            std::to_string(request.read.object.volume) + " has to wait";
   }
+  const Stand& stand = context_.volume(request.volume()).stand;
+  if (disk_.keeper && disk_.keeper->holds_back(request.volume(), stand.layer))
+    return "disk " + std::to_string(disk_.id) + ": its copy of the agreed state is being written";
   return "room: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
          " writes are undecided";
 }

@@ -95,6 +95,24 @@ TEST_CASE("a new attachment writes only when the disk has the state that fences 
   }
 }
 
+TEST_CASE("a write that waits for the state on its disk says so") {
+  StateCopyRig rig;
+  rig.write_blocks(0, 1);
+  rig.world.run_for(seconds(2));
+  for (const ServerProcess& process : rig.servers)
+    for (const std::string& path : process.paths) rig.world.disks().stall(path, seconds(2));
+  rig.give(0, rig.source);
+  std::string reasons;
+  for (int ms = 100; ms < 2000; ms += 100)
+    rig.world.at(milliseconds(ms), [&] {
+      for (const ServerProcess& process : rig.servers)
+        for (const auto& set : process.server->make_report().sets) reasons += set.waits_for;
+    });
+  rig.write_blocks(0, 1);
+  rig.world.run_for(seconds(2));
+  CHECK_MESSAGE(reasons.find("agreed state is being written") != std::string::npos, reasons);
+}
+
 TEST_CASE("a discard of nothing is answered only when the disk has the state of the volume") {
   StateCopyRig rig;
   rig.write_blocks(0, 1);
