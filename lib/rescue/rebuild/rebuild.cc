@@ -81,9 +81,7 @@ class Work {
     suspend_tokens();
     doubt_moves();
     begin_era();
-    if (!map_.attachments.empty())
-      remark("attachments", fmt::format("{} stay as they are; sp-attach --list shows them",
-                                        map_.attachments.size()));
+    tell_attachments(drops_writes_ ? fence_writers() : 0);
     remark("voter",
            fmt::format("node {}: there, with its beacon stopped, run 'sp-state apply'", voter));
     return finish(voter);
@@ -338,6 +336,7 @@ class Work {
     for (const auto& [id, source] : disks_) {
       const DiskFacts& disk = *source->disk;
       cluster.volume_last = std::max(cluster.volume_last, disk.layer_last);
+      drops_writes_ = drops_writes_ || disk.layer_last > known;
       // The earlier rebuild has skipped the ids that only a disk which it left out knows.
       if (disk.layer_last > known ||
           (late_.contains(id) && disk.layer_last != 0 && old_.is_deleted(disk.layer_last))) {
@@ -359,14 +358,42 @@ class Work {
     cluster.generation_last += epochs_skipped;
   }
 
+  // Nothing says to which volume an unknown layer belongs. An application that went on without its
+  // acknowledged writes would damage its data, so each gets errors, and its host a new device.
+  size_t fence_writers() {
+    size_t count = 0;
+    for (auto& [key, row] : map_.attachments) {
+      if (row.rights != map::Rights::read_write) continue;
+      row.generation = ++map_.cluster.generation_last;
+      row.device_generation = 0;
+      if (!row.leaves()) row.state = map::AttachmentState::requested;
+      row.device.clear();
+      ++count;
+    }
+    return count;
+  }
+
+  void tell_attachments(size_t fenced) {
+    if (fenced != 0)
+      remark("fenced", fmt::format("{} attachments get new devices, because their volumes may lack "
+                                   "the newest writes: programs that use the old ones get errors",
+                                   fenced));
+    if (map_.attachments.size() > fenced)
+      remark("attachments", fmt::format("{} stay as they are; sp-attach --list shows them",
+                                        map_.attachments.size() - fenced));
+  }
+
   // Nodes may have lost their keys, and the state may be older than a rotation or a revocation.
   void forget_node_keys(NodeId voter) {
     for (auto& [node, row] : map_.node_keys)
       row = {.node = node, .roles = row.roles, .is_revoked = row.is_revoked};
-    if (!map_.client_hosts.empty())
-      remark("hosts",
-             fmt::format("{} lose their keys; give each a new ticket with 'sp-host invite'",
-                         map_.client_hosts.size()));
+    // Guests get their keys from their home again.
+    const auto hosts = std::ranges::count_if(
+        map_.client_hosts, [](const auto& entry) { return entry.second.home == 0; });
+    if (hosts != 0)
+      remark(
+          "hosts",
+          fmt::format("{} lose their keys; give each a new ticket with 'sp-host invite'", hosts));
     map_.node_keys.erase(voter);
     const bool were_required = std::exchange(map_.cluster.node_keys_required, false);
     if (std::exchange(map_.cluster.api_tls_required, false) || were_required)
@@ -450,6 +477,7 @@ class Work {
   uint32_t undone_epoch_ = 0, sets_won_ = 0, sets_refilled_ = 0;
   std::vector<Remark> remarks_;
   std::string outdated_;
+  bool drops_writes_ = false;  // a disk has a layer that the state does not know
 };
 
 }  // namespace

@@ -24,6 +24,7 @@
 //  - Bands are where the disks say (rescue/rebuild/bands.h), under new revisions.
 // All else stays, attachments too: what waits on a client goes on. A device that was moved by force
 // in the last moment may be back where it was; writes of the newer attachment are then refused.
+// If a disk has writes that the state does not lead to, all writers are fenced instead.
 #pragma once
 #include <string>
 #include <vector>

@@ -88,6 +88,9 @@ std::string rebuild_stopped(Cluster& cluster, uint64_t era_id, const map::Map* s
   if (is_kept) {
     auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, era_id, 0});
     if (!rebuilt.ok()) return rebuilt.error().message();
+    // Each write has waited for a state that leads to it, and all disks are here.
+    if (saved == nullptr && cluster.setup.older == 0 && !rebuilt->outdated.empty())
+      return rebuilt->outdated;
     for (const rescue::Remark& remark : rebuilt->remarks)
       cluster.note(remark.subject + ": " + remark.text);
     if (auto wrong = replace_logs(cluster, host, rebuilt->plan); !wrong.empty()) return wrong;

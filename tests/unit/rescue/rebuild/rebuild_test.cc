@@ -217,6 +217,28 @@ TEST_CASE("exports are listed, and in a rebuilt state nobody owns or holds anyth
   CHECK(map.attachments.empty());
 }
 
+TEST_CASE("a rebuild that drops writes fences the writers, and any other leaves them alone") {
+  Founded world;
+  const VolumeId web = world.map().volumes.begin()->first;
+  const ClientId client = client_of(1, 1);
+  world.done(map::ServiceUp{{.id = service_of_client(client), .start_id = 5}});
+  world.done(state::test::reassign(web, {client}));
+  const uint32_t generation = world.map().attachment(web, client)->generation;
+  world.done(map::AttachmentReady{web, client, generation, "/dev/sp-0"});
+  for (const bool has_unknown_layer : {false, true}) {
+    Evidence evidence = disk_of(world.map(), 10);
+    evidence.sources[0].disk->layer_last = world.map().cluster.volume_last + has_unknown_layer;
+    const auto result = rebuilt(std::move(evidence));
+    REQUIRE(result.ok());
+    const map::Map& map = *result->plan.evidence.state;
+    const map::Attachment& row = *map.attachment(web, client);
+    CHECK_EQ(row.generation_of_device() != generation, has_unknown_layer);
+    CHECK_EQ(row.state == map::AttachmentState::requested, has_unknown_layer);
+    CHECK_EQ(says(*result, "fenced", "1 attachments"), has_unknown_layer);
+    CHECK_LE(row.generation, map.cluster.generation_last);
+  }
+}
+
 TEST_CASE("what disks do not keep comes from a saved state, and a host without it stays locked") {
   Founded world;
   world.done(map::CreateBucket{"policies"});
