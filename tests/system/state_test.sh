@@ -77,7 +77,12 @@ timeout 60 sp-beacon --node 3 >>"$c/log/beacon3.log" 2>&1 && fail "a beacon of t
 [ "$code" -eq 5 ] && grep -q "beacon.log of incarnation 1; move that file away" "$c/log/beacon3.log" || fail "the old beacon ended with $code"
 rm "$c/state3/beacon.log"
 
-# No beacon has a state any more.
+# No beacon has a state any more. The servers ended first, and a client that runs on has seen that.
+sp-attach raw --socket "$dir/survivor" >"$c/log/survivor.log" 2>&1 &
+survivor=$!
+wait_for "qemu-io -f raw -c 'write -P 4 0 4k' 'nbd+unix:///raw?socket=$dir/survivor' >/dev/null 2>&1"
+cat "$c"/run/serve[123].pid | xargs kill -s KILL
+wait_for 'grep -q "101, 201, 301" <(sp-status --timeout 2s 2>&1)'
 end_all KILL
 rm -rf "$c"/state[123]
 mkdir "$c"/state{1,2,3}
@@ -86,6 +91,11 @@ sp-state rebuild --from "$c/disks/101" --from "$dir/others" --plan "$dir/plan" -
 sp-state apply "$dir/plan" --yes >/dev/null
 begin 1 2 3
 sp-status --wait healthy --timeout 60s >/dev/null
+timeout 60 qemu-io -f raw -c 'write -P 5 0 1M' "nbd+unix:///raw?socket=$dir/survivor" >/dev/null ||
+  fail "the client does not go on: $(cat "$c/log/survivor.log")"
+qemu-io -f raw -c 'write -P 5 0 1M' "$dir/raw.img" >/dev/null
+kill "$survivor"
+wait "$survivor"
 same "after the loss of all beacons"
 sp-volume show young >/dev/null
 

@@ -118,8 +118,9 @@ class BeaconMember final : public Member {
   bool told_refused_ = false;      // logged once, unless whoever waits is told
   bool told_removed_ = false;
   bool told_past_ = false;
-  uint32_t refused_incarnation_ = 0;  // later changes of a rebuilt state do not make it acceptable
-  uint64_t beacon_index_ = 0;         // of the newest map that this connection has told of
+  // By id_of_incarnation(). Later changes of a rebuilt state do not make it acceptable.
+  std::optional<uint64_t> refused_incarnation_;
+  uint64_t beacon_index_ = 0;  // of the newest map that this connection has told of
   io::Timer connect_timer_;
   io::Timer tick_timer_;
   io::Timer fencing_timer_;

@@ -66,7 +66,7 @@ bool BeaconMember::knows_eras(const std::vector<map::Era>& eras) const {
 }
 
 bool BeaconMember::follows_other_past(const map::Map& other) {
-  const bool was_refused = other.cluster.incarnation == refused_incarnation_ ||
+  const bool was_refused = id_of_incarnation(other) == refused_incarnation_ ||
                            SP_PLANTED_BUG(member_refuses_rebuilt_state);
   const RebuiltState verdict =
       was_refused ? RebuiltState::refuse : judge_rebuilt_state(map_, other, options_.self.service);
@@ -76,7 +76,7 @@ bool BeaconMember::follows_other_past(const map::Map& other) {
     return true;
   }
   if (verdict == RebuiltState::refuse) {
-    refused_incarnation_ = other.cluster.incarnation;
+    refused_incarnation_ = id_of_incarnation(other);
     leave_other_past();
     return false;
   }

@@ -49,16 +49,22 @@ RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other,
   if (self.kind == ServiceKind::server || !was_rebuilt_shortly_before(own, other) ||
       !has_passed_all_numbers(own.cluster, other.cluster))
     return RebuiltState::refuse;
-  bool has_attachments = false;
   for (const auto& [key, row] : own.attachments) {
-    if (own.service_of(row.client) != self) continue;
-    has_attachments = true;
-    if (row.rights == map::Rights::read_write && !keeps_place_of_writes(own, other, key))
+    if (row.rights == map::Rights::read_write && own.service_of(row.client) == self &&
+        !keeps_place_of_writes(own, other, key))
       return RebuiltState::refuse;
   }
   const bool has_served =
       std::ranges::any_of(other.sets, [](const auto& set) { return set.second.activated; });
-  return has_attachments && !has_served ? RebuiltState::wait : RebuiltState::follow;
+  // The management service has to say why no disk serves.
+  const bool waits = self.kind == ServiceKind::client && !has_served && !other.sets.empty();
+  return waits ? RebuiltState::wait : RebuiltState::follow;
+}
+
+uint64_t id_of_incarnation(const map::Map& map) {
+  for (const auto& [number, era] : map.eras)
+    if (era.incarnation == map.cluster.incarnation) return era.id;
+  return 0;
 }
 
 }  // namespace sp::member

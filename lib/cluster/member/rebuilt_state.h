@@ -7,8 +7,8 @@ namespace sp::member {
 
 enum class RebuiltState : uint8_t {
   follow,
-  // No disk has accepted the state yet, so a second rebuild may undo it. Following it now could
-  // end an attachment for nothing.
+  // No disk has accepted the state yet, so a second rebuild may undo it. A client that had
+  // followed it could lose an attachment for nothing, and would refuse the second state.
   wait,
   refuse,
 };
@@ -19,5 +19,8 @@ enum class RebuiltState : uint8_t {
 //  - the service is no server, whose disks may have acted on the lost changes; and
 //  - each volume that the service goes on writing still has the place where its writes went.
 RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self);
+
+// Tells apart two rebuilds that have the same incarnation. 0: the map has no eras.
+uint64_t id_of_incarnation(const map::Map& map);
 
 }  // namespace sp::member

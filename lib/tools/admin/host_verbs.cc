@@ -129,7 +129,7 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
       .flag("--replace", values.replace, "Join even if this computer is another host already.")
       .run([&] {
         return remote.told(join_as_host(remote, values),
-                           "the ticket is stored; the host joins when sp-block starts");
+                           "the ticket is stored; the host joins when sp-block runs");
       });
 
   options.verb("invite", "Print a new ticket for a host that has lost its key.")

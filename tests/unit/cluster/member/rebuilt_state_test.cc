@@ -81,12 +81,22 @@ TEST_CASE("a writer refuses a rebuilt state that does not know where its writes 
   }
 }
 
-TEST_CASE("a client with an attachment waits until a disk has accepted the rebuilt state") {
+TEST_CASE("a client waits until a disk has accepted the rebuilt state") {
   AfterRebuild after;
   after.rebuilt.sets.begin()->second.activated = false;
   CHECK(after.verdict() == RebuiltState::wait);
+  after.own.attachments.clear();
+  CHECK(after.verdict() == RebuiltState::wait);
   after.self.kind = ServiceKind::mgmt;
   CHECK(after.verdict() == RebuiltState::follow);
+}
+
+TEST_CASE("a rebuilt state keeps its id under new leaders, and another rebuild has another") {
+  AfterRebuild after;
+  after.rebuilt.eras[4] = {4, 44, after.rebuilt.index, 2, 0};
+  CHECK(id_of_incarnation(after.rebuilt) == 33);
+  after.rebuilt.eras[3].id = 55;
+  CHECK(id_of_incarnation(after.rebuilt) == 55);
 }
 
 }  // namespace sp::member
