@@ -155,6 +155,7 @@ void Joiner::begin() {
   object_next_ = 0;
   if (!SP_PLANTED_BUG(serve_recovery_goes_on_behind_listed)) cursor_ = {};
   scanned_ = false;
+  refusal_.reset();
   objects_in_flight_ = 0;
   objects_all_ = objects_done_ = 0;
   ask_begin(false);
@@ -287,7 +288,7 @@ void Joiner::send_more() {
         if (!objects_.empty()) cursor_ = objects_.back();
       }
       if (object_next_ == objects_.size()) {
-        if (scanned_ && objects_in_flight_ == 0) drain();
+        if (scanned_ && objects_in_flight_ == 0) refusal_ ? fail(std::string(*refusal_)) : drain();
         if (scanned_) return;
         continue;
       }
@@ -327,6 +328,7 @@ void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
   const auto disk = context.map().disks.find(primary_.disk_.id);
   const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
   const size_t most = context.tuning.recovery_blocks;
+  if (refusal_) chunk->wanted.resize(chunk->first);
   chunk->count =
       std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
   if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
@@ -473,7 +475,12 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
 
 void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply) {
   if (!reply.ok()) return fail(reply.error().message());
-  if (!reply->ok) return fail(reply->text);
+  if (!reply->ok) {
+    if (cleared_ || chunk->count == 0) return fail(reply->text);
+    // A full disk may find its room in what the rest of the pass removes.
+    refusal_ = reply->text;
+    return read_chunk(std::move(chunk));
+  }
   // Not again and again: a recovery of many small steps would never end.
   if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context_.host))
     return fail("interrupted");

@@ -10,6 +10,8 @@
 // through the primary and a round number.
 #pragma once
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "storage/serve/primary.h"
@@ -94,6 +96,8 @@ class Joiner {
   size_t object_next_ = 0;
   ObjectId cursor_;
   bool scanned_ = false;  // no batch is left
+  // The copy has refused content. The rest of the pass only names blocks, and then it fails.
+  std::optional<std::string> refusal_;
   uint32_t objects_in_flight_ = 0;
   uint64_t objects_all_ = 0, objects_done_ = 0, bytes_moved_ = 0;
   Version drain_to_;

@@ -199,6 +199,24 @@ TEST_CASE("a copy that was away recovers on a full disk, and volumes can be dele
   CHECK(rig.world.run_until(gone, seconds(30)));
 }
 
+TEST_CASE("a full copy recovers if what it has missed frees as much as it writes") {
+  constexpr uint64_t high = 4 * limits::blocks_per_object, moved = 2 * limits::blocks_per_object;
+  FullRig rig(small(2));
+  uint64_t end = high;
+  while (rig.write_many(end, 1 + end).ok()) end += write_blocks;
+  REQUIRE_GT(end, high + moved);
+  rig.end_server(rig.servers[1], Death::process);
+  rig.world.run_for(seconds(1));
+  // A recovery begins with the lowest object.
+  REQUIRE(rig.discard(high, moved).ok());
+  for (uint64_t block = 0; block < moved; block += write_blocks)
+    REQUIRE(rig.write_many(block, 50'000 + block).ok());
+  rig.heal();
+  rig.same_copies();
+  CHECK_EQ(*rig.read(9), 50'009);
+  CHECK_EQ(*rig.read(high), 0);
+}
+
 // Two sets, led by two servers, fill the third one's disk at the same time while it does not
 // answer.
 TEST_CASE("what was ordered for a disk that is nearly full finds room there when a primary dies") {
