@@ -82,6 +82,11 @@ bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) co
     SP_PROBE(serve_read_waits_for_decision);
     return false;
   }
+  // A volume that was frozen keeps its id. If a rebuilt state lacked the freeze, other content
+  // could get the identity under which a copy of this one is kept elsewhere.
+  if (volume.is_snapshot && disk_.keeper &&
+      context_.map().lineages.at(r.object.volume).source == r.object.volume)
+    return !disk_.keeper->holds_back(r.object.volume, volume.stand.layer);
   if (volume.is_snapshot || may_decide()) return true;
   if (fences_->is_open(r.object.volume, generation_decided_)) {
     SP_PROBE(serve_read_waits_for_fence);

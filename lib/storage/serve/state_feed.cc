@@ -71,9 +71,6 @@ void StateFeed::begin_anew() {
   first_ = position() + 1;
   steps_.clear();
   volumes_changed_.clear();
-  for (const auto& [id, volume] : map().volumes)
-    if (!map::is_snapshot(map(), id))
-      volumes_changed_.emplace_hint(volumes_changed_.end(), id, first_);
   layers_changed_.clear();
   volume_changed_last_ = came_whole_last_ = sets_given_up_last_ = first_;
   encoder_.begin_at(map());

@@ -46,9 +46,11 @@ class StateFeed {
   // Of the changes behind a position; none: they are not known.
   std::optional<uint64_t> bytes_since(uint64_t position) const;
   std::vector<std::byte> changes_since(uint64_t position) const;
-  // Whether the size, the place or the layer of a volume may have changed behind a position.
+  // Whether a volume or snapshot may have changed behind a position: its row, its layer, its
+  // attachments, its reservation, or the move of which it is the copy.
   bool has_changed(VolumeId volume, uint64_t position) const {
     if (position >= volume_changed_last_) return false;
+    if (position < came_whole_last_) return true;
     const auto found = volumes_changed_.find(volume);
     return found != volumes_changed_.end() && found->second > position;
   }

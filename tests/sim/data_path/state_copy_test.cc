@@ -113,6 +113,19 @@ TEST_CASE("a write that waits for the state on its disk says so") {
   CHECK_MESSAGE(reasons.find("agreed state is being written") != std::string::npos, reasons);
 }
 
+TEST_CASE("a frozen volume is read only when the disk has the state with the freeze") {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
+    rig.world.run_for(phase);
+    rig.end_client(rig.clients[0], Death::process);
+    rig.control.detach(rig.source, rig.clients[0].id);
+    rig.freeze(rig.source);
+    const uint64_t frozen = rig.control.map().index;
+    rig.give(0, rig.source);
+    CHECK_NE(rig.look(0, 0).second, 0);
+    CHECK_GE(rig.state_index_of_primary(), frozen);
+  });
+}
+
 TEST_CASE("a discard of nothing is answered only when the disk has the state of the volume") {
   StateCopyRig rig;
   rig.write_blocks(0, 1);
