@@ -229,9 +229,11 @@ Status apply_one(Draft& draft, const CancelMove& command) {
   if (move.phase == MovePhase::switched)
     return Error(Code::refused, who + " has moved already; move it back");
   if (move.cut != 0) let_go(draft, move);
-  // The copy may have blocks that the volume has lost.
+  // The copy may have blocks that the volume has lost, also if nobody has accepted that loss yet.
+  const bool has_copied = move.position != 0 || move.snapshot != 0;
   if (move.parent == 0 && draft.map().cluster.feature_level >= level_of_systems &&
-      has_lost_since(draft.map(), volume->group, move.started_ms)) {
+      (has_lost_since(draft.map(), volume->group, move.started_ms) ||
+       (has_copied && !can_read_all(draft.map(), volume->group)))) {
     detach_all(draft, move.copy);
     draft.edit<Volume>(move.copy).limits = {};
     salvage(draft, move.copy, "partial");

@@ -443,7 +443,9 @@ void Mover::begin_anew(VolumeId volume, VolumeId copy) {
   const auto move = map.moves.find(volume);
   if (move == map.moves.end() || move->second.copy != copy || !map.volumes.contains(copy)) return;
   // The copy may have blocks that the volume has lost, so only an administrator gives it up.
-  if (map::has_lost_since(map, map.volumes.at(volume).group, move->second.started_ms)) return;
+  const GroupId group = map.volumes.at(volume).group;
+  if (map::has_lost_since(map, group, move->second.started_ms) || !map::can_read_all(map, group))
+    return;
   const auto again = std::make_shared<map::MoveVolume>(
       map::MoveVolume{volume, map.volumes.at(copy).template_name, move->second.parent,
                       move->second.pace, move->second.started_ms});

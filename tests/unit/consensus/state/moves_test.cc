@@ -192,6 +192,24 @@ TEST_CASE("a pass whose snapshot was not taken was never begun") {
   world.finish(world.a);
 }
 
+TEST_CASE("a cancelled move keeps what it has copied if the volume cannot be read") {
+  for (const bool has_copied : {false, true}) {
+    Moves world;
+    world.done(RaiseFeatureLevel{level_of_systems});
+    const VolumeId copy = world.start(world.a).copy;
+    world.pass(world.a, false);
+    if (has_copied) world.done(world.note(world.a, false, limits::object_bytes));
+    const DiskSet set = world.map().sets.at({world.map().volumes.at(world.a).group, 0});
+    for (const DiskId disk : set.base) {
+      const ServiceId server = world.map().disks.at(disk).server;
+      world.done(DiskFailed{disk, world.map().services.at(server).start_id, "dead"});
+    }
+    world.done(CancelMove{world.a});
+    CHECK_EQ(world.map().volumes.contains(copy), has_copied);
+    CHECK_EQ(is_snapshot(world.map(), copy), has_copied);
+  }
+}
+
 TEST_CASE("what a mover says of another move, or of a pass that is over, is stale") {
   Moves world;
   world.start(world.a);
