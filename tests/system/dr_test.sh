@@ -147,6 +147,7 @@ touch fails-stop
 expect 1 there sp-dr switch shop --yes
 rm fails-stop
 expect 5 there sp-dr gate shop
+term=$(there sp-kv get dr term.shop) stopping=$(there sp-kv get dr work.shop)
 expect 0 there sp-dr switch shop --abort --yes
 same "$(state there)" running "after --abort"
 SP_CONFIG=$dir/there/sp.toml io db "write -P 5 2M 1M"
@@ -154,6 +155,13 @@ there sp-volume export db db.home
 same "$(rows there sp-replicate run --dry-run | cut -f4 | sort -u)" difference "what Rome has to send"
 in_steps there 100 switch shop --yes
 same "$(state there) $(state here) $(volumes there)" "standby offered " "after the first half"
+# Rome's state is rebuilt without the hand-over.
+standby=$(there sp-kv get dr work.shop)
+there sp-kv set dr term.shop "$term" >/dev/null
+there sp-kv set dr work.shop "$stopping" >/dev/null
+expect 5 there sp-dr switch shop --abort --yes
+says "no switch can be taken back"
+there sp-kv set dr work.shop "$standby" >/dev/null
 in_steps here 1 switch shop --yes
 for pair in db:home log:point web:point; do sp-volume export "${pair%:*}" | cmp - "${pair/:/.}"; done
 for site in there here; do expect 0 $site sp-dr switch shop --yes; done
