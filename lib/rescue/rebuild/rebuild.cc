@@ -21,6 +21,8 @@ namespace sp::rescue {
 
 namespace {
 
+constexpr int64_t deletions_postponed_ms = 24 * 3600 * 1000;
+
 // A rebuild leaves every disk down and no set activated.
 bool has_served(const map::Map& rebuilt) {
   return std::ranges::any_of(rebuilt.disks, [](const auto& disk) { return disk.second.up; }) ||
@@ -79,6 +81,7 @@ class Work {
     skip_ids();
     forget_node_keys(voter);
     suspend_tokens();
+    postpone_deletions();
     doubt_moves();
     begin_era();
     tell_attachments(drops_writes_ ? fence_writers() : 0);
@@ -356,6 +359,7 @@ class Work {
     cluster.volume_last += volumes_skipped;
     if (cluster.group_last < UINT16_MAX / 2) cluster.group_last += 1;
     cluster.generation_last += epochs_skipped;
+    for (auto& [name, bucket] : map_.buckets) bucket.version += epochs_skipped;
   }
 
   // Nothing says to which volume an unknown layer belongs. An application that went on without its
@@ -429,6 +433,23 @@ class Work {
             "{} are suspended, because this state may lack a revocation. As root on a management "
             "node, set SP_TOKEN_FILE=none, check 'sp-token list', and run 'sp-token resume'",
             count));
+  }
+
+  // The state may be from before an undelete, or before a date was put off.
+  void postpone_deletions() {
+    const int64_t earliest_ms = how_.now_ms + deletions_postponed_ms;
+    size_t count = 0;
+    const auto postpone = [&count](int64_t& date, int64_t earliest) {
+      if (date <= 0 || date >= earliest) return;
+      date = earliest;
+      ++count;
+    };
+    for (auto& [id, lineage] : map_.lineages) postpone(lineage.delete_at_s, earliest_ms / 1000);
+    for (auto& [id, row] : map_.trash) postpone(row.due_ms, earliest_ms);
+    if (count != 0)
+      remark("deletions", fmt::format("{} that were due within a day wait for a day, because this "
+                                      "state may lack an undelete or a later date",
+                                      count));
   }
 
   void begin_era() {

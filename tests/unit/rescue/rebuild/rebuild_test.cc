@@ -239,6 +239,26 @@ TEST_CASE("a rebuild that drops writes fences the writers, and any other leaves 
   }
 }
 
+TEST_CASE("a rebuild puts off deletions that are due soon, and repeats no version of a bucket") {
+  constexpr int64_t now_s = 1'800'000'000, day_s = 24 * 3600;
+  map::Map old = Founded().map();
+  old.lineages[2].delete_at_s = now_s - 5;
+  old.lineages[3].delete_at_s = now_s + 2 * day_s;
+  old.lineages[4].delete_at_s = map::with_last_child;
+  old.lineages[5].delete_at_s = 0;
+  old.trash[6].due_ms = (now_s + 60) * 1000;
+  old.buckets["b"].version = 7;
+  const auto result = rebuild(saved(old), {1, 98, now_s * 1000});
+  REQUIRE(result.ok());
+  const map::Map& map = *result->plan.evidence.state;
+  CHECK_EQ(map.lineages.at(2).delete_at_s, now_s + day_s);
+  for (const VolumeId kept : {3, 4, 5})
+    CHECK_EQ(map.lineages.at(kept).delete_at_s, old.lineages.at(kept).delete_at_s);
+  CHECK_EQ(map.trash.at(6).due_ms, (now_s + day_s) * 1000);
+  CHECK(says(*result, "deletions", "2 that were due"));
+  CHECK_GT(map.buckets.at("b").version, 1000);
+}
+
 TEST_CASE("what disks do not keep comes from a saved state, and a host without it stays locked") {
   Founded world;
   world.done(map::CreateBucket{"policies"});
