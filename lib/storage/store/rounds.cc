@@ -317,7 +317,8 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
   if (blocks > 0) {
     const uint32_t growth = State::growth_of(record, object);
     const bool ordered = is_complete_copy(record.set);
-    if (!ordered && (!has_room(growth, share_for_users_percent) ||
+    // A refusal restarts the recovery of a copy, which may have filled the disk beyond that share.
+    if (!ordered && ((growth > 0 && !has_room(growth, share_for_users_percent)) ||
                      take_one(SP_BUGGIFY(store_seems_full_for_writes, host_), writes_to_refuse_))) {
       SP_PROBE(store_refuses_growth);
       operation.outcome =

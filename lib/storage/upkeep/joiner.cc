@@ -15,6 +15,7 @@ namespace sp::upkeep {
 namespace {
 constexpr io::Duration pause_min = std::chrono::milliseconds(100);
 constexpr io::Duration pause_max = std::chrono::seconds(5);
+constexpr io::Duration freeing_pause = std::chrono::seconds(20);
 // Of one message: clients wait while it is read, sent and written, in one piece each time. With
 // 128 blocks the p99 of reads beside a recovery was half as much again (tests/bench/failure.sh); a
 // disk that seeks needs long pieces all the same.
@@ -155,7 +156,6 @@ void Joiner::begin() {
   object_next_ = 0;
   if (!SP_PLANTED_BUG(serve_recovery_goes_on_behind_listed)) cursor_ = {};
   scanned_ = false;
-  refusal_.reset();
   objects_in_flight_ = 0;
   objects_all_ = objects_done_ = 0;
   ask_begin(false);
@@ -212,6 +212,14 @@ void Joiner::tell_lost() {
   fail("it has lost what it acknowledged");
 }
 
+// For clients. Only the server of another disk says in its reply how much room there is.
+bool Joiner::is_full(const wire::BeginEpochReply& reply) const {
+  Context& context = primary_.context_;
+  const LocalDisk* const local = context.place(disk_).local;
+  return local != nullptr ? context.room_on(*local).free == 0
+                          : reply.blocks_free <= context.kept_for_holes(disk_);
+}
+
 void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   if (!reply.ok()) return fail(reply.error().message());
   if (!reply->ok) {
@@ -225,14 +233,16 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
     SP_PROBE(serve_copy_too_old_is_cleared);
     return take_lost(0);
   }
-  Copy* const copy = primary_.copies_.add(disk_, false);
-  if (copy == nullptr) return fail("too many copies of the set");
+  is_freeing_ = !cleared && is_full(*reply) && pause_ != io::Duration::zero() &&
+                primary_.context_.now() >= frees_next_;
+  Copy* const copy = is_freeing_ ? nullptr : primary_.copies_.add(disk_, false);
+  if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
   primary_.context_.space.told(disk_, reply->blocks_free, primary_.context_.now());
   cleared_ = cleared;
   after_ = reply->complete_to;
   step_ = Step::sending;
   moved_ = primary_.context_.now();
-  primary_.pump(*copy);
+  if (copy != nullptr) primary_.pump(*copy);
   send_more();
 }
 
@@ -288,7 +298,7 @@ void Joiner::send_more() {
         if (!objects_.empty()) cursor_ = objects_.back();
       }
       if (object_next_ == objects_.size()) {
-        if (scanned_ && objects_in_flight_ == 0) refusal_ ? fail(std::string(*refusal_)) : drain();
+        if (scanned_ && objects_in_flight_ == 0) all_sent();
         if (scanned_) return;
         continue;
       }
@@ -296,6 +306,12 @@ void Joiner::send_more() {
     ++objects_in_flight_;
     start_object(objects_[object_next_++]);
   }
+}
+
+void Joiner::all_sent() {
+  if (!is_freeing_) return drain();
+  frees_next_ = primary_.context_.now() + freeing_pause;
+  fail("the disk was full, and has removed the blocks that were discarded meanwhile");
 }
 
 void Joiner::start_object(ObjectId object) {
@@ -313,7 +329,7 @@ void Joiner::start_object(ObjectId object) {
 }
 
 void Joiner::send_object(std::shared_ptr<Chunk> chunk) {
-  for (size_t i = 0; i < chunk->state.blocks.size(); ++i) {
+  for (size_t i = 0; i < chunk->state.blocks.size() && !is_freeing_; ++i) {
     if (chunk->state.blocks[i].version > after_) chunk->wanted.push_back(static_cast<uint16_t>(i));
   }
   if (chunk->wanted.empty() && SP_PLANTED_BUG(serve_recovers_content_only)) {
@@ -328,7 +344,6 @@ void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
   const auto disk = context.map().disks.find(primary_.disk_.id);
   const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
   const size_t most = context.tuning.recovery_blocks;
-  if (refusal_) chunk->wanted.resize(chunk->first);
   chunk->count =
       std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
   if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
@@ -418,8 +433,8 @@ void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
 
 void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
   Copy* const copy = primary_.copies_.find(disk_);
-  if (copy == nullptr) return fail("the copy is gone");
-  primary_.tell_decided(*copy);  // it must have decided whatever it is sent
+  if (copy == nullptr && !is_freeing_) return fail("the copy is gone");
+  if (copy != nullptr) primary_.tell_decided(*copy);  // it must have decided whatever it is sent
   // A block that was written or discarded since it was read is named and not carried: that write
   // has been decided after the copy joined, so it has its own way there.
   wire::RecoverObject request;
@@ -475,12 +490,7 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
 
 void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply) {
   if (!reply.ok()) return fail(reply.error().message());
-  if (!reply->ok) {
-    if (cleared_ || chunk->count == 0) return fail(reply->text);
-    // A full disk may find its room in what the rest of the pass removes.
-    refusal_ = reply->text;
-    return read_chunk(std::move(chunk));
-  }
+  if (!reply->ok) return fail(reply->text);
   // Not again and again: a recovery of many small steps would never end.
   if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context_.host))
     return fail("interrupted");
@@ -488,8 +498,10 @@ void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObj
   chunk->first += chunk->count;
   if (chunk->first < chunk->wanted.size()) return read_chunk(std::move(chunk));
   --objects_in_flight_;
-  ++objects_done_;
-  ++primary_.context_.counters.objects_recovered;
+  if (!is_freeing_) {
+    ++objects_done_;
+    ++primary_.context_.counters.objects_recovered;
+  }
   send_more();
 }
 

@@ -8,10 +8,12 @@
 // After it the copy is counted until the row changes, since it may have been agreed. A copy that is
 // still in base is complete: it is asked for its promise only. Owned by SetWork; callbacks find it
 // through the primary and a round number.
+//
+// A full copy may find its room only in the discards that it has missed. So after a failure it gets
+// a *freeing* round now and then: all changed objects by name, no content and no live writes. Such
+// a round never completes the copy.
 #pragma once
 #include <memory>
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "storage/serve/primary.h"
@@ -58,9 +60,11 @@ class Joiner {
   void ask_begin(bool clear);
   bool has_lost(const wire::BeginEpochReply& reply) const;
   void tell_lost();
+  bool is_full(const wire::BeginEpochReply& reply) const;
   void began(Result<wire::BeginEpochReply> reply, bool cleared);
   void take_lost(uint32_t first_slot);
   void send_more();
+  void all_sent();
   void start_object(ObjectId object);
   void read_chunk(std::shared_ptr<Chunk> chunk);
   void read_run(std::shared_ptr<Chunk> chunk);
@@ -82,13 +86,15 @@ class Joiner {
   DiskId disk_;
   Step step_ = Step::resting;
   uint32_t round_ = 0;
-  bool cleared_ = false;                        // the copy had nothing when it began
+  bool cleared_ = false;  // the copy had nothing when it began
+  bool is_freeing_ = false;
   bool holds_place_ = false;                    // one of the server's recoveries in flight
   MovePace::Place move_place_;                  // beside that, of a move
   std::vector<std::shared_ptr<Chunk>> parked_;  // wait for the rate of moves
   bool command_open_ = false;
   io::Instant next_;
   io::Duration pause_{};
+  io::Instant frees_next_{INT64_MIN / 2};
   io::Instant moved_;  // last answer or acknowledgement of the copy
   Version acked_seen_;
   Version after_;
@@ -96,8 +102,6 @@ class Joiner {
   size_t object_next_ = 0;
   ObjectId cursor_;
   bool scanned_ = false;  // no batch is left
-  // The copy has refused content. The rest of the pass only names blocks, and then it fails.
-  std::optional<std::string> refusal_;
   uint32_t objects_in_flight_ = 0;
   uint64_t objects_all_ = 0, objects_done_ = 0, bytes_moved_ = 0;
   Version drain_to_;

@@ -28,6 +28,15 @@ struct FullRig : Rig {
                                [&](Status status) { outcome = std::move(status), done = true; });
     return end_of(outcome, done);
   }
+  // Without a pause, so that each round of a recovery meets a write.
+  bool settles_while_writing(uint64_t block) {
+    for (const io::Instant until = world.now() + seconds(10); world.now() < until;) {
+      const Status written = write(block, ++last_stamp + 100'000);
+      if (settled()) return true;
+      REQUIRE(written.ok());
+    }
+    return false;
+  }
   // Writes until there is no room; the error, and how many blocks were written.
   std::pair<Error, uint64_t> fill() {
     for (uint64_t block = 0;; block += write_blocks) {
@@ -211,10 +220,28 @@ TEST_CASE("a full copy recovers if what it has missed frees as much as it writes
   REQUIRE(rig.discard(high, moved).ok());
   for (uint64_t block = 0; block < moved; block += write_blocks)
     REQUIRE(rig.write_many(block, 50'000 + block).ok());
-  rig.heal();
+  SUBCASE("at rest") { rig.heal(); }
+  SUBCASE("while a client writes") {
+    rig.start_server(rig.servers[1]);
+    CHECK(rig.settles_while_writing(end - 1));
+  }
   rig.same_copies();
   CHECK_EQ(*rig.read(9), 50'009);
   CHECK_EQ(*rig.read(high), 0);
+}
+
+TEST_CASE("a copy that takes no new blocks of clients recovers while old ones are written over") {
+  FullRig rig(small(2));
+  const uint64_t end = rig.fill().second;
+  rig.end_server(rig.servers[1], Death::process);
+  rig.world.run_for(seconds(1));
+  for (uint64_t block = 0; block < 1024; block += write_blocks)
+    REQUIRE(rig.write_many(block, 50'000 + block).ok());
+  const uint64_t total = rig.servers[0].server->store(1)->space().blocks_used;
+  for (uint64_t block = end; block < end + total / 60; ++block) REQUIRE(rig.write(block, 7).ok());
+  rig.start_server(rig.servers[1]);
+  CHECK(rig.settles_while_writing(0));
+  rig.same_copies();
 }
 
 // Two sets, led by two servers, fill the third one's disk at the same time while it does not
