@@ -294,6 +294,11 @@ void Keeper::stepped(const Key& key, Duty& duty, const KeeperStep::Order& order,
     if (outcome.trouble.empty()) duty.rest = {};  // notes are being read
     rest(duty);
     if (!of_pass) look_at(key, order.from, {});
+    // The disk is full. Stripes that it has got may have gone since, and only a pass drops those.
+    if (of_pass && outcome.stopped && duty.fills) {
+      duty.pass = Pass{};
+      duty.stripes_passed = 0;
+    }
     return;
   }
   if (order.mode == KeeperStep::Mode::keep) {

@@ -308,6 +308,23 @@ TEST_CASE("keeper: a disk that is full or fails while it is filled is not the co
   CHECK(rig.is_whole(coded));
 }
 
+TEST_CASE("keeper: a full disk that is being filled drops the stripes that have gone meanwhile") {
+  ColumnRig rig(2, 1, 400);
+  std::vector<Coded> all;
+  for (uint32_t unit = 1; unit <= 60; ++unit) all.push_back(rig.seal(unit, {3, 3}));
+  rig.media[4] = test::StoreRig::formatted(test::small_layout(128, 128));
+  rig.open(5);
+  rig.lose(0, 5);
+  rig.run(100);
+  REQUIRE_EQ(rig.band().columns[0], 0);
+  REQUIRE_NE(rig.keeper.news().back().waits_for.find("full"), std::string::npos);
+  for (size_t i = 0; i < 30; ++i)
+    for (auto& of_member : rig.named) of_member.erase(all[i].stripe);
+  rig.run(400, [&] { return rig.band().columns[0] == 5; });
+  REQUIRE_EQ(rig.band().columns[0], 5);
+  CHECK(rig.is_whole(all.back()));
+}
+
 TEST_CASE("keeper: a row that is lost is named as the user knows it, and mended when it can be") {
   ColumnRig rig(2, 2);
   const Coded coded = rig.seal(3, {4, 4});
