@@ -73,6 +73,8 @@ void restore_bound(Draft& draft, VolumeId volume) {
   for (const auto& [id, row] : draft.map().trash) {
     const Lineage* const lineage = draft.find<Lineage>(id);
     if (row.due_ms != 0 || lineage == nullptr || lineage->delete_at_s != with_last_child) continue;
+    // Older beacons take the empty name for one that is in use.
+    if (row.name.empty() && draft.map().cluster.feature_level < level_of_systems) continue;
     const bool below = std::find(layers.begin(), layers.end(), lineage->layer) != layers.end();
     if ((below || lineage->source == volume) && draft.volume_named(row.name) == 0)
       bound.push_back(id);

@@ -172,6 +172,23 @@ TEST_CASE("a snapshot that went with its last volume comes back with it") {
   CHECK_EQ(world.id("own"), 0);
 }
 
+TEST_CASE("a bound snapshot without a name stays in the trash while a beacon may be older") {
+  for (const uint32_t level : {level_of_systems - 1, level_of_systems}) {
+    Trash world;
+    if (world.map().cluster.feature_level < level) world.done(RaiseFeatureLevel{level});
+    const VolumeId golden = world.a;
+    world.done(FreezeVolume{golden});
+    world.done(CloseCut{golden, true});
+    const VolumeId clone = world.clone(golden, "c");
+    world.done(UpdateVolume{.volume = golden, .rename = ""});
+    world.done(UpdateSnapshot{golden, with_last_child});
+    world.done(TrashVolume{clone, 5, 105});
+    world.done(TrashVolume{golden, 6, 0});
+    world.done(RestoreVolume{clone, ""});
+    CHECK_EQ(is_in_trash(world.map(), golden), level < level_of_systems);
+  }
+}
+
 TEST_CASE("what lies behind the end of a volume is still given back when it comes back") {
   Trash world;
   world.done(UpdateVolume{.volume = world.a, .size_bytes = 4096, .shrink_ok = true});
