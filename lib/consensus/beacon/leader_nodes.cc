@@ -49,6 +49,12 @@ std::optional<Leader::Verdict> Leader::admit_leaving(const Held& held, NodeId no
   const raft::Member* const member = config.find(node);
   if (member == nullptr || !member->voter) return std::nullopt;
   why = no_quorum_without(node);
+  // A removed node loses its key at once, and its vote only with a later entry. A quorum that needs
+  // the vote in between would never be there again.
+  if (why.empty() && held.command.get_if<map::RemoveNode>() != nullptr &&
+      consensus_.state().map().cluster.node_keys_required)
+    why = "node " + std::to_string(node) + " votes, and node keys are required: first run " +
+          "'sp-node voting " + std::to_string(node) + " no'";
   if (!why.empty()) {
     SP_PROBE(leader_refuses_to_endanger_quorum);
     return Verdict::refused;

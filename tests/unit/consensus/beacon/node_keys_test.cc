@@ -229,6 +229,14 @@ TEST_CASE("a confined node gains no rights by its removal") {
   CHECK_FALSE(beacon::check_origin(cluster.map(1), 4, map::CreateBucket{"b"}).ok());
 }
 
+TEST_CASE("a node keeps its key as long as a quorum may need its vote") {
+  HardenedCluster cluster;
+  const NodeId leaves = cluster.leader() == 3 ? 2 : 3;
+  CHECK_NE(cluster.refusal(map::RemoveNode{leaves}).find("sp-node voting"), std::string::npos);
+  cluster.agree(map::SetNodeVoting{leaves, false});
+  cluster.agree(map::RemoveNode{leaves});
+}
+
 TEST_CASE("the node of the last management service cannot be revoked") {
   HardenedCluster cluster;
   cluster.add_management(4);
