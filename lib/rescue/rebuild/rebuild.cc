@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
@@ -131,6 +132,9 @@ class Work {
     cluster.group_last = std::max(cluster.group_last, undone.cluster.group_last);
     cluster.generation_last = std::max(cluster.generation_last, undone.cluster.generation_last);
     map_.index = std::max(map_.index, undone.index);
+    for (auto& [name, bucket] : map_.buckets)
+      if (const auto same = undone.buckets.find(name); same != undone.buckets.end())
+        bucket.version = std::max(bucket.version, same->second.version);
     for (const auto& [id, row] : undone.sets) undone_epoch_ = std::max(undone_epoch_, row.epoch);
   }
 
@@ -339,10 +343,10 @@ class Work {
     for (const auto& [id, source] : disks_) {
       const DiskFacts& disk = *source->disk;
       cluster.volume_last = std::max(cluster.volume_last, disk.layer_last);
-      drops_writes_ = drops_writes_ || disk.layer_last > known;
       // The earlier rebuild has skipped the ids that only a disk which it left out knows.
       if (disk.layer_last > known ||
           (late_.contains(id) && disk.layer_last != 0 && old_.is_deleted(disk.layer_last))) {
+        drops_writes_ = true;
         remark("newer", fmt::format("{} has data of volume {}, which is newer than the state: read "
                                     "them with sp-disk-read before its server runs",
                                     source->name(), disk.layer_last));
@@ -369,6 +373,7 @@ class Work {
     for (auto& [key, row] : map_.attachments) {
       if (row.rights != map::Rights::read_write) continue;
       row.generation = ++map_.cluster.generation_last;
+      if (row.device == map::mover_device) continue;  // that text is what marks it
       row.device_generation = 0;
       if (!row.leaves()) row.state = map::AttachmentState::requested;
       row.device.clear();

@@ -68,13 +68,14 @@ std::string Primary::overdue() const {
   const ClientRequest& request = parked_.front();
   if (holds_reads()) return "the outcome of a command that may end this leadership";
   if (!leads()) return "the map: this disk has promised another epoch";
+  const VolumeFacts& volume = context_.volume(request.volume());
+  if ((request.is_write() || volume.is_snapshot) && disk_.keeper &&
+      disk_.keeper->holds_back(request.volume(), volume.stand.layer))
+    return "disk " + std::to_string(disk_.id) + ": its copy of the agreed state is being written";
   if (!request.is_write()) {
     return "a decision or a fence: the read of volume " +
            std::to_string(request.read.object.volume) + " has to wait";
   }
-  const Stand& stand = context_.volume(request.volume()).stand;
-  if (disk_.keeper && disk_.keeper->holds_back(request.volume(), stand.layer))
-    return "disk " + std::to_string(disk_.id) + ": its copy of the agreed state is being written";
   return "room: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
          " writes are undecided";
 }

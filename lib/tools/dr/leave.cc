@@ -266,7 +266,8 @@ Status depart(Site& site, const Values& v) {
 Status abort_switch(Site& site, const Values& v) {
   const Ledger& ledger = site.ledger();
   // A state that was rebuilt here may lack the hand-over, which the other site has heard of.
-  if (ledger.owns() && ledger.is_at(Phase::stopping) && !v.dry_run)
+  const bool was_aborted = ledger.is_at(Phase::starting) && ledger.work.how == "abort";
+  if (ledger.owns() && (ledger.is_at(Phase::stopping) || was_aborted) && !v.dry_run)
     if (const Status asked = site.call_peer(); !asked.ok()) warn(asked.error().message());
   if (ledger.owns() && ledger.is_at(Phase::stopping) && !v.dry_run)
     SP_CHECK(site.write_step({ledger.work.here, ledger.work.term, Phase::starting, "abort"}));

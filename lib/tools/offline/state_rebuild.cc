@@ -36,7 +36,7 @@ int rebuild_state(const cli::Remote& remote, const StateWork& work) {
                                     rebuilt->outdated +
                                         ". Give the disks of the other nodes too: one of them may "
                                         "know it. Or save these data with sp-disk-read, and give "
-                                        "them up with --outdated, which fences all writers"));
+                                        "them up with --outdated"));
   if (const Status written = write_state_file(work.plan, work.overwrite, rebuilt->plan);
       !written.ok())
     return cli::fail(program, written.error());
