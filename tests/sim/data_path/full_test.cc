@@ -230,20 +230,6 @@ TEST_CASE("a full copy recovers if what it has missed frees as much as it writes
   CHECK_EQ(*rig.read(high), 0);
 }
 
-TEST_CASE("a copy that takes no new blocks of clients recovers while old ones are written over") {
-  FullRig rig(small(2));
-  const uint64_t end = rig.fill().second;
-  rig.end_server(rig.servers[1], Death::process);
-  rig.world.run_for(seconds(1));
-  for (uint64_t block = 0; block < 1024; block += write_blocks)
-    REQUIRE(rig.write_many(block, 50'000 + block).ok());
-  const uint64_t total = rig.servers[0].server->store(1)->space().blocks_used;
-  for (uint64_t block = end; block < end + total / 60; ++block) REQUIRE(rig.write(block, 7).ok());
-  rig.start_server(rig.servers[1]);
-  CHECK(rig.settles_while_writing(0));
-  rig.same_copies();
-}
-
 // Two sets, led by two servers, fill the third one's disk at the same time while it does not
 // answer.
 TEST_CASE("what was ordered for a disk that is nearly full finds room there when a primary dies") {

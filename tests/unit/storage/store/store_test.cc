@@ -183,6 +183,18 @@ TEST_CASE("a complete copy takes what was ordered, also when the disk is full fo
   CHECK(rig.store->space().blocks_used == 200);
 }
 
+TEST_CASE("a recovering copy above the share of users takes overwrites, and no new blocks") {
+  FakeMedium medium = StoreRig::formatted(small_layout(128, 200));
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put_set({set, 1, false, {}}).ok());
+  REQUIRE(rig.write(object, 0, 194, Version(1, 1), 1).ok());
+  rig.store->decide(set, Version(1, 1));
+  REQUIRE(rig.put_set({set, 2, true, Version(1, 1)}).ok());
+  CHECK(rig.write(object, 7, 1, Version(2, 1), 2).ok());
+  CHECK_FALSE(rig.write(object, 300, 1, Version(2, 2), 3).ok());
+}
+
 TEST_CASE("a discard does not pass the primary's own record that found no room") {
   FakeMedium medium = StoreRig::formatted(small_layout(128, 200));
   StoreRig rig(medium);
