@@ -233,8 +233,9 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
     SP_PROBE(serve_copy_too_old_is_cleared);
     return take_lost(0);
   }
-  is_freeing_ = !cleared && is_full(*reply) && pause_ != io::Duration::zero() &&
-                primary_.context_.now() >= frees_next_;
+  // Never two in a row, however long the wait for a place was.
+  const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;
+  is_freeing_ = has_failed && !cleared && is_full(*reply) && primary_.context_.now() >= frees_next_;
   Copy* const copy = is_freeing_ ? nullptr : primary_.copies_.add(disk_, false);
   if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
   primary_.context_.space.told(disk_, reply->blocks_free, primary_.context_.now());

@@ -295,7 +295,8 @@ void Keeper::stepped(const Key& key, Duty& duty, const KeeperStep::Order& order,
     rest(duty);
     if (!of_pass) look_at(key, order.from, {});
     // The disk is full. Stripes that it has got may have gone since, and only a pass drops those.
-    if (of_pass && outcome.stopped && duty.fills) {
+    // Beginning again ends the rests, so it waits for the longest one.
+    if (of_pass && outcome.stopped && duty.fills && duty.rest >= context_.tuning.coder_rest_max) {
       duty.pass = Pass{};
       duty.stripes_passed = 0;
     }
