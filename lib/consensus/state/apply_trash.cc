@@ -4,8 +4,10 @@
 // check_not_in_trash() stands before all commands: to them there is no such volume.
 #include <algorithm>
 #include <concepts>
+#include <set>
 #include <tuple>
 
+#include "cluster/map/bound_snapshots.h"
 #include "cluster/map/command_visit.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/system_ties.h"
@@ -68,19 +70,15 @@ void keep_trash_small(Draft& draft, VolumeId newcomer) {
 // Snapshots that went with their last volume (map::with_last_child) come back with it, unless
 // others have their names.
 void restore_bound(Draft& draft, VolumeId volume) {
-  std::vector<VolumeId> layers = chain_of(draft.map(), layer_of(draft.map(), volume));
-  std::vector<VolumeId> bound;
-  for (const auto& [id, row] : draft.map().trash) {
-    const Lineage* const lineage = draft.find<Lineage>(id);
-    if (row.due_ms != 0 || lineage == nullptr || lineage->delete_at_s != with_last_child) continue;
-    // Older beacons take the empty name for one that is in use.
-    if (row.name.empty() && draft.map().cluster.feature_level < level_of_systems) continue;
-    const bool below = std::find(layers.begin(), layers.end(), lineage->layer) != layers.end();
-    if ((below || lineage->source == volume) && draft.volume_named(row.name) == 0)
-      bound.push_back(id);
-  }
-  for (const VolumeId id : bound) {
-    draft.edit<Volume>(id).name = draft.find<Trashed>(id)->name;
+  // Older beacons take the empty name for one that is in use, and give a name twice. The leader
+  // keeps such commands from them (beacon/leader_nodes.cc).
+  const bool is_as_older = draft.map().cluster.feature_level < level_of_systems;
+  std::set<std::string> given{draft.find<Volume>(volume)->name};
+  for (const VolumeId id : bound_in_trash(draft.map(), volume)) {
+    const std::string name = draft.find<Trashed>(id)->name;
+    if (draft.volume_named(name) != 0) continue;
+    if (name.empty() ? is_as_older : !given.insert(name).second && !is_as_older) continue;
+    draft.edit<Volume>(id).name = name;
     draft.erase<Trashed>(id);
   }
 }

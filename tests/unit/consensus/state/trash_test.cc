@@ -172,6 +172,19 @@ TEST_CASE("a snapshot that went with its last volume comes back with it") {
   CHECK_EQ(world.id("own"), 0);
 }
 
+TEST_CASE("a bound snapshot stays in the trash if its volume comes back under its name") {
+  Trash world;
+  world.done(RaiseFeatureLevel{level_of_systems});
+  const VolumeId golden = world.take(world.a, "golden");
+  const VolumeId clone = world.clone(golden, "c");
+  world.done(UpdateSnapshot{golden, with_last_child});
+  world.done(TrashVolume{clone, 5, 105});
+  world.done(TrashVolume{golden, 6, 0});
+  world.done(RestoreVolume{clone, "golden"});
+  CHECK(is_in_trash(world.map(), golden));
+  CHECK_EQ(world.id("golden"), clone);
+}
+
 TEST_CASE("a bound snapshot without a name stays in the trash while a beacon may be older") {
   for (const uint32_t level : {level_of_systems - 1, level_of_systems}) {
     Trash world;
