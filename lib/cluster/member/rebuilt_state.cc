@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/map/rows.h"
+
 namespace sp::member {
 
 namespace {

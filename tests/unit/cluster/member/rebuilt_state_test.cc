@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/map/rows.h"
 #include "platform/base/client_id.h"
 
 namespace sp::member {
