@@ -37,6 +37,7 @@ constexpr auto look_interval = milliseconds(2);
 constexpr auto tend_interval = milliseconds(100);
 constexpr auto heal_limit = seconds(60);
 constexpr auto networks_alone_for = seconds(3);
+constexpr auto room_made_after = seconds(15);
 constexpr auto idle_limit = seconds(30);
 // What was agreed in the last second may be on no disk (sp-state(8)).
 constexpr auto state_on_disks_within = milliseconds(1500);
@@ -136,16 +137,16 @@ class Run {
     keys_.clear();
     // A patient caller whose request was lost waits so long before it begins to clear up.
     const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
-    const bool settled = advance(
-        [this] {
-          if (!healing_.cleared()) return false;
-          return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
-                 calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
-                 faults_.unsettled().empty() && cluster_.unsettled().empty() &&
-                 cluster_.unmended().empty() && targets_.unsettled().empty() &&
-                 splits_.waits_for().empty() && keys_.waits_for().empty();
-        },
-        heal_limit + patience);
+    const auto healed = [this] {
+      if (!healing_.cleared()) return false;
+      return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
+             calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
+             faults_.unsettled().empty() && cluster_.unsettled().empty() &&
+             cluster_.unmended().empty() && targets_.unsettled().empty() &&
+             splits_.waits_for().empty() && keys_.waits_for().empty();
+    };
+    make_room_unless(healed);
+    const bool settled = wrong_.empty() && advance(healed, heal_limit + patience);
     if (!wrong_.empty()) return wrong_;
     if (!settled)
       return "liveness: not healed after " + std::to_string((heal_limit + patience).count()) +
@@ -171,13 +172,21 @@ class Run {
     return at_rest();
   }
 
+  // What does not fit waits until somebody frees space. Then it has to go on.
+  void make_room_unless(const std::function<bool()>& reached) {
+    if (!may_overfill(knobs_) || cluster_.empties_volumes) return;
+    if (advance(reached, room_made_after) || !wrong_.empty()) return;
+    cluster_.note("the clients empty their volumes");
+    cluster_.empties_volumes = true;
+  }
+
   bool breaks_networks() const {
     return knobs_[Knob::network_faults] != 0 && network_faults_.is_possible();
   }
 
   std::string break_networks_alone() {
     // Full disks and wrong clocks change epochs and leases by themselves.
-    if (!breaks_networks() || !works_beside(knobs_)) return "";
+    if (!breaks_networks() || !has_room(knobs_)) return "";
     const io::Instant connected = cluster_.world.now() + milliseconds(300);
     advance([&] { return cluster_.world.now() >= connected && cluster_.unsettled().empty(); },
             heal_limit);
@@ -197,7 +206,7 @@ class Run {
     if (!wrong_.empty()) return wrong_;
     if (!kept) return "liveness: a reservation is not answered" + targets_.waiting();
     // Disks of the older version keep no state.
-    if (knobs_[Knob::rebuild] == rebuild_suddenly && works_beside(knobs_) &&
+    if (knobs_[Knob::rebuild] == rebuild_suddenly && has_room(knobs_) &&
         cluster_.setup.older == 0) {
       const Status status = rebuild_in_last_second();
       if (!wrong_.empty() || status.ok()) return wrong_;
@@ -334,6 +343,7 @@ class Run {
       return "liveness: operations do not go on though everything is well" + cluster_.waiting() +
              "; " + cluster_.leaks();
     if (auto wrong = hosts_at_rest(); !wrong.empty()) return wrong;
+    if (auto wrong = make_room_for_merges(); !wrong.empty()) return wrong;
     if (auto wrong = end_work(); !wrong.empty()) return wrong;
     cluster_.note("the work has ended");
     // Merges leave room to clients, and where little is let in at a time there may be none.
@@ -354,6 +364,14 @@ class Run {
     if (auto wrong = forget_at_rest(rows); !wrong.empty()) return wrong;
     if (auto wrong = cluster_.check_disks(); !wrong.empty()) return "disk check: " + wrong;
     return "";
+  }
+
+  // A merge writes a block before it frees one, and the end of coding needs space for copies.
+  std::string make_room_for_merges() {
+    const auto merged = [this] { return cluster_.unmerged().empty(); };
+    make_room_unless(merged);
+    if (wrong_.empty() && cluster_.empties_volumes) advance(merged, heal_limit);
+    return wrong_;
   }
 
   // Scrubbing orders checks of parity. With a short period and slow links they never all end.

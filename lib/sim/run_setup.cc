@@ -27,7 +27,13 @@ bool is_beyond(const Knobs& knobs) {
   return knobs[Knob::beyond] == beyond_copies || knobs[Knob::beyond] == beyond_clocks;
 }
 
-bool works_beside(const Knobs& knobs) { return !is_beyond(knobs) && knobs[Knob::slots] == 0; }
+bool may_overfill(const Knobs& knobs) {
+  return !is_beyond(knobs) && knobs[Knob::slots] != 0 && knobs[Knob::overfill] != 0;
+}
+
+bool has_room(const Knobs& knobs) { return !is_beyond(knobs) && knobs[Knob::slots] == 0; }
+
+bool works_beside(const Knobs& knobs) { return has_room(knobs) || may_overfill(knobs); }
 
 ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   ClusterSetup setup;
@@ -125,7 +131,7 @@ std::vector<Fault> plan_of(const RunOptions& options, const Knobs& knobs) {
   std::vector<Fault> plan = plan_faults(options.seed, knobs, options.faults_for);
   std::erase_if(plan, [&](const Fault& fault) { return options.without.contains(fault.index); });
   // Sets stay where there is room for them.
-  if (knobs[Knob::slots] != 0)
+  if (knobs[Knob::slots] != 0 && !may_overfill(knobs))
     std::erase_if(plan, [](const Fault& fault) {
       return fault.kind == FaultKind::place || fault.kind == FaultKind::add ||
              fault.kind == FaultKind::join || fault.kind == FaultKind::leave;

@@ -366,8 +366,11 @@ class Photographer::Lane {
     with_volume(clone_, map::Rights::read_write, [this] { clone_step(clone_steps); });
   }
 
+  // The cluster needs the space: nothing more is written, and the clone goes.
+  bool has_to_make_room() const { return cluster_.empties_volumes; }
+
   void clone_step(uint32_t left) {
-    if (left == 0)
+    if (left == 0 || has_to_make_room())
       return verify(0, [this] { check_changes([this] { give_back([this] { after_clone(); }); }); });
     const uint64_t first = blocks_[random_.below(blocks_.size())];
     const uint64_t end = attached_->volume().size_bytes() / limits::block_bytes;
@@ -479,6 +482,7 @@ class Photographer::Lane {
 
   // What it stands on may go; a snapshot of it is taken, and taken back to.
   void after_clone() {
+    if (has_to_make_room()) return remove_clone();
     if (!dropped_ && random_.below(2) == 0) {
       dropped_ = true;
       return drop_pictures(0);
@@ -553,7 +557,8 @@ class Photographer::Lane {
     change(
         Management::post("VolumeUpdate/" + map().volumes.at(clone_).name,
                          R"({"size":)" + std::to_string(size) + R"(,"shrinkOk":true})"),
-        [this, size] { return map().volumes.at(clone_).size_bytes == size; }, std::move(next));
+        [this, size] { return has_to_make_room() || map().volumes.at(clone_).size_bytes == size; },
+        [this, next = std::move(next)] { has_to_make_room() ? remove_clone() : next(); });
   }
 
   void end_clone() {

@@ -395,6 +395,7 @@ std::unique_ptr<Work> Cluster::make_work(ClientProcess& process, uint32_t genera
     }
     work.volume = process.volume;
     work.session = process.session;
+    if (!process.guest) work.empties = &empties_volumes;
     if (setup.rings && !process.guest) {
       const vhost::GuestShape shape{work.depth, work.length_max * limits::block_bytes};
       process.rings = std::make_unique<RingPath>(host, device, process.fenced, shape);

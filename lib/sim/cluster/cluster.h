@@ -142,7 +142,8 @@ class Cluster : public ClusterProcesses {
   std::vector<VolumeId> volumes;
   std::function<bool(Node& node)> may_start;                   // a server; asked before each start
   std::function<bool(const std::string& path)> may_open_anew;  // a disk, by a server that runs
-  bool replaces_disks = false;  // tend() starts servers again that have given up a disk
+  bool replaces_disks = false;   // tend() starts servers again that have given up a disk
+  bool empties_volumes = false;  // stamped work discards all instead of writing
   Lodgers* lodgers = nullptr;
 
  private:

@@ -96,8 +96,11 @@ struct Workload::State : std::enable_shared_from_this<Workload::State> {
     if (op->first >= device_blocks) op->first = 0;
     op->count = static_cast<uint32_t>(std::min<uint64_t>(op->count, device_blocks - op->first));
     if (is_quiet(op->first)) op->kind = Operation::Kind::read;
-    const bool wide =
-        op->kind == Operation::Kind::discard && options.wide > 0 && draw() < options.wide;
+    const bool empties =
+        options.empties != nullptr && *options.empties && op->kind != Operation::Kind::read;
+    if (empties) op->kind = Operation::Kind::discard;
+    const bool wide = empties || (op->kind == Operation::Kind::discard && options.wide > 0 &&
+                                  draw() < options.wide);
     if (wide)
       widen(*op, device_blocks);
     else

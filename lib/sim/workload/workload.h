@@ -33,6 +33,8 @@ struct WorkloadOptions {
       std::chrono::milliseconds(20);  // between the end of an operation and the next
   // For so long at a time some objects are only read, then others. 0: none ever are.
   io::Duration quiet_for{};
+  // While this is true, all operations but reads are discards of the whole volume.
+  const bool* empties = nullptr;
 };
 
 class Workload final : public Work {
