@@ -211,6 +211,9 @@ Verdict ExportedDevice::verdict_of(const Status& status) {
 // Inside a completion of the device beneath.
 void ExportedDevice::finish(Operation* operation, Verdict verdict) {
   const auto self = shared_from_this();
+  if (verdict != Verdict::away && takes_volume(*operation))
+    return answer_after_losers(operation, verdict);
+  if (verdict == Verdict::no_space && operation->access == nullptr) refuse_repeats(*operation);
   Access::Done done = std::move(operation->done);
   Outcome outcome = std::move(operation->outcome);
   outcome.verdict = verdict;

@@ -57,6 +57,7 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
     Access* access = nullptr;
     Access::Ticket ticket = 0;
     Access::Done done;
+    Verdict verdict = Verdict::done;
   };
   struct Answer {  // or, without `done`, a notice
     Access* access = nullptr;
@@ -90,7 +91,9 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   void post_answers();
   void run_answers();
   void disown(const Chosen& chosen, std::optional<Verdict> verdict);
-  void wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket, Access::Done done);
+  void wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket, Access::Done done,
+                Verdict verdict = Verdict::done);
+  void refuse_repeats(const Operation& orphan);
   void watch(Operation* operation);
   void end_overdue();
   void was_over(uint64_t id);
@@ -99,6 +102,8 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   // exported_device_reservations.cc
   void next_reservation();
   void was_kept(Operation* operation, const Status& status);
+  bool takes_volume(const Operation& operation) const;
+  void answer_after_losers(Operation* operation, Verdict verdict);
 
   io::Host& host_;
   std::unique_ptr<attach::Unaligned> sectors_;

@@ -68,6 +68,15 @@ void ExportedDevice::disown(const Chosen& chosen, std::optional<Verdict> verdict
   }
 }
 
+// A host that gives up sooner than a write waits for space would never learn that there is none.
+void ExportedDevice::refuse_repeats(const Operation& orphan) {
+  const auto is_repeat = [&orphan](const Operation& other) {
+    return !other.begun && other.kind == orphan.kind && other.offset == orphan.offset &&
+           other.size == orphan.size;
+  };
+  disown(is_repeat, Verdict::no_space);
+}
+
 void ExportedDevice::watch(Operation* operation) {
   if (operation->access->patience_ == io::Duration::zero()) return;
   operation->due = host_.clock.now() + operation->access->patience_;
@@ -84,8 +93,8 @@ void ExportedDevice::end_overdue() {
 }
 
 void ExportedDevice::wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket,
-                              Access::Done done) {
-  Waiter waiter{{}, &access, ticket, std::move(done)};
+                              Access::Done done, Verdict verdict) {
+  Waiter waiter{{}, &access, ticket, std::move(done), verdict};
   for (const auto& operation : operations_) {
     const bool lasts =
         operation->changes() || (operation->kind == Kind::reserve && operation->begun);
@@ -93,7 +102,7 @@ void ExportedDevice::wait_for(const Chosen& chosen, Access& access, Access::Tick
   }
   if (SP_PLANTED_BUG(target_tells_abort_early)) waiter.ids.clear();
   if (waiter.ids.empty() || fenced_)
-    return later(access, ticket, std::move(waiter.done), {fenced_ ? Verdict::away : Verdict::done});
+    return later(access, ticket, std::move(waiter.done), {fenced_ ? Verdict::away : verdict});
   waiters_.push_back(std::move(waiter));
 }
 
@@ -102,7 +111,7 @@ void ExportedDevice::was_over(uint64_t id) {
   for (Waiter& waiter : waiters_) {
     if (std::erase(waiter.ids, id) == 0 || !waiter.ids.empty()) continue;
     later(*waiter.access, waiter.ticket, std::move(waiter.done),
-          {fenced_ ? Verdict::away : Verdict::done});
+          {fenced_ ? Verdict::away : waiter.verdict});
   }
   std::erase_if(waiters_, [](const Waiter& waiter) { return waiter.ids.empty(); });
 }

@@ -20,6 +20,11 @@ Verdict verdict_of_refusal(ReservationChange::Refusal refusal) {
   return Verdict::failed;
 }
 
+bool takes(const ReservationRequest& request) {
+  using Action = ReservationRequest::Action;
+  return request.action == Action::reserve || request.action >= Action::preempt;
+}
+
 }  // namespace
 
 void ExportedDevice::next_reservation() {
@@ -59,14 +64,23 @@ void ExportedDevice::was_kept(Operation* operation, const Status& status) {
     tell(*access, Notice::commands_aborted);
     disown([access](const Operation& other) { return other.access == access; }, Verdict::aborted);
   }
-  // Whoever takes a volume relies on it that nothing of others lands after the answer.
-  const auto of_losers = [this, action](const Operation& other) {
-    const bool takes = action == Action::reserve || action >= Action::preempt;
-    return takes && other.changes() &&
+  answer_after_losers(operation, Verdict::done);
+}
+
+// Also if the command changes nothing: it may be the repeat of one whose answer has not come.
+bool ExportedDevice::takes_volume(const Operation& operation) const {
+  return operation.kind == Kind::reserve && operation.access != nullptr &&
+         takes(operation.request) && may(*operation.access, Need::write);
+}
+
+// Whoever takes a volume relies on it that nothing of others lands after the answer.
+void ExportedDevice::answer_after_losers(Operation* operation, Verdict verdict) {
+  const auto of_losers = [this, operation](const Operation& other) {
+    return takes(operation->request) && other.changes() &&
            (other.access == nullptr || !may(*other.access, Need::write));
   };
   if (operation->access != nullptr)
-    wait_for(of_losers, *operation->access, operation->id, std::move(operation->done));
+    wait_for(of_losers, *operation->access, operation->id, std::move(operation->done), verdict);
   retire(operation);
   next_reservation();
 }

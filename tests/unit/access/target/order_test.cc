@@ -58,6 +58,27 @@ TEST_CASE("commands of several hosts that are open at once act as if one followe
   }
 }
 
+TEST_CASE("a repeated write is told that the first attempt found no space") {
+  Stage stage;
+  std::optional<Access> access(std::in_place, stage.device, "host");
+  Answer first, repeated, other;
+  stage.memory->hold(true);
+  access->write(0, filled(8192, 1), first.done());
+  access.emplace(stage.device, "host");
+  access->write(0, filled(8192, 1), repeated.done());
+  access->write(0, filled(4096, 2), other.done());
+  stage.memory->fail_all(Code::no_space);
+  stage.memory->hold(false);
+  stage.memory->hold(true);  // each attempt would wait for the whole time again
+  stage.settle();
+  CHECK(repeated.is(Verdict::no_space));
+  CHECK_FALSE(other.outcome.has_value());
+  stage.memory->fail_all(std::nullopt);
+  stage.memory->hold(false);
+  stage.settle();
+  CHECK(other.is(Verdict::done));
+}
+
 TEST_CASE("a miscompare names the first byte that differs, and writes nothing") {
   Stage stage;
   Access access(stage.device, "host");

@@ -116,6 +116,37 @@ TEST_CASE("nothing of a preempted host lands after the answer") {
   CHECK(stage.write(taker, 0, 512, 3) == Verdict::done);
 }
 
+TEST_CASE("a repeated command waits for the writes of the loser, as the first one did") {
+  Stage stage;
+  Access loser(stage.device, "a");
+  std::optional<Access> taker(std::in_place, stage.device, "b");
+  stage.reserve(loser, registering(1));
+  stage.reserve(*taker, registering(2));
+  ReservationRequest request{Action::reserve, 2, 0, false, Type::write_exclusive};
+  Verdict expected = Verdict::done;
+  SUBCASE("a reservation") {}
+  SUBCASE("a preemption") {
+    stage.reserve(loser, {Action::reserve, 1, 0, false, Type::write_exclusive});
+    request = {Action::preempt, 2, 1, false, Type::write_exclusive};
+    expected = Verdict::conflict;  // the key is gone
+  }
+  std::array<Answer, 20> writes;  // one after the other, so they outlast the proof of ownership
+  Answer first;
+  stage.memory->hold(true);
+  for (Answer& write : writes) loser.write(4096, filled(4096, 1), write.done());
+  taker->reserve(request, first.done());
+  stage.settle();
+  taker.emplace(stage.device, "b");
+  std::optional<Verdict> verdict;
+  taker->reserve(request, [&](const Outcome& outcome) {
+    CHECK(writes.back().is(Verdict::done));
+    verdict = outcome.verdict;
+  });
+  stage.memory->hold(false);
+  stage.settle();
+  CHECK(verdict == expected);
+}
+
 TEST_CASE("a change of reservations counts when the cluster has agreed, one after the other") {
   std::vector<std::pair<map::Reservation, Callback<void(Status)>>> asked;
   Stage stage(1, [&asked](const map::Reservation& row, Callback<void(Status)> kept) {
