@@ -8,10 +8,11 @@
 namespace sp::upkeep {
 
 namespace {
-constexpr uint32_t objects_looked_at = 256;  // in one step
-constexpr uint32_t looks_max = 32;           // with one tick, while there is nothing to move
-constexpr uint32_t blocks_moved_max = 128;   // of a set, at a time
-constexpr uint32_t sets_merging_max = 8;     // of a server, with blocks on their way
+constexpr uint32_t objects_looked_at = 256;    // in one step
+constexpr uint32_t looks_max = 32;             // with one tick, while there is nothing to move
+constexpr uint32_t blocks_moved_max = 128;     // of a set, at a time
+constexpr uint32_t blocks_in_reserve_max = 8;  // the same on a full disk
+constexpr uint32_t sets_merging_max = 8;       // of a server, with blocks on their way
 constexpr io::Duration rest_first = std::chrono::milliseconds(100);
 constexpr io::Duration rest_longest = std::chrono::seconds(20);
 constexpr io::Duration stuck_after = std::chrono::seconds(5);
@@ -203,16 +204,19 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
 
 bool Merger::move_content(ObjectId upper, const BlockSet& content) {
   if (pieces_.empty() && primary_.context_.merging >= sets_merging_max) return false;
+  DiskId disk = 0;
+  const bool is_full = primary_.room_for(blocks_moved_max, disk) == Space::Answer::full;
+  const uint32_t most = is_full ? blocks_in_reserve_max : blocks_moved_max;
   // One by one when the last pass came to nothing: a block that no copy has whole keeps none back.
-  const uint32_t longest = resting_.count(at_.from) == 0 ? blocks_moved_max : 1;
+  const uint32_t longest = resting_.count(at_.from) == 0 ? most : 1;
   uint32_t blocks = 0;
   for (const Piece& piece : pieces_) blocks += piece.count;
   for (uint32_t first = 0; first < content.size(); ++first) {
     if (!content.test(first)) continue;
-    if (blocks >= blocks_moved_max || pieces_.size() >= orders_.room_of_set()) return false;
+    if (blocks >= most || pieces_.size() >= orders_.room_of_set()) return false;
     uint32_t end = first + 1;
     while (end < content.size() && content.test(end) && end - first < longest &&
-           blocks + (end - first) < blocks_moved_max)
+           blocks + (end - first) < most)
       ++end;
     if (pieces_.empty()) ++primary_.context_.merging;
     state_ = Pieces::read;
@@ -247,6 +251,23 @@ void Merger::read(size_t number) {
     discard({at_.from, piece.index}, piece.first, piece.count);
 }
 
+// Plain blocks give their space back at once, so they may borrow from the reserve for discards.
+// Only a merge frees a disk that is full of objects.
+Space::Answer Merger::room_for_pieces() {
+  uint32_t blocks = 0;
+  bool is_plain = true;
+  for (const Piece& piece : pieces_) {
+    blocks += piece.count;
+    const BlockSet plain =
+        orders_.content().plain({at_.from, piece.index}, piece.first, piece.count);
+    is_plain = is_plain && plain.count() == piece.count;
+  }
+  DiskId disk = 0;
+  const Space::Answer room = primary_.room_for(blocks, disk);
+  if (room != Space::Answer::full || !is_plain || blocks > blocks_in_reserve_max) return room;
+  return primary_.room_for(2 * blocks, disk, true);  // as much again stays for discards
+}
+
 void Merger::write_below() {
   // Of what cannot be read the rest of the object waits for the next pass.
   const uint32_t last = pieces_.back().index;
@@ -254,10 +275,7 @@ void Merger::write_below() {
   std::erase_if(pieces_, [](const Piece& piece) { return piece.crcs.empty(); });
   if (pieces_.size() != before) cursor_ = std::max(cursor_, ObjectId{at_.from, last});
   if (pieces_.empty()) return end_pieces();
-  uint32_t blocks = 0;
-  for (const Piece& piece : pieces_) blocks += piece.count;
-  DiskId disk = 0;
-  const Space::Answer room = primary_.room_for(blocks, disk);
+  const Space::Answer room = room_for_pieces();
   if (room == Space::Answer::unknown) return;
   if (room == Space::Answer::full) {
     cursor_ = std::max(cursor_, ObjectId{at_.from, last});

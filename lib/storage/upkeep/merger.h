@@ -79,6 +79,7 @@ class Merger {
   bool move_holes(ObjectId upper, const BlockSet& content);
   bool move_content(ObjectId upper, const BlockSet& content);
   void read(size_t number);
+  Space::Answer room_for_pieces();
   void write_below();
   void take_away();
   void end_pieces();

@@ -171,6 +171,30 @@ TEST_CASE("a copy that was away while layers were merged holds what the others d
   rig.same_copies();
 }
 
+TEST_CASE("deleting snapshots frees a disk that has as many objects as it may have") {
+  constexpr uint64_t objects = 1000;
+  ClusterOptions options = quiet();
+  options.volume_bytes = objects * limits::object_bytes;
+  MergeRig rig(std::move(options));
+  // Each layer has another block of each object, so no layer covers anything.
+  const auto block_of = [](uint64_t n) {
+    return n % objects * limits::blocks_per_object + n / objects;
+  };
+  std::vector<VolumeId> snapshots;
+  uint64_t written = 0;
+  while (rig.write(block_of(written), 10 + written).ok()) {
+    if (++written % objects == 0)
+      snapshots.push_back(rig.take(rig.source, "s" + std::to_string(written)));
+    REQUIRE_LT(written, 5 * objects);
+  }
+  for (const VolumeId snapshot : snapshots) rig.remove(snapshot);
+  rig.merge_all();
+  rig.world.run_for(seconds(2));
+  CHECK(rig.write(block_of(written), 10 + written).ok());
+  for (uint64_t n = 0; n <= written; n += 37) CHECK_EQ(rig.look(0, block_of(n)).second, 10 + n);
+  rig.same_copies();
+}
+
 TEST_CASE("what no copy has whole stays where it is, and its layer in the chain") {
   PairRig rig;
   const uint16_t block = 7;  // content in the upper one
