@@ -65,6 +65,13 @@ for path in "$SP_CONFIG" /etc/shadow /proc/1 /sys /run; do [ ! -e "$jail$path" ]
 capabilities=0x$(awk '$1 == "CapEff:" { print $2 }' "/proc/$ganesha/status")
 [ $((capabilities >> 21 & 1)) = 0 ] || fail "ganesha has CAP_SYS_ADMIN"
 ! grep "ganesha says.*Could not create" "$dir"/cluster/log/nfs*.log || fail "ganesha misses something in its sandbox"
+# A file that is deleted frees its space in the cluster.
+stored() { at 4 sp-volume space home --json | jq '.[0].storedSize'; }
+files=$(compgen -G "$jail$dir/cluster/state*/nfs/mounts/*/sp-share/files")
+head -c 8M /dev/urandom | nfs home write large
+with_file=$(stored)
+rm "$files/large"
+wait_for "[ \$(stored) -lt $((with_file - 6000000)) ]"
 kill -9 "$ganesha"
 is_same_but_restarted "the death of ganesha"
 

@@ -130,12 +130,12 @@ Status keep_client_records(const std::string& root) {
 Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point) {
   SP_CHECK(os::make_folder(mount_point));
   // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better
-  // than a second.
+  // than a second. Without discards, a deleted file would keep its space in the cluster.
   const bool xfs = kind == Content::Kind::xfs;
   // Clients follow links themselves; nothing on this node may. Linux before 5.10 ignores that flag.
   const unsigned long flags = MS_DIRSYNC | MS_NODEV | MS_NOSUID | MS_NOATIME | MS_NOSYMFOLLOW;
   if (::mount(node.c_str(), mount_point.c_str(), xfs ? "xfs" : "ext4", flags,
-              xfs ? "wsync,nouuid" : "commit=1,errors=remount-ro") != 0) {
+              xfs ? "wsync,nouuid,discard" : "commit=1,errors=remount-ro,discard") != 0) {
     Error error = system_error("mount " + node + " (the kernel's log says more)", errno);
     ::rmdir(mount_point.c_str());
     return error;
