@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "platform/base/limits.h"
 
 namespace sp::map {
 
@@ -26,9 +27,29 @@ bool has_lost_since(const Map& map, GroupId group, int64_t since_ms) {
   return false;
 }
 
+bool serves_outdated_since(const Map& map, GroupId group, int64_t since_ms) {
+  for (auto at = map.losses.lower_bound({group, 0});
+       at != map.losses.end() && at->first.group == group; ++at)
+    if (at->second.kept != 0 && at->second.accepted_ms >= since_ms) return true;
+  return false;
+}
+
+VolumeId origin_of(const Map& map, VolumeId volume) {
+  return chain_of(map, layer_of(map, volume)).back();
+}
+
+uint32_t objects_of_relatives(const Map& map, const Volume& volume) {
+  const VolumeId origin = origin_of(map, volume.id);
+  uint64_t size_bytes = 0;
+  for (const auto& [id, other] : map.volumes)
+    if (other.group == volume.group && other.size_bytes > size_bytes &&
+        origin_of(map, id) == origin)
+      size_bytes = other.size_bytes;
+  return static_cast<uint32_t>((size_bytes + limits::object_bytes - 1) / limits::object_bytes);
+}
+
 bool stands_on_loss(const Map& map, const Volume& volume) {
-  return !map.losses.empty() &&
-         has_losses(map, volume.group, chain_of(map, layer_of(map, volume.id)).back());
+  return !map.losses.empty() && has_losses(map, volume.group, origin_of(map, volume.id));
 }
 
 bool may_have_lost_data(const Map& map, const Volume& volume) {

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -15,10 +16,6 @@ namespace sp::state {
 using namespace sp::map;
 
 namespace {
-
-VolumeId origin_of(const Map& map, VolumeId volume) {
-  return chain_of(map, layer_of(map, volume)).back();
-}
 
 // Others come into the targets of its sets: what is left of those may be gone as well.
 void leave_placement(Draft& draft, DiskId disk) {
@@ -59,10 +56,6 @@ SetEvent accept_loss_keeping_any(const DiskSet& set, DiskId disk, DiskId keep, c
   SetEvent event = accept_loss(wider, disk, keep, up);
   if (event.changed && event.set.target.size() > 1) event.set.target.pop_back();
   return event;
-}
-
-uint32_t objects_of(uint64_t size_bytes) {
-  return static_cast<uint32_t>((size_bytes + limits::object_bytes - 1) / limits::object_bytes);
 }
 
 }  // namespace
@@ -127,10 +120,7 @@ void note_growth(Draft& draft, const Volume& volume) {
   const Map& map = draft.map();
   const VolumeId origin = origin_of(map, volume.id);
   if (!has_losses(map, volume.group, origin)) return;
-  uint32_t objects = 0;
-  for (const auto& [id, other] : map.volumes)
-    if (other.group == volume.group && origin_of(map, id) == origin)
-      objects = std::max(objects, objects_of(other.size_bytes));
+  const uint32_t objects = objects_of_relatives(map, volume);
   std::vector<SetId> sets;
   for (const auto& [id, loss] : map.losses)
     if (id.group == volume.group && origin <= loss.last &&

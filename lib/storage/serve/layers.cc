@@ -387,10 +387,14 @@ void Layers::forget(ObjectId object) {
   std::erase_if(older_views_, of_object);
 }
 
-void Layers::forget_all() {
-  content_->notes().forget_all();
+void Layers::forget_views() {
   views_.clear();
   older_views_.clear();
+}
+
+void Layers::forget_all() {
+  content_->notes().forget_all();
+  forget_views();
   holes_.clear();
   below_.clear();
   loading_.clear();

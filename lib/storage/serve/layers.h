@@ -72,6 +72,7 @@ class Layers : public std::enable_shared_from_this<Layers> {
   void holes_decided(ObjectId holes, Bytes block);
   // Something was decided in a deleted snapshot: who has the blocks of this object is found anew.
   void forget(ObjectId object);
+  void forget_views();  // the same for all objects
   // Something unknown was decided. No hole of this epoch is undecided.
   void forget_all();
   // Those of any layer that were decided; nothing while they are fetched.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/map/loss_rules.h"
+#include "cluster/map/striping.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -100,6 +102,7 @@ void Trimmer::look() {
 bool Trimmer::find_next() {
   if (layer_ == layers_.size()) return false;
   const VolumeId layer = layers_[layer_];
+  if (layer == map::layer_of_lost) return find_lost();
   const auto first = static_cast<uint32_t>(end_ / limits::blocks_per_object);
   const ObjectId before = first == 0 ? ObjectId{layer - 1, UINT32_MAX} : ObjectId{layer, first - 1};
   const auto objects =
@@ -109,11 +112,31 @@ bool Trimmer::find_next() {
   std::reverse(batch_.begin(), batch_.end());
   if (!batch_.empty()) return true;
   // What the store has behind that tells which layer is the next one with anything.
-  if (objects.empty()) return false;
-  const auto next = std::lower_bound(layers_.begin(), layers_.end(), objects.front().volume);
+  const VolumeId stored = objects.empty() ? map::layer_of_lost : objects.front().volume;
+  const auto next =
+      std::lower_bound(layers_.begin(), layers_.end(), std::min(stored, map::layer_of_lost));
   layer_ = static_cast<size_t>(next - layers_.begin());
   cursor_ = {};
   return true;
+}
+
+// The same for what was given up (map/loss.h). No store has it, and it would read as errors again
+// when the volume grows. Beyond the largest relative, the growth itself notes that nothing was.
+bool Trimmer::find_lost() {
+  const map::Map& map = primary_.context_.map();
+  const map::Volume& row = map.volumes.at(at_.volume);
+  const bool begins = cursor_.volume != map::layer_of_lost;
+  if (begins) {
+    lost_end_ = map::lost_objects(map, primary_.set(), map::origin_of(map, row.id));
+    if (lost_end_ == UINT32_MAX) lost_end_ = map::objects_of_relatives(map, row);
+    if (lost_end_ != 0) primary_.layers_->forget_views();
+  }
+  const map::Striping striping = map::striping_of(map, row);
+  auto index = begins ? static_cast<uint32_t>(end_ / limits::blocks_per_object) : cursor_.index + 1;
+  for (; index < lost_end_ && batch_.size() < objects_looked_at; ++index)
+    if (striping.set_of(index) == primary_.set()) batch_.push_back({map::layer_of_lost, index});
+  std::reverse(batch_.begin(), batch_.end());
+  return !batch_.empty();
 }
 
 Trimmer::Step Trimmer::trim(uint32_t index) {

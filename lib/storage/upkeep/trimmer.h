@@ -31,6 +31,7 @@ class Trimmer {
   void end_pass();
   void look();
   bool find_next();
+  bool find_lost();
   Step trim(uint32_t index);
 
   Primary& primary_;
@@ -42,6 +43,7 @@ class Trimmer {
   Stand stand_;
   std::vector<VolumeId> layers_;  // of the stand, ascending
   uint64_t end_ = 0;              // of the volume, in blocks
+  uint32_t lost_end_ = 0;         // objects from here on have lost nothing
   size_t layer_ = 0;              // that is looked through
   ObjectId cursor_;               // there, what was looked at last
   std::vector<ObjectId> batch_;   // to be looked at; the next one is the last

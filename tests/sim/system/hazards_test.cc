@@ -186,6 +186,45 @@ TEST_CASE("blocks that the source has lost do not arrive with older content") {
   CHECK(rig.map(1).volumes.begin()->second.tags.contains("salvaged"));
 }
 
+TEST_CASE("a volume that shrinks and grows after a loss has zeros behind its former end") {
+  constexpr uint64_t size = 8 * limits::object_bytes;
+  constexpr uint64_t end = limits::object_bytes / 2;
+  bool has_snapshot = false;
+  SUBCASE("alone") {}
+  SUBCASE("with a snapshot") { has_snapshot = true; }
+  // The new end is in the middle of an object of each disk.
+  for (const uint64_t end_object : {1, 2}) {
+    SystemRig rig(37, 1, setup_with_two_disks(), false);
+    const std::string id = rig.create(0, "disk");
+    SystemRig::ok(rig.reassign(0, id, "rw"));
+    client::BlockDevice& device = *rig.hosts[0].at(id).device;
+    const auto unreadable_from = [&](uint64_t offset) {
+      size_t count = 0;
+      std::vector<std::byte> data(limits::block_bytes);
+      for (; offset < size; offset += end) {
+        std::optional<bool> is_read;
+        device.read(offset, data, [&](const Status& status) { is_read = status.ok(); });
+        rig.until([&] { return is_read.has_value(); });
+        count += is_read == true ? 0 : 1;
+      }
+      return count;
+    };
+    if (has_snapshot) SystemRig::ok(rig.post(0, "VolumeSnapshot/disk"));
+    kill_first_disk(rig, 0);
+    accept_loss(rig, 0);
+    const uint64_t smaller = end_object * limits::object_bytes + end;
+    REQUIRE_GT(unreadable_from(smaller), 0);
+    const size_t before_end = unreadable_from(0) - unreadable_from(smaller);
+    for (const uint64_t bytes : {smaller, size}) {
+      SystemRig::ok(
+          rig.post(0, "VolumeUpdate/disk", fmt::format(R"({{"size":{},"shrinkOk":true}})", bytes)));
+      rig.until([&] { return device.size_bytes() == bytes; });
+    }
+    CHECK_EQ(unreadable_from(smaller), 0);
+    CHECK_EQ(unreadable_from(0), before_end);
+  }
+}
+
 TEST_CASE("a copy that waits for a disk is reported") {
   SystemRig rig(36, 2, setup_with_two_disks());
   const auto disk = rig.use(0, rig.create(0, "disk"));
