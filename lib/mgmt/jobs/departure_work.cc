@@ -11,6 +11,7 @@
 #include "cluster/map/loss_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "mgmt/in_use.h"
+#include "mgmt/jobs/outdated_source.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
 #include "platform/base/planted.h"
@@ -49,6 +50,13 @@ std::set<GroupId> groups_of(const map::Map& map, const map::Departure& departure
       groups.insert(row->second.group);
   }
   return groups;
+}
+
+Status check_sources(const map::Map& map, const map::Departure& departure) {
+  if (map.losses.empty()) return {};
+  for (const GroupId group : groups_of(map, departure))
+    SP_CHECK(check_source_is_current(map, group, departure.started_ms));
+  return {};
 }
 
 }  // namespace
@@ -97,6 +105,10 @@ void DepartureWork::look() {
   const map::Departure* const now = row();
   if (now == nullptr) return;
   if (!copying_.empty() && !now->is_open()) return trouble(Error(Code::stale, "it was cancelled"));
+  if (!copying_.empty()) {
+    if (const Status current = check_sources(map(), *now); !current.ok())
+      return trouble(current.error());
+  }
   if (awaits_attachments_) return open_copies();
   if (busy_ || !core_.active()) return;
   if (now->is_in_doubt || now->phase == map::DeparturePhase::cancelled) return give_up(*now);
@@ -112,6 +124,8 @@ void DepartureWork::step(const map::Departure& now) {
   // The destination has given the move up, after a rebuild of its state or a loss of data.
   if (arrival_->phase != map::ArrivalPhase::expected)
     return say(map::CancelDeparture{id_}, [this] { step_over(); });
+  if (const Status current = check_sources(map(), now); !current.ok())
+    return trouble(current.error());
   auto destination = links_(now.to);
   if (!destination.ok()) return trouble(destination.error());
   destination_ = std::move(destination).value();

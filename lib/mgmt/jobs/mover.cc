@@ -7,6 +7,7 @@
 #include "backup/stream/fill.h"
 #include "backup/stream/scan.h"
 #include "cluster/map/loss_rules.h"
+#include "mgmt/jobs/outdated_source.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -57,6 +58,7 @@ class Mover::Work {
     return found == member_.map().moves.end() || found->second.copy != copy_ ? nullptr
                                                                              : &found->second;
   }
+  Status check_source() const;
   bool knows_attachment();
   bool has_to_ask_for_room() const;
   void ask_for_room(void (Work::*then)());
@@ -114,6 +116,7 @@ void Mover::Work::look() {
   // Later passes would not bring again what the copy has lost.
   if (now->parent == 0 && map::may_have_lost_data(member_.map(), member_.map().volumes.at(copy_)))
     return say(map::CancelMove{volume_}, &Work::step_over);
+  if (const Status current = check_source(); !current.ok()) return pause(current.error());
   if (has_to_ask_for_room()) return ask_for_room(&Work::step_over);
   if (!devices_[of_copy]) return attach(copy_, of_copy);
   if (!knows_attachment()) return;
@@ -124,6 +127,14 @@ void Mover::Work::look() {
   // Another management service may have ended the pass that it was opened for.
   if (source_ != now->next) devices_[of_snapshot].reset();
   devices_[of_snapshot] ? copy_changes(*now) : attach(now->next, of_snapshot);
+}
+
+// A rebase has its copy in the same disk sets.
+Status Mover::Work::check_source() const {
+  const map::Move* const now = move();
+  if (now == nullptr || now->parent != 0) return {};
+  const map::Map& map = member_.map();
+  return check_source_is_current(map, map.volumes.at(volume_).group, now->started_ms);
 }
 
 // The copy was taken from whoever had it, who may have ended passes of which this map does not tell
@@ -239,6 +250,7 @@ void Mover::Work::copy_changes(const map::Move& move) {
 void Mover::Work::copy_next() {
   scan_->next([this](Result<std::optional<Range>> range) {
     if (!range.ok()) return trouble(range.error());
+    if (const Status current = check_source(); !current.ok()) return trouble(current.error());
     if (!*range || (last_ && SP_PLANTED_BUG(mover_forgets_last_pass))) {
       return fill_->when_done([this](const Status& done) {
         if (!done.ok()) return trouble(done.error());

@@ -1,0 +1,16 @@
+// A move must not copy from an outdated copy that was kept after a loss (map/loss.h): its own copy
+// may have the newer content of the same blocks.
+#pragma once
+#include "cluster/map/loss_rules.h"
+#include "platform/base/result.h"
+
+namespace sp::replicate {
+
+inline Status check_source_is_current(const map::Map& map, GroupId group, int64_t started_ms) {
+  if (!map::serves_outdated_since(map, group, started_ms)) return {};
+  return Error(Code::damaged,
+               "an outdated copy of the source was kept, and the copy of the move may be newer: "
+               "cancel the move to get that copy as a snapshot");
+}
+
+}  // namespace sp::replicate
