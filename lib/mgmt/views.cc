@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/band_rules.h"
+#include "cluster/map/loss_rules.h"
 #include "cluster/map/striping.h"
 #include "mgmt/band_state.h"
 #include "mgmt/scope.h"
@@ -273,6 +274,8 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   json.put("templateName", volume.template_name).put_number("visibleVolumeId", volume.id);
   json.put_number("vagId", volume.group);
   if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
+  if (map::has_lost_since(map, volume.group, volume.created_ms))
+    json.put_boolean("olderThanLoss", true);
   if (map::is_snapshot(map, volume.id)) put_snapshot(json, map, parents, volume);
 }
 

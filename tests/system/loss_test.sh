@@ -5,13 +5,19 @@
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
 
-cluster up --nodes 3 --disks 2 --size 96M >/dev/null
+cluster up --nodes 3 --disks 2 --size 192M >/dev/null
 head -c 40M /dev/urandom >"$dir/content"
 sp-volume import old "$dir/content" --template demo >/dev/null
 sp-snap create old@before >/dev/null
+sp-volume import other "$dir/content" --template demo >/dev/null
+sp-snap create other@1 >/dev/null
+sp-snap create other@2 >/dev/null
+sp-snap send other@2 --from other@1 >"$dir/difference"
+sp-snap send other@2 >"$dir/full"
+head -c 30M "$dir/full" | sp-snap receive begun 2>/dev/null && fail "half a stream is received"
 cluster kill all --only serve
 rm "$dir"/cluster/disks/?01
-truncate -s 96M "$dir"/cluster/disks/{101,201,301}
+truncate -s 192M "$dir"/cluster/disks/{101,201,301}
 cluster start all
 wait_for '[ "$(sp-disk list --format=tsv --no-header | awk "\$3 != -1" | wc -l)" -eq 3 ]'
 sp-disk forget 101 101 >/dev/null
@@ -35,6 +41,18 @@ sp-volume export old "$dir/image" --skip-damaged --map "$dir/map" 2>"$dir/said" 
 awk -F'\t' '$1 == "old" { for (at = $2; at < $2 + $3; at += 4194304) print at / 4194304 }' "$dir/going" | sort -n | cmp - "$dir/differ" || fail "other objects are lost than was said"
 sp-volume import new "$dir/content" --template demo >/dev/null
 sp-volume export new - | cmp - "$dir/content" || fail "a volume made later has lost something"
+
+# A stream is not put on top of what may be lost.
+refuses() {
+  local status=0
+  sp-snap receive "$1" <"$2" 2>"$dir/said" || status=$?
+  if [ "$status" -ne 5 ] || ! grep -q "$3" "$dir/said"; then fail "$1 is received on lost data: $status, $(cat "$dir/said")"; fi
+}
+refuses copy "$dir/difference" 'send the snapshot in full'
+refuses begun "$dir/full" 'sp-volume delete begun.receiving'
+sp-volume delete begun.receiving begun.receiving >/dev/null
+sp-snap receive begun <"$dir/full" >/dev/null
+sp-volume export begun - | cmp - "$dir/content" || fail "a stream that began again is not whole"
 
 # The lost blocks may have been written after the first snapshot, so a difference must not leave them out.
 sp-snap create old@after >/dev/null

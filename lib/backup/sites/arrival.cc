@@ -244,6 +244,12 @@ void Arrival::end(const Status& outcome) {
 }
 
 void give_names(Home& home, const std::string& site, std::vector<Naming> all, Done done) {
+  for (const Naming& naming : all) {
+    const map::Volume* const row = home.row(naming.landed.volume);
+    if (row == nullptr || !map::has_lost_since(home.map(), row->group, row->created_ms)) continue;
+    return done(Error(Code::stale, fmt::format("data was lost here while '{}' arrived",
+                                               naming.landed.head.name)));
+  }
   const auto shared = std::make_shared<const std::vector<Naming>>(std::move(all));
   const auto taken = [&home, shared, done](const Status& status) {
     status.ok() ? remove_landings(home, *shared, done) : done(status);

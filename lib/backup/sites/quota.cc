@@ -141,8 +141,9 @@ Status Quota::book(const std::string& template_name, uint64_t bytes) {
   uint64_t& free = free_bytes_[template_name];
   if (bytes > free)
     return Error(Code::no_space,
-                 fmt::format("no room: the last tenth of template {} is not for other sites",
-                             template_name));
+                 fmt::format("no room: the last tenth of template {} is not for other sites{}",
+                             template_name,
+                             home_.map().trash.empty() ? "" : ", and the trash uses space too"));
   if (!SP_PLANTED_BUG(sites_forgets_what_arrived)) used_bytes_ += bytes;
   free -= bytes;
   return {};

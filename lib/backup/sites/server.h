@@ -61,6 +61,7 @@ class Server {
   Status kin(const Question& question);
   Status give(const Question& question);
   Status digest(const Question& question);
+  bool is_damaged_base(const std::string& identity);
 
   Home& home_;
   api::Site site_;
@@ -75,6 +76,7 @@ class Server {
   std::map<uint32_t, std::shared_ptr<void>> jobs_;  // that move data, by their question
   std::map<std::string, Landed> whole_;             // and without a name, by identity
   std::set<std::string> naming_;                    // entities
+  std::set<std::string> told_damaged_;              // identities, by have()
   std::vector<VolumeId> listed_;
   io::Timer timer_;
   Lifetime life_;

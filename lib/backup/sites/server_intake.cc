@@ -32,6 +32,11 @@ bool are_of_one_point(const Pairs& a, const Pairs& b) {
 
 }  // namespace
 
+bool Server::is_damaged_base(const std::string& identity) {
+  const map::Volume* const base = identity.empty() ? nullptr : home_.snapshot(identity, site_.name);
+  return base != nullptr && map::may_have_lost_data(home_.map(), *base);
+}
+
 Status Server::have(const Question& question) {
   const map::Map& map = home_.map();
   std::vector<std::string> partial, damaged;
@@ -53,12 +58,13 @@ Status Server::have(const Question& question) {
                is_callers(token) && is_sent_by_caller(row)) {
       // What has lost data begins again.
       const auto begun = replicate::Token::parse(token);
-      partial.emplace_back(is_damaged && begun.ok()
+      partial.emplace_back(begun.ok() && (is_damaged || is_damaged_base(begun->base))
                                ? replicate::Token{begun->snapshot, "", 0}.text()
                                : std::string(token));
     }
   }
   json.end_array().key("damaged").begin_array();
+  told_damaged_.insert(damaged.begin(), damaged.end());
   for (const std::string& identity : damaged) json.text(identity);
   json.end_array().key("partial").begin_array();
   for (const std::string& token : partial) json.text(token);
@@ -165,6 +171,10 @@ Status Server::name(const Question& question) {
     if (landed.empty())
       return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
                                               care::in_quotes(identity.text_or_empty())));
+    // A caller of 0.1.0 builds on such a base although it was told.
+    const replicate::Head& head = landed.mapped().head;
+    if (!told_damaged_.contains(head.base) && is_damaged_base(head.base))
+      return Error(Code::stale, fmt::format("the base of '{}' has lost data here", head.name));
     all.push_back({.landed = std::move(landed.mapped())});
   }
   SP_CHECK(check_point(all));

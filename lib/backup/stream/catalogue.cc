@@ -26,6 +26,7 @@ Snapshot snapshot_of(const api::Value& row) {
   snapshot.template_name = row["templateName"].text_or_empty();
   snapshot.size_bytes = static_cast<uint64_t>(row["size"].integer_or_zero());
   snapshot.created_ms = row["creationTimestamp"].integer_or_zero() * 1000;
+  snapshot.is_older_than_loss = row["olderThanLoss"].boolean_or_false();
   for (const auto& [name, value] : row["tags"].members())
     if (!name.starts_with(own_tags)) snapshot.tags.emplace(name, value.text_or_empty());
   return snapshot;
@@ -33,16 +34,21 @@ Snapshot snapshot_of(const api::Value& row) {
 
 const std::vector<std::string>& snapshot_members() {
   static const std::vector<std::string> members = {
-      "visibleVolumeId", "name", "globalId", "creationTimestamp", "templateName", "size", "tags"};
+      "visibleVolumeId", "name", "globalId", "creationTimestamp",
+      "templateName",    "size", "tags",     "olderThanLoss"};
   return members;
 }
 
 Result<Snapshot> with_identity(const api::Value& rows, const std::string& identity,
                                const std::string& what) {
+  std::optional<Snapshot> doubtful;  // it may have been received again since
   for (const api::Value& row : rows.elements()) {
     Snapshot snapshot = snapshot_of(row);
-    if (snapshot.identity == identity) return snapshot;
+    if (snapshot.identity != identity) continue;
+    if (!snapshot.is_older_than_loss) return snapshot;
+    if (!doubtful) doubtful = std::move(snapshot);
   }
+  if (doubtful) return *doubtful;
   return Error(Code::not_found, fmt::format("{} is not here", what));
 }
 
@@ -76,6 +82,15 @@ std::string landing_name(const std::string& snapshot) {
   return name_beside(name, ".receiving");
 }
 
+Status check_nothing_lost(const std::string& name, const api::Value& volume) {
+  if (!volume["olderThanLoss"].boolean_or_false()) return {};
+  return Error(
+      Code::refused,
+      fmt::format("what has arrived of '{0}' is older than a loss of data in its template: "
+                  "send it in full after 'sp-volume delete {1} {1}'",
+                  name, landing_name(name)));
+}
+
 Result<Landing> land(const Head& head, const std::string& name, const api::Value& volume,
                      const api::Value& rows) {
   const auto refuse = [](std::string why) { return Error(Code::refused, std::move(why)); };
@@ -94,6 +109,11 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
           fmt::format("the stream says what differs from a snapshot that this cluster "
                       "does not have: {}; receive that one first",
                       base.error().message()));
+    if (base->is_older_than_loss)
+      return refuse(
+          fmt::format("the base '{}' is older than a loss of data in its template, and may lack "
+                      "blocks: send the snapshot in full",
+                      base->name));
     landing.base = base->name;
     return landing;
   }
@@ -109,6 +129,7 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
         fmt::format("'{0}' was begun with another stream, of snapshot {1}: go on with "
                     "that one, or begin anew after 'sp-volume delete {2} {2}'",
                     name, token->snapshot, landing_name(name)));
+  SP_CHECK(check_nothing_lost(name, volume));
   if (head.start > token->offset)
     return refuse(
         fmt::format("the stream begins at {}, and what is here of '{}' ends at {}: send "

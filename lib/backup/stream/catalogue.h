@@ -24,6 +24,7 @@ struct Snapshot {
   std::string name, identity, template_name;
   uint64_t size_bytes = 0;
   int64_t created_ms = 0;
+  bool is_older_than_loss = false;          // that was accepted in its template
   std::map<std::string, std::string> tags;  // of people
 };
 Snapshot snapshot_of(const api::Value& row);  // as SnapshotsList has it
@@ -51,5 +52,7 @@ struct Landing {
 // here, or the two streams do not fit together.
 Result<Landing> land(const Head& head, const std::string& name, const api::Value& volume,
                      const api::Value& rows);
+// Of the volume in which the snapshot `name` arrives. Code::refused: it has to begin again.
+Status check_nothing_lost(const std::string& name, const api::Value& volume);
 
 }  // namespace sp::replicate

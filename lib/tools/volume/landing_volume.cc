@@ -85,7 +85,11 @@ int LandingVolume::print_mark() {
 
 Status LandingVolume::become_snapshot(const Head& head) {
   SP_TRY(const bool taken, is_taken(head));
-  if (!taken) SP_CHECK(take_snapshot(head));
+  if (!taken) {
+    SP_TRY(const api::Value there, find());
+    SP_CHECK(check_nothing_lost(values_.snapshot, there));
+    SP_CHECK(take_snapshot(head));
+  }
   return remote_.remove_leftover(name_);
 }
 

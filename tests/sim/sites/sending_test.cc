@@ -150,6 +150,37 @@ TEST_CASE("a snapshot that has lost data at the site is no base") {
   }
 }
 
+TEST_CASE("a point whose base loses data while it is sent arrives in full") {
+  Rig rig;
+  REQUIRE(rig.call("PlacementGroupUpdate/far", R"({"addDisks":[3]})").ok());
+  REQUIRE(
+      rig.call("VolumeTemplateCreate", R"({"name":"far","placeAll":"far","replication":1})").ok());
+  rig.set_site("berlin", "accept = *\ntemplate = far");
+  rig.create("a", 100);
+  rig.write("a", 0, 100, 1);
+  rig.take("vm=1", {"a"});
+  REQUIRE_EQ(sent(rig.run()), "full 100");
+  rig.check_arrived();
+  rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  REQUIRE(rig.call("PlacementGroupUpdate/far", R"({"addDisks":[1,2]})").ok());
+  rig.write("a", 0, 10, 2);
+  const std::string point = rig.take("vm=1", {"a"});
+  REQUIRE(rig.connect().ok());
+  SUBCASE("before its volume is made") {
+    rig.overtaking = sim::Management::post("DiskIgnore/3", "{}");
+    rig.start();
+  }
+  SUBCASE("while its writes wait") {
+    rig.start();
+    rig.cluster.world.run_for(3s);
+    REQUIRE(rig.call("DiskIgnore/3", "{}").ok());
+  }
+  CHECK(rig.finish().status().ok());
+  CHECK(rig.find("berlin:a@" + point) != nullptr);
+  rig.check_arrived();
+}
+
 TEST_CASE("a point that the sender cannot read does not keep a newer one from being sent") {
   Rig rig;
   REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[3]})").ok());
