@@ -36,8 +36,7 @@ std::string coding_waits_for(const map::Map& map, const map::Coding& coding,
     ++held_up;
     ++reasons[why];
   });
-  if (held_up == 0 && coding.ending != 0 && figures.stripes_lost > 0)
-    return "coded blocks are lost: write them anew, or delete their volumes and snapshots for good";
+  if (held_up == 0 && coding.ending != 0 && figures.stripes_lost > 0) return lost_blocks_in_the_way;
   if (held_up == 0) return figures.trouble;
   const auto most = std::max_element(reasons.begin(), reasons.end(),
                                      [](auto& a, auto& b) { return a.second < b.second; });

@@ -16,6 +16,10 @@
 
 namespace sp::api {
 
+// Why coded data cannot go back to copies.
+constexpr const char* lost_blocks_in_the_way =
+    "coded blocks are lost: write them anew, or delete their volumes and snapshots for good";
+
 // Of one group. Bytes of one copy, as in wire::CodedNews.
 struct CodedFigures {
   bool known = false;  // the five that follow

@@ -74,6 +74,13 @@ TEST_CASE("coded sets go back to copies for a split only where that fits") {
   CHECK(command->count == 2);
   bench.agree(*command);
   CHECK_FALSE(bench.step(&fitting).command);
+  CHECK(bench.step(&fitting).waits_for.empty());
+  auto with_loss = fitting;
+  const map::Disk& disk = bench.agreed.map().disks.begin()->second;
+  with_loss.front().service = disk.server;
+  with_loss.front().report.news.coding.columns = {
+      {.disk = disk.id, .group = 1, .stripes_lost = 1}};
+  CHECK(bench.step(&with_loss).waits_for.find("lost") != std::string::npos);
   bench.agree(map::WantSets{1, 64});
   REQUIRE(bench.step().command);
   CHECK(bench.step().command->count == 0);
