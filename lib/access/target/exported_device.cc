@@ -77,7 +77,9 @@ Verdict ExportedDevice::refusal(const Operation& operation) const {
 
 Access::Ticket ExportedDevice::submit(Operation* operation) {
   const Access::Ticket ticket = operation->id;
-  const Verdict verdict = refusal(*operation);
+  Verdict verdict = refusal(*operation);
+  if (verdict == Verdict::done && !refused_.empty() && repeats_refused(*operation))
+    verdict = Verdict::no_space;
   if (verdict == Verdict::conflict ||
       (verdict == Verdict::done && operation->kind == Kind::proof)) {
     prove(operation, Verdict::conflict);

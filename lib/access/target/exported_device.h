@@ -66,6 +66,11 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
     Outcome outcome;
     Notice notice = Notice::reset;
   };
+  struct Refused {  // a change that found no space after its host had given it up
+    Kind kind = Kind::write;
+    uint64_t offset = 0, size = 0;
+    io::Instant until;
+  };
   using Chosen = std::function<bool(const Operation&)>;
 
   ExportedDevice(io::Host& host, std::unique_ptr<client::BlockDevice> device,
@@ -94,6 +99,7 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   void wait_for(const Chosen& chosen, Access& access, Access::Ticket ticket, Access::Done done,
                 Verdict verdict = Verdict::done);
   void refuse_repeats(const Operation& orphan);
+  bool repeats_refused(const Operation& operation);
   void watch(Operation* operation);
   void end_overdue();
   void was_over(uint64_t id);
@@ -115,6 +121,7 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   size_t open_ = 0;
   std::vector<Place> order_;  // changes, and reads that wait for them, as they came
   std::vector<Waiter> waiters_;
+  std::deque<Refused> refused_;  // and has not been repeated yet; the oldest first
   std::deque<Answer> answers_;
   std::vector<Access*> accesses_;
   map::Reservation reservation_;

@@ -10,7 +10,8 @@ namespace sp::target {
 
 namespace {
 constexpr auto overdue_looked_each = std::chrono::seconds(1);
-}
+constexpr auto repeated_within = std::chrono::seconds(15);  // a host may have to connect again
+}  // namespace
 
 void ExportedDevice::later(Access& access, Access::Ticket ticket, Access::Done done,
                            Outcome outcome) {
@@ -74,7 +75,22 @@ void ExportedDevice::refuse_repeats(const Operation& orphan) {
     return !other.begun && other.kind == orphan.kind && other.offset == orphan.offset &&
            other.size == orphan.size;
   };
-  disown(is_repeat, Verdict::no_space);
+  if (std::ranges::any_of(order_, [&](const Place& place) { return is_repeat(*place.operation); }))
+    return disown(is_repeat, Verdict::no_space);
+  if (refused_.size() == operations_max) refused_.pop_front();
+  refused_.push_back(
+      {orphan.kind, orphan.offset, orphan.size, host_.clock.now() + repeated_within});
+}
+
+// True once for each.
+bool ExportedDevice::repeats_refused(const Operation& operation) {
+  const io::Instant now = host_.clock.now();
+  while (!refused_.empty() && refused_.front().until <= now) refused_.pop_front();
+  const auto is_repeated = [&operation](const Refused& one) {
+    return one.kind == operation.kind && one.offset == operation.offset &&
+           one.size == operation.size;
+  };
+  return std::erase_if(refused_, is_repeated) != 0;
 }
 
 void ExportedDevice::watch(Operation* operation) {

@@ -79,6 +79,22 @@ TEST_CASE("a repeated write is told that the first attempt found no space") {
   CHECK(other.is(Verdict::done));
 }
 
+TEST_CASE("a write that is repeated after its abort is told once that there was no space") {
+  Stage stage;
+  Access access(stage.device, "host");
+  Answer first, abort;
+  stage.memory->hold(true);
+  access.abort(access.write(0, filled(4096, 1), first.done()), abort.done());
+  stage.memory->fail_all(Code::no_space);
+  stage.memory->hold(false);
+  stage.settle();
+  REQUIRE(abort.is(Verdict::done));
+  stage.memory->fail_all(std::nullopt);
+  SUBCASE("soon") { CHECK(stage.write(access, 0, 4096, 1) == Verdict::no_space); }
+  SUBCASE("much later") { stage.world.run_for(std::chrono::minutes(1)); }
+  CHECK(stage.write(access, 0, 4096, 1) == Verdict::done);
+}
+
 TEST_CASE("a miscompare names the first byte that differs, and writes nothing") {
   Stage stage;
   Access access(stage.device, "host");
