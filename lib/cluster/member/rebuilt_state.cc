@@ -2,25 +2,19 @@
 
 #include <algorithm>
 
+#include "cluster/map/rebuilds.h"
 #include "cluster/map/rows.h"
 
 namespace sp::member {
 
 namespace {
 
-// A rebuild skips so many epochs and generations (rescue/rebuild/rebuild.h).
-constexpr uint64_t changes_lost_max = 1024;
-
 bool was_rebuilt_shortly_before(const map::Map& own, const map::Map& rebuilt) {
-  // The first era of the next incarnation begins at the index of the state that was found.
-  const auto first = std::ranges::find_if(rebuilt.eras, [&own](const auto& era) {
-    return era.second.incarnation > own.cluster.incarnation;
-  });
+  const auto first = map::era_after(rebuilt, own.cluster.incarnation);
   if (first == rebuilt.eras.begin() || first == rebuilt.eras.end()) return false;
   const map::Era& last = std::prev(first)->second;
   const uint64_t found = first->second.index;
-  return own.eras.contains(last.number) && found < own.index &&
-         own.index - found < changes_lost_max &&
+  return own.eras.contains(last.number) && map::was_lost_lately(first->second, own.index) &&
          map::kinship(own, {last.incarnation, last.number, last.id, found}) == map::Kinship::past;
 }
 

@@ -21,8 +21,9 @@ std::string why_restore_is_ambiguous(const map::Map& map, const map::RestoreVolu
   std::set<std::string> given{restore.name.empty() ? restored->second.name : restore.name};
   for (const VolumeId id : map::bound_in_trash(map, restore.volume)) {
     const std::string& name = map.trash.at(id).name;
-    if (name.empty() ? !may_have_older_nodes : given.insert(name).second) continue;
     if (!name.empty() && map.find_volume(name) != nullptr) continue;  // it stays in the trash
+    const bool is_given_twice = !name.empty() && !given.insert(name).second;
+    if (!is_given_twice && !(name.empty() && may_have_older_nodes)) continue;
     return "a deleted snapshot would come back with it, and has " +
            (name.empty() ? "no name" : "the name '" + name + "' of another one") +
            ": undelete that snapshot first under a new name, or raise the feature level";

@@ -77,7 +77,9 @@ void restore_bound(Draft& draft, VolumeId volume) {
   for (const VolumeId id : bound_in_trash(draft.map(), volume)) {
     const std::string name = draft.find<Trashed>(id)->name;
     if (draft.volume_named(name) != 0) continue;
-    if (name.empty() ? is_as_older : !given.insert(name).second && !is_as_older) continue;
+    const bool is_given_twice = !name.empty() && !given.insert(name).second;
+    const bool stays = is_as_older ? name.empty() : is_given_twice;
+    if (stays) continue;
     draft.edit<Volume>(id).name = name;
     draft.erase<Trashed>(id);
   }

@@ -2,17 +2,15 @@
 
 #include <algorithm>
 
+#include "cluster/map/rebuilds.h"
 #include "rescue/rebuild/rebuild.h"
 
 namespace sp::rescue {
 
 bool was_left_out(const map::Map& state, const map::Mark& mark) {
-  // The first era of the next incarnation begins at the index of the state that was found.
-  const auto rebuilt = std::ranges::find_if(
-      state.eras, [&mark](const auto& era) { return era.second.incarnation > mark.incarnation; });
-  if (mark.era == 0 || rebuilt == state.eras.end()) return false;
-  const uint64_t found = rebuilt->second.index;
-  return mark.index > found && mark.index - found < epochs_skipped;
+  const auto rebuilt = map::era_after(state, mark.incarnation);
+  return mark.era != 0 && rebuilt != state.eras.end() &&
+         map::was_lost_lately(rebuilt->second, mark.index);
 }
 
 std::optional<Reunion> reunite(const map::DiskSet& row, const Copies& here,

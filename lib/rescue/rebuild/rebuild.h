@@ -29,11 +29,12 @@
 #include <string>
 #include <vector>
 
+#include "cluster/map/rebuilds.h"
 #include "rescue/rebuild/evidence.h"
 
 namespace sp::rescue {
 
-constexpr uint32_t epochs_skipped = 1024;
+constexpr uint32_t epochs_skipped = map::changes_lost_max;
 constexpr uint64_t indexes_skipped = 1u << 20;
 constexpr VolumeId volumes_skipped = 4096;
 
