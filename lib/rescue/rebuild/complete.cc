@@ -19,17 +19,15 @@ bool recovers(const SetFacts& copy) {
 }
 
 Disks by_state(const map::DiskSet& row, uint32_t min_copies, const Copies& here) {
-  bool content = false, begun = false, all_begun = true;
+  bool content = false, all_begun = true;
   Version newest;  // of the copies that act
   for (const auto& [disk, copy] : here) {
     content |= !copy.newest.is_zero();
     if (!contains(row.acting, disk)) continue;
-    begun |= copy.epoch == row.epoch;
     all_begun &= copy.epoch == row.epoch;
     newest = std::max(newest, copy.newest);
   }
-  const bool perhaps_decided =
-      !row.activated && begun && all_begun && row.acting.size() >= min_copies;
+  const bool perhaps_decided = !row.activated && all_begun && row.acting.size() >= min_copies;
   Disks found;
   for (const DiskId disk : row.base) {
     const auto at = here.find(disk);

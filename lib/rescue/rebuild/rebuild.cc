@@ -258,8 +258,9 @@ class Work {
                                  "{}.{}, which has to be compared with that on disk {}: give that "
                                  "one, too",
                                  id.group, id.index, row.base.front()));
-      const Complete complete = reunion->winner != 0 ? Complete{{reunion->winner}, true}
-                                                     : complete_copies(row, min_copies, copies);
+      Complete complete = reunion->winner != 0 ? Complete{{reunion->winner}, true}
+                                               : complete_copies(row, min_copies, copies);
+      if (!complete.known && has_not_begun_after_loss(id, copies)) complete = {row.base, true};
       SP_CHECK(wake(row, complete.disks, copies));
       drop_other_side(row, *reunion);
       least = std::min(least, row.epoch), most = std::max(most, row.epoch);
@@ -283,6 +284,16 @@ class Work {
                                        "{}; give that one, too, if you have it",
                                        listed(sets), disks));
     return {};
+  }
+
+  // The copies still say that they recover. They drop what they have when the set begins again.
+  bool has_not_begun_after_loss(SetId set, const Copies& copies) const {
+    const auto loss = map_.losses.find(set);
+    const auto is_older = [&loss](const auto& copy) {
+      return copy.second.epoch < loss->second.epoch;
+    };
+    return loss != map_.losses.end() && loss->second.epoch != 0 && !map_.sets.at(set).activated &&
+           std::ranges::all_of(copies, is_older);
   }
 
   // A copy from before an accepted loss may be old. It cannot win, unless it is the one that was

@@ -9,6 +9,34 @@
 
 namespace sp::rescue {
 
+namespace {
+
+// A disk that an earlier rebuild left out may have split sets which have been coded again since.
+// Their notes would be looked for in the wrong sets.
+bool would_split_stripes(const map::Map& map, const std::map<DiskId, const Source*>& disks,
+                         const map::AllocationGroup& group, uint32_t set_count) {
+  SetCount of_this_life{.least = group.set_count};
+  uint32_t newest = 0;
+  for (const auto& [id, source] : disks) newest = std::max(newest, source->mark.incarnation);
+  std::vector<SetId> coded;
+  for (const auto& [id, source] : disks) {
+    if (source->mark.incarnation != newest) continue;
+    for (const SetFacts& copy : source->disk->sets) {
+      if (copy.set.group != group.id) continue;
+      of_this_life.note(copy.set, copy.span);
+      const auto row = map.sets.find(copy.set);
+      if (row != map.sets.end() && std::ranges::count(row->second.base, id) != 0 &&
+          copy.noted != 0 && !map.is_deleted(copy.noted))
+        coded.push_back(copy.set);
+    }
+  }
+  return std::ranges::any_of(coded, [&](SetId set) {
+    return modulus_of(set.index, set_count) != modulus_of(set.index, of_this_life.least);
+  });
+}
+
+}  // namespace
+
 Result<std::vector<Remark>> split_as_disks_have(map::Map& map,
                                                 const std::map<DiskId, const Source*>& disks) {
   // Stripes may have been made since the state said that there are none.
@@ -31,6 +59,12 @@ Result<std::vector<Remark>> split_as_disks_have(map::Map& map,
                       "which is of feature level {}. Give a newer state. If there is none, "
                       "read the volumes with sp-disk-read, and start no server before",
                       name, map.cluster.feature_level));
+    if (would_split_stripes(map, disks, group->second, count.least))
+      return Error(Code::refused,
+                   fmt::format("a disk that an earlier rebuild left out has split disk sets of "
+                               "template {} that hold erasure-coded data now. Leave that disk out, "
+                               "or undo the coding of the template first",
+                               name));
     map::follow_splits(map, id, count);
     remarks.push_back({"split", fmt::format("template {} has {} disk sets, as the disks say", name,
                                             group->second.set_count)});

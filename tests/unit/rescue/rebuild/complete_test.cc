@@ -55,6 +55,8 @@ TEST_CASE("an activation that the state has not heard of may have left copies be
   const auto row = row_of(6, false, {2, 3}, {1, 2, 3});
   CHECK(complete(row, {{1, copy(5)}, {2, copy(6)}, {3, copy(6)}}) == Disks{2, 3});
   CHECK(complete(row, {{2, copy(6)}, {3, copy(6)}}) == Disks{2, 3});
+  // Nothing shows that they have not begun.
+  CHECK(complete(row, {{1, copy(5)}}) == Disks{2, 3});
   // One of them has not begun: nothing was decided in this epoch.
   CHECK(complete(row, {{1, copy(5)}, {2, copy(6)}, {3, copy(5)}}) == Disks{1, 2, 3});
   // Too few to decide anything.

@@ -333,6 +333,44 @@ TEST_CASE("an old copy on a disk that was left out does not replace an accepted 
   CHECK(second->plan.evidence.state->losses.at(set).kept == 0);
 }
 
+TEST_CASE("a loss that was accepted just before the rebuild stays as it is") {
+  Founded world;
+  map::Map state = world.map();
+  const SetId set{1, 0};
+  map::DiskSet& row = state.sets.at(set);
+  row.epoch = 7;
+  row.activated = false;
+  row.acting = row.base = row.target = {10, 20};
+  state.losses[set] = {set, state.cluster.volume_last, 30, 2550, row.epoch};
+  SUBCASE("in its epoch") {}
+  SUBCASE("in a later one") { ++row.epoch; }
+  const std::vector<SetFacts> recovering{{set, 6, true, Version(4, 9)}};
+  const auto result =
+      rebuilt(all_of({disk_of(state, 10, recovering), disk_of(state, 20, recovering)}));
+  REQUIRE(result.ok());
+  // Copies from before that epoch drop what they have, and then serve.
+  CHECK(result->plan.evidence.state->losses.at(set).epoch == 7);
+  CHECK(result->plan.evidence.state->sets.at(set).base == std::vector<DiskId>{10, 20});
+}
+
+TEST_CASE("a disk that was left out does not split disk sets that hold stripes") {
+  Founded world;
+  world.done(map::RaiseFeatureLevel{9});
+  const std::vector<DiskId> base = world.set(0).base;
+  const map::Map first =
+      *rebuild(disk_of(world.map(), base[0]), {0, 98, 2500})->plan.evidence.state;
+  const auto again = [&](VolumeId noted) {
+    const uint32_t epoch = first.sets.at({1, 0}).epoch;
+    return rebuilt(
+        all_of({disk_of(first, base[0], {{{1, 0}, epoch, false, Version(epoch, 1), noted}}),
+                disk_of(world.map(), base[1], {{{1, 0}, 2, false, Version(2, 1), 0, {16, 32}}})}));
+  };
+  CHECK(again(0).ok());
+  const auto refused = again(first.find_volume("web")->id);
+  REQUIRE_FALSE(refused.ok());
+  CHECK(refused.error().message().find("Leave that disk out") != std::string::npos);
+}
+
 TEST_CASE("a second rebuild takes in a disk that the first left out, and one side of each set") {
   Founded world;
   map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
