@@ -20,6 +20,22 @@ wire::Stranger stranger(wire::StrangerKind kind, const DiskIdentity& disk, std::
   return {kind, disk.id, disk.uuid, disk.path, std::move(why)};
 }
 
+// A disk splits a set before its copy of the state has the split. If a rebuild has lost that split,
+// the disk would refuse every epoch of the set, and so stop it.
+std::optional<wire::Stranger> judge_splits(const map::Map& map, const DiskIdentity& disk) {
+  for (const auto& [id, count] : disk.splits) {
+    const auto group = map.groups.find(id);
+    if (group == map.groups.end() || count.least <= group->second.set_count) continue;
+    return stranger(
+        wire::StrangerKind::newer_state, disk,
+        fmt::format("it has split the disk sets of template {} further than the state that the "
+                    "beacons have. It is taken in when the cluster has made that split. Or rebuild "
+                    "the state from all disks and a beacon's log: sp-state rebuild",
+                    group->second.template_name));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& disk) {
@@ -35,7 +51,7 @@ std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& dis
                     "of it is needed, make it anew: " +
                         renewal(disk, id));
   }
-  if (map::kinship(map, disk.mark) == map::Kinship::past) return std::nullopt;
+  if (map::kinship(map, disk.mark) == map::Kinship::past) return judge_splits(map, disk);
   const bool same_life = std::any_of(disk.eras.begin(), disk.eras.end(), [&map](const auto& era) {
     const auto row = map.eras.find(era.first);
     return row != map.eras.end() && row->second.id == era.second;

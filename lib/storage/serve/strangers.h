@@ -6,6 +6,7 @@
 
 #include "cluster/map/map.h"
 #include "cluster/wire/member_messages.h"
+#include "platform/base/set_span.h"
 
 namespace sp::serve {
 
@@ -18,6 +19,7 @@ struct DiskIdentity {
   int64_t marked_ms = 0;              // when that was
   bool keeps_mark = false;            // it has room for one
   bool holds_data = false;
+  std::map<GroupId, SetCount> splits{};  // that it has made
 };
 
 // Whether the disk belongs to the cluster that the map is of. A map that is behind does not know

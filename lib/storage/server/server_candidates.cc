@@ -28,6 +28,10 @@ DiskIdentity ServerImpl::identity_of(const std::string& path, const OpenedDisk& 
   }
   identity.keeps_mark = disk.superblock && disk::state_home_bytes(disk.superblock->layout) != 0;
   identity.holds_data = disk.store != nullptr && !disk.store->sets().empty();
+  if (!identity.holds_data) return identity;
+  for (const auto& record : disk.store->sets())
+    if (!map::is_column(record.set))
+      identity.splits[record.set.group].note(record.set, record.span);
   return identity;
 }
 

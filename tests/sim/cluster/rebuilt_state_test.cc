@@ -3,6 +3,7 @@
 
 #include "sim/fault/rebirth.h"
 #include "stage.h"
+#include "storage/serve/strangers.h"
 
 namespace sp::sim {
 namespace {
@@ -39,6 +40,21 @@ TEST_CASE("a client that has seen the servers go down works on under the rebuilt
   CHECK_EQ(map_of_writer(cluster).cluster.incarnation, 2);
   CHECK_FALSE(cluster.holder_of(cluster.volumes.front())->fenced);
   CHECK_GT(cluster.operations(), done_before + 50);
+}
+
+TEST_CASE("a disk that has made a split which the state lacks waits for that split") {
+  Cluster cluster(23, one_volume());
+  REQUIRE_EQ(cluster.start(), "");
+  map::Map map = *cluster.newest_map();
+  map::AllocationGroup& group = map.groups.begin()->second;
+  const auto count = static_cast<uint16_t>(group.set_count);
+  const map::Disk& row = map.disks.begin()->second;
+  serve::DiskIdentity disk{.id = row.id, .uuid = row.uuid, .mark = mark_of(map)};
+  disk.splits[group.id].note({group.id, 0}, {count, static_cast<uint16_t>(2 * count)});
+  const auto stranger = serve::judge(map, disk);
+  CHECK((stranger && stranger->kind == wire::StrangerKind::newer_state));
+  ++group.set_count;
+  CHECK_FALSE(serve::judge(map, disk).has_value());
 }
 
 TEST_CASE("a client does not take a state from several leaders ago, and asks for it seldom") {
