@@ -92,7 +92,15 @@ sed "/^\[node.1\]/a disk_secret = \"program:$dir/key-program\"" "$SP_CONFIG" >pr
 sp-disk-init --config program.toml --encrypt --id 7 --size 32M --sparse new-disk >/dev/null
 SP_CONFIG=program.toml sp-disk-check new-disk >/dev/null
 SP_NODE=2 sp-disk-check --recovery-key safe/recovery.key new-disk >/dev/null
+# Each size at which a device was opened leaves a copy of the sealed key.
+for size in 33 34; do
+  dd if=new-disk of=new-disk bs=4k count=1 seek=$((size * 256 - 1)) conv=notrunc status=none
+done
+head -c 4096 new-disk >superblock
 sp-encrypt erase new-disk --yes
+for size in 32 33 34; do
+  ! cmp -s -n 4096 superblock new-disk 0 $((size * 1048576 - 4096)) || fail "a sealed key is left at $size MiB"
+done
 refused 3 'no superblock' sp-disk-check --recovery-key safe/recovery.key new-disk
 
 sp-status --wait healthy --timeout 60s >/dev/null

@@ -18,7 +18,7 @@ bool is_zero_sector(Bytes sector) {
 }  // namespace
 
 struct CipherDisk::Call {
-  enum class Kind { read, write, gathered_write, flush };
+  enum class Kind { read, write, gathered_write, flush, discard };
   Kind kind = Kind::flush;
   uint64_t offset = 0;
   uint64_t size = 0;
@@ -86,9 +86,13 @@ void CipherDisk::flush(io::DiskDone done) {
   start(call);
 }
 
-// It need not wait for the zone: whatever the range holds afterwards is right.
+// It waits for the zone like a write. A drive may forget a discard that was not flushed, and the
+// conversion would have taken the clear text for zeros.
 void CipherDisk::discard(uint64_t offset, uint64_t size, io::DiskDone done) {
-  device_->discard(offset, size, std::move(done));
+  if (!cipher_) return device_->discard(offset, size, std::move(done));
+  Call& call = new_call(offset, size, std::move(done));
+  call.kind = Call::Kind::discard;
+  start(call);
 }
 
 bool CipherDisk::peek(uint64_t offset, MutableBytes into) const {
@@ -124,6 +128,8 @@ void CipherDisk::start(Call& call) {
     device_->read(call.offset, call.into, Ticket(*this, call));
   else if (call.kind == Call::Kind::flush)
     device_->flush(Ticket(*this, call));
+  else if (call.kind == Call::Kind::discard)
+    device_->discard(call.offset, call.size, Ticket(*this, call));
   else
     start_write(call);
 }

@@ -56,6 +56,46 @@ Status check_forgotten(cli::Remote& remote, const disk::Superblock& superblock) 
   return {};
 }
 
+// A device that has grown has a copy of the superblock at each size at which it was opened. A page
+// that cannot be read may be one.
+std::vector<uint64_t> former_ends(const Device& device) {
+  constexpr uint64_t page_bytes = disk::superblock_bytes;
+  const uint64_t size = device.disk->size_bytes() / page_bytes * page_bytes;
+  const auto read = [&device](uint64_t offset, MutableBytes into) {
+    return device.run([&](io::DiskDone done) { device.disk->read(offset, into, std::move(done)); })
+        .ok();
+  };
+  const Buffer chunk = Buffer::allocate(size_t{1} << 20);
+  std::vector<uint64_t> ends;
+  for (uint64_t offset = device.superblock.layout.device_bytes; offset < size;
+       offset += chunk.size()) {
+    const MutableBytes bytes = chunk.mutable_bytes().first(std::min(chunk.size(), size - offset));
+    const bool is_read = read(offset, bytes);
+    for (size_t at = 0; at < bytes.size(); at += page_bytes) {
+      const MutableBytes page = bytes.subspan(at, page_bytes);
+      const bool is_known = is_read || read(offset + at, page);
+      const auto copy = disk::decode_superblock(page);
+      if (!is_known || (copy.ok() && copy->uuid == device.superblock.uuid))
+        ends.push_back(offset + at + page_bytes);
+    }
+  }
+  return ends;
+}
+
+Status erase_page(const Device& device, uint64_t offset, const std::string& path) {
+  const Buffer zeros = Buffer::zeroed(disk::superblock_bytes);
+  const Buffer found = Buffer::allocate(disk::superblock_bytes);
+  const Bytes page = zeros.bytes();
+  SP_CHECK(device.run([&](io::DiskDone done) {
+    device.disk->write_gathered(offset, {&page, 1}, io::Durable::yes, std::move(done));
+  }));
+  SP_CHECK(device.run([&](io::DiskDone done) {
+    device.disk->read(offset, found.mutable_bytes(), std::move(done));
+  }));
+  if (std::ranges::equal(found.bytes(), page)) return {};
+  return Error(Code::io, path + " ignores writes, and still holds its sealed key");
+}
+
 }  // namespace
 
 Status adopt_device(cli::Remote& remote, const Values& values) {
@@ -101,22 +141,17 @@ Status erase_device(cli::Remote& remote, const Values& values) {
     say(remote, fmt::format("would erase disk {} on {}", superblock.disk, values.device));
     return {};
   }
-  // A device that has grown has a third copy. The first copy goes last, so an interrupted run
-  // leaves a disk that can be erased again.
+  // The first copy goes last, so an interrupted run leaves a disk that can be erased again.
   constexpr uint64_t page_bytes = disk::superblock_bytes;
-  const Buffer zeros = Buffer::zeroed(page_bytes), found = Buffer::allocate(page_bytes);
+  Status former;  // a failure there must not leave the other copies
+  for (const uint64_t end : former_ends(device))
+    if (Status erased = erase_page(device, end - page_bytes, values.device); !erased.ok())
+      former = std::move(erased);
   for (const uint64_t end : {superblock.layout.device_bytes,
-                             device.disk->size_bytes() / page_bytes * page_bytes, page_bytes}) {
-    const Bytes page = zeros.bytes();
-    SP_CHECK(device.run([&](io::DiskDone done) {
-      device.disk->write_gathered(end - page_bytes, {&page, 1}, io::Durable::yes, std::move(done));
-    }));
-    SP_CHECK(device.run([&](io::DiskDone done) {
-      device.disk->read(end - page_bytes, found.mutable_bytes(), std::move(done));
-    }));
-    if (!std::ranges::equal(found.bytes(), page))
-      return Error(Code::io, values.device + " ignores writes, and still holds its sealed key");
-  }
+                             device.disk->size_bytes() / page_bytes * page_bytes, page_bytes})
+    SP_CHECK(erase_page(device, end - page_bytes, values.device));
+  if (!former.ok())
+    return std::move(former).error().with("a copy of the sealed key may be left in the added part");
   say(remote, fmt::format("disk {} on {} is erased", superblock.disk, values.device));
   return {};
 }

@@ -317,3 +317,19 @@ TEST_CASE("an encrypted page has the stored form of AES-256-XTS, and keeps its s
   CHECK((as_text(page.bytes()) ==
          std::string(512, 'x') + std::string(1024, '\0') + std::string(2560, 'x')));
 }
+
+TEST_CASE("a discard waits for the zone that is being encrypted") {
+  FakeMedium medium = used_clear_disk();
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  REQUIRE(begin_encrypting(rig));
+  const uint64_t boundary = rig.cipher->boundary();
+  rig.cipher->hold(test_zone_bytes, [] {});
+  bool is_discarded = false;
+  rig.cipher->discard(boundary, limits::block_bytes, [&](const Status&) { is_discarded = true; });
+  rig.settle();
+  CHECK_FALSE(is_discarded);
+  rig.cipher->release(boundary);
+  rig.settle();
+  CHECK(is_discarded);
+}
