@@ -205,8 +205,8 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
 bool Merger::move_content(ObjectId upper, const BlockSet& content) {
   if (pieces_.empty() && primary_.context_.merging >= sets_merging_max) return false;
   DiskId disk = 0;
-  const bool is_full = primary_.room_for(blocks_moved_max, disk) == Space::Answer::full;
-  const uint32_t most = is_full ? blocks_in_reserve_max : blocks_moved_max;
+  const bool has_room = primary_.room_for(blocks_moved_max, disk) == Space::Answer::enough;
+  const uint32_t most = has_room ? blocks_moved_max : blocks_in_reserve_max;
   // One by one when the last pass came to nothing: a block that no copy has whole keeps none back.
   const uint32_t longest = resting_.count(at_.from) == 0 ? most : 1;
   uint32_t blocks = 0;

@@ -131,6 +131,12 @@ bool Trimmer::find_lost() {
     if (lost_end_ == UINT32_MAX) lost_end_ = map::objects_of_relatives(map, row);
     if (lost_end_ != 0) primary_.layers_->forget_views();
   }
+  // Each hole takes an object, however thin the volume was. Read errors are better than full disks.
+  const store::Space space = orders_.disk().store->space();
+  DiskId disk = 0;
+  if (space.objects_used > space.objects_total / 2 ||
+      primary_.room_for(objects_looked_at, disk) == Space::Answer::full)
+    return false;
   const map::Striping striping = map::striping_of(map, row);
   auto index = begins ? static_cast<uint32_t>(end_ / limits::blocks_per_object) : cursor_.index + 1;
   for (; index < lost_end_ && batch_.size() < objects_looked_at; ++index)
