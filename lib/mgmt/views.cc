@@ -252,6 +252,13 @@ void put_snapshot(Json& json, const map::Map& map, const Parents& parents,
 
 }  // namespace
 
+void put_losses(Json& json, const map::Map& map, const map::Volume& volume) {
+  if (!map::has_lost_since(map, volume.group, 0)) return;
+  if (map::has_lost_since(map, volume.group, volume.created_ms))
+    json.put_boolean("olderThanLoss", true);
+  if (map::stands_on_loss(map, volume)) json.put_boolean("standsOnLoss", true);
+}
+
 void put_volume(Json& json, const map::Map& map, const Parents& parents,
                 const map::Volume& volume) {
   static const map::Template nothing;
@@ -274,8 +281,7 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   json.put("templateName", volume.template_name).put_number("visibleVolumeId", volume.id);
   json.put_number("vagId", volume.group);
   if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
-  if (map::has_lost_since(map, volume.group, volume.created_ms))
-    json.put_boolean("olderThanLoss", true);
+  put_losses(json, map, volume);
   if (map::is_snapshot(map, volume.id)) put_snapshot(json, map, parents, volume);
 }
 

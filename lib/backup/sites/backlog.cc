@@ -195,13 +195,15 @@ class Planner {
         continue;
       if (common_.contains(id)) {
         backlog_.tags[id][to] = "";
-      } else if (sources.insert(source_of(id)).second) {
+      } else if (!in_.unreadable.contains(id) && sources.insert(source_of(id)).second) {
         Shipment shipment{.entity = "volume=" + api::global_id(map_, source_of(id)),
                           .label = api::shown_name(map_, row),
                           .lag_s = in_.now_s - row.created_ms / 1000,
                           .objective_s = backup_objective_s};
         add_parcel(shipment, row);
         backlog_.shipments.push_back(std::move(shipment));
+      } else if (!in_.unreadable.contains(id)) {
+        on_their_way_.insert(api::identity_of(map_, row));  // it may have overtaken such a one
       }
     }
   }

@@ -53,7 +53,8 @@ struct BacklogInput {
   const care::Config& config;
   const Holdings& holdings;
   int64_t now_s = 0;
-  VolumeId horizon = UINT32_MAX;  // newer snapshots are left to the next time
+  VolumeId horizon = UINT32_MAX;    // newer snapshots are left to the next time
+  std::set<VolumeId> unreadable{};  // backups that must not keep later ones waiting
 };
 Backlog backlog_of(const BacklogInput& input);
 

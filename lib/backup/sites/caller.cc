@@ -35,7 +35,7 @@ Caller::Caller(Home& home, api::Site site, Pipes pipes, OpenLane open_lane)
 void Caller::hello(Done done) {
   api::Json json;
   json.begin_object().put("verb", "hello").put_number("protocol", site_protocol);
-  json.put("from", home_.id()).put("to", site_.id);
+  json.put("from", home_.id()).put("to", site_.id).put_boolean("avoidsDamaged", true);
   if (open_lane_) json.put_boolean("lanes", true);
   const std::string question = json.end_object().take();
   link_.ask(question, [this, size = question.size(),

@@ -6,6 +6,7 @@
 
 #include "backup/sites/errands.h"
 #include "backup/sites/transfer.h"
+#include "cluster/map/loss_rules.h"
 
 namespace sp::sites {
 
@@ -108,8 +109,8 @@ void Run::take_wishes(const Pairs& bucket) {
 
 void Run::plan() {
   plan_again_ = false;
-  Backlog backlog =
-      backlog_of({home_.map(), caller_.site().name, config_, holdings_, home_.now_s(), horizon_});
+  Backlog backlog = backlog_of(
+      {home_.map(), caller_.site().name, config_, holdings_, home_.now_s(), horizon_, unreadable_});
   shipments_.clear();
   chores_.clear();
   // Two machines of one name go one after the other.
@@ -125,6 +126,7 @@ void Run::plan() {
       if (options_.full && parcel.base != 0) parcel = {parcel.snapshot};
     if (const Status may = may_go(shipment); !may.ok() || options_.dry_run) {
       failures_[key_of(shipment)] = tries_max;
+      if (!may.ok() && may.error().code() == Code::damaged && !options_.dry_run) abandon(shipment);
       report_.outcomes.push_back({shipment.entity, shipment.label, how_of(shipment), 0, may});
     } else {
       queued.insert(shipment.entity);
@@ -184,6 +186,14 @@ bool Run::is_meant(const Shipment& shipment) const {
 }
 
 Status Run::may_go(const Shipment& shipment) const {
+  // The site would take older blocks for those of the snapshot's time.
+  for (const Parcel& parcel : shipment.parcels) {
+    const map::Volume* const row = home_.row(parcel.snapshot);
+    if (row != nullptr && map::serves_outdated_since(home_.map(), row->group, row->created_ms))
+      return Error(Code::damaged, fmt::format("'{}' may have outdated blocks, because a copy was "
+                                              "kept after a loss of data: take a new snapshot",
+                                              api::shown_name(home_.map(), *row)));
+  }
   if (const std::string why = shipment.point && options_.held ? options_.held(*shipment.point) : "";
       !why.empty())
     return Error(Code::refused, why);
@@ -279,7 +289,9 @@ void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
 
 // A point that was begun goes before newer ones, and this one may never be readable.
 void Run::abandon(const Shipment& shipment) {
+  plan_again_ = true;
   for (const Parcel& parcel : shipment.parcels) {
+    unreadable_.insert(parcel.snapshot);
     const map::Volume* const row = home_.row(parcel.snapshot);
     if (row == nullptr) continue;
     const std::string identity = api::identity_of(home_.map(), *row);

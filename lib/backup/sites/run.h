@@ -67,6 +67,7 @@ class Run {
   std::map<uint64_t, std::shared_ptr<void>> working_;
   uint64_t work_last_ = 0;
   std::map<std::string, Shipment> shipping_;  // by entity
+  std::set<VolumeId> unreadable_;             // snapshots
   std::map<std::string, uint32_t> failures_;  // by entity and label
   std::set<std::string> wished_;
   std::set<VolumeId> endings_told_;

@@ -79,6 +79,7 @@ Status Server::hello(const Question& question) {
                  fmt::format("the cluster that answers is {}, not {}: if it was made anew, change "
                              "'id' in its section",
                              home_.id(), care::in_quotes(question.text("to"))));
+  caller_avoids_damaged_ = question.json["avoidsDamaged"].boolean_or_false();
   if (!question.json["lanes"].boolean_or_false()) ticket_.clear();
   if (!ticket_.empty()) lanes_.number_input();
   const auto asked = std::make_shared<Question>(question);

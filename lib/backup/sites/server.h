@@ -72,11 +72,11 @@ class Server {
   Link link_;
   Quota quota_;
   bool greeted_ = false, welcomed_ = false;
-  size_t open_ = 0;                                 // questions
+  bool caller_avoids_damaged_ = false;  // it builds on no snapshot that have() calls damaged
+  size_t open_ = 0;                     // questions
   std::map<uint32_t, std::shared_ptr<void>> jobs_;  // that move data, by their question
   std::map<std::string, Landed> whole_;             // and without a name, by identity
   std::set<std::string> naming_;                    // entities
-  std::set<std::string> told_damaged_;              // identities, by have()
   std::vector<VolumeId> listed_;
   io::Timer timer_;
   Lifetime life_;

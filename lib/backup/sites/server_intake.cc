@@ -64,7 +64,6 @@ Status Server::have(const Question& question) {
     }
   }
   json.end_array().key("damaged").begin_array();
-  told_damaged_.insert(damaged.begin(), damaged.end());
   for (const std::string& identity : damaged) json.text(identity);
   json.end_array().key("partial").begin_array();
   for (const std::string& token : partial) json.text(token);
@@ -171,9 +170,8 @@ Status Server::name(const Question& question) {
     if (landed.empty())
       return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
                                               care::in_quotes(identity.text_or_empty())));
-    // A caller of 0.1.0 builds on such a base although it was told.
     const replicate::Head& head = landed.mapped().head;
-    if (!told_damaged_.contains(head.base) && is_damaged_base(head.base))
+    if (caller_avoids_damaged_ && is_damaged_base(head.base))
       return Error(Code::stale, fmt::format("the base of '{}' has lost data here", head.name));
     all.push_back({.landed = std::move(landed.mapped())});
   }

@@ -26,7 +26,10 @@ Snapshot snapshot_of(const api::Value& row) {
   snapshot.template_name = row["templateName"].text_or_empty();
   snapshot.size_bytes = static_cast<uint64_t>(row["size"].integer_or_zero());
   snapshot.created_ms = row["creationTimestamp"].integer_or_zero() * 1000;
-  snapshot.is_older_than_loss = row["olderThanLoss"].boolean_or_false();
+  // A volume here may have been repaired since the loss. A chain of copies never is.
+  const bool is_copy = !row["tags"][origin_tag].text_or_empty().empty();
+  snapshot.may_lack_data = row["olderThanLoss"].boolean_or_false() ||
+                           (is_copy && row["standsOnLoss"].boolean_or_false());
   for (const auto& [name, value] : row["tags"].members())
     if (!name.starts_with(own_tags)) snapshot.tags.emplace(name, value.text_or_empty());
   return snapshot;
@@ -35,7 +38,8 @@ Snapshot snapshot_of(const api::Value& row) {
 const std::vector<std::string>& snapshot_members() {
   static const std::vector<std::string> members = {
       "visibleVolumeId", "name", "globalId", "creationTimestamp",
-      "templateName",    "size", "tags",     "olderThanLoss"};
+      "templateName",    "size", "tags",     "olderThanLoss",
+      "standsOnLoss"};
   return members;
 }
 
@@ -45,7 +49,7 @@ Result<Snapshot> with_identity(const api::Value& rows, const std::string& identi
   for (const api::Value& row : rows.elements()) {
     Snapshot snapshot = snapshot_of(row);
     if (snapshot.identity != identity) continue;
-    if (!snapshot.is_older_than_loss) return snapshot;
+    if (!snapshot.may_lack_data) return snapshot;
     if (!doubtful) doubtful = std::move(snapshot);
   }
   if (doubtful) return *doubtful;
@@ -109,10 +113,10 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
           fmt::format("the stream says what differs from a snapshot that this cluster "
                       "does not have: {}; receive that one first",
                       base.error().message()));
-    if (base->is_older_than_loss)
+    if (base->may_lack_data)
       return refuse(
-          fmt::format("the base '{}' is older than a loss of data in its template, and may lack "
-                      "blocks: send the snapshot in full",
+          fmt::format("the base '{}' may lack blocks, because its template has lost data: send the "
+                      "snapshot in full",
                       base->name));
     landing.base = base->name;
     return landing;

@@ -24,7 +24,7 @@ struct Snapshot {
   std::string name, identity, template_name;
   uint64_t size_bytes = 0;
   int64_t created_ms = 0;
-  bool is_older_than_loss = false;          // that was accepted in its template
+  bool may_lack_data = false;               // after a loss that was accepted in its template
   std::map<std::string, std::string> tags;  // of people
 };
 Snapshot snapshot_of(const api::Value& row);  // as SnapshotsList has it

@@ -160,7 +160,8 @@ std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t ski
   std::vector<size_t> places;
   for (size_t i = skipped; i < line.size(); ++i) {
     if (!counts(*line[i])) continue;
-    candidates.push_back({by_arrival ? line[i]->arrived_s : line[i]->time_s, line[i]->whole()});
+    candidates.push_back({by_arrival ? line[i]->arrived_s : line[i]->time_s, line[i]->whole(),
+                          line[i]->is_untouched_by_loss()});
     counted.push_back(line[i]);
     places.push_back(i);
   }

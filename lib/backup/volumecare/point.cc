@@ -104,7 +104,9 @@ const std::vector<std::string>& row_members() {
                                                    "iops",
                                                    "bw",
                                                    "limitType",
-                                                   "guaranteedIops"};
+                                                   "guaranteedIops",
+                                                   "olderThanLoss",
+                                                   "standsOnLoss"};
   return members;
 }
 
@@ -175,6 +177,17 @@ std::string entity_from_tag(std::string_view text) {
 
 bool Point::whole() const {
   return SP_PLANTED_BUG(care_counts_copies) ? snapshots.size() == of : snapshots.size() >= of;
+}
+
+bool Point::is_untouched_by_loss() const {
+  return std::ranges::none_of(
+      snapshots, [](const Row& row) { return row.older_than_loss || row.stands_on_loss; });
+}
+
+bool Point::may_lack_data() const {
+  return std::ranges::any_of(snapshots, [](const Row& row) {
+    return row.older_than_loss || (row.stands_on_loss && row.tags.contains(tag::origin));
+  });
 }
 
 bool Point::has_tag(std::string_view key) const {

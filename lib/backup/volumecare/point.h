@@ -61,6 +61,8 @@ struct Row {
   int64_t delete_at_s = 0;  // 0: it has no date
   Tags tags;
   std::string limits;  // "IOPS:BYTES:TYPE:GUARANTEED" as the API has them; empty: it has none
+  bool older_than_loss = false;  // that was accepted in its template
+  bool stands_on_loss = false;   // its lowest layer is; the lost ranges may have been written again
   std::string_view tag(std::string_view key) const;  // empty when it is absent
 };
 
@@ -79,6 +81,8 @@ Row row_of(const Value& value) {
   row.size_bytes = static_cast<uint64_t>(value["size"].integer_or_zero());
   row.created_s = value["creationTimestamp"].integer_or_zero();
   row.delete_at_s = value["targetDeleteDate"].integer_or_zero();
+  row.older_than_loss = value["olderThanLoss"].boolean_or_false();
+  row.stands_on_loss = value["standsOnLoss"].boolean_or_false();
   for (const auto& [key, text] : value["tags"].members())
     row.tags.emplace_hint(row.tags.end(), key, text.text_or_empty());
   row.limits =
@@ -111,6 +115,9 @@ struct Point {
   std::vector<Row> snapshots;  // by tag::volume
   bool earlier = false;        // another machine has had the name of its entity since
   bool whole() const;          // one for each of `of` volumes
+  bool is_untouched_by_loss() const;
+  // It is older than a loss of data, or a copy that was built on such a snapshot.
+  bool may_lack_data() const;
   bool has_tag(std::string_view key) const;
   bool is_at(const std::string& other_site) const;     // which has confirmed it
   const Row* of_volume(std::string_view key) const;    // null: none

@@ -27,6 +27,7 @@ std::string_view why_text(Why why) {
     case Why::fetched: return "fetched";
     case Why::delay: return "delete delay";
     case Why::no_policy: return "no policy";
+    case Why::newest_intact: return "newest intact";
   }
   SP_UNREACHABLE();
 }
@@ -58,6 +59,8 @@ std::vector<Why> retain(std::span<const Candidate> points, const Rules& rules) {
     lacking = lacking || seen.size() < rules.periods[rule];
   }
   if (lacking) keep(whole.back(), Why::oldest);
+  const auto intact = std::ranges::find_if(whole, [&](size_t i) { return points[i].is_intact; });
+  if (intact != whole.end()) keep(*intact, Why::newest_intact);
   return whys;
 }
 

@@ -28,14 +28,16 @@ enum class Why : uint8_t {
   attached,
   dated,  // the cluster deletes it when its date has come
   fetched,
-  delay,      // the minimum delete delay of its site
-  no_policy,  // nothing says what is to become of it
+  delay,          // the minimum delete delay of its site
+  no_policy,      // nothing says what is to become of it
+  newest_intact,  // all newer ones may lack data
 };
 std::string_view why_text(Why why);
 
 struct Candidate {
   int64_t time_s = 0;
   bool whole = true;
+  bool is_intact = true;  // no accepted loss of data can have touched it
 };
 
 // `points`: the newest first, in the order of serials. One answer for each.

@@ -29,8 +29,11 @@ bool has_lost_since(const Map& map, GroupId group, int64_t since_ms) {
 
 bool serves_outdated_since(const Map& map, GroupId group, int64_t since_ms) {
   for (auto at = map.losses.lower_bound({group, 0});
-       at != map.losses.end() && at->first.group == group; ++at)
-    if (at->second.kept != 0 && at->second.accepted_ms >= since_ms) return true;
+       at != map.losses.end() && at->first.group == group; ++at) {
+    const Loss& loss = at->second;
+    const bool drops_no_copy = loss.last != 0 && loss.epoch == 0;  // noted by a rebuild
+    if ((loss.kept != 0 || drops_no_copy) && loss.accepted_ms >= since_ms) return true;
+  }
   return false;
 }
 

@@ -8,9 +8,13 @@ namespace sp::replicate {
 
 inline Status check_source_is_current(const map::Map& map, GroupId group, int64_t started_ms) {
   if (!map::serves_outdated_since(map, group, started_ms)) return {};
-  return Error(Code::damaged,
-               "an outdated copy of the source was kept, and the copy of the move may be newer: "
-               "cancel the move to get that copy as a snapshot");
+  const bool keeps_copy = map.cluster.feature_level >= map::level_of_systems;
+  return Error(
+      Code::damaged,
+      std::string("the source serves an outdated copy, and the copy of the move may be newer: ") +
+          (keeps_copy ? "cancel the move to get that copy as a snapshot"
+                      : "raise the feature level to 9 before you cancel the move, or that copy is "
+                        "deleted"));
 }
 
 }  // namespace sp::replicate

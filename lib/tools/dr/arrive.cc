@@ -218,6 +218,10 @@ Result<Choice> choose_as_asked(const care::Estate& estate, const Ledger& ledger,
         fmt::format("no machine of plan {} has a whole point here{}: see 'sp-vcctl status'{}",
                     ledger.plan.name, v.point.empty() ? "" : " that is so old",
                     choice.gone.empty() ? "" : ", or give --gone"));
+  for (const Member& member : choice.members)
+    if (member.point->may_lack_data())
+      warn(fmt::format("the point of {} may lack blocks, because its template has lost data",
+                       member.entity));
   if (choice.missing.empty() || v.partial) return choice;
   for (std::string& what : choice.missing) what += " has no whole point here";
   return refusal(choice.missing, "nothing was done: --partial goes on with the others");
@@ -262,6 +266,13 @@ Status take_over(Site& site, const Values& v) {
                  fmt::format("{} of the {} last points of {} are here: 'sp-dr failover "
                              "{}' starts from the newest that there are",
                              members.size(), term.points, site.ledger().peer(), site.name()));
+  for (const Member& member : members)
+    if (member.point->may_lack_data())
+      return Error(Code::refused,
+                   fmt::format("the last point of {0} may lack blocks, because its template has "
+                               "lost data: at {1}, 'sp-dr failover {2}' starts from the originals; "
+                               "here it starts from this point anyway",
+                               member.entity, site.ledger().peer(), site.name()));
   SP_CHECK(check_way(view.estate, site.ledger(), members));
   if (v.dry_run) {
     print_points(site, v, members, 0, fmt::format("plan {} runs at {}", site.name(), term.site));

@@ -40,7 +40,7 @@ std::vector<Cover> covers_of(const care::Estate& estate, const Ledger& ledger) {
   } else {
     const Choice choice = choose(estate, ledger);
     for (const Member& member : choice.members)
-      covers.push_back({member.entity, member.point->time_s});
+      covers.push_back({member.entity, member.point->time_s, member.point->may_lack_data()});
     for (const std::string& what : choice.missing) covers.push_back({what});
   }
   if (covers.empty()) covers.push_back({ledger.plan.selectors.begin()->first});
@@ -54,6 +54,10 @@ std::vector<std::string> point_problems(const care::Estate& estate, const Ledger
   for (const Cover& cover : covers_of(estate, ledger)) {
     if (!cover.time_s)
       problems.push_back(fmt::format("{} has no whole point at {}", cover.entity, standby));
+    else if (cover.may_lack_data)
+      problems.push_back(fmt::format(
+          "the newest point of {} at {} may lack blocks, because its template has lost data",
+          cover.entity, standby));
     else if (now_s - *cover.time_s > ledger.plan.objective_s)
       problems.push_back(fmt::format("the newest point of {} at {} is {} old", cover.entity,
                                      standby, care::age_text(now_s - *cover.time_s)));

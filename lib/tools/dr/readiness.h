@@ -15,6 +15,7 @@ bool runs_here(const Ledger& ledger);
 struct Cover {
   std::string entity;
   std::optional<int64_t> time_s;
+  bool may_lack_data = false;  // known only at the site that has the point
 };
 // Where the plan runs: what the other site has confirmed to sp-replicate. Never empty.
 std::vector<Cover> covers_of(const care::Estate& estate, const Ledger& ledger);

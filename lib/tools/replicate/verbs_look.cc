@@ -5,6 +5,7 @@
 
 #include "backup/volumecare/coverage.h"
 #include "backup/volumecare/times.h"
+#include "cluster/map/loss_rules.h"
 #include "tools/replicate/station.h"
 #include "tools/replicate/verbs.h"
 
@@ -63,6 +64,12 @@ Result<size_t> add_standings(cli::Remote& remote, Station& station, const std::s
     const bool is_late =
         !has_ended && lag_s.value_or(home.now_s() - series.back().time_s) > policy->objective_s;
     late += is_late ? 1 : 0;
+    const auto is_damaged = [&holdings](const care::Row& row) {
+      return holdings.damaged.contains(std::string(row.tag(care::tag::origin)));
+    };
+    const std::string remark = point != nullptr && std::ranges::any_of(point->snapshots, is_damaged)
+                                   ? "the site has lost data: its copy may lack blocks"
+                                   : remark_on(welcome, series.front().policy, *policy, next);
     table.add({site, id.entity, point == nullptr ? "" : point->slot, span_cell(remote, lag_s),
                span_cell(remote, policy->objective_s),
                uint64_t{next == nullptr ? 0 : next->parcels.size()},
@@ -71,22 +78,35 @@ Result<size_t> add_standings(cli::Remote& remote, Station& station, const std::s
                : has_ended        ? "ended"
                : point == nullptr ? "new"
                                   : "ok",
-               remark_on(welcome, series.front().policy, *policy, next)});
+               remark});
   }
   return late;
 }
 
+struct Comparison {
+  Status status;
+  bool judges_copy = true;  // false: it says nothing of the copy
+};
+
+// Without an original, the site can still show that it can read its copy.
+Status read_copy(Station& station, sites::Caller& caller, const care::Row& row, cli::Table& table) {
+  const auto there = station.wait<Result<api::Value>>([&](auto give) {
+    caller.ask("digest", std::string(row.tag(api::site_tag::origin)), "", give);
+  });
+  const bool has_failed = !there.ok() && there.error().code() != Code::not_found;
+  table.add({caller.site().name, row.name, "", "", has_failed ? "failed" : "only-there"});
+  if (has_failed) return Error(there.error()).with("read " + row.name);
+  return {};
+}
+
 // Both ends read at the same time.
-Status compare(Station& station, sites::Caller& caller, const care::Row& row, cli::Table& table) {
+Comparison compare(Station& station, sites::Caller& caller, const care::Row& row,
+                   cli::Table& table) {
   const std::string identity(row.tag(api::site_tag::origin));
   const map::Volume* const own = station.home().snapshot(identity, "");
-  const auto add = [&](const std::string& here, const std::string& there, const char* state) {
-    table.add({caller.site().name, row.name, here, there, state});
-  };
-  if (own == nullptr) {
-    add("", "", "only-there");
-    return {};
-  }
+  if (own == nullptr) return {read_copy(station, caller, row, table), false};
+  const bool may_be_outdated =
+      map::serves_outdated_since(station.home().map(), own->group, own->created_ms);
   std::optional<Result<std::string>> here;
   std::optional<Result<api::Value>> there;
   const sites::Digesting digesting(
@@ -98,17 +118,25 @@ Status compare(Station& station, sites::Caller& caller, const care::Row& row, cl
   const std::string ours = here->ok() ? **here : "";
   const std::string theirs =
       there->ok() ? sites::printable((**there)["digest"].text_or_empty()) : "";
-  add(ours, theirs,
-      !here->ok() || !there->ok() ? "failed"
-      : ours == theirs            ? "equal"
-                                  : "DIFFERENT");
-  if (!here->ok()) return Error(here->error()).with("read the original of " + row.name);
-  if (!there->ok()) return Error(there->error()).with("read " + row.name);
+  table.add({caller.site().name, row.name, ours, theirs,
+             !here->ok() || !there->ok() ? "failed"
+             : ours == theirs            ? "equal"
+                                         : "DIFFERENT"});
+  if (!here->ok()) return {Error(here->error()).with("read the original of " + row.name), false};
+  if (!there->ok()) return {Error(there->error()).with("read " + row.name)};
   if (ours == theirs) return {};
-  return Error(Code::damaged,
-               fmt::format("{} at site {} is not what was sent, nor is what builds on it: take a "
-                           "point, and send it with 'sp-replicate run --full --entity'",
-                           row.name, caller.site().name));
+  if (may_be_outdated)
+    return {
+        Error(Code::damaged,
+              fmt::format(
+                  "the original of {} may have outdated blocks, because a copy was kept after a "
+                  "loss of data: delete it, and get the one at site {} with 'sp-replicate fetch'",
+                  row.name, caller.site().name)),
+        false};
+  return {Error(Code::damaged,
+                fmt::format("{} at site {} is not what was sent, nor is what builds on it: take a "
+                            "point, and send it with 'sp-replicate run --full --entity'",
+                            row.name, caller.site().name))};
 }
 
 // Points by `which`; without an entity also backups and exports.
@@ -157,6 +185,11 @@ class BadCopies {
       now_[subject] = sites::printable(compared.error().message());
     doubt(subject);
   }
+  // Another volume of its point may have been equal.
+  void doubt(const std::string& subject) {
+    doubted_.insert(subject);
+    if (const auto old = before_.find(subject); old != before_.end()) now_.insert(*old);
+  }
   Status write() {
     if (now_ == before_) return {};
     api::Json json;
@@ -169,11 +202,6 @@ class BadCopies {
 
  private:
   static constexpr size_t noted_max = 100;
-  // Another volume of its point may have been equal.
-  void doubt(const std::string& subject) {
-    doubted_.insert(subject);
-    if (const auto old = before_.find(subject); old != before_.end()) now_.insert(*old);
-  }
 
   Station& station_;
   std::string key_;
@@ -191,10 +219,12 @@ Status verify_site(cli::Remote& remote, Station& station, const std::string& sit
   Status outcome;
   for (const care::Row& row : rows) {
     if (row.tag(care::tag::from).empty()) continue;  // that is for its own site to verify
-    const Status compared = compare(station, *caller, row, table);
-    if (station.home().snapshot(std::string(row.tag(care::tag::origin)), "") != nullptr)
-      bad.note(row, compared);
-    keep_first(remote, outcome, compared);
+    const Comparison compared = compare(station, *caller, row, table);
+    if (compared.judges_copy)
+      bad.note(row, compared.status);
+    else if (!compared.status.ok())
+      bad.doubt(BadCopies::subject_of(row));
+    keep_first(remote, outcome, compared.status);
     if (caller->link().is_closed()) break;
   }
   keep_first(remote, outcome, bad.write());

@@ -325,6 +325,8 @@ Status revert(Cluster& cluster, const Values& v) {
     SP_TRY(const Chosen chosen, choose(cluster, v));
     Reverting reverting(cluster, chosen);
     SP_CHECK(reverting.check());
+    if (chosen.point->may_lack_data())
+      warn("this point may lack blocks, because its template has lost data; see sp-disk(8)");
     Told told{"is back", chosen.point->time_s, chosen.point->slot};
     if (!v.dry_run) {
       SP_TRY(told.before, reverting.execute());

@@ -147,6 +147,18 @@ TEST_CASE("over random histories each run takes what is due and keeps what was p
   CHECK(points > 4000);
 }
 
+TEST_CASE("points that may lack data do not displace the last intact one") {
+  const std::vector<Candidate> points{{epoch, true, false},
+                                      {epoch - hour, true, false},
+                                      {epoch - 2 * hour, false, true},
+                                      {epoch - 3 * hour, true, true},
+                                      {epoch - 4 * hour, true, true}};
+  Rules rules;
+  rules.last = 1;
+  CHECK(retain(points, rules) ==
+        std::vector{Why::newest, Why::none, Why::none, Why::newest_intact, Why::none});
+}
+
 TEST_CASE("a policy that is larger in one rule keeps all that the smaller one keeps") {
   io::SeededRandom random(7);
   for (int round = 0; round < 2000; ++round) {

@@ -181,6 +181,30 @@ TEST_CASE("a point whose base loses data while it is sent arrives in full") {
   rig.check_arrived();
 }
 
+TEST_CASE("a backup that the sender cannot read does not keep a later one from being sent") {
+  Rig rig;
+  REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[3]})").ok());
+  REQUIRE(rig.call("VolumeTemplateCreate", R"({"name":"frail","placeAll":"frail","replication":1})")
+              .ok());
+  rig.set_site("berlin", "accept = *\ntemplate = work");
+  rig.create("a", 100, "frail");
+  const auto back_up = [&rig](uint8_t value) {
+    rig.write("a", 0, 100, value);
+    REQUIRE(rig.call("VolumeSnapshot/a", R"({"tags":{"sp-to.rome":"1"}})").ok());
+  };
+  back_up(1);
+  rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[1,2]})").ok());
+  REQUIRE(rig.call("DiskIgnore/3", "{}").ok());
+  back_up(2);
+  const Report report = rig.run();
+  REQUIRE_EQ(report.outcomes.size(), 2);
+  CHECK_FALSE(report.outcomes.front().status.ok());
+  CHECK(report.outcomes.back().status.ok());
+  CHECK_EQ(report.outcomes.back().bytes, 100 * block);
+}
+
 TEST_CASE("a point that the sender cannot read does not keep a newer one from being sent") {
   Rig rig;
   REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[3]})").ok());

@@ -1,5 +1,6 @@
 // What happens to the data, the space and the settings of either member while a move runs.
 #include "access/attach/sectors.h"
+#include "backup/volumecare/point.h"
 #include "system_rig.h"
 
 namespace sp::sim {
@@ -223,6 +224,27 @@ TEST_CASE("a volume that shrinks and grows after a loss has zeros behind its for
     CHECK_EQ(unreadable_from(smaller), 0);
     CHECK_EQ(unreadable_from(0), before_end);
   }
+}
+
+TEST_CASE("VolumeCare learns which snapshots an accepted loss concerns") {
+  SystemRig rig(38, 1, setup_with_two_disks(), false);
+  rig.create(0, "old");
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/old", R"({"name":"before"})"));
+  kill_first_disk(rig, 0);
+  accept_loss(rig, 0);
+  rig.pass(1s);
+  rig.create(0, "new");
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/old", R"({"name":"after"})"));
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/new", R"({"name":"apart"})"));
+  Management::Call list = Management::get("SnapshotsList");
+  list.json = fmt::format(R"({{"members":["{}"]}})", fmt::join(care::row_members(), R"(",")"));
+  const api::Value rows = SystemRig::ok(rig.call(0, list));
+  std::string found;
+  for (const api::Value& value : rows.elements()) {
+    const care::Row row = care::row_of(value);
+    found += fmt::format("{} {:d}{:d}; ", row.name, row.older_than_loss, row.stands_on_loss);
+  }
+  CHECK_EQ(found, "before 11; after 01; apart 00; ");
 }
 
 TEST_CASE("a copy that waits for a disk is reported") {

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "tools/dr/choice.h"
+#include "tools/dr/readiness.h"
 
 namespace sp::dr {
 namespace {
@@ -70,6 +71,22 @@ TEST_CASE("a deleted machine does not come up for the one that runs under its na
   standby.heard.members = {"cvm=2"};
   CHECK(rows.chosen(standby) == "missing cvm=2");
   CHECK(rows.chosen(standby, "", true) == "cvm=2@1 ");
+}
+
+TEST_CASE("a point that may lack data is a problem until an intact one has arrived") {
+  Rows rows;
+  const auto problems = [&rows] {
+    return point_problems(care::estate_of({}, {}, rows.all), ledger_at("b"), 5).size();
+  };
+  rows.point("2", "a", {{care::tag::origin, "x.1"}});
+  CHECK(problems() == 0);
+  rows.all.back().older_than_loss = true;
+  CHECK(problems() == 1);
+  rows.point("2", "a", {{care::tag::origin, "x.2"}});
+  rows.all.back().stands_on_loss = true;
+  CHECK(problems() == 1);
+  rows.point("2", "a", {{care::tag::origin, "x.3"}});
+  CHECK(problems() == 0);
 }
 
 TEST_CASE("all faults of a plan are told at once, and a hook is never a command") {
