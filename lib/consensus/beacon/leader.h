@@ -161,6 +161,8 @@ class Leader {
   // leader_nodes.cc
   std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
   std::optional<Verdict> admit_leaving(const Held& held, NodeId node, std::string& why);
+  std::optional<Verdict> admit_revocation(NodeId node, std::string& why) const;
+  bool answers(const raft::Member& member) const;
   std::string no_quorum_without(NodeId node) const;  // why not; empty: there is one
   std::string unsupported_by(uint32_t level) const;
 

@@ -144,7 +144,9 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
     const auto progress = raft.progress().find(id);
     const bool level = progress != raft.progress().end() && progress->second.match > 0 &&
                        progress->second.match + limits::raft_promote_lag_max >= raft.last_index();
-    if (!member->voter && node.voting && level) return raft::MemberChange{Kind::promote, id, 0};
+    // The change counts at once: a quorum may then need this node.
+    if (!member->voter && node.voting && level && answers(*member))
+      return raft::MemberChange{Kind::promote, id, 0};
   }
   return std::nullopt;
 }

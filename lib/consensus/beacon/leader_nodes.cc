@@ -54,6 +54,8 @@ std::optional<Leader::Verdict> Leader::admit_node_command(const Held& held, std:
     why = why_restore_is_ambiguous(map, *restore, !unsupported_by(map::level_of_systems).empty());
     if (!why.empty()) return Verdict::refused;
   }
+  if (const auto* revoke = held.command.get_if<map::RevokeKey>())
+    return admit_revocation(revoke->node, why);
   if (const auto* remove = held.command.get_if<map::RemoveNode>())
     return admit_leaving(held, remove->node, why);
   if (const auto* set = held.command.get_if<map::SetNodeVoting>(); set && !set->voting)
@@ -97,20 +99,47 @@ std::optional<Leader::Verdict> Leader::admit_leaving(const Held& held, NodeId no
   return Verdict::wait;
 }
 
+// A revoked voter stays a voter, and is never heard again. The state counts the others by rows that
+// may be a moment old, or ahead of the members.
+std::optional<Leader::Verdict> Leader::admit_revocation(NodeId node, std::string& why) const {
+  const raft::Raft& raft = consensus_.raft();
+  const auto& nodes = consensus_.state().map().nodes;
+  if (raft.log().config_index() > raft.commit_index()) return Verdict::wait;
+  const raft::Member* const member = raft.config().find(node);
+  if (member == nullptr || !member->voter || !nodes.contains(node)) return std::nullopt;
+  uint32_t voters = 0, left = 0;
+  for (const raft::Member& other : raft.config().members) {
+    voters += other.voter ? 1 : 0;
+    left += other.voter && other.node != node && answers(other) ? 1 : 0;
+  }
+  if (2 * left > voters) return std::nullopt;
+  if (!nodes.at(node).voting && no_quorum_without(node).empty()) return Verdict::wait;  // it leaves
+  why = "without node " + std::to_string(node) + ", only " + std::to_string(left) + " of " +
+        std::to_string(voters) +
+        " voters answer, which is no quorum. Start the other voters, or first remove this node's "
+        "vote";
+  return Verdict::refused;
+}
+
+// In this leadership, lately, and by a process that is still there with its log.
+bool Leader::answers(const raft::Member& member) const {
+  if (member.node == options_.self) return true;
+  const raft::Raft& raft = consensus_.raft();
+  const auto progress = raft.progress().find(member.node);
+  return progress != raft.progress().end() && progress->second.match > 0 &&
+         progress->second.nonce == 0 &&
+         host_.clock.now().ns - progress->second.heard_ns <
+             io::Duration(limits::node_silent_after).count() &&
+         peers_.connected(member.node) && peers_.log_id(member.node) == member.log_id;
+}
+
 std::string Leader::no_quorum_without(NodeId node) const {
   const raft::Raft& raft = consensus_.raft();
   uint32_t left = 0, answer = 0;
   for (const raft::Member& other : raft.config().members) {
     if (!other.voter || other.node == node) continue;
     ++left;
-    // In this leadership, lately, and by a process that is still there with its log.
-    const auto progress = raft.progress().find(other.node);
-    const bool heard = progress != raft.progress().end() && progress->second.match > 0 &&
-                       progress->second.nonce == 0 &&
-                       host_.clock.now().ns - progress->second.heard_ns <
-                           io::Duration(limits::node_silent_after).count() &&
-                       peers_.connected(other.node) && peers_.log_id(other.node) == other.log_id;
-    answer += heard || other.node == options_.self ? 1 : 0;
+    answer += answers(other) ? 1 : 0;
   }
   const std::string name = "node " + std::to_string(node);
   if (left == 0) return name + " is the only one that votes; let another one vote first";

@@ -237,6 +237,16 @@ TEST_CASE("a node keeps its key as long as a quorum may need its vote") {
   cluster.agree(map::RemoveNode{leaves});
 }
 
+TEST_CASE("a voter is not revoked while the state counts one that does not answer") {
+  HardenedCluster cluster;
+  const NodeId dead = cluster.leader() == 3 ? 2 : 3;
+  const NodeId revoked = dead == 3 ? 2 : 3;
+  cluster.kill(dead);
+  cluster.world.run_for(20ms);
+  REQUIRE(cluster.is_up(dead));
+  CHECK(mentions(cluster.refusal(map::RevokeKey{revoked}), "no quorum"));
+}
+
 TEST_CASE("the node of the last management service cannot be revoked") {
   HardenedCluster cluster;
   cluster.add_management(4);

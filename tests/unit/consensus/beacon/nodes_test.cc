@@ -89,6 +89,20 @@ TEST_CASE("a voter does not leave when too few of the others answer") {
   CHECK(cluster.run_until([&] { return cluster.voters() == 2; }, 10s));
 }
 
+TEST_CASE("a node that is down gets its vote only when it is back") {
+  Nodes cluster(2);
+  REQUIRE_EQ(cluster.refusal(map::SetNodeVoting{2, false}), "");
+  REQUIRE(cluster.run_until([&] { return cluster.leader() == 1 && cluster.voters() == 1; }, 10s));
+  cluster.world.run_for(3s);
+  cluster.kill(2);
+  cluster.world.run_for(3s);
+  REQUIRE_EQ(cluster.refusal(map::SetNodeVoting{2, true}), "");
+  cluster.world.run_for(5s);
+  CHECK_EQ(cluster.voters(), 1);
+  cluster.restart(2);
+  CHECK(cluster.run_until([&] { return cluster.voters() == 2; }, 10s));
+}
+
 TEST_CASE("a voter does not leave the group to one whose beacon has just ended") {
   Cluster cluster(3);
   cluster.form();
