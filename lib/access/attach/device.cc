@@ -166,6 +166,11 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
   entry.way = chosen->way();
   entry.path = targets(entry).front().name_folder + "/" + request.name;
   entry.read_only = spec.read_only;
+  // A new device can take long. Until then these links would lead to a number that is free.
+  if (anew || !taken_over) {
+    (void)remove_link(options_.name_folder, request.name);
+    (void)remove_link(options_.id_folder, request.id_text);
+  }
   struct Pending {
     std::string name;
     Attached attached;
@@ -248,6 +253,10 @@ std::vector<AttachManager::Target> AttachManager::targets(const AttachedDevice& 
 }
 
 Result<std::string> AttachManager::link(const AttachedDevice& device) const {
+  if (device.way != Way::vhost) {  // a device of an earlier process may have had its number
+    SP_CHECK(keep_only_link_to(options_.name_folder, device.name, device.node));
+    SP_CHECK(keep_only_link_to(options_.id_folder, device.id_text, device.node));
+  }
   for (const Target& target : targets(device)) {
     SP_CHECK(set_link(target.name_folder, device.name, target.path));
     SP_CHECK(set_link(target.id_folder, device.id_text, target.path));

@@ -26,6 +26,17 @@ Status remove_link(const std::string& folder, const std::string& name) {
   return ok_status();
 }
 
+Status keep_only_link_to(const std::string& folder, const std::string& name,
+                         const std::string& target) {
+  std::string found(target.size() + 1, '\0');
+  for (const std::string& other : os::list_folder(folder)) {
+    const ssize_t size = ::readlink((folder + "/" + other).c_str(), found.data(), found.size());
+    if (other != name && size == std::ssize(target) && found.starts_with(target))
+      SP_CHECK(remove_link(folder, other));
+  }
+  return ok_status();
+}
+
 Status keep_only_links(const std::string& folder, const std::set<std::string>& names) {
   for (const std::string& name : os::list_folder(folder)) {
     char target[1];

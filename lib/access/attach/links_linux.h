@@ -12,6 +12,9 @@ Status set_link(const std::string& folder, const std::string& name,
                 const std::string& target);                              // makes the folder
 Status remove_link(const std::string& folder, const std::string& name);  // ok when it is not there
 
+// Removes the links to `target`, but not the one of this name.
+Status keep_only_link_to(const std::string& folder, const std::string& name,
+                         const std::string& target);
 Status keep_only_links(const std::string& folder,
                        const std::set<std::string>& names);  // removes other links
 

@@ -149,6 +149,27 @@ TEST_CASE("an attached volume has its links, and a detached one has none") {
   CHECK(stage.detach("vol") == Code::not_found);
 }
 
+TEST_CASE("no link of an earlier device leads to the device that gets its number") {
+  ManagerStage stage;
+  REQUIRE(stage.attach({"old", 7, "a.b.7"}).ok());
+  stage.first.devices.clear();
+  stage.restart();
+  SUBCASE("the volume waits for its new device") {
+    stage.manager->attach({"old", 7, "a.b.7"}, client::make_memory_device(stage.host.host(), 4096),
+                          [](const Result<std::string>&) {});
+    CHECK(stage.target("/name/old").empty());
+    CHECK(stage.target("/id/a.b.7").empty());
+    stage.world.run_for(1s);
+    CHECK(stage.target("/name/old") == "/dev/fake7");
+  }
+  SUBCASE("another volume comes first") {
+    REQUIRE(stage.attach({"new", 7, "c.d.7"}).ok());
+    CHECK(stage.target("/name/new") == "/dev/fake7");
+    CHECK(stage.target("/name/old").empty());
+    CHECK(stage.target("/id/a.b.7").empty());
+  }
+}
+
 TEST_CASE("names that would lead elsewhere, or are taken, are refused") {
   ManagerStage stage;
   for (const char* name : {"", ".", "..", ".hidden", "a/b", "../etc/passwd"})
