@@ -106,6 +106,7 @@ Steps::Done Keeper::then(Stage next, const char* what) {
 void Keeper::inspected(Result<Content::Kind> kind) {
   busy_ = false;
   const bool erases = share_.options.contains(map::share_option::erase);
+  if (erases && !kind.ok() && kind.error().code() == Code::damaged) kind = Content::Kind::other;
   if (!kind.ok()) {
     failed("read its volume", kind.error());
   } else if (const Status usable = check_usable(*kind); !usable.ok() && !erases) {

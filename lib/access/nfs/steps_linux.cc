@@ -67,6 +67,7 @@ class LinuxSteps final : public Steps {
   }
 
   void mark(Done done) override {
+    device_->forget_error();  // of reading what is now written over
     mark_ = mark_of(share_id_);
     waits_for_volume_ = true;
     device_->write(0, mark_.bytes(), begin(std::move(done)));

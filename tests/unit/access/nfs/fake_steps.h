@@ -21,6 +21,7 @@ struct Scene {
   map::Share row{1, "home", "10.0.0.50", 24, "10.0.0.0/24"};
   uint64_t size_bytes = 1 << 30;
   Kind content = Kind::blank;
+  bool is_damaged = false;  // its first block, until that is written
   bool has_lease = true, fenced = false;
   std::map<std::string, int> failing;  // so many times
   std::string hanging;                 // this step ends only after abandon()
@@ -62,13 +63,17 @@ class FakeSteps final : public Steps {
     CHECK((s_.confirmed && !s_.attached));
     s_.open = false;
     auto found = [this, kept = std::make_shared<decltype(done)>(std::move(done))](Status status) {
+      if (status.ok() && s_.is_damaged) status = Error(Code::damaged, "given up");
       (*kept)(status.ok() ? Result<Kind>(s_.content) : status.error());
     };
     step("inspect", found, [this] { s_.open = true; });
   }
   void mark(Done done) override {
     CHECK((s_.content == Kind::blank || s_.row.options.contains(map::share_option::erase)));
-    step("mark", std::move(done), [this] { s_.content = Kind::marked; });
+    step("mark", std::move(done), [this] {
+      s_.content = Kind::marked;
+      s_.is_damaged = false;
+    });
   }
   void attach(Done done) override {
     CHECK(std::exchange(s_.open, false));

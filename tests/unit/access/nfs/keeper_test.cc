@@ -43,6 +43,19 @@ TEST_CASE("what a volume holds is served or left alone, unless it is to be erase
     }
 }
 
+TEST_CASE("a volume whose first block is lost can be erased, and is left alone otherwise") {
+  for (const bool erases : {false, true}) {
+    Scene scene;
+    scene.content = Kind::xfs;
+    scene.is_damaged = true;
+    if (erases) scene.row.options[map::share_option::erase] = "yes";
+    scene.start();
+    scene.run(20s);
+    CHECK_EQ(scene.keeper->serving(), erases);
+    CHECK_EQ(scene.count("mark"), erases ? 1 : 0);
+  }
+}
+
 TEST_CASE("the kernel never sees a file system that nobody vouches for") {
   for (const Kind kind : {Kind::blank, Kind::marked, Kind::xfs, Kind::ext4}) {
     Scene scene;
