@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/fields.h"
 #include "backup/sites/errands.h"
 #include "backup/sites/transfer.h"
 #include "cluster/map/loss_rules.h"
