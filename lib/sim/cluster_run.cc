@@ -12,6 +12,7 @@
 #include "sim/actor/key_admin.h"
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
+#include "sim/actor/room_maker.h"
 #include "sim/actor/split_admin.h"
 #include "sim/check/liveness.h"
 #include "sim/check/stripe_watch.h"
@@ -174,10 +175,8 @@ class Run {
 
   // What does not fit waits until somebody frees space. Then it has to go on.
   void make_room_unless(const std::function<bool()>& reached) {
-    if (!may_overfill(knobs_) || cluster_.empties_volumes) return;
-    if (advance(reached, room_made_after) || !wrong_.empty()) return;
-    cluster_.note("the clients empty their volumes");
-    cluster_.empties_volumes = true;
+    if (!may_overfill(knobs_) || room_maker_.has_started()) return;
+    if (!advance(reached, room_made_after) && wrong_.empty()) room_maker_.start();
   }
 
   bool breaks_networks() const {
@@ -368,9 +367,13 @@ class Run {
 
   // A merge writes a block before it frees one, and the end of coding needs space for copies.
   std::string make_room_for_merges() {
-    const auto merged = [this] { return cluster_.unmerged().empty(); };
+    const auto merged = [this] {
+      return cluster_.unmerged().empty() &&
+             (!room_maker_.has_started() || cluster_.newest_map()->trash.empty());
+    };
     make_room_unless(merged);
-    if (wrong_.empty() && cluster_.empties_volumes) advance(merged, heal_limit);
+    if (wrong_.empty() && room_maker_.has_started()) advance(merged, heal_limit);
+    room_maker_.stop();
     return wrong_;
   }
 
@@ -578,6 +581,7 @@ class Run {
   KeyAdmin keys_;
   Targets targets_;
   NetworkFaults network_faults_{cluster_, options_.seed};
+  RoomMaker room_maker_{cluster_};
   StripeWatch stripe_watch_;
   Liveness liveness_{cluster_};
   bool is_beyond_now_ = false, went_beyond_ = false, destroyed_ = false;
