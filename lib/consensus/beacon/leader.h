@@ -205,7 +205,7 @@ class Leader {
       proposed_;  // by tag, until Raft has answered; without the command
   std::map<CommandKey, Departing> departing_;
   std::deque<Held> held_;
-  std::optional<CommandKey> leaving_;  // a voter's leave that is on its way through the log
+  std::optional<CommandKey> leaving_;  // a member's leave that is on its way through the log
   std::map<SetId, Holder> primaries_;
   std::map<SetId, std::set<Holder>> untold_;  // earlier ones, copies in an epoch not activated
   std::map<SetId, std::vector<Dropped>> dropped_;

@@ -145,7 +145,7 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
     const bool level = progress != raft.progress().end() && progress->second.match > 0 &&
                        progress->second.match + limits::raft_promote_lag_max >= raft.last_index();
     // The change counts at once: a quorum may then need this node.
-    if (!member->voter && node.voting && level && answers(*member))
+    if (!member->voter && node.voting && level && answers(*member) && !leaving_)
       return raft::MemberChange{Kind::promote, id, 0};
   }
   return std::nullopt;

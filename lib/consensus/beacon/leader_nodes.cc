@@ -79,7 +79,12 @@ std::optional<Leader::Verdict> Leader::admit_leaving(const Held& held, NodeId no
   if ((others_leave || under_way || leaving_) && !SP_PLANTED_BUG(leader_lets_voters_leave))
     return Verdict::wait;
   const raft::Member* const member = config.find(node);
-  if (member == nullptr || !member->voter) return std::nullopt;
+  if (member == nullptr) return std::nullopt;
+  if (!member->voter) {
+    // keep_members() must not promote it meanwhile.
+    leaving_ = CommandKey{held.forward.origin, held.forward.origin_start, held.forward.number};
+    return std::nullopt;
+  }
   why = no_quorum_without(node);
   // A removed node loses its key at once, and its vote only with a later entry. A quorum that needs
   // the vote in between would never be there again.
