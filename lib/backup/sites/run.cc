@@ -4,10 +4,8 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
 #include "backup/sites/errands.h"
 #include "backup/sites/transfer.h"
-#include "cluster/map/loss_rules.h"
 
 namespace sp::sites {
 
@@ -187,14 +185,7 @@ bool Run::is_meant(const Shipment& shipment) const {
 }
 
 Status Run::may_go(const Shipment& shipment) const {
-  // The site would take older blocks for those of the snapshot's time.
-  for (const Parcel& parcel : shipment.parcels) {
-    const map::Volume* const row = home_.row(parcel.snapshot);
-    if (row != nullptr && map::serves_outdated_since(home_.map(), row->group, row->created_ms))
-      return Error(Code::damaged, fmt::format("'{}' may have outdated blocks, because a copy was "
-                                              "kept after a loss of data: take a new snapshot",
-                                              api::shown_name(home_.map(), *row)));
-  }
+  SP_CHECK(check_not_outdated(home_, shipment.parcels));
   if (const std::string why = shipment.point && options_.held ? options_.held(*shipment.point) : "";
       !why.empty())
     return Error(Code::refused, why);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/fields.h"
 #include "backup/stream/catalogue.h"
 #include "cluster/map/loss_rules.h"
 
@@ -68,7 +69,23 @@ void Shipping::sent(size_t index) {
   outcome.ok() ? send(index + 1) : end(outcome);
 }
 
+Status check_not_outdated(Home& home, const std::vector<Parcel>& parcels) {
+  for (const Parcel& parcel : parcels) {
+    const map::Volume* const row = home.row(parcel.snapshot);
+    if (row == nullptr || !map::serves_outdated_since(home.map(), row->group, row->created_ms))
+      continue;
+    return Error(Code::damaged,
+                 fmt::format("'{}' may have outdated blocks, because a copy was kept after a loss "
+                             "of data: take a new snapshot, and delete this one if it is a backup",
+                             api::shown_name(home.map(), *row)));
+  }
+  return {};
+}
+
 void Shipping::name() {
+  // The reads may have waited for a disk until its loss was accepted.
+  if (const Status current = check_not_outdated(caller_.home(), parcels_); !current.ok())
+    return end(current);
   api::Json json;
   json.begin_object().put("verb", "name").key("snapshots").begin_array();
   for (const std::string& identity : identities_) json.text(identity);

@@ -31,6 +31,10 @@ class Shipping {
   Lifetime life_;
 };
 
+// Code::damaged if an outdated copy was kept of one of them (map/loss.h). The site would take its
+// blocks for those of the snapshot's time.
+Status check_not_outdated(Home& home, const std::vector<Parcel>& parcels);
+
 struct FetchOptions {
   std::string name;           // of the one snapshot; empty: "SITE:" and the name that it had
   std::string template_name;  // where there is no base; empty: the one that it has there

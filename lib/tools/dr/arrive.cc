@@ -268,11 +268,13 @@ Status take_over(Site& site, const Values& v) {
                              members.size(), term.points, site.ledger().peer(), site.name()));
   for (const Member& member : members)
     if (member.point->may_lack_data())
-      return Error(Code::refused,
-                   fmt::format("the last point of {0} may lack blocks, because its template has "
-                               "lost data: at {1}, 'sp-dr failover {2}' starts from the originals; "
-                               "here it starts from this point anyway",
-                               member.entity, site.ledger().peer(), site.name()));
+      return Error(
+          Code::refused,
+          fmt::format(
+              "the last point of {0} may lack blocks, because its template has lost data; nothing "
+              "was started here. At {1}, 'sp-dr failover {2} --fenced YOUR-NAME' starts from the "
+              "originals. Here, 'sp-dr failover {2}' starts from this point anyway",
+              member.entity, site.ledger().peer(), site.name()));
   SP_CHECK(check_way(view.estate, site.ledger(), members));
   if (v.dry_run) {
     print_points(site, v, members, 0, fmt::format("plan {} runs at {}", site.name(), term.site));

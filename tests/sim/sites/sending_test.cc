@@ -205,6 +205,41 @@ TEST_CASE("a backup that the sender cannot read does not keep a later one from b
   CHECK_EQ(report.outcomes.back().bytes, 100 * block);
 }
 
+TEST_CASE("a point of which only an outdated copy is left is not sent") {
+  Rig rig;
+  REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[2,3]})").ok());
+  REQUIRE(rig.call("VolumeTemplateCreate",
+                   R"({"name":"frail","placeAll":"frail","replication":2,"minCopies":1})")
+              .ok());
+  rig.set_site("berlin", "accept = *\ntemplate = work");
+  rig.create("a", 100, "frail");
+  rig.write("a", 0, 100, 1);
+  rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  rig.write("a", 0, 100, 2);
+  const std::string outdated = rig.take("vm=1", {"a"});
+  rig.cluster.end_server(rig.cluster.node(2), io::SimHost::Death::process);
+  rig.cluster.world.run_for(3s);
+  rig.cluster.start_server(rig.cluster.node(3));
+  rig.cluster.world.run_for(3s);
+  bool runs_before = false;
+  SUBCASE("the run begins after the loss") {}
+  SUBCASE("the run waits for the disk") { runs_before = true; }
+  REQUIRE(rig.connect().ok());
+  if (runs_before) rig.start();
+  rig.cluster.world.run_for(3s);
+  REQUIRE(rig.call("DiskIgnore/2", R"({"keepDisk":3})").ok());
+  rig.cluster.start_server(rig.cluster.node(2));
+  if (!runs_before) rig.start();
+  CHECK(sent(rig.finish()).find("outdated blocks") != std::string::npos);
+  CHECK(rig.find("berlin:a@" + outdated) == nullptr);
+
+  rig.write("a", 0, 100, 3);
+  rig.take("vm=1", {"a"});
+  CHECK_EQ(sent(rig.run()), "full 100");
+  rig.check_arrived();
+}
+
 TEST_CASE("a point that the sender cannot read does not keep a newer one from being sent") {
   Rig rig;
   REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[3]})").ok());
