@@ -67,7 +67,6 @@ class LinuxSteps final : public Steps {
   }
 
   void mark(Done done) override {
-    device_->forget_error();  // of reading what is now written over
     mark_ = mark_of(share_id_);
     waits_for_volume_ = true;
     device_->write(0, mark_.bytes(), begin(std::move(done)));
@@ -215,6 +214,7 @@ class LinuxSteps final : public Steps {
     mkfs_.reset();
     if (!status.ok())
       return end(mkfs_said_.empty() ? status : Error(Code::failed, "mkfs: " + mkfs_said_));
+    device_->forget_error();  // of reading what the volume held before
     content_ = content_of(device_->first_block(), share_id_);
     if (content_.block_bytes == 0)
       return end(Error(Code::failed, "mkfs has made no file system with a journal"));
