@@ -9,10 +9,11 @@ build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
 share=$(mktemp -d "${TMPDIR:-/tmp}/sp-guest.XXXXXX")
 trap 'rm -rf "$share"' EXIT
 
-mkdir -p "$share"/tree/{build/bin,tests/system,examples}
+mkdir -p "$share"/tree/{build/bin,build/lib/sp,tests/system,examples}
 for program in "$build"/bin/sp-{attach,beacon,disk,disk-init,mgmt,nfs,placement,serve,share,status,template,volume} "$build/tests/system/nfs_tool"; do
   strip -o "$share/tree/build/bin/${program##*/}" "$program"
 done
+for library in "$build"/lib/sp/libsp-*.so; do strip -o "$share/tree/build/lib/sp/${library##*/}" "$library"; done
 cp "$root"/tests/system/{share_test,share_cluster,network}.sh "$share/tree/tests/system/"
 cp "$root/examples/local-cluster.sh" "$share/tree/examples/"
 echo "$*" >"$share/ways"
