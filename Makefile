@@ -20,7 +20,7 @@ help:
 	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (root; KEEP=1 leaves it)"
 	@echo "make test       all tests"
 	@echo "make tidy       style: include direction, lengths, banned words, pages and completions, linters on newer C++, JavaScript and Python (ALL=1: clang-tidy on all)"
-	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: unit tests, fuzz inputs and 20 seeds)"
+	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: the quicker unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
 	@echo "make bench      benchmarks, as ratios to floors of the same run (VITASTOR=FOLDER, PEER=\"ceph nbdkit tgt\": and beside these; SKIP_OURS=1: only these)"
 	@echo "make profile    instructions per operation by layer, under callgrind (TOP=20: and functions)"
@@ -76,7 +76,7 @@ sanitize-build: deps-test
 	$(Q)$(COMPILE) $(BUILD)-sanitize sanitized_tests $(if $(SHORT),,sanitized_long_tests)
 
 sanitize: sanitize-build
-	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|fuzz$(if $(SHORT),,|model|sim)' --no-tests=error
+	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|fuzz$(if $(SHORT),,|model|sim)' $(if $(SHORT),-LE slow) --no-tests=error
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 
 fuzz: deps-test

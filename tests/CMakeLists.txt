@@ -8,13 +8,14 @@ target_compile_definitions(sp_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/source_tree.txt "${CMAKE_SOURCE_DIR}\n")
 
 # What `make sanitize` runs, and so all that it has to build.
-# With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest.
+# With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest,
+# and the unit tests that are marked SLOW. `make soak` runs all of them.
 add_custom_target(sanitized_tests DEPENDS sp-sim)
 add_custom_target(sanitized_long_tests)
 
-# sp_test(KIND [GROUP/]NAME USES module... [ARGUMENTS ...] [APART file...]): the program KIND_NAME, of all *.cc in that folder of KIND.
+# sp_test(KIND [GROUP/]NAME [SLOW] USES module... [ARGUMENTS ...] [APART file...]): the program KIND_NAME, of all *.cc in that folder of KIND.
 function(sp_test kind folder)
-  cmake_parse_arguments(T "" "" "USES;ARGUMENTS;APART" ${ARGN})
+  cmake_parse_arguments(T "SLOW" "" "USES;ARGUMENTS;APART" ${ARGN})
   get_filename_component(name ${folder} NAME)
   sp_folder_sources(sources ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/${folder})
   sp_require_files(APART ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/${folder} ${T_APART})
@@ -36,13 +37,16 @@ function(sp_test kind folder)
   foreach(used ${T_USES})
     target_link_libraries(${kind}_${name} PRIVATE sp_${used})
   endforeach()
-  if(kind STREQUAL "unit")
+  if(kind STREQUAL "unit" AND NOT T_SLOW)
     add_dependencies(sanitized_tests ${kind}_${name})
   elseif(NOT kind STREQUAL "crash")
     add_dependencies(sanitized_long_tests ${kind}_${name})
   endif()
   add_test(NAME ${kind}_${name} COMMAND ${kind}_${name} ${T_ARGUMENTS} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${kind}_${name} PROPERTIES LABELS ${kind} TIMEOUT 600)
+  if(T_SLOW)
+    set_property(TEST ${kind}_${name} APPEND PROPERTY LABELS slow)
+  endif()
   # The limit only ends a hang. With sanitizers the same work takes several times as long.
   if(SP_SANITIZE)
     set_tests_properties(${kind}_${name} PROPERTIES TIMEOUT 1800)
@@ -58,11 +62,11 @@ sp_test(unit cluster/stripe USES stripe)
 sp_test(unit cluster/wire USES wire)
 sp_test(unit cluster/member USES member)
 sp_test(unit consensus/raft USES raft)
-sp_test(unit consensus/state USES state)
-sp_test(unit consensus/beacon USES beacon member)
+sp_test(unit consensus/state SLOW USES state)
+sp_test(unit consensus/beacon SLOW USES beacon member)
 sp_test(unit storage/disk USES disk)
 sp_test(unit storage/nvme USES nvme)
-sp_test(unit storage/store USES store)
+sp_test(unit storage/store SLOW USES store)
 sp_test(unit storage/serve USES server)
 sp_test(unit access/client USES client)
 sp_test(unit access/vhost USES vhost)
