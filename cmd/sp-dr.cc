@@ -74,6 +74,7 @@ int main(int argc, char** argv) {
       .text("--to", "SITE", v.to, "The destination site (default: the first site of the plan).")
       .duration("--wait", v.wait,
                 "At the destination site: how long to wait for the handover (default 0s).")
+      .flag("--partial", v.partial, "Continue although a virtual machine would stay behind.")
       .flag("--abort", v.abort,
             "Cancel an unfinished switch, and start the virtual machines here again.");
   of_plan("gate", "Succeed only if the virtual machines may start at this site.", dr::gate)

@@ -80,10 +80,10 @@ Result<Ledger> ledger_of(const care::Tags& pairs, const std::string& plan) {
   ledger.term = term_of(record_in(pairs, "term." + plan));
   const api::Value work = record_in(pairs, "work." + plan),
                    heard = record_in(pairs, "heard." + plan);
-  ledger.work = {work["here"].text_or_empty(),   work["term"].integer_or_zero(),
-                 phase_of(work["phase"]),        work["how"].text_or_empty(),
-                 work["fenced"].text_or_empty(), work["begun"].integer_or_zero(),
-                 work["ended"].integer_or_zero()};
+  ledger.work = {work["here"].text_or_empty(),    work["term"].integer_or_zero(),
+                 phase_of(work["phase"]),         work["how"].text_or_empty(),
+                 work["fenced"].text_or_empty(),  work["begun"].integer_or_zero(),
+                 work["ended"].integer_or_zero(), work["points"].integer_or_zero()};
   ledger.heard = {.at_term = heard["atTerm"].integer_or_zero(),
                   .work_term = heard["workTerm"].integer_or_zero(),
                   .phase = phase_of(heard["phase"]),
@@ -111,6 +111,7 @@ std::pair<std::string, std::string> work_pair(const Ledger& ledger) {
   json.begin_object().put("here", work.here).key("term").number(work.term);
   json.put("phase", phase_text(work.phase)).put("how", work.how).put("fenced", work.fenced);
   json.key("begun").number(work.begun_s).key("ended").number(work.ended_s);
+  json.key("points").number(work.points);
   return {"work." + ledger.plan.name, json.end_object().take()};
 }
 
@@ -139,10 +140,12 @@ void take_word(Ledger& ledger, const api::Value& word, std::set<std::string> wit
       std::ranges::count(ledger.plan.sites, told.site) == 1)
     ledger.term = told;
   const std::string sum = word["sum"].text_or_empty();
+  const bool is_offered = ledger.owns() && ledger.work.term != ledger.term.number;
   ledger.heard = {.at_term = ledger.term.number,
                   .work_term = word["workTerm"].integer_or_zero(),
                   .phase = phase_of(word["phase"]),
                   .sum = sum.substr(0, 16),
+                  .members = is_offered ? std::move(ledger.heard.members) : std::nullopt,
                   .witnesses = std::move(witnesses)};
   std::set<std::string> members = set_of_texts(word["members"]);
   if (!word["members"].is_null() && told.number == ledger.term.number && may_be_told(members))

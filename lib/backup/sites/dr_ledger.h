@@ -34,6 +34,7 @@ struct Work {
   std::string how;     // "failover", "switch", "abort", "rejoin"
   std::string fenced;  // by which hook, or by whom
   int64_t begun_s = 0, ended_s = 0;
+  int64_t points = 0;  // that were pinned to make volumes of
 };
 
 // Of the last talk with the other site.
@@ -41,8 +42,9 @@ struct Heard {
   int64_t at_term = 0;  // that both knew afterwards; 0: there was none
   int64_t work_term = 0;
   Phase phase = Phase::standby;
-  std::string sum;                               // of its plan; empty: it has none
-  std::optional<std::set<std::string>> members;  // the entities that it runs
+  std::string sum;  // of its plan; empty: it has none
+  std::optional<std::set<std::string>>
+      members;  // the entities that it runs, or has just handed over
   // Processes of this cluster that ran then. While one of them lives the cluster has not been down.
   std::set<std::string> witnesses;
 };

@@ -125,7 +125,8 @@ std::vector<std::string> selectors_of(const DrPlan& plan, const std::string& ent
     const std::string name =
         row.tags.contains(care::tag::slot) ? care::volume_name_of(row) : row.name;
     look_for("volume:" + name);
-    if (!plan.prefix.empty() && name.starts_with(plan.prefix) && row.tag(dr_tag::plan) == plan.name)
+    if (!plan.prefix.empty() && name.starts_with(plan.prefix) &&
+        row.tag(care::tag::plan) == plan.name)
       look_for("volume:" + name.substr(plan.prefix.size()));
     for (const auto& [key, value] : row.tags) look_for(fmt::format("tag:{}={}", key, value));
   }

@@ -12,11 +12,6 @@
 
 namespace sp::sites {
 
-// Of volumes that a plan has brought up, and so of their points.
-namespace dr_tag {
-constexpr char plan[] = "vc-plan";  // beside care::tag::term
-}  // namespace dr_tag
-
 struct DrPlan {
   std::string name;
   std::array<std::string, 2> sites;  // the first is its home

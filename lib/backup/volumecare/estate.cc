@@ -6,6 +6,7 @@
 
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
+#include "platform/base/units.h"
 
 namespace sp::care {
 
@@ -72,7 +73,7 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   Tags tags = volume.tags;
   std::erase_if(tags, [](const auto& pair) {
     return pair.first.starts_with("sp-") || pair.first == tag::id || pair.first == tag::name ||
-           pair.first == tag::born || pair.first == tag::limits;
+           pair.first == tag::born || pair.first == tag::limits || pair.first == tag::last;
   });
   if (!entity.policy.empty()) tags[tag::policy] = entity.policy;
   if (volume.tags.contains(tag::policy)) tags[tag::by_tag] = "1";
@@ -87,6 +88,20 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   if (!volume.name.empty() && volume.name[0] != '~')
     tags[tag::name] = volume.name[0] == '#' ? "." + volume.name.substr(1) : volume.name;
   return tags;
+}
+
+// A fail-over takes the point of the highest term. A disk that was added or restored since the plan
+// brought the machine up has no term, or an older one. Its points must not lose against older ones.
+void keep_term(Tags& tags, const Point& before) {
+  const auto number = [](std::string_view text) {
+    const auto parsed = parse_number(text, INT64_MAX);
+    return parsed.ok() ? *parsed : 0;
+  };
+  for (const Row& snapshot : before.snapshots) {
+    const std::string_view plan = snapshot.tag(tag::plan), term = snapshot.tag(tag::term);
+    if (plan.empty() || tags.try_emplace(tag::plan, plan).first->second != plan) continue;
+    if (std::string& own = tags[tag::term]; number(own) <= number(term)) own = term;
+  }
 }
 
 // The site that a plan has moved the volumes to says when they are deleted there.
@@ -149,9 +164,12 @@ const Policy* Estate::policy_of(const Entity& entity) const {
 
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots) {
   Estate estate{.config = std::move(config), .rows = volumes.size() + snapshots.size()};
-  for (Row& volume : volumes)
-    if (!is_unfinished(volume))
+  for (Row& volume : volumes) {
+    if (is_unfinished(volume))
+      estate.other_names.try_emplace(volume.name);
+    else
       estate.entities[entity_of(volume, estate.config.groups)].volumes.push_back(std::move(volume));
+  }
   VolumesByEntity today;
   for (auto& [name, entity] : estate.entities) {
     entity.name = name;
@@ -163,6 +181,8 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   for (const Row& snapshot : snapshots) {
     if (snapshot.name.find(name_middle) != std::string::npos)
       estate.point_names.insert(snapshot.name);
+    else
+      estate.other_names.emplace(snapshot.name, snapshot.tag(tag::saves));
     if (!sites_in_tags(snapshot, tag::to).empty()) estate.backups.push_back(snapshot);
   }
   estate.points = points_of(std::move(snapshots), today);
@@ -220,6 +240,8 @@ Take take_of(const Estate& estate, const Entity& entity, const std::string& labe
   for (const Row& volume : entity.volumes)
     take.items.push_back({volume.global_id, snapshot_name(volume, take.slot),
                           snapshot_tags(entity, volume, take.slot, now_s)});
+  if (const Series* const series = estate.series(entity.name))
+    for (Take::Item& item : take.items) keep_term(item.tags, series->front());
   return take;
 }
 

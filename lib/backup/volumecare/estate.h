@@ -40,7 +40,9 @@ struct Estate {
   std::vector<Row> backups;           // snapshots that have yet to go to a site
   std::set<std::string> attached;     // global ids
   std::set<std::string> point_names;  // of all snapshots, those that a point could want
-  size_t rows = 0;                    // volumes and snapshots, whosever
+  // Of all other snapshots, and of volumes that belong to no entity: tag::saves.
+  std::map<std::string, std::string> other_names;
+  size_t rows = 0;  // volumes and snapshots, whosever
   // The minimum delete delay of each site. Points of other sites stay.
   std::map<std::string, int64_t> delays_s;
 

@@ -309,7 +309,7 @@ Tags volume_tags_of(const Row& snapshot) {
   Tags tags = snapshot.tags;
   std::erase_if(tags, [](const auto& pair) { return pair.first.starts_with("sp-"); });
   for (const char* own :
-       {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name, tag::limits})
+       {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name, tag::limits, tag::last})
     tags.erase(own);
   tags.insert_or_assign(tag::id, std::string(snapshot.tag(tag::volume)));
   return tags;

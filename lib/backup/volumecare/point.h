@@ -23,7 +23,8 @@ namespace tag {
 // Of volumes.
 constexpr char policy[] = "vc-policy";  // of a snapshot: the policy under which it was taken
 constexpr char id[] = "vc-id";          // see key_of()
-constexpr char term[] = "vc-term";      // of the plan that has brought it up
+constexpr char plan[] = "vc-plan";      // of sp-dr(8), that has brought it up
+constexpr char term[] = "vc-term";      // of that plan
 // Of the snapshots of a point.
 constexpr char entity[] = "vc-entity";  // entity_tag() of it
 constexpr char slot[] = "vc-slot";      // the point's name: "20261222T0015Z", perhaps with ".2"
@@ -33,7 +34,9 @@ constexpr char volume[] = "vc-volume";  // key_of() the volume
 constexpr char name[] = "vc-name";      // of the volume, '.' for a '#' in front; absent: none
 constexpr char born[] = "vc-born";      // VolumeMark::born_s; also of a volume that has `id`
 constexpr char limits[] = "vc-limits";  // Row::limits of the volume; absent: it has none
+constexpr char last[] = "vc-final";     // the last point before a switch: Term::mark
 // Of snapshots, in one cluster.
+constexpr char saves[] = "sp-saves";      // which volume 'sp-dr rejoin' has saved in it, and when
 constexpr char origin[] = "sp-origin";    // of a copy: "GLOBALID.SECONDS" of the original
 constexpr char to[] = "sp-to.";           // and a site that this backup has yet to go to
 constexpr char retired[] = "sp-retired";  // its volumes have left for another site, by this plan

@@ -33,11 +33,6 @@ Members pinned_points(Site& site, const care::Estate& estate) {
                        std::to_string(site.ledger().term.number));
 }
 
-bool is_of_term(const care::Row& volume, const Ledger& ledger) {
-  return volume.tag(sites::dr_tag::plan) == ledger.plan.name &&
-         volume.tag(care::tag::term) == std::to_string(ledger.term.number);
-}
-
 // Pins the points, and writes the term that makes them this site's.
 Status decide(Site& site, const care::Estate& estate, const Members& members, sites::Work work,
               const sites::Term& term) {
@@ -47,20 +42,25 @@ Status decide(Site& site, const care::Estate& estate, const Members& members, si
   work.here = site.ledger().work.here;
   work.term = term.number;
   work.phase = Phase::making;
+  work.points = static_cast<int64_t>(points.size());
   return site.write_step(work, term);
 }
 
-Status make_volumes(Site& site, const care::Estate& estate, const Member& member) {
-  const Ledger& ledger = site.ledger();
+// The keys of the volumes that this term has made, however this site groups them into machines.
+std::set<std::string_view> made_already(const care::Estate& estate, const Ledger& ledger) {
   std::set<std::string_view> made;
-  if (const auto alive = estate.entities.find(member.entity); alive != estate.entities.end())
-    for (const care::Row& volume : alive->second.volumes)
+  for (const auto& [name, entity] : estate.entities)
+    for (const care::Row& volume : entity.volumes)
       if (is_of_term(volume, ledger)) made.insert(care::key_of(volume));
+  return made;
+}
+
+Status make_volumes(Site& site, const Member& member, const std::set<std::string_view>& made) {
+  const Ledger& ledger = site.ledger();
   for (const care::Row& snapshot : member.point->snapshots) {
     if (made.contains(snapshot.tag(care::tag::volume))) continue;
     care::Tags tags = care::volume_tags_of(snapshot);
-    tags.erase(final_tag);
-    tags[sites::dr_tag::plan] = tags[care::tag::moving] = ledger.plan.name;
+    tags[care::tag::plan] = tags[care::tag::moving] = ledger.plan.name;
     tags[care::tag::term] = std::to_string(ledger.term.number);
     const auto clone = [&](const care::Row& row) {
       return site.cluster().change(keeper::clone_snapshot(row, name_here(ledger, row), tags));
@@ -72,9 +72,16 @@ Status make_volumes(Site& site, const care::Estate& estate, const Member& member
 
 Status make_all(Site& site, const Values& v) {
   SP_TRY(const keeper::View view, site.cluster().look());
-  for (const Member& member : pinned_points(site, view.estate)) {
+  const Members members = pinned_points(site, view.estate);
+  if (std::cmp_less(members.size(), site.ledger().work.points) && !v.partial)
+    return Error(Code::refused,
+                 fmt::format("only {} of the {} chosen points are still here: --partial goes on "
+                             "without the other machines",
+                             members.size(), site.ledger().work.points));
+  const std::set<std::string_view> made = made_already(view.estate, site.ledger());
+  for (const Member& member : members) {
     if (member.point->whole())
-      SP_CHECK(make_volumes(site, view.estate, member));
+      SP_CHECK(make_volumes(site, member, made));
     else if (!v.partial)
       return Error(Code::refused,
                    fmt::format("a snapshot of the point of {} was deleted meanwhile: "
@@ -259,7 +266,7 @@ Status take_over(Site& site, const Values& v) {
   const int64_t begun_s = site.now_s();
   SP_TRY(const keeper::View view, site.cluster().look());
   const sites::Term term = site.ledger().term;
-  Members members = points_tagged(view.estate, site.ledger(), final_tag, term.mark);
+  Members members = points_tagged(view.estate, site.ledger(), care::tag::last, term.mark);
   std::erase_if(members, [](const Member& member) { return !member.point->whole(); });
   if (std::cmp_not_equal(members.size(), term.points))
     return Error(Code::refused,

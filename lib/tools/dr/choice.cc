@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/fields.h"
 #include "backup/volumecare/lookup.h"
@@ -19,7 +20,7 @@ uint64_t term_of(const care::Point& point, const std::string& plan) {
   uint64_t term = 0;
   for (const care::Row& row : point.snapshots)
     if (const auto number = parse_number(row.tag(care::tag::term), INT64_MAX);
-        number.ok() && row.tag(sites::dr_tag::plan) == plan)
+        number.ok() && row.tag(care::tag::plan) == plan)
       term = std::max(term, *number);
   return term;
 }
@@ -72,9 +73,19 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
 // What the owner runs; nothing: it has not said.
 std::optional<std::set<std::string>> running_there(const care::Estate& estate,
                                                    const Ledger& ledger) {
-  if (!ledger.owns() || !ledger.is_at(Phase::running)) return ledger.heard.members;
+  Members members;
+  if (ledger.owns() && ledger.is_at(Phase::running)) {
+    members = live_members(estate, ledger);
+  } else {
+    // Between the halves of a switch, the last points say what has run.
+    const int64_t begun = ledger.owns() ? ledger.work.term : ledger.heard.work_term;
+    if (begun == ledger.term.number) return ledger.heard.members;
+    members = points_tagged(estate, ledger, care::tag::last, ledger.term.mark);
+    if (members.empty() || std::cmp_less(members.size(), ledger.term.points))
+      return ledger.heard.members;
+  }
   std::set<std::string> entities;
-  for (const Member& member : live_members(estate, ledger)) entities.insert(member.entity);
+  for (const Member& member : members) entities.insert(member.entity);
   return entities;
 }
 
@@ -87,6 +98,20 @@ Members live_members(const care::Estate& estate, const Ledger& ledger) {
       members.push_back({name, *group, &entity});
   put_in_order(members);
   return members;
+}
+
+std::set<std::string> unmet_selectors(const care::Estate& estate, const Ledger& ledger) {
+  std::set<std::string> unmet;
+  for (const auto& [selector, group] : ledger.plan.selectors)
+    if (!selector.starts_with("tag:")) unmet.insert(selector);
+  for (const auto& [name, entity] : estate.entities)
+    for (const std::string& met : selectors_of(ledger.plan, name, entity.volumes)) unmet.erase(met);
+  return unmet;
+}
+
+bool is_of_term(const care::Row& volume, const Ledger& ledger) {
+  return volume.tag(care::tag::plan) == ledger.plan.name &&
+         volume.tag(care::tag::term) == std::to_string(ledger.term.number);
 }
 
 Choice choose(const care::Estate& estate, const Ledger& ledger, const std::string& until,
@@ -157,11 +182,10 @@ std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& led
       if (name.empty()) continue;
       if (std::string wrong = api::check_name(api::NameKind::volume, name); !wrong.empty())
         found.push_back(std::move(wrong));
-      else if (!names.insert(name).second)
-        found.push_back(
-            fmt::format("the name {} is taken: rename that volume, or give the plan a "
-                        "'prefix'",
-                        name));
+      else if (!names.insert(name).second || estate.other_names.contains(name))
+        found.push_back(fmt::format(
+            "the name {} is taken: rename that volume or snapshot, or give the plan a 'prefix'",
+            name));
     }
   }
   return found;

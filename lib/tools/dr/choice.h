@@ -1,6 +1,7 @@
 // Which machines a plan means at this site, and from which points they would come up. Pure.
 // Results point into the Estate, which outlives them.
 #pragma once
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,9 +13,6 @@ namespace sp::dr {
 using sites::Ledger;
 using sites::Phase;
 
-// Of the last points before a switch; the value is Term::mark.
-constexpr char final_tag[] = "vc-final";
-
 struct Member {
   std::string entity;
   size_t group = 0;
@@ -24,6 +22,9 @@ struct Member {
 using Members = std::vector<Member>;  // in the order in which they start
 
 Members live_members(const care::Estate& estate, const Ledger& ledger);
+// Selectors that name one machine or volume, and select none here.
+std::set<std::string> unmet_selectors(const care::Estate& estate, const Ledger& ledger);
+bool is_of_term(const care::Row& volume, const Ledger& ledger);  // the present one has brought it
 
 struct Choice {
   Members members;                   // each with a point

@@ -11,6 +11,7 @@
 #include "backup/volumecare/times.h"
 #include "platform/base/units.h"
 #include "tools/dr/verbs.h"
+#include "tools/replicate/verbs.h"
 
 namespace sp::dr {
 
@@ -19,21 +20,34 @@ namespace {
 constexpr int64_t lost_kept_s = 30 * 86400;
 constexpr int last_points_tries_max = 3;
 
-std::string lost_name(const care::Row& volume, int64_t term) {
+// The value of tag::saves. A volume may come back from the trash, and be saved a second time.
+std::string saved_mark(const care::Row& volume, const sites::Work& work) {
+  return fmt::format("{}.{}", volume.global_id, work.begun_s);
+}
+
+// The first name that is free, or that this rejoin has used for the volume already.
+std::string lost_name(const care::Estate& estate, const care::Row& volume,
+                      const sites::Work& work) {
   const bool named = !volume.name.empty() && volume.name[0] != '#' && volume.name[0] != '~';
-  return replicate::name_beside(named ? volume.name : volume.global_id,
-                                fmt::format("@lost-{}", term));
+  for (int number = 1;; ++number) {
+    const std::string ending = number == 1 ? fmt::format("@lost-{}", work.term)
+                                           : fmt::format("@lost-{}.{}", work.term, number);
+    std::string name = replicate::name_beside(named ? volume.name : volume.global_id, ending);
+    const auto taken = estate.other_names.find(name);
+    if (taken == estate.other_names.end() || taken->second == saved_mark(volume, work)) return name;
+  }
 }
 
 // Nothing is merged: what this site has written since the common point stays for a while.
-Status keep_what_is_lost(Site& site, const Member& member) {
+Status keep_what_is_lost(Site& site, const care::Estate& estate, const Member& member) {
+  const sites::Work& work = site.ledger().work;
   care::Take take;
   for (const care::Row& volume : member.alive->volumes)
-    take.items.push_back({volume.global_id, lost_name(volume, site.ledger().work.term)});
-  const Status taken = site.cluster().change(keeper::take_point(take, {}, lost_kept_s));
-  const bool begun = member.alive->volumes[0].tags.contains(care::tag::moving);
-  if (taken.ok() || (begun && taken.error().code() == Code::exists)) return {};
-  return taken;
+    if (std::string name = lost_name(estate, volume, work); !estate.other_names.contains(name))
+      take.items.push_back(
+          {volume.global_id, std::move(name), {{care::tag::saves, saved_mark(volume, work)}}});
+  if (take.items.empty()) return {};
+  return site.cluster().change(keeper::take_point(take, {}, lost_kept_s));
 }
 
 Status pin_bases(Site& site, const care::Estate& estate, const Members& members) {
@@ -64,7 +78,7 @@ Status let_go(Site& site, const care::Estate& estate, const Members& members) {
   SP_CHECK(site.mark(members, true));
   SP_CHECK(retire_points(site, members));
   for (const Member& member : members) {
-    if (site.ledger().work.how == "rejoin") SP_CHECK(keep_what_is_lost(site, member));
+    if (site.ledger().work.how == "rejoin") SP_CHECK(keep_what_is_lost(site, estate, member));
     for (const care::Row& volume : member.alive->volumes)
       SP_CHECK(site.cluster().change(keeper::delete_volume(volume.global_id, false)));
   }
@@ -118,8 +132,9 @@ Status rejoin_now(Site& site, const Values& v) {
     }
     members.push_back(member);
     for (const care::Row& volume : member.alive->volumes) {
-      lost += " " + lost_name(volume, ledger.work.term);
-      names.text(lost_name(volume, ledger.work.term));
+      const std::string name = lost_name(view.estate, volume, ledger.work);
+      lost += " " + name;
+      names.text(name);
     }
   }
   if (!v.dry_run) {
@@ -133,6 +148,40 @@ Status rejoin_now(Site& site, const Values& v) {
               fmt::format("{} stands by for plan {}{}{}", ledger.work.here, site.name(),
                           lost.empty() ? "" : "; what it had stays for 30 days in", lost),
               "\"lost\":" + names.end_array().take());
+  return {};
+}
+
+// A volume that the plan names, and has brought here, has been renamed.
+Status check_none_stays(const care::Estate& estate, const Ledger& ledger, const Values& v) {
+  const std::set<std::string> unmet = unmet_selectors(estate, ledger);
+  for (const std::string& selector : unmet) warn(selector + " of the plan selects nothing here");
+  if (unmet.empty() || v.partial) return {};
+  const auto was_brought = [&ledger](const care::Row& volume) {
+    return is_of_term(volume, ledger);
+  };
+  for (const auto& [name, entity] : estate.entities)
+    if (std::ranges::any_of(entity.volumes, was_brought) &&
+        !group_of(ledger.plan, name, entity.volumes))
+      return Error(Code::refused,
+                   fmt::format("{} would stay behind: the plan has brought it here, and does not "
+                               "select it. Correct the plan at both sites, or give --partial",
+                               care::shown_entity(estate, name)));
+  return {};
+}
+
+// The last points are differences from those copies, and the originals would be deleted.
+Status check_no_bad_copies(Site& site, const Members& members) {
+  const std::string& peer = site.ledger().peer();
+  SP_TRY(const vcctl::Bucket states, site.cluster().read(station::state_bucket));
+  const auto bad = api::parse_json(states.value(station::bad_copies_key(peer)));
+  if (!bad.ok()) return {};
+  for (const Member& member : members)
+    if (const api::Value& why = (*bad)[care::entity_tag(member.entity)]; !why.is_null())
+      return Error(Code::refused,
+                   fmt::format("the copy of {0} at {1} is bad: {2}\ndelete its points there with "
+                               "'sp-vcctl forget'; then run 'sp-replicate run' and 'sp-replicate "
+                               "verify {1}' here",
+                               member.entity, peer, why.text_or_empty()));
   return {};
 }
 
@@ -160,6 +209,7 @@ Status check_departure(Site& site, const keeper::View& view, const Members& memb
                         "stop it, and detach or unexport",
                         care::shown_volume(volume)));
   }
+  SP_CHECK(check_no_bad_copies(site, members));
   return site.check_hook(ledger.plan.vm);
 }
 
@@ -172,7 +222,7 @@ Result<bool> send_fresh(Site& site, const std::string& mark, uint64_t& bytes) {
     if (!mark.empty() && !is_marked(site, member))
       return Error(Code::transient, member.entity + " has come into the plan meanwhile");
     SP_TRY(const care::Take take,
-           site.cluster().take_now(view, *member.alive, {{final_tag, mark}}));
+           site.cluster().take_now(view, *member.alive, {{care::tag::last, mark}}));
     options.entities.push_back(member.entity);
     awaited.emplace(member.entity, take.slot);
   }
@@ -183,7 +233,7 @@ Result<bool> send_fresh(Site& site, const std::string& mark, uint64_t& bytes) {
     SP_CHECK(report.status());
     SP_TRY(std::vector<care::Row> rows, peer.list({.which = "newest"}));
     for (const auto& [id, series] : care::points_of(std::move(rows)))
-      if (series[0].whole() && series[0].snapshots[0].tag(final_tag) == mark)
+      if (series[0].whole() && series[0].snapshots[0].tag(care::tag::last) == mark)
         awaited.erase({id.entity, series[0].slot});
     return {};
   }));
@@ -237,6 +287,7 @@ Status depart(Site& site, const Values& v) {
                                site.name(), ledger.work.here));
     SP_TRY(const keeper::View view, site.cluster().look());
     SP_CHECK(check_departure(site, view, live_members(view.estate, ledger)));
+    SP_CHECK(check_none_stays(view.estate, ledger, v));
     if (Status over = v.dry_run ? Status() : hand_over(site, bytes); !over.ok())
       return !ledger.is_at(Phase::stopping)
                  ? over

@@ -12,18 +12,13 @@ namespace {
 
 std::vector<Cover> covers_sent(const care::Estate& estate, const Ledger& ledger) {
   std::vector<Cover> covers;
-  std::set<std::string> unmet;
-  for (const auto& [selector, group] : ledger.plan.selectors)
-    if (!selector.starts_with("tag:")) unmet.insert(selector);
   for (const Member& member : live_members(estate, ledger)) {
-    for (const std::string& met : selectors_of(ledger.plan, member.entity, member.alive->volumes))
-      unmet.erase(met);
     Cover& cover = covers.emplace_back(Cover{care::shown_entity(estate, member.entity)});
     for (const care::Point* const point : care::all_points(estate, member.entity))
       if (!cover.time_s && !point->earlier && point->is_at(ledger.peer()))
         cover.time_s = point->time_s;
   }
-  for (const std::string& selector : unmet) covers.push_back({selector});
+  for (const std::string& selector : unmet_selectors(estate, ledger)) covers.push_back({selector});
   return covers;
 }
 

@@ -256,6 +256,7 @@ dr::DialPeer ModelSite::dialer(ModelSite* other) {
 }
 
 Result<api::Value> ModelSite::call(const keeper::Call& call) {
+  if (interrupts && interrupts(call)) return Error(Code::interrupted, "interrupted");
   std::string json = call.json;
   if (!call.members.empty()) {
     api::Json wanted;

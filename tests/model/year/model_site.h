@@ -26,6 +26,8 @@ class ModelSite final : public vcctl::Cluster {
   const std::string name;
   const std::string site;  // what the other site calls it; the members of a system share that
   ModelCluster cluster;
+  // True: the call is not made and fails, as if the command had ended before it.
+  std::function<bool(const keeper::Call&)> interrupts;
 
  private:
   Calendar& calendar_;

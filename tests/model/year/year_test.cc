@@ -2,41 +2,14 @@
 #include "model/year/year.h"
 
 #include <doctest/doctest.h>
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <cstdio>
 #include <cstdlib>
+
+#include "model/year/silence.h"
 
 namespace sp::year {
 namespace {
-
-// The verbs print what they have done.
-class Silence {
- public:
-  Silence() : out_(dup(STDOUT_FILENO)), error_(dup(STDERR_FILENO)) {
-    const int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    redirect(nowhere, nowhere);
-    close(nowhere);
-  }
-  ~Silence() {
-    redirect(out_, error_);
-    close(out_);
-    close(error_);
-  }
-  Silence(const Silence&) = delete;
-  Silence& operator=(const Silence&) = delete;
-
- private:
-  static void redirect(int out, int error) {
-    if (std::getenv("SP_YEAR_TALKS") != nullptr) return;
-    std::fflush(nullptr);
-    dup2(out, STDOUT_FILENO);
-    dup2(error, STDERR_FILENO);
-  }
-  int out_, error_;
-};
 
 uint64_t setting(const char* name, uint64_t otherwise) {
   const char* const text = std::getenv(name);

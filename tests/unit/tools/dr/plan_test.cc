@@ -49,7 +49,7 @@ void talk(const Ledger& from, Ledger& to, const std::set<std::string>& members =
 
 TEST_CASE("a machine that has the name of a deleted one comes up, whatever term that one had") {
   Rows rows;
-  rows.point("2", "a", {{sites::dr_tag::plan, "p"}, {care::tag::term, "3"}});
+  rows.point("2", "a", {{care::tag::plan, "p"}, {care::tag::term, "3"}});
   rows.point("2", "a", {{care::tag::volume, "another"}});
   CHECK(rows.chosen(ledger_at("b")) == "cvm=2@2 ");
   CHECK(rows.chosen(ledger_at("b"), "1970-01-01T00:00:01Z") == "cvm=2@1 ");
@@ -117,7 +117,7 @@ TEST_CASE("the newest whole point of the other site comes up, group by group") {
 
 TEST_CASE("what an old site takes after it was superseded never wins") {
   Rows rows;
-  rows.point("2", "b", {{sites::dr_tag::plan, "p"}, {care::tag::term, "2"}});
+  rows.point("2", "b", {{care::tag::plan, "p"}, {care::tag::term, "2"}});
   rows.point("2", "");
   Ledger home = ledger_at("a");
   home.term = {2, "b"};
