@@ -21,6 +21,7 @@
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
 #include "sim/fault/last_second.h"
+#include "sim/fault/left_out.h"
 #include "sim/fault/network_faults.h"
 #include "sim/fault/rebirth.h"
 #include "sim/run_setup.h"
@@ -40,10 +41,8 @@ constexpr auto heal_limit = seconds(60);
 constexpr auto networks_alone_for = seconds(3);
 constexpr auto room_made_after = seconds(15);
 constexpr auto idle_limit = seconds(30);
-// What was agreed in the last second may be on no disk (sp-state(8)).
-constexpr auto state_on_disks_within = milliseconds(1500);
 constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
-constexpr int64_t rebuild_suddenly = 2;           // the knob
+constexpr int64_t rebuild_suddenly = 2, rebuild_partly = 3;  // the knob
 
 // The world goes on in small steps, with everything that must always hold looked at in between.
 class Run {
@@ -212,9 +211,10 @@ class Run {
       return "rebuild: " + status.error().message();
     }
     if (advance([] { return false; }, state_on_disks_within); !wrong_.empty()) return wrong_;
-    if (auto wrong = rebuild_from_disks(cluster_, options_.seed); !wrong.empty())
-      return "rebuild: " + wrong;
-    return heal_after_rebuild();
+    const bool lacks_nodes = knobs_[Knob::rebuild] == rebuild_partly && cluster_.setup.older == 0;
+    const std::string wrong = lacks_nodes ? rebuild_with_nodes_away(cluster_, options_.seed)
+                                          : rebuild_from_disks(cluster_, options_.seed);
+    return wrong.empty() ? heal_after_rebuild() : "rebuild: " + wrong;
   }
 
   Status rebuild_in_last_second() {
@@ -264,7 +264,8 @@ class Run {
     }
     is_beyond_now_ = went_beyond_ = true;
     Beyond beyond(cluster_, options_.seed, checked_advance());
-    std::string wrong = beyond.execute();
+    const bool has_family = knobs_[Knob::family] != 0 && cluster_.setup.older == 0;
+    std::string wrong = has_family ? beyond.execute_with_family() : beyond.execute();
     destroyed_ = beyond.destroyed();
     is_beyond_now_ = false;
     return wrong_.empty() ? wrong : wrong_;

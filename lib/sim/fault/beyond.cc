@@ -36,6 +36,16 @@ std::string Beyond::execute() {
   return kind == 2 ? damage_block() : lose_disks(kind == 1);
 }
 
+std::string Beyond::execute_with_family() {
+  Family& family = family_.emplace(cluster_, draws_.number(), advance_);
+  if (const Status prepared = family.prepare(); !prepared.ok())
+    return "family: " + prepared.error().message();
+  coded_ = CodedBlocks(cluster_);
+  if (auto wrong = lose_disks(draws_.below(2) == 0); !wrong.empty() || !is_accepted_) return wrong;
+  const Status lived = family.go_on_after_loss();
+  return lived.ok() ? "" : "family: " + lived.error().message();
+}
+
 // Disks
 
 std::string Beyond::lose_disks(bool dead) {
@@ -43,11 +53,13 @@ std::string Beyond::lose_disks(bool dead) {
   const map::Map& map = *cluster_.newest_map();
   auto chosen = map.sets.begin();
   std::advance(chosen, static_cast<std::ptrdiff_t>(draws_.below(map.sets.size())));
+  if (family_) chosen = map.sets.find(family_->some_set());
   hit_.insert(chosen->second.target.begin(), chosen->second.target.end());
   for (const auto& [id, row] : map.sets) {
     if (std::all_of(row.base.begin(), row.base.end(), [&](DiskId d) { return hit_.contains(d); }))
       lost_.insert(id);
   }
+  if (family_) family_->lose(lost_);
   // The work takes damage that a client is told of for a failure.
   if (!damaged_without(hit_).empty()) {
     cluster_.stop_work();
@@ -78,7 +90,7 @@ std::string Beyond::lose_disks(bool dead) {
   const bool accepts = cluster_.newest_map()->cluster.feature_level >= map::level_of_losses;
   const bool only_coded =
       std::ranges::all_of(damaged, [this](BlockKey block) { return coded_.contains(block); });
-  return accepts && only_coded && draws_.below(2) == 0 ? give_up() : "";
+  return accepts && only_coded && (family_ || draws_.below(2) == 0) ? give_up() : "";
 }
 
 // Of the lost sets; the others go on as they did.
@@ -122,6 +134,8 @@ std::string Beyond::give_up() {
   const bool agreed =
       std::all_of(lost_.begin(), lost_.end(), [&map](SetId id) { return map.losses.contains(id); });
   if (!agreed) return "";  // no other disk is left for one of them
+  is_accepted_ = true;
+  if (family_) family_->lose(lost_);
   advance_([this] { return unserved().empty(); }, report_limit);
   if (auto wrong = unserved(); !wrong.empty()) return "report: " + wrong;
   lost_.clear();

@@ -15,6 +15,7 @@
 // stamps. Thread rule: the world's.
 #pragma once
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -22,6 +23,7 @@
 #include "sim/check/coded_blocks.h"
 #include "sim/cluster/advance.h"
 #include "sim/cluster/cluster.h"
+#include "sim/workload/family.h"
 
 namespace sp::sim {
 
@@ -31,6 +33,8 @@ class Beyond {
 
   // What is wrong, or nothing. `destroyed`: nothing can be compared any more.
   std::string execute();
+  // The same with the loss of disks, which is accepted if it can be. A Family lives through it.
+  std::string execute_with_family();
   bool destroyed() const { return destroyed_; }
 
  private:
@@ -56,7 +60,8 @@ class Beyond {
   Cluster& cluster_;
   io::SeededRandom draws_;
   Advance advance_;
-  bool destroyed_ = false;
+  std::optional<Family> family_;
+  bool destroyed_ = false, is_accepted_ = false;
   std::set<DiskId> hit_;
   std::set<SetId> lost_;
   CodedBlocks coded_;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <utility>
 
@@ -23,7 +22,6 @@ constexpr const char* second_template = "last";
 
 constexpr uint64_t last_size = 16 << 20, last_size_step = 4 << 20;
 constexpr uint32_t last_changes_max = 6;
-constexpr auto last_patience = std::chrono::seconds(60);
 
 // Two at the start of each object.
 std::vector<uint64_t> blocks_within(uint64_t size) {
@@ -39,11 +37,6 @@ std::string nth_snapshot(const std::string& volume, uint32_t number) {
   return fmt::format("{}.{}", volume, number);
 }
 
-// A refusal, as during a move, changes nothing and is no fault.
-Status unless_refused(Status status) {
-  return !status.ok() && status.error().code() == Code::refused ? Status() : std::move(status);
-}
-
 const map::Volume* listed_row(const map::Map& map, const std::string& name) {
   const map::Volume* const row = map.find_volume(name);
   return row != nullptr && !map::is_in_trash(map, row->id) ? row : nullptr;
@@ -55,36 +48,19 @@ LastSecond::LastSecond(Cluster& cluster, uint64_t seed, Advance advance)
     : cluster_(cluster),
       draws_(mix64(seed ^ 0x1a575ecull)),
       advance_(std::move(advance)),
+      caller_(cluster, "last second", advance_),
       visitors_{Visitor(cluster, 0, advance_), Visitor(cluster, 1, advance_)},
       versions_(1) {}
-
-Status LastSecond::call(const std::string& path, const std::string& json) {
-  cluster_.note("last second: " + path + " " + json);
-  const auto answer = std::make_shared<std::optional<Management::Answer>>();
-  cluster_.administrate(Management::post(path, json),
-                        [answer](const Management::Answer& given) { *answer = given; });
-  if (!advance_([&answer] { return answer->has_value(); }, last_patience))
-    return Error(Code::timed_out, path + " is not answered");
-  const Management::Answer& given = **answer;
-  if (given.ok()) return {};
-  return Error(given.kind == Management::Answer::Kind::refused ? Code::refused : Code::timed_out,
-               path + ": " + given.text);
-}
-
-Status LastSecond::wait(io::Duration time) {
-  const io::Instant until = cluster_.world.now() + time;
-  if (advance_([&] { return cluster_.world.now() >= until; }, time + last_patience)) return {};
-  return Error(Code::refused, "a checker has failed");
-}
 
 // Before the last second
 
 Status LastSecond::prepare() {
   const map::Template& first = cluster_.newest_map()->templates.begin()->second;
-  SP_CHECK(call("VolumeTemplateCreate",
-                fmt::format(R"({{"name":"{}","placeAll":"{}","replication":{},"minCopies":{},)"
-                            R"("diskSets":2}})",
-                            second_template, first.place_all, first.copies, first.min_copies)));
+  SP_CHECK(
+      caller_.post("VolumeTemplateCreate",
+                   fmt::format(R"({{"name":"{}","placeAll":"{}","replication":{},"minCopies":{},)"
+                               R"("diskSets":2}})",
+                               second_template, first.place_all, first.copies, first.min_copies)));
   SP_CHECK(make_volume(idle_volume));
   SP_CHECK(visitors_.at(writer_).detach());
   return make_volume(written_volume);
@@ -95,9 +71,9 @@ Status LastSecond::make_volume(const std::string& name) {
   // The template of a volume that others work on may be coded. Its limit may be a few bytes.
   const std::string usual =
       cluster_.newest_map()->volumes.at(cluster_.volumes.front()).template_name;
-  SP_CHECK(call("VolumeTemplateUpdate/" + usual, R"({"bw":1073741824})"));
-  SP_CHECK(call("VolumeCreate", fmt::format(R"({{"name":"{}","template":"{}","size":{}}})", name,
-                                            usual, last_size)));
+  SP_CHECK(caller_.post("VolumeTemplateUpdate/" + usual, R"({"bw":1073741824})"));
+  SP_CHECK(caller_.post("VolumeCreate", fmt::format(R"({{"name":"{}","template":"{}","size":{}}})",
+                                                    name, usual, last_size)));
   next_version(name)[name].size = last_size;
   SP_CHECK(visitors_.at(writer_).attach(name, map::Rights::read_write));
   for (uint32_t layer = 0; layer < 3; ++layer) {
@@ -114,17 +90,18 @@ Status LastSecond::change_and_fail() {
   // Its later steps fall into the last second.
   if (draws_.below(2) == 0) {
     SP_CHECK(unless_refused(change_cluster()));
-    SP_CHECK(wait(std::chrono::milliseconds(draws_.below(1500))));
+    SP_CHECK(caller_.wait(std::chrono::milliseconds(draws_.below(1500))));
   }
   // The disks write this change at once, and later ones only after a pause.
-  SP_CHECK(call(std::string("VolumeUpdate/") + idle_volume, R"({"tags":{"last":"second"}})"));
-  SP_CHECK(wait(2 * limits::server_tick));
+  SP_CHECK(
+      caller_.post(std::string("VolumeUpdate/") + idle_volume, R"({"tags":{"last":"second"}})"));
+  SP_CHECK(caller_.wait(2 * limits::server_tick));
   for (uint64_t left = 1 + draws_.below(last_changes_max); left > 0; --left) {
     const uint64_t kind = draws_.below(9);
     SP_CHECK(kind == 0 ? take_over() : unless_refused(kind == 1 ? change_cluster() : change()));
     if (draws_.below(3) == 0) SP_CHECK(write(written_volume));
   }
-  SP_CHECK(wait(std::chrono::milliseconds(draws_.below(draws_.below(4) == 0 ? 20 : 700))));
+  SP_CHECK(caller_.wait(std::chrono::milliseconds(draws_.below(draws_.below(4) == 0 ? 20 : 700))));
   stop_cluster();
   return {};
 }
@@ -152,19 +129,20 @@ Status LastSecond::change_cluster() {
   const ClusterSetup& setup = cluster_.setup;
   const uint64_t kind = draws_.below(3);
   if (kind == 0)
-    return call("SpTemplateSplit/" + group.template_name,
-                fmt::format(R"({{"diskSets":{}}})", 2 * group.set_count));
+    return caller_.post("SpTemplateSplit/" + group.template_name,
+                        fmt::format(R"({{"diskSets":{}}})", 2 * group.set_count));
   if (kind == 1 && setup.coding != 0) {
     const map::Coding* const coding = map::coding_of(map, group.id);
-    return call("SpTemplateErasure/" + group.template_name,
-                coding != nullptr && !coding->thawed
-                    ? R"({"scheme":"none"})"
-                    : fmt::format(R"({{"scheme":"{}+2","afterMs":50}})", setup.coding));
+    return caller_.post("SpTemplateErasure/" + group.template_name,
+                        coding != nullptr && !coding->thawed
+                            ? R"({"scheme":"none"})"
+                            : fmt::format(R"({{"scheme":"{}+2","afterMs":50}})", setup.coding));
   }
   if (std::exchange(has_removed_disk_, true)) return {};
   const auto disk =
       std::next(map.disks.begin(), static_cast<std::ptrdiff_t>(draws_.below(map.disks.size())));
-  return call("PlacementGroupUpdate/all", fmt::format(R"({{"rmDisks":[{}]}})", disk->first));
+  return caller_.post("PlacementGroupUpdate/all",
+                      fmt::format(R"({{"rmDisks":[{}]}})", disk->first));
 }
 
 LastSecond::Images& LastSecond::next_version(const std::string& changed) {
@@ -197,14 +175,15 @@ Status LastSecond::take_over() {
 }
 
 Status LastSecond::snapshot(const std::string& source, const std::string& name) {
-  SP_CHECK(call("VolumeSnapshot/" + source, fmt::format(R"({{"name":"{}"}})", name)));
+  SP_CHECK(caller_.post("VolumeSnapshot/" + source, fmt::format(R"({{"name":"{}"}})", name)));
   Images& version = next_version(source);
   version[name] = version.at(source);
   return {};
 }
 
 Status LastSecond::resize(const std::string& name, uint64_t size) {
-  SP_CHECK(call("VolumeUpdate/" + name, fmt::format(R"({{"size":{},"shrinkOk":true}})", size)));
+  SP_CHECK(
+      caller_.post("VolumeUpdate/" + name, fmt::format(R"({{"size":{},"shrinkOk":true}})", size)));
   Image& image = next_version(name).at(name);
   image.size = size;
   image.stamps.erase(image.stamps.lower_bound(size / limits::block_bytes), image.stamps.end());
@@ -212,14 +191,14 @@ Status LastSecond::resize(const std::string& name, uint64_t size) {
 }
 
 Status LastSecond::remove(const std::string& name, bool is_snapshot) {
-  SP_CHECK(call((is_snapshot ? "SnapshotDelete/" : "VolumeDelete/") + name, ""));
+  SP_CHECK(caller_.post((is_snapshot ? "SnapshotDelete/" : "VolumeDelete/") + name, ""));
   next_version(name).erase(name);
   return {};
 }
 
 Status LastSecond::revert(const std::string& name, const std::string& to) {
-  SP_CHECK(
-      call("VolumeRevert/" + name, fmt::format(R"({{"toSnapshot":"{}","revertSize":true}})", to)));
+  SP_CHECK(caller_.post("VolumeRevert/" + name,
+                        fmt::format(R"({{"toSnapshot":"{}","revertSize":true}})", to)));
   Images& version = next_version(name);
   version.at(name) = version.at(to);
   return {};
@@ -227,7 +206,8 @@ Status LastSecond::revert(const std::string& name, const std::string& to) {
 
 // No content changes, wherever the rebuilt state finds the move.
 Status LastSecond::move(const std::string& name) {
-  return call("SpVolumeMove/" + name, fmt::format(R"({{"template":"{}"}})", second_template));
+  return caller_.post("SpVolumeMove/" + name,
+                      fmt::format(R"({{"template":"{}"}})", second_template));
 }
 
 void LastSecond::stop_cluster() {
@@ -249,7 +229,7 @@ Status LastSecond::check_fence() {
     const map::Map* const map = cluster_.newest_map();
     return map != nullptr && !map->volumes.empty();
   };
-  if (!advance_(has_state, last_patience))
+  if (!advance_(has_state, Caller::patience))
     return Error(Code::timed_out, "no beacon has the rebuilt state");
   const map::Map& map = *cluster_.newest_map();
   const map::Volume* const volume = map.find_volume(written_volume);
@@ -272,7 +252,7 @@ Status LastSecond::check_contents() {
              return group.second.set_count >= map::set_count_goal(*map, group.second);
            });
   };
-  if (!advance_(is_quiet, last_patience))
+  if (!advance_(is_quiet, Caller::patience))
     return Error(Code::timed_out,
                  "a move, a snapshot or a split does not end" + cluster_.waiting());
   std::set<std::string> names;

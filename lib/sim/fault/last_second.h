@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "platform/io/random.h"
+#include "sim/actor/caller.h"
 #include "sim/cluster/cluster.h"
 #include "sim/workload/visitor.h"
 
@@ -38,8 +39,6 @@ class LastSecond {
   };
   using Images = std::map<std::string, Image>;  // by the name of the volume or snapshot
 
-  Status call(const std::string& path, const std::string& json);
-  Status wait(io::Duration time);
   Status make_volume(const std::string& name);
   Status write(const std::string& name);
   Status change();
@@ -58,6 +57,7 @@ class LastSecond {
   Cluster& cluster_;
   io::SeededRandom draws_;
   Advance advance_;
+  Caller caller_;
   std::array<Visitor, 2> visitors_;
   size_t writer_ = 0;             // in visitors_
   std::vector<Images> versions_;  // that the rebuilt cluster may have; the newest is the last

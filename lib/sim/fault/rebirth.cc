@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "consensus/beacon/state_files.h"
+#include "platform/base/limits.h"
 #include "rescue/rebuild/look.h"
 #include "rescue/rebuild/rebuild.h"
 
@@ -35,6 +36,27 @@ bool is_in_use(const Cluster& cluster, const std::string& path) {
   });
 }
 
+void move_file(Cluster& cluster, const std::string& from, const std::string& to) {
+  auto& disks = cluster.world.disks();
+  if (!disks.exists(from)) return;
+  const bool is_moved = disks.add(to, limits::block_bytes).ok() && disks.swap(from, to).ok();
+  SP_ASSERT(is_moved);
+}
+
+// A beacon's files get the names that sp-state looks for.
+std::vector<rescue::Place> places_of(Cluster& cluster, const RebuildFrom& from) {
+  std::vector<rescue::Place> places;
+  for (const Cluster::Node& node : cluster.nodes)
+    if (node.server && !from.away.contains(node.id))
+      for (const std::string& path : node.server->paths) places.push_back({path, false});
+  if (from.log == 0) return places;
+  const beacon::Options beacon = cluster.beacon_options(cluster.node(from.log));
+  move_file(cluster, beacon.log_path, "/kept/beacon.log");
+  move_file(cluster, beacon.snapshot_path, "/kept/beacon.snapshot");
+  places.push_back({"/kept/beacon.log"});
+  return places;
+}
+
 std::string replace_logs(Cluster& cluster, io::Host& host, const rescue::StateFile& plan) {
   for (const Cluster::Node& node : cluster.nodes)
     for (const std::string& name :
@@ -62,41 +84,42 @@ std::string rebuild_from_disks(Cluster& cluster, uint64_t seed) {
 }
 
 std::string rebuild_stopped(Cluster& cluster, uint64_t era_id, const map::Map* saved) {
+  const Result<bool> rebuilt = rebuild_state(cluster, {.era_id = era_id, .saved = saved});
+  if (!rebuilt.ok()) return rebuilt.error().message();
+  for (Cluster::Node& node : cluster.nodes) cluster.start_node(node);
+  return "";
+}
+
+Result<bool> rebuild_state(Cluster& cluster, const RebuildFrom& from) {
   io::Host& host = cluster.world.add_host("rescue", "10.0.9.8").host();
-  std::vector<rescue::Place> places;
-  for (const Cluster::Node& node : cluster.nodes)
-    if (node.server)
-      for (const std::string& path : node.server->paths) places.push_back({path, false});
   std::optional<std::vector<rescue::Seen>> seen;
   rescue::look_at(
-      host, std::move(places),
+      host, places_of(cluster, from),
       [&seen](std::vector<rescue::Seen> found) { seen = std::move(found); }, keys_of_rescue());
   if (!cluster.world.run_until([&seen] { return seen.has_value(); }, seconds(600)))
-    return "the disks cannot be looked at";
+    return Error(Code::timed_out, "the disks cannot be looked at");
   // One that is damaged is as good as none.
   std::erase_if(*seen, [](const rescue::Seen& one) { return !one.found.ok(); });
   // Older disks keep no state, and that of a disk which has left is of another day.
   const bool is_kept = std::ranges::any_of(*seen, [&cluster](const rescue::Seen& one) {
     return one.found->sources.front().mark.index != 0 && is_in_use(cluster, one.path);
   });
-  auto evidence = rescue::together(std::move(*seen));
-  if (!evidence.ok()) return evidence.error().message();
-  if (saved != nullptr) {
-    evidence->state = *saved;
-    for (rescue::Source& source : evidence->sources) source.mark = map::mark_of(*saved);
+  SP_TRY(rescue::Evidence evidence, rescue::together(std::move(*seen)));
+  if (!is_kept) return false;
+  if (from.saved != nullptr) {
+    evidence.state = *from.saved;
+    for (rescue::Source& source : evidence.sources) source.mark = map::mark_of(*from.saved);
   }
-  if (is_kept) {
-    auto rebuilt = rescue::rebuild(std::move(evidence).value(), {0, era_id, 0});
-    if (!rebuilt.ok()) return rebuilt.error().message();
-    // Each write has waited for a state that leads to it, and all disks are here.
-    if (saved == nullptr && cluster.setup.older == 0 && !rebuilt->outdated.empty())
-      return rebuilt->outdated;
-    for (const rescue::Remark& remark : rebuilt->remarks)
-      cluster.note(remark.subject + ": " + remark.text);
-    if (auto wrong = replace_logs(cluster, host, rebuilt->plan); !wrong.empty()) return wrong;
-  }
-  for (Cluster::Node& node : cluster.nodes) cluster.start_node(node);
-  return "";
+  SP_TRY(const rescue::Rebuilt rebuilt, rescue::rebuild(std::move(evidence), {0, from.era_id, 0}));
+  // Each write has waited for a state that leads to it. A second rebuild cannot tell a layer that
+  // was deleted from one that the first rebuild has missed.
+  const bool needs_no_force = from.saved == nullptr && cluster.setup.older == 0 && from.log == 0;
+  if (needs_no_force && !rebuilt.outdated.empty()) return Error(Code::refused, rebuilt.outdated);
+  for (const rescue::Remark& remark : rebuilt.remarks)
+    cluster.note(remark.subject + ": " + remark.text);
+  if (auto wrong = replace_logs(cluster, host, rebuilt.plan); !wrong.empty())
+    return Error(Code::invalid, wrong);
+  return true;
 }
 
 }  // namespace sp::sim

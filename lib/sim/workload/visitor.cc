@@ -81,6 +81,19 @@ Status Visitor::write(uint64_t block, uint64_t stamp) {
   });
 }
 
+Status Visitor::discard(uint64_t first, uint64_t count) {
+  return run("a discard of block " + std::to_string(first), [this, first, count](auto done) {
+    attached_->volume().discard(first * limits::block_bytes, count * limits::block_bytes, done);
+  });
+}
+
+Result<client::ObjectBlocks> Visitor::look_up(uint32_t object, VolumeId since) {
+  SP_CHECK(run("a look at object " + std::to_string(object), [this, object, since](auto done) {
+    attached_->volume().look_up(object, since, looked_up_, done);
+  }));
+  return looked_up_;
+}
+
 Result<uint64_t> Visitor::read(uint64_t block) {
   SP_CHECK(run("a read of block " + std::to_string(block), [this, block](auto done) {
     attached_->volume().read(block * limits::block_bytes, block_.mutable_bytes(), done);

@@ -24,7 +24,9 @@ class Visitor {
 
   uint32_t generation() const { return attached_->generation(); }
   Status write(uint64_t block, uint64_t stamp);
+  Status discard(uint64_t first, uint64_t count);
   Result<uint64_t> read(uint64_t block);  // the stamp; 0: zeros
+  Result<client::ObjectBlocks> look_up(uint32_t object, VolumeId since);
 
  private:
   Status attach_once(const std::string& volume, map::Rights rights);
@@ -38,6 +40,7 @@ class Visitor {
   uint8_t instance_;
   io::SimHost& host_;
   Buffer block_;
+  client::ObjectBlocks looked_up_;
   std::unique_ptr<client::Standalone::Attempt> attempt_;
   std::unique_ptr<client::Standalone> attached_;
 };
