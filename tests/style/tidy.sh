@@ -220,7 +220,7 @@ done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs aw
 # --- headers compile on their own: those that no source of the same name includes before anything else --------
 compile_alone() { # header: prints the compiler's first error
   local said
-  said=$(LC_ALL=C g++ -std=c++20 -w -fsyntax-only -DSP_VERSION='"x"' -Ilib "$1" 2>&1) && return
+  said=$(LC_ALL=C tests/style/unless_passed.sh "$1" g++ -std=c++20 -w -fsyntax-only -DSP_VERSION='"x"' -Ilib "$1" 2>&1) && return
   echo "$1: does not compile on its own: $(grep -m1 'error' <<<"$said" || head -1 <<<"$said")"
 }
 export -f compile_alone

@@ -23,7 +23,8 @@ run_clang_tidy() { # files of one folder
   names=$(IFS='|' && echo "${*//./\\.}")
   # In a test the analyzer would spend its time in the checks of doctest.
   [[ $1 != tests/* ]] || options=('--checks=-clang-analyzer-*')
-  clang-tidy --quiet --config-file=.clang-tidy --header-filter="(^|/)($names)\$" "${options[@]}" "$unit" -- \
+  tests/style/unless_passed.sh "$unit" \
+    clang-tidy --quiet --config-file=.clang-tidy --header-filter="(^|/)($names)\$" "${options[@]}" "$unit" -- \
     -std=c++20 -w -I. -Ilib -Itests -DSP_VERSION='"x"' -DDOCTEST_CONFIG_SUPER_FAST_ASSERTS \
     -Xclang -analyzer-config -Xclang max-nodes=10000 2>&1
 }
