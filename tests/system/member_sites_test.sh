@@ -70,6 +70,33 @@ same "$(send 0)" ""
 [[ $(send 1) == "resumed "* ]] || fail "the transfer has begun again"
 at 1 sp-replicate verify >/dev/null
 
+echo "== one plan is not stored in two members"
+plan='[plan:shop]\nsites = berlin rome\ngroup.all = tag:app=shop\n'
+printf '%b' "$plan" | at 0 sp-dr set shop - >/dev/null
+printf '%b' "$plan" | refused 5 "member 'demo' has a plan shop" at 1 sp-dr set shop -
+at 0 sp-dr remove shop --yes >/dev/null
+
+echo "== a volume in another member is not taken for deleted"
+for name in kept went; do
+  at 0 sp-volume create $name --size 4M --template demo --tag vmid=8 --tag vc-policy=gold >/dev/null
+done
+take 0 vmid=8
+at 0 sp-volume update kept --tag vmid=9 >/dev/null
+at 0 sp-volume move went --to m1 --wait >/dev/null
+refused 1 "has left vmid=8" at 1 sp-vcctl revert vmid=8 latest --yes
+at 1 sp-volume delete went went >/dev/null
+refused 5 "still exists" at 1 sp-vcctl forget vmid=8 all --yes
+at 0 sp-volume delete kept kept >/dev/null
+
+echo "== a drain moves an image after its clones"
+at 0 sp-volume create image --size 4M --template demo >/dev/null
+at 0 sp-volume freeze image >/dev/null
+at 0 sp-snap clone image thin >/dev/null
+refused 4 "image waits until its clones have left" at 0 sp-system drain demo
+wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
+at 0 sp-system drain demo >/dev/null
+wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
+
 echo "== the page opens another member"
 start_browser
 visit "http://127.0.0.1:$((port + 1))/"

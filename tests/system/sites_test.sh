@@ -146,9 +146,11 @@ same "$(sum "rome:$first")" "$wanted" "what was fetched"
 sp-snap rollback root "rome:$first" --yes >/dev/null
 old=$(grep -m1 ^berlin:data@ <<<"$arrived" | cut -d: -f2)
 wanted=$(sum "$old")
+sp-snap send "$old" | sp-snap receive archived >/dev/null # the same content, and no part of the point
 sp-snap delete "$old" "${old/data/root}" --yes >/dev/null
 same "$(rows sp-replicate fetch rome vmid=7 "${old#data@vc-}" | cut -f4 | xargs)" "fetched fetched" "a whole point"
 same "$(sum "rome:$old")" "$wanted" "the point that was fetched"
+sp-snap delete archived --yes >/dev/null
 there sp-snap clone "berlin:$(newest data)" spare --tag vmid=8 --tag vc-policy=gold >/dev/null
 there io spare "write -P 4 0 8k"
 there take vmid=8

@@ -143,6 +143,15 @@ cat "$dir/big" | sp-volume import big --template demo >/dev/null
 [ "$(sp-volume show big --json | jq '.[0].size // .size')" -eq $(((1100 << 20) + 4096)) ] || fail "big has another size"
 truncate -s %4096 "$dir/big"
 sp-volume export big | cmp - "$dir/big"
+# Another volume gets the name of the one that is being filled.
+{
+  head -c 8M "$dir/v.raw"
+  until sp-volume rename slow.importing aside >/dev/null 2>&1; do sleep 0.05; done
+  sp-volume create slow.importing --size 4M --template demo >/dev/null
+  tail -c +$(((8 << 20) + 1)) "$dir/v.raw"
+} | sp-volume import slow --template demo >/dev/null
+sp-volume export slow | cmp - "$dir/v.raw"
+for volume in slow slow.importing; do sp-volume delete $volume $volume >/dev/null; done
 expect 1 sp-volume import i1 "$dir/v.raw" --template demo
 expect 2 sp-volume import empty --template demo </dev/null
 [ -z "$(sp-volume list --format=tsv --no-header | grep importing)" ] || fail "an import left something behind"

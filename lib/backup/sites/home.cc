@@ -132,7 +132,7 @@ void Home::tag_snapshot(VolumeId snapshot, const Pairs& tags, Done done) {
 // What a user has made something else of stays: now, or before the deletion is agreed.
 void Home::remove_volume(VolumeId volume, Done done) {
   const map::Volume* const seen = row(volume);
-  if (seen == nullptr || !seen->tags.contains(replicate::token_tag))
+  if (seen == nullptr || !is_landing(*seen))
     return until(
         "", [] { return true; }, std::move(done));
   api::Json json;
@@ -178,15 +178,32 @@ const map::Volume* Home::snapshot(const std::string& identity, const std::string
   return nullptr;
 }
 
+const map::Volume* Home::same_as(const care::Row& theirs) {
+  const std::string identity(theirs.tag(api::site_tag::origin));
+  if (!api::is_identity(identity)) return nullptr;
+  const bool is_of_point = theirs.tags.contains(care::tag::slot);
+  for (const map::Volume* found : indexed(identity)) {
+    const bool is_plain_copy = found->tags.contains(api::site_tag::origin) &&
+                               !found->tags.contains(api::site_tag::from) &&
+                               !found->tags.contains(care::tag::slot);
+    if (map::is_snapshot(map(), found->id) && !(is_of_point && is_plain_copy)) return found;
+  }
+  return nullptr;
+}
+
 const map::Volume* Home::landing(const std::string& identity, const std::string& site) {
   for (const map::Volume* found : indexed(fmt::format("landing {} {}", site, identity)))
-    if (!map::is_snapshot(map(), found->id) && found->tags.contains(replicate::token_tag))
-      return found;
+    if (!map::is_snapshot(map(), found->id) && is_landing(*found)) return found;
   return nullptr;
 }
 
 std::vector<const map::Volume*> Home::companions(const Pairs& tags, const std::string& site) {
   return indexed(point_key(tags, site));
+}
+
+bool is_landing(const map::Volume& volume) {
+  return volume.tags.contains(replicate::token_tag) &&
+         volume.name.ends_with(replicate::landing_ending);
 }
 
 care::Row row_of(const map::Map& map, const map::Volume& volume) {

@@ -71,6 +71,8 @@ class Home {
   const map::Volume* row(VolumeId id) const;
   // With this identity: one that is shared with `site`, or any when that is empty.
   const map::Volume* snapshot(const std::string& identity, const std::string& site);
+  // What stands for this snapshot of another site. A copy by 'sp-snap receive' is part of no point.
+  const map::Volume* same_as(const care::Row& theirs);
   // The volume in which that snapshot of this site is arriving.
   const map::Volume* landing(const std::string& identity, const std::string& site);
   // Those from `site` that say they are of the same point as what has these tags.
@@ -98,6 +100,8 @@ class Home {
   Lifetime life_;
 };
 
+// Whether something is being received in it. One that somebody has renamed is that person's volume.
+bool is_landing(const map::Volume& volume);
 care::Row row_of(const map::Map& map, const map::Volume& volume);
 care::Points points_in(const map::Map& map, const std::function<bool(const map::Volume&)>& chosen);
 // With the points that were taken in this cluster, up to `horizon`.

@@ -28,11 +28,11 @@ uint64_t weight_of(const Pairs& tags) {
 
 void Quota::count_rows() {
   rows_ = landings_ = 0;
-  const std::string from = api::site_tag::from, token = replicate::token_tag;
+  const std::string from = api::site_tag::from;
   for (const auto& [id, row] : home_.map().volumes) {
     if (api::tag_of(row, from) != site_.name || map::is_in_trash(home_.map(), id)) continue;
     rows_ += weight_of(row.tags);
-    landings_ += row.tags.count(token);
+    landings_ += is_landing(row) ? 1 : 0;
   }
   rows_until_count_ = rows_between_counts;
 }
@@ -85,7 +85,7 @@ const map::Volume* Quota::refused_to_drop(const Stream& stream) {
   const std::string mark = no_room_tag;
   for (const auto& [id, row] : home_.map().volumes) {
     if (!row.tags.contains(mark) || api::tag_of(row, api::site_tag::from) != site_.name ||
-        home_.row(id) == nullptr || home_.holds(id))
+        !is_landing(row) || home_.row(id) == nullptr || home_.holds(id))
       continue;
     const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
     if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest ||

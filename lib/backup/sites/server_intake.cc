@@ -55,7 +55,7 @@ Status Server::have(const Question& question) {
       json.text(api::identity_of(map, row));
       if (is_damaged) damaged.push_back(api::identity_of(map, row));
     } else if (const auto token = api::tag_of(row, replicate::token_tag);
-               is_callers(token) && is_sent_by_caller(row)) {
+               is_landing(row) && is_callers(token) && is_sent_by_caller(row)) {
       // What has lost data begins again.
       const auto begun = replicate::Token::parse(token);
       partial.emplace_back(begun.ok() && (is_damaged || is_damaged_base(begun->base))

@@ -89,10 +89,19 @@ void Shipping::name() {
   api::Json json;
   json.begin_object().put("verb", "name").key("snapshots").begin_array();
   for (const std::string& identity : identities_) json.text(identity);
-  caller_.link().ask(json.end_array().end_object().take(),
-                     life_.guard([this](const Result<api::Value>& answer) {
-                       end(cause_of({}, status_of(answer), caller_.site().name));
-                     }));
+  caller_.link().ask(
+      json.end_array().end_object().take(), life_.guard([this](const Result<api::Value>& answer) {
+        const Status named = cause_of({}, status_of(answer), caller_.site().name);
+        const bool is_refused = !answer.ok() && answer.error().code() == Code::refused;
+        is_refused ? abandon(0, named) : end(named);
+      }));
+}
+
+// What has begun to arrive goes before all newer points, and would be refused again.
+void Shipping::abandon(size_t index, const Status& why) {
+  if (index == identities_.size()) return end(why);
+  const auto next = [this, index, why](const Result<api::Value>&) { abandon(index + 1, why); };
+  caller_.ask("abandon", identities_[index], "", life_.guard(next));
 }
 
 void Shipping::end(const Status& outcome) {
@@ -103,8 +112,8 @@ Fetching::Fetching(Caller& caller, const std::vector<care::Row>& rows, FetchOpti
                    Gives<uint64_t> done)
     : caller_(caller), options_(std::move(options)), done_(std::move(done)) {
   for (const care::Row& row : rows) {
-    std::string identity(row.tag(api::site_tag::origin));
-    if (caller.home().snapshot(identity, "") == nullptr) identities_.push_back(std::move(identity));
+    if (caller.home().same_as(row) == nullptr)
+      identities_.emplace_back(row.tag(api::site_tag::origin));
   }
   options_.tags[api::site_tag::fetched] = "1";
   caller.home().host().reactor.post(life_.guard([this] { next(); }));

@@ -19,6 +19,7 @@ class Shipping {
   void send(size_t index);
   void sent(size_t index);
   void name();
+  void abandon(size_t index, const Status& why);
   void end(const Status& outcome);
 
   Caller& caller_;

@@ -83,7 +83,7 @@ std::string name_beside(const std::string& name, std::string_view ending) {
 std::string landing_name(const std::string& snapshot) {
   std::string name = snapshot.substr(snapshot.starts_with('*') ? 1 : 0);
   std::replace(name.begin(), name.end(), '@', '.');
-  return name_beside(name, ".receiving");
+  return name_beside(name, landing_ending);
 }
 
 Status check_nothing_lost(const std::string& name, const api::Value& volume) {

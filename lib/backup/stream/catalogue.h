@@ -18,6 +18,7 @@
 namespace sp::replicate {
 
 constexpr char origin_tag[] = "sp-origin", token_tag[] = "sp-receive";
+constexpr char landing_ending[] = ".receiving";  // of the name of a volume that is being received
 
 struct Snapshot {
   VolumeId id = 0;

@@ -16,7 +16,8 @@ constexpr std::string_view name_middle = "@vc-";
 constexpr size_t stem_bytes_max = 100;  // leaves room for the slot, and for a site in front
 
 bool is_unfinished(const Row& volume) {
-  return volume.tags.contains("sp-receive") || volume.name.ends_with(".importing") ||
+  return (volume.tags.contains("sp-receive") && volume.name.ends_with(".receiving")) ||
+         volume.name.ends_with(".importing") ||
          (volume.name.starts_with('~') && volume.tags.contains("copy-of"));
 }
 

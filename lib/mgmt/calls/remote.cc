@@ -75,7 +75,7 @@ Result<std::string> wish_key(const map::Map& map, const std::string& location, c
 }
 
 struct Wanted {
-  std::string key, id, name, template_name;  // `id`: "~GLOBALID"
+  std::string location, key, id, name, template_name;  // `id`: "~GLOBALID"
   std::map<std::string, std::string> tags;
 };
 
@@ -85,7 +85,9 @@ Result<Wanted> read_wanted(Context& context, NameKind kind) {
   fields.require("remoteId");
   if (kind == NameKind::volume) fields.require("name");
   const auto location = fields.text("remoteLocation"), id = fields.text("remoteId");
-  Wanted wanted{.name = fields.name("name", kind).value_or(""), .tags = fields.tags("tags")};
+  Wanted wanted{.location = location.value_or(""),
+                .name = fields.name("name", kind).value_or(""),
+                .tags = fields.tags("tags")};
   if (fields.boolean("export").value_or(false))
     fields.fault("export: only the other site can export its snapshots (SnapshotExport there)");
   if (const Policy policy(fields); !policy.empty())
@@ -110,8 +112,26 @@ std::string fetch_wish(const Wanted& wanted, bool is_for_snapshot) {
   return json.end_object().take();
 }
 
+// A cluster that was set up again gives out ids a second time. So a snapshot that was taken here
+// is the one at the site only if it has gone there.
+bool stands_for_copy_at(const map::Volume& snapshot, const std::string& location) {
+  return snapshot.tags.contains(site_tag::origin) || is_shared_with(snapshot, location);
+}
+
+// Code::not_found: the site has to be asked.
+Result<const map::Volume*> known_here(Context& context, const Wanted& wanted) {
+  auto found = context.snapshot(wanted.id);
+  if (!found.ok() || stands_for_copy_at(**found, wanted.location)) return found;
+  for (const map::Volume* const copy : copies_of(context.map(), wanted.id.substr(1)))
+    if (is_shared_with(*copy, wanted.location))
+      return context.snapshot("~" + global_id(context.map(), copy->id));
+  return Error(Code::not_found, wanted.id + " is not here");
+}
+
 void clone_wanted(Context& context, const Wanted& wanted) {
-  const auto snapshot = context.snapshot(wanted.id);
+  auto snapshot = known_here(context, wanted);
+  // The run has fetched nothing, because the original is here.
+  if (!snapshot.ok()) snapshot = context.snapshot(wanted.id);
   if (!snapshot.ok()) return context.fail(snapshot.error());
   const map::CloneVolume clone{.snapshot = (*snapshot)->id,
                                .name = wanted.name,
@@ -150,10 +170,10 @@ Result<Wishes> read_expiries(Context& context) {
 
 Result<std::string> remote_snapshots(const map::Map& map) {
   SP_TRY(const Sites sites, sites_in(map));
-  std::map<std::string, std::string> local;  // names, by the id of the origin
+  std::multimap<std::string, const map::Volume*> local;  // by the id of the origin
   for (const auto& [id, row] : map.volumes)
     if (map::is_snapshot(map, id) && !map::is_in_trash(map, id))
-      local[global_id_of(identity_of(map, row))] = shown_name(map, row);
+      local.emplace(global_id_of(identity_of(map, row)), &row);
   Json json;
   json.begin_object().key("snapshots").begin_array();
   for (const auto& [location, text] : pairs_in(map, copies_bucket)) {
@@ -167,8 +187,10 @@ Result<std::string> remote_snapshots(const map::Map& map) {
     for (const Value& row : heard["snapshots"].elements()) {
       json.begin_object().put("location", location);
       for (const auto& [key, value] : row.members()) json.key(key).raw(to_json(value));
-      if (const auto own = local.find(row["remoteId"].text_or_empty()); own != local.end())
-        json.put("localSnapshot", own->second);
+      const map::Volume* own = nullptr;
+      for (auto [at, end] = local.equal_range(row["remoteId"].text_or_empty()); at != end; ++at)
+        if (stands_for_copy_at(*at->second, location)) own = at->second;
+      if (own != nullptr) json.put("localSnapshot", shown_name(map, *own));
       json.end_object();
     }
   }
@@ -183,17 +205,23 @@ void snapshots_remote_list(const ContextPtr& context) {
 void snapshot_from_remote(const ContextPtr& context) {
   const auto wanted = read_wanted(*context, NameKind::snapshot);
   if (!wanted.ok()) return context->fail(wanted.error());
-  if (const auto here = context->snapshot(wanted->id); here.ok())
-    return context->fail(names::exists, fmt::format("{} is here already, as '{}'", wanted->id,
-                                                    shown_name(context->map(), **here)));
+  const auto refuse = [id = wanted->id](Context& call, const map::Volume& here) {
+    call.fail(names::exists,
+              fmt::format("{} is here already, as '{}'", id, shown_name(call.map(), here)));
+  };
+  if (const auto here = known_here(*context, *wanted); here.ok()) return refuse(*context, **here);
   wish_for(context, {{wanted->key, fetch_wish(*wanted, true)}},
-           [](Context& over) { over.reply_ok(); });
+           [refuse, wanted = *wanted](Context& over) {
+             const auto original = over.snapshot(wanted.id);
+             const bool is_fetched = known_here(over, wanted).ok() || !original.ok();
+             is_fetched ? over.reply_ok() : refuse(over, **original);
+           });
 }
 
 void volume_from_remote(const ContextPtr& context) {
   const auto wanted = read_wanted(*context, NameKind::volume);
   if (!wanted.ok()) return context->fail(wanted.error());
-  if (context->snapshot(wanted->id).ok()) return clone_wanted(*context, *wanted);
+  if (known_here(*context, *wanted).ok()) return clone_wanted(*context, *wanted);
   wish_for(context, {{wanted->key, fetch_wish(*wanted, false)}},
            [wanted = *wanted](Context& over) { clone_wanted(over, wanted); });
 }

@@ -161,12 +161,21 @@ Status check_same_care(const map::Map& map, const map::Manifest& manifest,
                        const std::string& config, const Value& templates) {
   SP_TRY(const care::Config theirs, care_config_of(config));
   SP_TRY(const care::Config ours, care_config_of(care_text_of(map)));
+  const bool has_points = std::ranges::any_of(manifest.rows, [](const map::MovedRow& row) {
+    return row.is_snapshot && row.tags.contains(care::tag::slot);
+  });
   for (size_t i = 0; i < templates.elements().size() && i < manifest.rows.size(); ++i) {
     const map::MovedRow& row = manifest.rows[i];
     const std::string name = policy_name_for(theirs, row, templates.elements()[i].text_or_empty());
     const care::Policy* const wanted = theirs.find(name);
-    if (wanted == nullptr || wanted->every_s == 0) continue;
     const care::Policy* const here = ours.find(policy_name_for(ours, row, row.template_name));
+    if (wanted == nullptr || wanted->every_s == 0) {
+      if (here == nullptr || here->every_s == 0 || !has_points) continue;
+      return Error(Code::refused,
+                   fmt::format("no policy deletes the recovery points of '{}' now, and one would "
+                               "here; give VolumeCare the same settings in both members",
+                               shown_name(row)));
+    }
     if (here == nullptr || *here != *wanted ||
         entity_with(row.tags, "", ours) != entity_with(row.tags, "", theirs))
       return Error(Code::refused,

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "cluster/map/replica.h"
@@ -24,14 +25,23 @@ class Drain {
       if (!move["to"].is_null()) handled_.insert(move["volume"].text_or_empty());
     SP_TRY(const api::Value volumes, remote_.get("VolumesList"));
     SP_TRY(const api::Value snapshots, remote_.get("SnapshotsList"));
-    for (const api::Value& row : volumes.elements())
-      if (!handled_.contains(row["name"].text_or_empty())) SP_CHECK(send(row, false));
+    leaving_ = handled_;
+    note_clones(volumes, snapshots);
+    // The newest first, so that clones are under way before their images are looked at.
+    std::map<int64_t, const api::Value*, std::greater<>> rows;
+    std::set<std::string> families;
+    for (const api::Value& row : volumes.elements()) {
+      rows[row["visibleVolumeId"].integer_or_zero()] = &row;
+      families.insert(row["name"].text_or_empty());
+    }
     // The others go along with their volumes, and replicas are deleted with their last clones.
-    for (const api::Value& row : snapshots.elements()) {
+    for (const api::Value& row : snapshots.elements())
       if (row["tags"][map::replica_tag].is_null() &&
-          !handled_.contains(row["name"].text_or_empty()) &&
-          !handled_.contains(row["onVolume"].text_or_empty()))
-        SP_CHECK(send(row, true));
+          !families.contains(row["onVolume"].text_or_empty()))
+        rows[row["visibleVolumeId"].integer_or_zero()] = &row;
+    for (const auto& [serial, row] : rows) {
+      const std::string name = (*row)["name"].text_or_empty();
+      if (!handled_.contains(name)) SP_CHECK(send_unless_needed(*row, !families.contains(name)));
     }
     if (handled_.empty()) fmt::print("'{}' has no volumes and no snapshots\n", values_.name);
     SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport"));
@@ -70,6 +80,35 @@ class Drain {
     return {};
   }
 
+  // For each image, the volumes that stand on it. A snapshot of a volume counts as that volume.
+  void note_clones(const api::Value& volumes, const api::Value& snapshots) {
+    std::set<std::string> names;
+    for (const api::Value& row : volumes.elements()) names.insert(row["name"].text_or_empty());
+    std::map<std::string, const api::Value*> by_name;
+    for (const api::Value& row : snapshots.elements()) by_name[row["name"].text_or_empty()] = &row;
+    for (const api::Value& volume : volumes.elements()) {
+      const std::string name = volume["name"].text_or_empty();
+      for (auto below = by_name.find(volume["parentName"].text_or_empty()); below != by_name.end();
+           below = by_name.find((*below->second)["parentName"].text_or_empty())) {
+        const std::string on = (*below->second)["onVolume"].text_or_empty();
+        if (on != name) clones_[names.contains(on) ? on : below->first].insert(name);
+      }
+    }
+  }
+
+  // A clone shares the blocks of its image at the destination only if the image is not leaving.
+  Status send_unless_needed(const api::Value& row, bool is_snapshot) {
+    const std::string name = row["name"].text_or_empty();
+    const auto is_leaving = [this](const std::string& clone) { return leaving_.contains(clone); };
+    if (std::ranges::none_of(clones_[name], is_leaving)) return send(row, is_snapshot);
+    handled_.insert(name);
+    leaving_.insert(name);
+    const int code = remote_.failed(
+        Error(Code::transient, name + " waits until its clones have left: then drain again"));
+    if (code_ == exit_done) code_ = code;
+    return {};
+  }
+
   // Their hosts know the portals of this member.
   Status name_what_stays(const char* call, const char* kind, const char* command) {
     SP_TRY(const api::Value rows, remote_.get(call));
@@ -102,8 +141,11 @@ class Drain {
         constexpr int64_t copies = 3;
         destination.free_bytes -= (*begun)["bytes"].integer_or_zero() * copies;
         std::string names = name;
-        for (const api::Value& other : (*begun)["volumes"].elements())
+        leaving_.insert(name);
+        for (const api::Value& other : (*begun)["volumes"].elements()) {
+          leaving_.insert(other.text_or_empty());
           if (handled_.insert(other.text_or_empty()).second) names += ", " + other.text_or_empty();
+        }
         fmt::print("{} {} to '{}'\n", values_.dry_run ? "would do: move" : "moving", names,
                    destination.name);
         return {};
@@ -120,6 +162,8 @@ class Drain {
   const SystemValues& values_;
   std::vector<Destination> destinations_;
   std::set<std::string> handled_;
+  std::set<std::string> leaving_;  // of these: they move, or wait for their clones
+  std::map<std::string, std::set<std::string>> clones_;
   int code_ = exit_done;
 };
 

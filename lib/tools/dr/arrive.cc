@@ -229,6 +229,11 @@ Result<Choice> choose_as_asked(const care::Estate& estate, const Ledger& ledger,
     if (member.point->may_lack_data())
       warn(fmt::format("the point of {} may lack blocks, because its template has lost data",
                        member.entity));
+  for (const std::string& entity : choice.split) {
+    if (!v.partial)
+      return refusal({split_text(entity)}, "nothing was done: --partial starts it with these");
+    warn(split_text(entity));
+  }
   if (choice.missing.empty() || v.partial) return choice;
   for (std::string& what : choice.missing) what += " has no whole point here";
   return refusal(choice.missing, "nothing was done: --partial goes on with the others");

@@ -70,6 +70,29 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
   return newest;
 }
 
+// Each member of a system takes points of its part of a machine, in the same slots. Two machines
+// that have had one name in one cluster never share a slot.
+bool is_split(const care::Estate& estate, const care::Point& chosen) {
+  const std::vector<const care::Point*> all = care::all_points(estate, chosen.entity);
+  const care::VolumeSet volumes = care::volumes_of(chosen);
+  std::set<std::string_view> slots;
+  for (const care::Point* const point : all)
+    if (point->site == chosen.site && volumes.overlaps(care::volumes_of(*point)))
+      slots.insert(point->slot);
+  for (auto at = estate.points.lower_bound({chosen.entity, chosen.site});
+       at != estate.points.end() && at->first.entity == chosen.entity &&
+       at->first.site == chosen.site;
+       ++at) {
+    const care::Point& last = at->second.front();
+    const bool is_other_part = !last.has_tag(care::tag::gone) && slots.contains(last.slot) &&
+                               std::ranges::none_of(at->second, [&](const care::Point& point) {
+                                 return &point == &chosen;
+                               });
+    if (is_other_part) return true;
+  }
+  return false;
+}
+
 // What the owner runs; nothing: it has not said.
 std::optional<std::set<std::string>> running_there(const care::Estate& estate,
                                                    const Ledger& ledger) {
@@ -136,11 +159,16 @@ Choice choose(const care::Estate& estate, const Ledger& ledger, const std::strin
     missing.erase(entity);
     for (const std::string& selector : selectors_of(ledger.plan, entity, point->snapshots))
       missing.erase(selector);
+    if (is_split(estate, *point)) choice.split.push_back(entity);
     choice.members.push_back({entity, *group, nullptr, point});
   }
   choice.missing.assign(missing.begin(), missing.end());
   put_in_order(choice.members);
   return choice;
+}
+
+std::string split_text(const std::string& entity) {
+  return entity + " has its volumes in several members, and its point has only those of one";
 }
 
 Members points_tagged(const care::Estate& estate, const Ledger& ledger, const std::string& key,

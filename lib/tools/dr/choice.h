@@ -30,11 +30,13 @@ struct Choice {
   Members members;                   // each with a point
   std::vector<std::string> missing;  // that the plan means, and of which there is none
   std::vector<std::string> gone;     // that have one, and that the owner does not run any more
+  std::vector<std::string> split;    // members whose point has only some of their volumes
 };
 // Of each entity the newest whole point: of the highest term, and there by serial. So what an old
 // site took or sent after it was superseded never wins. `until`: as time_text(); empty: any.
 Choice choose(const care::Estate& estate, const Ledger& ledger, const std::string& until = "",
               bool with_gone = false);
+std::string split_text(const std::string& entity);
 // The points, of here or of the other site, that have a snapshot with this tag.
 Members points_tagged(const care::Estate& estate, const Ledger& ledger, const std::string& key,
                       const std::string& value);

@@ -57,6 +57,9 @@ std::vector<std::string> point_problems(const care::Estate& estate, const Ledger
       problems.push_back(fmt::format("the newest point of {} at {} is {} old", cover.entity,
                                      standby, care::age_text(now_s - *cover.time_s)));
   }
+  if (!runs_here(ledger))
+    for (const std::string& entity : choose(estate, ledger).split)
+      problems.push_back(split_text(entity));
   return problems;
 }
 

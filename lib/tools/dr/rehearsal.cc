@@ -15,6 +15,8 @@ namespace {
 constexpr char test_plan_tag[] = "sp-test", test_entity_tag[] = "sp-test-of",
                test_group_tag[] = "sp-test-group";
 
+constexpr char test_ending[] = "-drtest";
+
 // In the order in which they start.
 Result<std::vector<Machine>> test_machines(Site& site) {
   SP_TRY(const api::Value list,
@@ -24,6 +26,7 @@ Result<std::vector<Machine>> test_machines(Site& site) {
   for (const api::Value& value : list.elements()) {
     const care::Row row = care::row_of(value);
     if (row.tag(test_plan_tag) != site.name()) continue;
+    if (!row.name.ends_with(test_ending)) continue;  // somebody has renamed it, to keep it
     const std::string entity = care::entity_from_tag(row.tag(test_entity_tag));
     const std::string group(row.tag(test_group_tag));
     Machine& machine = found[{std::ranges::find(groups, group) - groups.begin(), entity}];
@@ -57,7 +60,7 @@ Status begin_test(Site& site, const Members& members) {
       if (name.empty()) name = snapshot.tag(care::tag::volume);
       const auto clone = [&](const care::Row& row) {
         return site.cluster().change(
-            keeper::clone_snapshot(row, replicate::name_beside(name, "-drtest"), tags));
+            keeper::clone_snapshot(row, replicate::name_beside(name, test_ending), tags));
       };
       SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
     }

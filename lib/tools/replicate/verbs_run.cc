@@ -156,9 +156,7 @@ Status fetch(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto station, Station::open(remote, "sp-replicate fetch"));
   SP_TRY(const auto caller, station->connect(v.site));
   SP_TRY(const std::vector<care::Row> rows, snapshots_meant(*station, *caller, v));
-  const auto here = [&](const care::Row& row) {
-    return station->home().snapshot(std::string(row.tag(api::site_tag::origin)), "");
-  };
+  const auto here = [&](const care::Row& row) { return station->home().same_as(row); };
   std::vector<bool> was_here;
   was_here.reserve(rows.size());
   for (const care::Row& row : rows) was_here.push_back(here(row) != nullptr);

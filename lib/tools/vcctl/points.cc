@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/sections.h"
@@ -89,14 +91,24 @@ Status check_name_free(const care::Estate& estate, const std::string& name, cons
   return {};
 }
 
-// The volume that the snapshot was taken of, whichever entity has it today; null: it is deleted.
-const care::Row* living_volume_of(const care::Estate& estate, const care::Row& snapshot) {
+// The volume that the snapshot was taken of, whichever entity or member has it today. A member that
+// does not answer is no reason to refuse a restore.
+std::optional<care::Row> living_volume_of(Cluster& cluster, const care::Estate& estate,
+                                          const care::Row& snapshot) {
   const care::VolumeMark mark = care::mark_of_snapshot(snapshot);
+  const auto is_it = [&mark](const care::Row& volume) {
+    return care::key_of(volume) == mark.key && care::is_same(care::mark_of_volume(volume), mark);
+  };
   for (const auto& [key, entity] : estate.entities)
     for (const care::Row& volume : entity.volumes)
-      if (care::key_of(volume) == mark.key && care::is_same(care::mark_of_volume(volume), mark))
-        return &volume;
-  return nullptr;
+      if (is_it(volume)) return volume;
+  for (const std::string& name : {"~" + mark.key, care::volume_name_of(snapshot)}) {
+    if (name.empty()) continue;
+    const auto found = cluster.call(keeper::get("MultiCluster/Volume/" + api::path_part(name)));
+    if (!found.ok() || found->elements().empty()) continue;
+    if (care::Row volume = care::row_of(found->elements().front()); is_it(volume)) return volume;
+  }
+  return std::nullopt;
 }
 
 // All volumes of an entity go back to a point, or none. Each has a tag meanwhile, so that no point
@@ -119,8 +131,10 @@ class Reverting {
                    fmt::format("point {} has none of the volumes of {}, so it is of another "
                                "machine with that name: 'sp-vcctl clone' makes volumes of it",
                                care::time_text(chosen_.point->time_s), chosen_.shown));
+    std::set<std::string_view> keys;
     for (const care::Row& volume : volumes_) {
-      if (volume.tags.contains(care::tag::moving))
+      const bool has_twin = !keys.insert(care::key_of(volume)).second;
+      if (has_twin || volume.tags.contains(care::tag::moving))
         return Error(Code::refused, chosen_.shown + ": " + chosen_.alive->problem);
       if (chosen_.view.estate.attached.contains(volume.global_id))
         return Error(
@@ -134,7 +148,7 @@ class Reverting {
     for (const care::Row* const snapshot : snapshots_) {
       if (volume_of(*snapshot) != nullptr) continue;
       // A second volume with its identity would have its recovery points taken for the first one's.
-      if (const care::Row* const left = living_volume_of(chosen_.view.estate, *snapshot))
+      if (const auto left = living_volume_of(cluster_, chosen_.view.estate, *snapshot))
         return Error(Code::exists,
                      fmt::format("volume {} of that point has left {}: give it the tags of that "
                                  "machine again, or use 'sp-vcctl clone'",
@@ -145,18 +159,22 @@ class Reverting {
     return {};
   }
 
-  // Returns the slot of the point that has what was before; empty: none was taken.
+  // Returns the slot of the point that has what was before; empty: there is none from this run.
   Result<std::string> execute() {
     const bool begun = std::ranges::any_of(
         volumes_, [](const care::Row& row) { return row.tags.contains(care::tag::reverting); });
     care::Take before;
-    if (!begun && !volumes_.empty()) {
+    // Also when it goes on: the machine may have run since the interruption.
+    if (!volumes_.empty()) {
       SP_TRY(before, cluster_.take_now(chosen_.view, *chosen_.alive, {}, before_revert_kept_s));
     }
+    if (begun)
+      warn(fmt::format("for 7 days point {} has what the volumes held after the unfinished revert",
+                       before.slot));
     const Status status = forward();
     if (status.ok()) {
       SP_CHECK(mark(""));
-      return before.slot;
+      return begun ? "" : before.slot;
     }
     if (!begun && status.error().code() != Code::timed_out && back(before).ok())
       return Error(status.error()).with("nothing was reverted");
@@ -254,14 +272,19 @@ Status check_forgettable(const Chosen& chosen, const care::Point& point) {
 }
 
 // The volumes of a machine may live on under other tags.
-Status check_all_deleted(const Chosen& chosen, const std::vector<const care::Point*>& points) {
-  for (const care::Point* const point : points)
-    for (const care::Row& snapshot : point->snapshots)
-      if (const care::Row* const volume = living_volume_of(chosen.view.estate, snapshot))
+Status check_all_deleted(Cluster& cluster, const Chosen& chosen,
+                         const std::vector<const care::Point*>& points) {
+  std::set<std::string_view> checked;
+  for (const care::Point* const point : points) {
+    for (const care::Row& snapshot : point->snapshots) {
+      if (!checked.insert(snapshot.tag(care::tag::volume)).second) continue;
+      if (const auto volume = living_volume_of(cluster, chosen.view.estate, snapshot))
         return Error(
             Code::refused,
             fmt::format("{} has points of volume {}, which still exists: name points one by one",
                         chosen.shown, care::shown_volume(*volume)));
+    }
+  }
   return {};
 }
 
@@ -275,7 +298,7 @@ Status forget_points(Cluster& cluster, const Values& v) {
     return Error(Code::refused, chosen.shown +
                                     " has volumes here: name points one by one, or change its "
                                     "policy; the ~ID of a volume names an earlier machine");
-  if (all) SP_CHECK(check_all_deleted(chosen, points));
+  if (all) SP_CHECK(check_all_deleted(cluster, chosen, points));
   for (const care::Point* const point : points) SP_CHECK(check_forgettable(chosen, *point));
   Told told{all ? "and all its others went to the trash" : "went to the trash", points[0]->time_s,
             points[0]->slot};

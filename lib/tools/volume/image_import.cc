@@ -80,9 +80,11 @@ Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
 }
 
 void Importer::begin(client::Standalone& attached) {
-  auto grow = [&attached, this](uint64_t size_bytes, Callback<void(Status)> done) {
+  const map::Volume* const row = attached.member().map().find_volume(volume.name());
+  if (row == nullptr) return work->end(Error(Code::not_found, volume.name() + " was renamed"));
+  auto grow = [&attached, id = row->id](uint64_t size_bytes, Callback<void(Status)> done) {
     map::UpdateVolume update;
-    update.volume = attached.member().map().find_volume(volume.name())->id;
+    update.volume = id;
     update.size_bytes = rounded_up(2 * size_bytes, size_step);
     attached.member().command(
         update, [done = std::make_shared<Callback<void(Status)>>(std::move(done))](

@@ -25,7 +25,7 @@ Status ImportVolume::make(uint64_t size_bytes) {
                              "by 'sp-volume delete {0} {0}' first",
                              name_));
   if (!created.ok()) return created.error();
-  made_ = true;
+  id_ = "~" + (*created)["globalId"].text_or_empty();
   return {};
 }
 
@@ -33,12 +33,12 @@ Status ImportVolume::finish(uint64_t size_bytes) {
   api::Json json;
   json.begin_object().put_number("size", size_bytes).put_boolean("shrinkOk", true);
   json.put("rename", values_.name).end_object();
-  return cli::checked(remote_.post("VolumeUpdate/" + api::path_part(name_), json.take()));
+  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.take()));
 }
 
 int ImportVolume::remove(int code) {
-  if (!made_) return code;
-  const Status gone = remote_.remove_leftover(name_);
+  if (id_.empty()) return code;
+  const Status gone = remote_.remove_leftover(id_);
   if (!gone.ok()) remote_.failed(gone.error());
   return code;
 }

@@ -20,7 +20,7 @@ class ImportVolume {
   cli::Remote& remote_;
   const ImageValues& values_;
   const std::string name_;
-  bool made_ = false;
+  std::string id_;  // "~GLOBALID" once it is made: another volume may get its name meanwhile
 };
 
 }  // namespace sp::replicate

@@ -34,6 +34,7 @@ Result<uint64_t> LandingVolume::land(const Head& head) {
     return Error(Code::exists, fmt::format("snapshot '{}' exists already", values_.snapshot));
   SP_TRY(const api::Value rows, remote_.get("SnapshotsList", snapshot_members()));
   SP_TRY(const Landing landing, replicate::land(head, values_.snapshot, there, rows));
+  id_ = "~" + there["globalId"].text_or_empty();
   if (!landing.is_there) SP_CHECK(make(head, landing.base));
   // A clone has the size of its base at first, also when its receiver ended before it was changed.
   const auto size = static_cast<uint64_t>(there["size"].integer_or_zero());
@@ -53,23 +54,23 @@ Status LandingVolume::make(const Head& head, const std::string& base) {
   json.key("tags").begin_object();
   json.put(token_tag, Token{head.snapshot, head.base, 0}.text()).end_object();
   const auto made = remote_.post("VolumeCreate", json.end_object().take());
-  if (made.ok()) return {};
-  return Error(made.error()).with("make a volume to receive in (--template says of which kind)");
+  if (!made.ok())
+    return Error(made.error()).with("make a volume to receive in (--template says of which kind)");
+  id_ = "~" + (*made)["globalId"].text_or_empty();
+  return {};
 }
 
 // The base may be smaller, or larger: what was behind the end is in the stream when it is needed.
 Status LandingVolume::resize(uint64_t size_bytes) {
   api::Json json;
   json.begin_object().put_number("size", size_bytes).put_boolean("shrinkOk", true);
-  return cli::checked(
-      remote_.post("VolumeUpdate/" + api::path_part(name_), json.end_object().take()));
+  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.end_object().take()));
 }
 
 Status LandingVolume::mark(const Token& token) {
   api::Json json;
   json.begin_object().key("tags").begin_object().put(token_tag, token.text()).end_object();
-  return cli::checked(
-      remote_.post("VolumeUpdate/" + api::path_part(name_), json.end_object().take()));
+  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.end_object().take()));
 }
 
 int LandingVolume::print_mark() {
@@ -85,18 +86,20 @@ int LandingVolume::print_mark() {
 
 Status LandingVolume::become_snapshot(const Head& head) {
   SP_TRY(const bool taken, is_taken(head));
+  SP_TRY(const api::Value there, find());
+  if ("~" + there["globalId"].text_or_empty() != id_)
+    return Error(Code::not_found, fmt::format("'{}' was renamed or deleted meanwhile", name_));
   if (!taken) {
-    SP_TRY(const api::Value there, find());
     SP_CHECK(check_nothing_lost(values_.snapshot, there));
     SP_CHECK(take_snapshot(head));
   }
-  return remote_.remove_leftover(name_);
+  return remote_.remove_leftover(id_);
 }
 
 Status LandingVolume::take_snapshot(const Head& head) {
   api::Json json;
   json.begin_object().key("volumes").begin_array().begin_object();
-  json.put("volume", name_).put("name", values_.snapshot).end_object().end_array();
+  json.put("volume", id_).put("name", values_.snapshot).end_object().end_array();
   auto tags = head.tags;
   // A copy is no recovery point: retention would judge it, and delete it.
   std::erase_if(tags, [](const auto& tag) { return tag.first.starts_with("vc-"); });

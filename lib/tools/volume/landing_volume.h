@@ -30,6 +30,7 @@ class LandingVolume {
   cli::Remote& remote_;
   const StreamValues& values_;
   const std::string name_;
+  std::string id_;  // "~GLOBALID" after land(): another volume may get its name meanwhile
 };
 
 }  // namespace sp::replicate

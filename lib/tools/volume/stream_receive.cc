@@ -79,11 +79,13 @@ void Arriving::land(cli::Daemon& daemon) {
 }
 
 void Arriving::receive(client::Standalone& attached) {
+  const map::Volume* const row = attached.member().map().find_volume(volume.name());
+  if (row == nullptr) return work->end(Error(Code::not_found, volume.name() + " was renamed"));
   receiving =
       std::make_unique<Receiving>(work->host(), *reader, attached.volume(),
                                   [this](Status received) { work->end(std::move(received)); });
   marking = std::make_unique<io::Timer>(work->host().reactor);
-  keep_mark(attached.member(), attached.member().map().find_volume(volume.name())->id);
+  keep_mark(attached.member(), row->id);
 }
 
 void Arriving::keep_mark(member::Member& member, VolumeId id) {

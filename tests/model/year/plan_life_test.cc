@@ -1,10 +1,8 @@
 // A plan of sp-dr(8) while its volumes are renamed, deleted, restored and frozen.
 #include <doctest/doctest.h>
 
-#include "model/year/silence.h"
 #include "model/year/two_sites.h"
 #include "tools/replicate/verbs.h"
-#include "tools/vcctl/verbs.h"
 
 namespace sp::year {
 namespace {
@@ -12,17 +10,6 @@ namespace {
 constexpr char in_shop[] = R"("app":"shop")";
 constexpr char first_machine[] = R"("app":"shop","vmid":"1")";
 constexpr char second_machine[] = R"("app":"shop","vmid":"2")";
-
-bool mentions(const Status& status, const std::string& words) {
-  return trouble(status).find(words) != std::string::npos;
-}
-
-void restore(ModelSite& site, const std::string& entity, const std::string& point) {
-  const Status status =
-      (Silence(), vcctl::revert(site, {.entity = entity, .point = point, .yes = true}));
-  REQUIRE_EQ(trouble(status), "");
-  site.cluster.settle(true);
-}
 
 // The fail-over ends after it has made one volume.
 void interrupt_fail_over(TwoSites& sites) {
@@ -43,7 +30,7 @@ TEST_CASE("a fail-over takes the newest point of a machine whose volumes no plan
   std::string disk = "web";
   SUBCASE("it was restored from a point of the first term") {
     sites.post(sites.berlin, "VolumeDelete/web");
-    restore(sites.berlin, "vmid=1", first);
+    REQUIRE_EQ(trouble(sites.revert(sites.berlin, "vmid=1", first)), "");
   }
   SUBCASE("its disk was replaced") {
     sites.create(sites.berlin, disk = "new", first_machine);
@@ -78,7 +65,7 @@ TEST_CASE("a switch does not leave a renamed volume behind, unless it is told to
   for (const char* const name : {"web", "db"}) sites.create(sites.berlin, name);
   sites.switch_to(sites.rome);
   sites.post(sites.rome, "VolumeUpdate/web", R"({"rename":"web2"})");
-  REQUIRE(mentions(sites.switch_to(sites.berlin, sites.rome), "web2 would stay behind"));
+  REQUIRE(fails_with(sites.switch_to(sites.berlin, sites.rome), "web2 would stay behind"));
   CHECK(sites.read(sites.rome, "db") == 1);
   CHECK_EQ(trouble(sites.switch_to(sites.berlin, sites.rome, {.partial = true})), "");
   CHECK(sites.read(sites.rome, "db") == 0);
@@ -99,7 +86,7 @@ TEST_CASE("a switch is refused while a copy at the other site is known to be bad
   sites.create(sites.berlin, "web", first_machine);
   const std::string key = station::bad_copies_key("rome");
   sites.store(sites.berlin, station::state_bucket, {{key, R"({"vmid:1":"it differs"})"}});
-  REQUIRE(mentions(sites.switch_to(sites.rome, sites.berlin), "it differs"));
+  REQUIRE(fails_with(sites.switch_to(sites.rome, sites.berlin), "it differs"));
   sites.store(sites.berlin, station::state_bucket, {{key, R"({"vmid:9":"it differs"})"}});
   sites.switch_to(sites.rome);
 }
@@ -120,7 +107,7 @@ TEST_CASE("an interrupted fail-over notices that one of its points was deleted")
   const std::string slot = sites.send_points(sites.berlin);
   interrupt_fail_over(sites);
   sites.post(sites.rome, "SnapshotDelete/berlin:web@vc-" + slot);
-  CHECK(mentions(sites.fail_over(sites.rome), "--partial"));
+  CHECK(fails_with(sites.fail_over(sites.rome), "--partial"));
   CHECK_EQ(trouble(sites.fail_over(sites.rome, {.partial = true})), "");
   CHECK(sites.read(sites.rome, "db") == 1);
 }
@@ -148,7 +135,7 @@ TEST_CASE("a machine that was restored from the last point of a switch can switc
   for (const auto& [id, row] : sites.rome.cluster.map().volumes)
     if (row.tags.contains("vc-final")) last = row.tags.at(care::tag::slot);
   sites.post(sites.rome, "VolumeDelete/web");
-  restore(sites.rome, "vmid=1", "berlin:" + last);
+  REQUIRE_EQ(trouble(sites.revert(sites.rome, "vmid=1", "berlin:" + last)), "");
   sites.switch_to(sites.berlin);
   CHECK(sites.read(sites.berlin, "web") == 1);
 }
@@ -159,8 +146,33 @@ TEST_CASE("a fail-over is refused before it begins if a snapshot has the name of
   sites.send_points(sites.berlin);
   sites.create(sites.rome, "web");
   sites.post(sites.rome, "VolumeFreeze/web");
-  CHECK(mentions(sites.fail_over(sites.rome), "the name web is taken"));
+  CHECK(fails_with(sites.fail_over(sites.rome), "the name web is taken"));
   CHECK(dr::state_text(dr::Site::open(sites.rome, sites.plan)->ledger()) == "standby");
+}
+
+TEST_CASE("a test of a plan leaves a clone alone that was renamed") {
+  TwoSites sites("volume:web");
+  sites.create(sites.berlin, "web");
+  sites.send_points(sites.berlin);
+  REQUIRE_EQ(trouble(sites.rehearse(sites.rome, {.keep = true})), "");
+  sites.post(sites.rome, "VolumeUpdate/web-drtest", R"({"rename":"rescued"})");
+  CHECK_EQ(trouble(sites.rehearse(sites.rome)), "");
+  CHECK(sites.read(sites.rome, "rescued") == 1);
+  CHECK(sites.read(sites.rome, "web-drtest") == 0);
+}
+
+TEST_CASE("a fail-over does not start half of a machine that is split over two members") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "root", first_machine);
+  sites.create(sites.potsdam, "data", first_machine);
+  sites.pass(std::chrono::seconds(10));
+  const std::string slot = sites.take_points(sites.berlin);
+  sites.pass(std::chrono::seconds(1));
+  REQUIRE(sites.take_points(sites.potsdam) == slot);
+  for (ModelSite* const member : {&sites.berlin, &sites.potsdam})
+    REQUIRE_EQ(trouble(sites.send(*member)), "");
+  CHECK(fails_with(sites.fail_over(sites.rome), "in several members"));
+  CHECK_EQ(trouble(sites.fail_over(sites.rome, {.partial = true})), "");
 }
 
 }  // namespace

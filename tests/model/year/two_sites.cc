@@ -4,22 +4,29 @@
 #include <fmt/format.h>
 
 #include "backup/volumecare/site_config.h"
+#include "model/year/model_mover.h"
 #include "model/year/silence.h"
+#include "tools/vcctl/verbs.h"
 
 namespace sp::year {
 
 namespace {
 
-constexpr ClusterId berlin_id = 0xbe41, rome_id = 0x403e;
+constexpr ClusterId berlin_id = 0xbe41, rome_id = 0x403e, potsdam_id = 0x907d;
 
 }  // namespace
 
 std::string trouble(const Status& status) { return status.ok() ? "" : status.error().message(); }
 
+bool fails_with(const Status& status, const std::string& words) {
+  return trouble(status).find(words) != std::string::npos;
+}
+
 TwoSites::TwoSites(const std::string& selectors, const std::string& groups)
     : berlin(calendar_, remote_, "berlin", "berlin", berlin_id),
-      rome(calendar_, remote_, "rome", "rome", rome_id) {
-  for (ModelSite* const site : {&berlin, &rome}) {
+      rome(calendar_, remote_, "rome", "rome", rome_id),
+      potsdam(calendar_, remote_, "potsdam", "berlin", potsdam_id) {
+  for (ModelSite* const site : {&berlin, &rome, &potsdam}) {
     const std::string& other = other_than(*site).name;
     post(*site, "PlacementGroupUpdate/all", R"({"addDisks":[1,2,3]})");
     post(*site, "VolumeTemplateCreate",
@@ -30,10 +37,14 @@ TwoSites::TwoSites(const std::string& selectors, const std::string& groups)
             fmt::format("[volumecare]\nmode = primary_backup\nremote = {}\n{}[template:all]\n"
                         "policy = gold\n[policy:gold]\nevery = 1h\nlast = 100\n",
                         other, own)}});
+    const std::string ids =
+        site != &rome ? api::location_id(rome_id)
+                      : api::location_id(berlin_id) + "\nmembers = " + api::location_id(potsdam_id);
     store(*site, api::sites_bucket,
           {{other, fmt::format("[site:{}]\nid = {}\nvia = pipe\naccept = *\ntemplate = all\n",
-                               other, api::location_id(site == &berlin ? rome_id : berlin_id))}});
+                               other, ids)}});
   }
+  join_members(berlin.cluster, potsdam.cluster);
   set_plan("shop", selectors);
 }
 
@@ -74,16 +85,36 @@ uint64_t TwoSites::read(ModelSite& site, const std::string& name) {
   return row == nullptr ? 0 : site.cluster.first_block_of(row->id).stamp;
 }
 
-std::string TwoSites::send_points(ModelSite& from) {
-  calendar_.leapt_ms += 3'600'000;
-  const auto view = from.look();
+std::string TwoSites::take_points(ModelSite& at) {
+  const auto view = at.look();
   std::string slot;
-  for (const auto& [name, entity] : view->estate.entities)
-    slot = from.take_now(*view, entity)->slot;
-  const auto peer = from.dial(other_than(from));
-  REQUIRE_EQ(trouble((*peer)->talk_of_terms()), "");
-  REQUIRE_EQ(trouble((*peer)->send({}).status()), "");
+  for (const auto& [name, entity] : view->estate.entities) {
+    care::Take take = care::take_of(view->estate, entity, std::to_string(calendar_.now_s() / 60),
+                                    calendar_.now_s());
+    REQUIRE_EQ(trouble(at.change(keeper::take_point(take))), "");
+    slot = take.slot;
+  }
   return slot;
+}
+
+Status TwoSites::send(ModelSite& from) {
+  SP_TRY(const auto peer, from.dial(other_than(from)));
+  SP_CHECK(peer->talk_of_terms());
+  return peer->send({}).status();
+}
+
+std::string TwoSites::send_points(ModelSite& from) {
+  pass(std::chrono::hours(1));
+  std::string slot = take_points(from);
+  REQUIRE_EQ(trouble(send(from)), "");
+  return slot;
+}
+
+Status TwoSites::revert(ModelSite& at, const std::string& entity, const std::string& point) {
+  const Silence silence;
+  Status status = vcctl::revert(at, {.entity = entity, .point = point, .yes = true});
+  at.cluster.settle(true);
+  return status;
 }
 
 Status TwoSites::run(Status (*verb)(vcctl::Cluster&, const dr::Values&), ModelSite& at,
@@ -100,6 +131,10 @@ Status TwoSites::run(Status (*verb)(vcctl::Cluster&, const dr::Values&), ModelSi
 Status TwoSites::fail_over(ModelSite& at, dr::Values values) {
   values.fenced = "the test";
   return run(dr::failover, at, std::move(values));
+}
+
+Status TwoSites::rehearse(ModelSite& at, dr::Values values) {
+  return run(dr::test, at, std::move(values));
 }
 
 Status TwoSites::rejoin(ModelSite& at) { return run(dr::rejoin, at, {}); }

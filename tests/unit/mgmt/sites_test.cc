@@ -145,5 +145,33 @@ TEST_CASE("a call for another site is answered with what the run made of it") {
   CHECK(bench.error("POST", "SnapshotFromRemote", request) == "objectExists");
 }
 
+// A cluster that was set up again gives out the ids of its old backups a second time.
+TEST_CASE("a snapshot that a site has never got is not taken for the backup with its id") {
+  TwoSites bench;
+  bench.data("POST", "VolumeSnapshot/beta", R"({"name":"new"})");
+  const std::string id =
+      bench.data("GET", "Snapshot/new").elements().at(0)["globalId"].text_or_empty();
+  const auto restore = [&](const char* name) {
+    auto answer = bench.start(
+        "POST", "VolumeFromRemote",
+        fmt::format(R"({{"remoteLocation":"rome","remoteId":"{}","name":"{}"}})", id, name));
+    bench.settle();
+    return answer;
+  };
+  const auto parent_of = [&bench](const std::string& name) {
+    return bench.data("GET", "Volume/" + name).elements().at(0)["parentName"].text_or_empty();
+  };
+  const auto answer = restore("first");
+  REQUIRE_FALSE(answer->has_value());
+  bench.data(
+      "POST", "VolumeSnapshot/beta",
+      fmt::format(R"({{"name":"old","tags":{{"sp-origin":"{}.17","sp-from":"rome"}}}})", id));
+  bench.settle_wish("rome/fetch/" + id, "");
+  CHECK(answer->value().status == 200);
+  CHECK(parent_of("first") == "old");
+  CHECK(restore("second")->has_value());
+  CHECK(parent_of("second") == "old");
+}
+
 }  // namespace
 }  // namespace sp::api::test

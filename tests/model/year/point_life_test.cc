@@ -1,0 +1,87 @@
+// Recovery points and their copies, while volumes are renamed, restored and used in between.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "backup/stream/catalogue.h"
+#include "backup/volumecare/site_config.h"
+#include "model/year/model_mover.h"
+#include "model/year/two_sites.h"
+
+namespace sp::year {
+namespace {
+
+constexpr char of_machine[] = R"("vmid":"1")";
+
+bool has_snapshot_with(ModelSite& site, uint64_t stamp) {
+  const map::Map& map = site.cluster.map();
+  return std::ranges::any_of(map.volumes, [&](const auto& entry) {
+    return map::is_snapshot(map, entry.first) && !map::is_in_trash(map, entry.first) &&
+           site.cluster.first_block_of(entry.first).stamp == stamp;
+  });
+}
+
+TEST_CASE("a revert saves what was written since an earlier revert was interrupted") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "db", of_machine);
+  const std::string slot = sites.take_points(sites.berlin);
+  sites.post(sites.berlin, "VolumeUpdate/db", R"({"tags":{"sp-revert":")" + slot + R"("}})");
+  sites.write(sites.berlin, "db", 2);
+  REQUIRE_EQ(trouble(sites.revert(sites.berlin, "vmid=1", slot)), "");
+  CHECK(sites.read(sites.berlin, "db") == 1);
+  CHECK(has_snapshot_with(sites.berlin, 2));
+}
+
+TEST_CASE("a revert is refused while two volumes are known as the same one") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "db", of_machine);
+  const std::string slot = sites.take_points(sites.berlin);
+  sites.write(sites.berlin, "db", 2);
+  sites.post(sites.berlin, "VolumeDelete/db");
+  REQUIRE_EQ(trouble(sites.revert(sites.berlin, "vmid=1", slot)), "");
+  sites.post(sites.berlin, "SpVolumeUndelete/db", R"({"name":"rescued"})");
+  CHECK(fails_with(sites.revert(sites.berlin, "vmid=1", slot), "the same volume"));
+  CHECK(sites.read(sites.berlin, "rescued") == 2);
+}
+
+TEST_CASE("a half received volume that somebody has renamed is not used or deleted") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "db", of_machine);
+  const std::string slot = sites.take_points(sites.berlin);
+  const map::Map& map = sites.berlin.cluster.map();
+  const std::string identity = api::identity_of(map, *map.find_volume("db@vc-" + slot));
+  const std::string token = replicate::Token{identity, "", 4 << 20}.text();
+  sites.create(sites.rome, "adopted", R"("sp-from":"berlin","sp-receive":")" + token + R"(")");
+  sites.write(sites.rome, "adopted", 2);
+  REQUIRE_EQ(trouble(sites.send(sites.berlin)), "");
+  CHECK(sites.read(sites.rome, "berlin:db@vc-" + slot) == 1);
+  CHECK(sites.read(sites.rome, "adopted") == 2);
+}
+
+TEST_CASE("a point that the site refuses to name does not hold up newer ones") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "root", of_machine);
+  sites.create(sites.potsdam, "data", of_machine);
+  REQUIRE(sites.take_points(sites.berlin) == sites.take_points(sites.potsdam));
+  REQUIRE_EQ(trouble(sites.send(sites.berlin)), "");
+  REQUIRE(fails_with(sites.send(sites.potsdam), "do not make one point whole"));
+  const std::string slot = sites.send_points(sites.potsdam);
+  CHECK(sites.read(sites.rome, "berlin:data@vc-" + slot) == 1);
+}
+
+TEST_CASE("points that no policy prunes do not move to a member that would prune them") {
+  TwoSites sites("vmid=9");
+  sites.create(sites.berlin, "db", of_machine);
+  sites.take_points(sites.berlin);
+  sites.create(sites.berlin, "plain");
+  sites.store(sites.berlin, care::config_bucket, {{care::config_key, "[volumecare]\n"}});
+  const auto move = [&sites](const char* name) {
+    const VolumeId id = sites.berlin.cluster.map().find_volume(name)->id;
+    return cli::checked(move_to_member(sites.berlin.cluster, sites.potsdam.cluster, id, "all"));
+  };
+  CHECK(fails_with(move("db"), "the same settings in both members"));
+  CHECK_EQ(trouble(move("plain")), "");
+}
+
+}  // namespace
+}  // namespace sp::year
