@@ -261,6 +261,7 @@ class Work {
       Complete complete = reunion->winner != 0 ? Complete{{reunion->winner}, true}
                                                : complete_copies(row, min_copies, copies);
       if (!complete.known && has_not_begun_after_loss(id, copies)) complete = {row.base, true};
+      if (complete.known) note_if_unproven(row, min_copies);
       SP_CHECK(wake(row, complete.disks, copies));
       drop_other_side(row, *reunion);
       least = std::min(least, row.epoch), most = std::max(most, row.epoch);
@@ -279,11 +280,31 @@ class Work {
       remark("epochs", fmt::format("of {} disk sets are raised, to {} and above (the newest is {})",
                                    map_.sets.size(), least, most));
     tell_late_disks();
+    tell_unproven();
     for (const auto& [disks, sets] : waiting)
       remark("incomplete", fmt::format("no complete copy of disk set {} is here: it waits for disk "
                                        "{}; give that one, too, if you have it",
                                        listed(sets), disks));
     return {};
+  }
+
+  // Enough copies are away to have gone on without those that are here, in an unknown epoch.
+  void note_if_unproven(const map::DiskSet& row, uint32_t min_copies) {
+    std::vector<DiskId> away = row.acting;
+    std::erase_if(away, [this](DiskId disk) { return disks_.contains(disk); });
+    if (away.size() < min_copies || away.size() == row.acting.size()) return;
+    ++sets_unproven_;
+    perhaps_newer_.insert(away.begin(), away.end());
+  }
+
+  void tell_unproven() {
+    std::vector<std::string> names;
+    for (const DiskId disk : perhaps_newer_) names.push_back(std::to_string(disk));
+    if (names.empty()) return;
+    remark("unproven",
+           fmt::format("disk {} may have taken writes to {} disk sets without the disks that are "
+                       "here. Give them too, if you have them: such writes can be lost otherwise",
+                       listed(names), sets_unproven_));
   }
 
   // The copies still say that they recover. They drop what they have when the set begins again.
@@ -511,7 +532,8 @@ class Work {
   map::Map map_;
   std::map<DiskId, const Source*> disks_;  // that are here
   std::set<DiskId> late_;                  // of these: an earlier rebuild has left them out
-  uint32_t undone_epoch_ = 0, sets_won_ = 0, sets_refilled_ = 0;
+  std::set<DiskId> perhaps_newer_;         // that are not here
+  uint32_t undone_epoch_ = 0, sets_won_ = 0, sets_refilled_ = 0, sets_unproven_ = 0;
   std::vector<Remark> remarks_;
   std::string outdated_;
   bool drops_writes_ = false;  // a disk has a layer that the state does not know

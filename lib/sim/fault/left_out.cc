@@ -12,12 +12,17 @@ namespace sp::sim {
 
 namespace {
 
+// From the end of a server until the other disks have a state without it.
+constexpr auto agreed_and_stored_within = std::chrono::seconds(1) + state_on_disks_within;
+
 class NodesAway {
  public:
   NodesAway(Cluster& cluster, uint64_t seed) : cluster_(cluster), draws_(mix64(seed ^ 0x1ef7u)) {}
 
   std::string run() {
     choose_nodes();
+    const bool servers_write = cluster_.setup.coding != 0 || !cluster_.unmerged().empty();
+    if (!clients_go_on_ && servers_write) return rebuild_from_disks(cluster_, draws_.number());
     fail();
     const Result<bool> rebuilt = rebuild_state(cluster_, {.era_id = new_era(), .away = away_});
     // The administrator was told to bring the other disks.
@@ -66,6 +71,7 @@ class NodesAway {
           cluster_.end_server(node, Cluster::Death::power);
       }
       pass(std::chrono::milliseconds(draws_.below(draws_.below(2) == 0 ? 300 : 2500)));
+      if (!clients_go_on_) pass(agreed_and_stored_within);
       if (draws_.below(2) == 0) continue;
       for (Cluster::Node& node : cluster_.nodes) cluster_.start_server(node);
       pass(std::chrono::milliseconds(draws_.below(600)));

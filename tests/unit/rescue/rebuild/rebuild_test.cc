@@ -62,6 +62,18 @@ bool says(const Rebuilt& rebuilt, const std::string& subject, const std::string&
 
 }  // namespace
 
+TEST_CASE("missing disks are named if they could have taken writes without the others") {
+  Founded world;
+  const auto without = [&world](const std::set<DiskId>& away) {
+    std::vector<Evidence> parts;
+    for (const auto& [id, disk] : world.map().disks)
+      if (!away.contains(id)) parts.push_back(disk_of(world.map(), id));
+    return rebuilt(all_of(std::move(parts))).value();
+  };
+  CHECK_FALSE(says(without({10, 11}), "unproven", ""));
+  CHECK(says(without({10, 11, 20, 21}), "unproven", "may have taken writes"));
+}
+
 TEST_CASE("a token that was revoked after the state was saved does not come back") {
   Founded world;
   map::Map old = world.map();
