@@ -61,6 +61,10 @@ void end_trial(Draft& draft, DiskId disk, bool is_another) {
     row.out_ms = row.counted_ms = 0;
     row.times_out = row.tests = 0;
   }
+  if (is_another && draft.map().cluster.feature_level >= level_of_healing) {
+    row.scrub_paused = false;
+    row.scrub_paused_ms = 0;
+  }
   drop_if_idle(draft, disk);
 }
 

@@ -87,6 +87,18 @@ bool enter_disk(Draft& draft, ServiceId server, const Disk& seen, bool tested = 
   return true;
 }
 
+// A copy that was moving to the lost disk gets its place in the target back. Otherwise the shorter
+// target would be complete without that copy.
+DiskSet with_copy_staying(const Map& map, const DiskSet& set, DiskId lost, const DiskUp& up) {
+  const auto leaving = std::ranges::find_if(set.acting, [&](DiskId disk) {
+    return disk != lost && std::ranges::count(set.target, disk) == 0;
+  });
+  if (map.cluster.feature_level < level_of_healing || leaving == set.acting.end()) return set;
+  std::vector<DiskId> target = set.target;
+  std::ranges::replace(target, lost, *leaving);
+  return retarget(set, std::move(target), up, map.groups.at(set.id.group).copies).set;
+}
+
 FaultSets fault_sets_of(const Draft& draft, const std::vector<Disk>& disks) {
   FaultSets sets;
   for (const Disk& disk : disks)
@@ -328,8 +340,9 @@ Status apply_one(Draft& draft, const ForgetDisk& command) {
     const bool in_base = std::find(set.base.begin(), set.base.end(), id) != set.base.end();
     const bool in_target = std::find(set.target.begin(), set.target.end(), id) != set.target.end();
     if (!in_base && !in_target) continue;
-    SetEvent event = forget(set, id, up);
-    if (!event.changed)
+    const DiskSet staying = with_copy_staying(draft.map(), set, id, up);
+    SetEvent event = forget(staying, id, up);
+    if (!event.changed && (in_base || staying.target == set.target))
       return Error(Code::refused, disk_text(id) + " has the only complete copy of " + text(set_id) +
                                       "; its data would be lost: bring the disk back");
     events.push_back(std::move(event));

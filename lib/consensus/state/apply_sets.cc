@@ -65,6 +65,36 @@ Error stale(const DiskSet& set) {
                            std::to_string(set.revision) + "; read its row again"};
 }
 
+// A copy for which placement has no disk stays on the one that it has. Those in further fault sets
+// come first.
+void keep_copies(const Map& map, std::vector<DiskId>& target, const DiskSet& set, size_t copies) {
+  const size_t wanted = std::min(copies, set.target.size());
+  for (const bool must_be_apart : {true, false}) {
+    for (const auto* const holders : {&set.acting, &set.recovering}) {
+      for (const DiskId disk : *holders) {
+        if (target.size() >= wanted || std::ranges::count(target, disk) != 0) continue;
+        const auto is_beside = [&](DiskId other) { return is_crowded(map, {disk, other}); };
+        if (!must_be_apart || std::ranges::none_of(target, is_beside)) target.push_back(disk);
+      }
+    }
+  }
+}
+
+// A drain was accepted because its copies could stay in different fault sets. If the disks for that
+// are gone since, the drained disk keeps its copy.
+void keep_fault_sets(const Map& map, std::vector<DiskId>& target, const DiskSet& set) {
+  for (const DiskId disk : set.acting) {
+    const auto care = map.disk_care.find(disk);
+    if (care == map.disk_care.end() || care->second.drain != Drain::on) continue;
+    for (size_t place = target.size(); place-- > 0 && is_crowded(map, target);) {
+      std::vector<DiskId> other = target;
+      other[place] = disk;
+      const bool is_filled = std::ranges::count(set.acting, target[place]) != 0;
+      if (!is_filled && !is_crowded(map, other)) target = std::move(other);
+    }
+  }
+}
+
 }  // namespace
 
 void disks_went_down(Draft& draft, const std::set<DiskId>& disks) {
@@ -124,12 +154,17 @@ void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight, DiskId co
   PlacementResult result = map::place_group(draft.map(), id, back, by_weight, columns_to);
   want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
+  const bool keeps_copies = draft.map().cluster.feature_level >= level_of_healing;
   const auto& sets = draft.map().sets;
   auto row = sets.lower_bound({id, 0});
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
     const DiskSet* set = row != sets.end() && row->first == set_id ? &(row++)->second : nullptr;
     std::vector<DiskId> target = std::move(result.sets[index]);
+    if (keeps_copies && set != nullptr && !target.empty()) {
+      keep_copies(draft.map(), target, *set, group.copies);
+      keep_fault_sets(draft.map(), target, *set);
+    }
     if (target.empty() || (set != nullptr && set->target == target)) continue;
     if (set != nullptr) target = target_meanwhile(draft.map(), *set, std::move(target));
     if (set != nullptr && set->target == target) continue;

@@ -98,6 +98,22 @@ void disk_soft_eject_cancel(const ContextPtr& context) {
   check_space(context, check, cancel);
 }
 
+// Whether missing copies are being made in a template that may have had them on this disk.
+bool rebuilds_beside(const map::Map& map, DiskId disk) {
+  std::set<GroupId> groups;
+  for (const auto& [name, row] : map.templates)
+    for (const std::string* const used : {&row.place_all, &row.place_tail, &row.place_head})
+      if (map.placement_groups.contains(*used) &&
+          map.placement_groups.at(*used).disks.contains(disk))
+        groups.insert(row.group);
+  const auto serves = [&map](DiskId one) { return map.disk_serves(one); };
+  return std::ranges::any_of(map.sets, [&](const auto& entry) {
+    const auto copies = std::ranges::count_if(entry.second.acting, serves);
+    return groups.contains(entry.first.group) && copies != 0 &&
+           copies < std::ranges::count_if(entry.second.target, serves);
+  });
+}
+
 void disks_draining(const ContextPtr& context) {
   context->reports([context](Context::Reports reports) {
     if (!reports.ok()) return context->fail(reports.error());
@@ -111,7 +127,8 @@ void disks_draining(const ContextPtr& context) {
       json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
       json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
       json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
-      json.put_number("columnsLeft", left.columns).end_object();
+      json.put_number("columnsLeft", left.columns);
+      json.put_boolean("rebuilding", rebuilds_beside(map, id)).end_object();
     }
     context->reply(json.end_array().take());
   });

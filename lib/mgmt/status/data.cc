@@ -206,7 +206,8 @@ void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& finding
     const SetState state = state_of(map, set, group->second.copies);
     ++all;
     degraded += state.degraded;
-    missed += state.degraded && !lacks_only_expected(map, set, now_ms);
+    const bool lacks_disks = set.target.size() < group->second.copies;
+    missed += state.degraded && (lacks_disks || !lacks_only_expected(map, set, now_ms));
     recovering += state.recovering;
     migrating += state.migrating;
     if (state.serves && set.acting.size() < group->second.min_copies) below.push_back(id);

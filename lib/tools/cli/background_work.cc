@@ -203,7 +203,11 @@ int await_drain(Remote& remote, const std::string& disk) {
   return follow_work(remote, fmt::format("disk {} is empty", disk), [&]() -> WorkLeft {
     SP_TRY(const api::Value drains, remote.get("SpDisksDraining"));
     const api::Value* const drain = row_with(drains, "id", disk_key(disk));
-    if (drain != nullptr && (*drain)["empty"].boolean_or_false()) return work_is_complete();
+    // A disk that was down for a moment is empty at once, and its copies are made from the others.
+    if (drain != nullptr && (*drain)["empty"].boolean_or_false())
+      return (*drain)["rebuilding"].boolean_or_false()
+                 ? work_goes_on("the disk is empty, and missing copies are being made")
+                 : work_is_complete();
     if (drain == nullptr || (*drain)["softEject"].text_or_empty() != "on")
       return Error(Code::failed, fmt::format("the drain of disk {} was {}: see 'sp-disk drain'",
                                              disk, drain == nullptr ? "cancelled" : "paused"));

@@ -64,6 +64,34 @@ TEST_CASE("answers about planned work have the shape that integrations expect") 
   }
 }
 
+TEST_CASE("a copy is missing also if there is no disk for it") {
+  Full bench;
+  for (auto& [id, set] : bench.member.row.sets) {
+    set.target.pop_back();
+    set.acting = set.base = set.target;
+  }
+  CHECK(bench.call("GET", "SpStatus").body.find("COPIES-MISSING") != std::string::npos);
+}
+
+TEST_CASE("a drain says whether copies that its disk has lost are still being made") {
+  Full bench;
+  bench.member.row.disk_care[300] = {.disk = 300, .drain = map::Drain::on};
+  const auto drain = [&bench] { return bench.data("GET", "SpDisksDraining").elements().at(0); };
+  for (auto& [id, set] : bench.member.row.sets) {
+    if (std::erase(set.acting, 300) == 0) continue;
+    std::ranges::replace(set.target, 300, 301);
+    set.base = set.acting;
+    set.recovering = {301};
+  }
+  CHECK(drain()["empty"].boolean_or_false());
+  CHECK(drain()["rebuilding"].boolean_or_false());
+  for (auto& [id, set] : bench.member.row.sets) {
+    set.acting = set.base = set.target;
+    set.recovering.clear();
+  }
+  CHECK_FALSE(drain()["rebuilding"].boolean_or_false());
+}
+
 TEST_CASE("maintenance is refused with the reason while something hangs on the node") {
   Full bench;
   for (const DiskId disk : {200, 201}) bench.member.row.disks.at(disk).up = false;

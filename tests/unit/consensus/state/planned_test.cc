@@ -182,3 +182,84 @@ TEST_CASE("a server whose disks have gone to another one of its node is missed b
   world.done(service_up(first, 52, {disk(10, first), disk(11, first)}));
   CHECK_FALSE(world.map().services.contains(second));
 }
+
+TEST_CASE("no copy is dropped when the disk that it was moving to is forgotten") {
+  for (const NodeId nodes : {3, 5}) {
+    CAPTURE(nodes);
+    Planned world(nodes);
+    world.done(RaiseFeatureLevel{level_of_healing});
+    world.done(CareForDisk{.disk = 10, .drain = Drain::on});
+    REQUIRE(std::ranges::any_of(world.map().sets, [](const auto& set) {
+      return std::ranges::count(set.second.recovering, 11) != 0;
+    }));
+    // Disk 11 fails, and with it goes the only other place in that fault set.
+    world.done(service_up(server(1), 1, {disk(10, server(1))}));
+    world.recover();
+    const auto before = world.map().sets;
+    world.done(ForgetDisk{11});
+    for (const auto& [id, set] : world.map().sets)
+      CHECK_EQ(set.acting.size(), before.at(id).acting.size());
+    world.recover();
+    for (const auto& [id, set] : before)
+      if (set.acting.size() == 3) CHECK_FALSE(is_crowded(world.map(), world.set(id.index).acting));
+  }
+}
+
+TEST_CASE("copies stay where they are while their placement group has too few disks") {
+  Planned world(3);
+  world.done(RaiseFeatureLevel{level_of_healing});
+  UpdatePlacementGroup change;
+  SUBCASE("the template gets a new group") {
+    change.name = "new";
+    change.add = {10};
+    world.done(change);
+    PutTemplate update = put_template("t");
+    update.create = false;
+    update.row.place_all = "new";
+    world.done(update);
+    change.add = {20, 30};
+  }
+  SUBCASE("one of the disks that remain is drained") {
+    world.done(CareForDisk{.disk = 31, .drain = Drain::on});
+    world.recover();
+    change.name = "ssd";
+    change.remove = {11, 21, 30};
+    world.done(change);
+    change.add = {30};
+    change.remove.clear();
+  }
+  world.recover();
+  for (const auto& [id, set] : world.map().sets) CHECK_EQ(set.acting.size(), 3);
+  if (change.name == "new") world.all_whole();
+  CHECK_NE(world.map().groups.at(1).warning, "");
+  world.done(change);
+  world.recover();
+  for (const DiskId disk : {10, 20, 30}) CHECK_EQ(world.copies(disk), world.map().sets.size());
+}
+
+TEST_CASE("a new disk under an old number is scrubbed, although the old one was paused") {
+  Planned world;
+  world.done(RaiseFeatureLevel{level_of_healing});
+  world.done(CareForDisk{.disk = 10, .scrub_paused = true, .now_ms = 5});
+  Disk other = disk(10, server(1));
+  other.uuid = 77;
+  world.done(ServiceDown{server(1), 1});
+  world.done(service_up(server(1), 2, {other, disk(11, server(1))}));
+  REQUIRE_EQ(world.map().disks.at(10).uuid, 77);
+  CHECK_FALSE(world.map().disk_care.contains(10));
+}
+
+TEST_CASE("a template that lacks a disk moves to another group with the copies that it has") {
+  Planned world(4);
+  world.done(RaiseFeatureLevel{level_of_healing});
+  world.done(UpdatePlacementGroup{.name = "old", .add = {10, 20}});
+  world.done(UpdatePlacementGroup{.name = "new", .add = {30, 40}});
+  PutTemplate row = put_template("short");
+  row.row.place_all = "old";
+  world.done(row);
+  row.create = false;
+  row.row.place_all = "new";
+  world.done(row);
+  for (const auto& [id, set] : world.map().sets)
+    if (id.group == 2) CHECK_EQ(set.target.size(), 2);
+}
