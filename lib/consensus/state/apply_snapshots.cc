@@ -1,6 +1,7 @@
 // Snapshots, clones, rollback.
 #include <set>
 
+#include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
 #include "consensus/state/layers.h"
@@ -198,6 +199,8 @@ Status apply_one(Draft& draft, const CloneVolume& command) {
   row.tags.clear();
   for (const auto& [key, value] : command.tags)
     if (!value.empty()) row.tags.emplace(key, value);
+  // At the other site the volume may have got another owner since the base was made.
+  if (command.tenant.empty() && is_work_volume(row)) row.tenant.clear();
   ++draft.edit<Layer>(parent).children;
   Lineage& lineage = lineage_of(draft, id);
   lineage.source = source.id;

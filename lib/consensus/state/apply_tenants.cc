@@ -25,6 +25,27 @@ Status check_prefix(const Draft& draft, const Tenant& row) {
   return {};
 }
 
+// A recovery point of the volume whose place this one has taken (backup/volumecare/point.h).
+bool is_earlier_point(const Volume& snapshot, const Volume& volume) {
+  const auto tag = [](const Volume& row, const char* key) {
+    const auto at = row.tags.find(key);
+    return at == row.tags.end() ? std::string_view() : std::string_view(at->second);
+  };
+  return volume.tags.contains("vc-id") && tag(snapshot, "vc-volume") == tag(volume, "vc-id") &&
+         tag(snapshot, "vc-born") == tag(volume, "vc-born");
+}
+
+void take_from_other_tenants(Draft& draft, const std::vector<VolumeId>& family,
+                             const std::string& owner) {
+  const auto is_given = [&family](VolumeId id) { return std::ranges::count(family, id) != 0; };
+  std::vector<uint32_t> tokens;
+  for (const auto& [id, token] : draft.map().tokens)
+    if (!token.tenant.empty() && token.tenant != owner &&
+        std::ranges::any_of(token.volumes, is_given))
+      tokens.push_back(id);
+  for (const uint32_t id : tokens) std::erase_if(draft.edit<Token>(id).volumes, is_given);
+}
+
 }  // namespace
 
 Error no_tenant(const std::string& name) {
@@ -85,7 +106,9 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
     return check_not_moving(draft, volume_text(draft, *volume), volume->id);
   std::vector<VolumeId> family{volume->id};
   for (const auto& [id, lineage] : draft.map().lineages) {
-    if (!lineage.frozen || lineage.source != volume->id) continue;
+    if (!lineage.frozen) continue;
+    if (lineage.source != volume->id && !is_earlier_point(*draft.find<Volume>(id), *volume))
+      continue;
     const Move* const move = move_that_needs(draft.map(), id);
     const bool is_temporary = move != nullptr && move->parent != id;
     if (!is_temporary && draft.find<Volume>(id)->tenant == volume->tenant) family.push_back(id);
@@ -94,6 +117,7 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
   if (!volume->tenant.empty() && !command.tenant.empty() && volume->tenant != command.tenant)
     SP_CHECK(check_detached(draft, volume_text(draft, *volume), volume->id));
   for (const VolumeId id : family) draft.edit<Volume>(id).tenant = command.tenant;
+  if (!command.tenant.empty()) take_from_other_tenants(draft, family, command.tenant);
   return {};
 }
 

@@ -79,6 +79,37 @@ TEST_CASE("a tenant follows snapshots, clones and the trash, and not its name") 
   CHECK(bench.outcome(acme, "GET VolumesList") == "notAuthorized");
 }
 
+TEST_CASE("what is received or tested on top of a tenant's snapshot belongs to no tenant") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumeSnapshot/a", "{'name':'base'}");
+  for (const std::string tag : {"sp-receive", "sp-test"}) {
+    bench.done(bench.first, "POST VolumeCreate",
+               "{'name':'" + tag + "','parent':'base','tags':{'" + tag + "':'1'}}");
+    CHECK(bench.row(tag).tenant == "");
+  }
+}
+
+TEST_CASE("a restored volume takes its earlier points to a new tenant, and leaves old tokens") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme");
+  bench.tenant("other");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  for (const auto& [name, born] : {std::pair("own", "5"), {"namesake", "6"}})
+    bench.done(
+        bench.first, "POST VolumeSnapshot/a",
+        fmt::format("{{'name':'{}','tags':{{'vc-volume':'x.b.1','vc-born':'{}'}}}}", name, born));
+  bench.done(bench.first, "POST VolumeCreate",
+             "{'name':'back','parent':'own','tags':{'vc-id':'x.b.1','vc-born':'5'}}");
+  const std::string host =
+      bench.token("hv", "'role':'host','node':3,'tenant':'acme','volumes':['back']");
+  bench.done(bench.first, "POST SpVolumeSetTenant/back", "{'tenant':'other'}");
+  CHECK(bench.row("own").tenant == "other");
+  CHECK(bench.row("namesake").tenant == "acme");
+  CHECK(bench.outcome(host, "GET Volume/back") == "objectDoesNotExist");
+}
+
 TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
   TokenBench bench;
   bench.done(bench.first, "POST VolumeCreate", TokenBench::volume("base", ",'tags':{'vmid':'7'}"));
