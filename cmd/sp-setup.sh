@@ -114,15 +114,17 @@ write_config() {
 # Runs on the server of a drive. Prints "PATH,PARTS": a path that is the same after a reboot, and how many disks the drive becomes.
 describe_drive() { # path
   local LC_ALL=C path=$1 parts=1 link sys
+  sys=/sys/class/block/$(basename "$(readlink -f "$1")")
   if [ -b "$1" ] && [ ! -L "$1" ]; then
     for link in /dev/disk/by-id/*; do
       # A name of LVM's goes with the content of the drive.
       [[ $link -ef $1 && $link =~ ^[A-Za-z0-9_./:@+=#-]+$ && $link != */lvm-pv-uuid-* ]] || continue
+      # All namespaces of a drive share this one, and it may lead to any of them.
+      [[ ! -e $sys/nsid || ! -e ${link}_$(<"$sys/nsid") ]] || continue
       path=$link
       break
     done
   fi
-  sys=/sys/class/block/$(basename "$(readlink -f "$1")")
   # Only where the names of partitions can be told beforehand, and the kernel makes some. 8 TiB are 2^34 sectors.
   if [[ -b $1 && (! -L $path || $path == /dev/disk/by-id/* || $path == /dev/disk/by-path/*) && -e $sys/ext_range && $(<"$sys/ext_range") -gt 1 ]]; then
     parts=$((($(<"$sys/size") - 1) / (1 << 34) + 1))
@@ -196,9 +198,10 @@ check_networks() { # node
 plan_disks() { # node
   local path drive note named planned=() paths=() disk
   for path in ${drives[$1]}; do
-    # A direct drive has no path any more when this runs a second time: a comment in sp.toml keeps it.
+    # When this runs a second time, a direct drive has no path any more, and after a reboot a path may lead to another drive.
+    # So a comment in sp.toml keeps what each one has meant.
     note="# sp-setup: $path of node $1 is "
-    if [ -n "$direct" ] && drive=$(grep -sF -m1 "$note" /etc/sp/sp.toml); then
+    if drive=$(grep -sF -m1 "$note" /etc/sp/sp.toml) && [[ -n $direct || $drive != "$note"nvme:* ]]; then
       drive=${drive#"$note"}
     elif grep -sFx -A1 "[node.$1.server.1]" /etc/sp/sp.toml | grep -F "\"$path\"" >/dev/null; then
       drive=$path,1
@@ -209,7 +212,7 @@ plan_disks() { # node
         if [ -n "$named" ]; then drive=$named,${drive#*,}; else say "${name[$1]}: $path is no NVMe drive with a plain serial number, and stays with the kernel"; fi
       fi
     fi
-    [[ $drive != nvme:* ]] || notes[$1]+=$note$drive$'\n'
+    [[ ${drive%,*} == "$path" ]] || notes[$1]+=$note$drive$'\n'
     planned+=("$drive")
     mapfile -t -O "${#paths[@]}" paths < <(disk_paths "${drive%,*}" "${drive#*,}")
   done
@@ -238,7 +241,7 @@ check_disk() {
   case $code in
     0) ;;
     3) fail 3 "${name[$1]} has no drive $3, and nothing was changed. 'sp-disk-init --list' there shows its drives" ;;
-    5) fail 5 "${name[$1]}: $3 is left as it is, and nothing was changed. First make sure with 'sp-disk-init --list' there that it is the drive you mean. Only if nothing uses it and all on it may be lost, empty it with wipefs(8)" ;;
+    5) fail 5 "${name[$1]}: $3 is left as it is, and nothing was changed. First make sure with 'sp-disk-init --list' there that it is the drive you mean. Only if nothing uses it and all on it may be lost, empty it with wipefs(8). A disk of an earlier cluster needs 'blkdiscard --zeroout'" ;;
     255) fail 7 "${address[$1]} does not answer" ;;
     *) fail "$code" "${name[$1]}: $3 cannot become a disk, and nothing was changed" ;;
   esac

@@ -62,6 +62,36 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   done
 }
 
+@test "--force-overwrite with a number destroys only that disk" {
+  make_drive 200M
+  init --id 7 "$drive"
+  init --id 8 --force-overwrite cluster-disk:8 "$drive"
+  assert_failure 5
+  init --id 8 --force-overwrite cluster-disk:7 "$drive"
+  assert_success
+}
+
+@test "--parts does not rely on partitions that only the kernel remembers" {
+  make_drive 200M
+  init --id 7 --parts 2 "$drive"
+  dd if=/dev/zero of="$drive" bs=4K count=8 oflag=direct conv=notrunc status=none
+  init --id 7 --parts 2 --force-overwrite cluster-disk --force-overwrite gpt "$drive"
+  assert_failure 5
+  assert_output --partial partitioned
+  partx --delete "$drive"
+  init --id 7 --parts 2 --force-overwrite cluster-disk --force-overwrite gpt "$drive"
+  assert_success
+  assert_equal "$(dd if="$file" bs=512 skip=1 count=1 status=none | head -c 8)" "EFI PART"
+}
+
+@test "sp-disk-read does not write over a split drive" {
+  make_drive 200M
+  init --id 7 --parts 2 "$drive"
+  run bash -c 'sp-disk-read web "$0p1" "$0p2" 1<>"$0"' "$drive"
+  assert_failure 5
+  assert_output --partial "standard output is a disk of a cluster"
+}
+
 @test "--parts loses nothing that was not named" {
   make_drive 200M
   init --id 7 "$drive"
@@ -167,6 +197,7 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_success
   large=/dev/disk/by-id/nvme-Large_2
   assert_line "disks = [\"/dev/disk/by-id/nvme-Small_1\", \"$large-part1\", \"$large-part2\", \"$large-part3\", \"$nameless\"]"
+  assert_line "# sp-setup: $drive of node 1 is $large,3"
 }
 
 @test "sp-setup takes a list from Windows, passes warnings on, and names a wrong path as that" {

@@ -46,4 +46,9 @@ cp "$dir/left/301" "$dir/copy"
 status=0
 sp-disk-read raw "$dir/left/101" 1<>"$dir/copy" 2>"$dir/said" || status=$?
 [ "$status" -eq 5 ] || fail "an image may go over a disk: exit code $status"
+for map in "$dir/copy" "$dir/image"; do
+  status=0
+  sp-disk-read raw "$dir/left/101" --skip-damaged --map "$map" >"$dir/image" 2>"$dir/said" || status=$?
+  [ "$status" -eq 5 ] || fail "the map may go over $map: exit code $status"
+done
 cmp "$dir/copy" "$dir/left/301" || fail "a disk was written over"

@@ -15,6 +15,14 @@ namespace sp::disk {
 
 namespace {
 
+// "cluster-disk:101" is only that disk, or one of ours whose number cannot be read any more.
+bool is_named(const Holding& holding, const std::string& name) {
+  if (name == holding.name) return true;
+  if (!holding.ours || !name.starts_with(holding.name + ":")) return false;
+  const DiskId number = holding.superblock.disk;
+  return number == 0 || name.substr(holding.name.size() + 1) == std::to_string(number);
+}
+
 class Initialiser : public std::enable_shared_from_this<Initialiser> {
  public:
   Initialiser(io::Host& host, const InitRequest& request, Callback<void(Result<Superblock>)> done)
@@ -139,7 +147,8 @@ Status may_overwrite(const std::string& path, const std::vector<Holding>& holds,
   std::string found;
   std::string words;
   for (const Holding& holding : holds) {
-    if (std::find(allowed.begin(), allowed.end(), holding.name) != allowed.end()) continue;
+    const auto names_it = [&holding](const std::string& name) { return is_named(holding, name); };
+    if (std::ranges::any_of(allowed, names_it)) continue;
     found += (found.empty() ? "" : " and ") + holding.description;
     words += " --force-overwrite " + holding.name;
   }

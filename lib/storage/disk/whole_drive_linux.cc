@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
@@ -39,6 +40,15 @@ bool holds_soon(const std::function<bool()>& condition) {
     usleep(10'000);
   }
   return false;
+}
+
+// The kernel keeps the partitions of a table that was erased while one of them was in use.
+bool has_table(int fd) {
+  constexpr off_t signature_offset = 510;  // of the first sector, which a GPT has too
+  std::array<unsigned char, 2> signature{};
+  posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  return pread(fd, signature.data(), signature.size(), signature_offset) == 2 &&
+         signature[0] == 0x55 && signature[1] == 0xaa;
 }
 
 // These return 0 or a negative errno, as libfdisk does.
@@ -131,7 +141,7 @@ bool WholeDrive::has(const std::vector<Part>& parts) const {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(sysfs_, ignored))
     known += sysfs_number(entry.path() / "partition") != 0 ? 1 : 0;
-  if (known != parts.size()) return false;
+  if (known != parts.size() || !has_table(fd_.get())) return false;
   for (size_t index = 0; index < parts.size(); ++index) {
     const std::string folder = sysfs_ + "/" + part_name(index);
     const Part there{sysfs_number(folder + "/start") * sysfs_sector_bytes,

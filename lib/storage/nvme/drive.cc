@@ -183,6 +183,8 @@ bool Drive::step_leaving() {
     else
       host_.log.error("drive is not back at the kernel",
                       {{"drive", serial_}, {"why", status.error().message()}});
+    while (!status.ok() && !requests_.empty() && requests_.front().message.verb == Verb::release)
+      refuse(status.error().code(), status.error().message());
     state_ = State::with_kernel;
     resume();
   });

@@ -185,8 +185,9 @@ class SimMachine::Port final : public Bus {
     // An offer that nobody has read yet holds the device, as it would in a socket.
     if (slot.handles.empty()) slot.ledger = {};
     auto call = std::make_shared<decltype(done)>(std::move(done));
-    reactor.post([alive = std::weak_ptr(alive_), call] {
-      if (!alive.expired()) (*call)({});
+    reactor.post([alive = std::weak_ptr(alive_), call, is_found = machine_.kernel_finds_drives] {
+      if (alive.expired()) return;
+      (*call)(is_found ? Status() : Error(Code::timed_out, "its block devices have not appeared"));
     });
   }
 

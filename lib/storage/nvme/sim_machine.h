@@ -39,6 +39,8 @@ class SimMachine {
   class Port;
   class End;
 
+  bool kernel_finds_drives = true;  // that are given back to it
+
  private:
   class Caller;
   io::Host& hardware_;

@@ -13,7 +13,8 @@ namespace sp::serve {
 namespace {
 
 std::string renewal(const DiskIdentity& disk, const std::string& id) {
-  return "sp-disk-init --id " + id + " --force-overwrite cluster-disk " + disk.path;
+  return fmt::format("sp-disk-init --id {} --force-overwrite cluster-disk:{} {}", id, disk.id,
+                     disk.path);
 }
 
 wire::Stranger stranger(wire::StrangerKind kind, const DiskIdentity& disk, std::string why) {

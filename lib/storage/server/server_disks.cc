@@ -191,19 +191,20 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   register_disks();
 }
 
-// With the commands that bring it back, where its content cannot be trusted any more.
+// With the commands that bring it back, where its content cannot be trusted any more. The text
+// outlives a reboot, after which the path may lead to another disk.
 std::string ServerImpl::why_useless(const Error& error, DiskId id, const std::string& path) const {
   if (error.code() != Code::damaged) return error.message();
   const std::string service = "sp-serve@" + std::to_string(options_.self.service.instance);
   const bool is_encrypted =
       encrypted_paths_.contains(path) || map::encryption_of(context_.map(), id).has_key();
-  const char* const options = is_encrypted ? " --encrypt --force-overwrite encrypted-cluster-disk "
-                                           : " --force-overwrite cluster-disk ";
+  const char* const options = is_encrypted ? " --encrypt --force-overwrite encrypted-cluster-disk:"
+                                           : " --force-overwrite cluster-disk:";
   return error.message() +
          ". Make it anew while its peers serve (sp-status), and it is filled from them: "
          "systemctl stop " +
-         service + "; sp-disk-init --id " + std::to_string(id) + options + path +
-         "; systemctl start " + service;
+         service + "; sp-disk-init --id " + std::to_string(id) + options + std::to_string(id) +
+         " " + path + "; systemctl start " + service;
 }
 
 void ServerImpl::register_disks() {

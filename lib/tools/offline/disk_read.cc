@@ -105,6 +105,8 @@ int list_bare_disks(const DiskReadValues& v) {
 int read_bare_disks(const DiskReadValues& v) {
   if (const Status good = check_output(v.request.disks); !good.ok())
     return cli::fail(program, good.error());
+  if (const Status good = replicate::check_map_path(v.map, "-"); !good.ok())
+    return cli::fail(program, good.error());
   cli::DaemonOptions options;
   options.once = true;
   replicate::DamageMap damage;

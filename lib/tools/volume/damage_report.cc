@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
 #include "platform/base/units.h"
@@ -24,6 +25,25 @@ int print_damage(const std::string& program, const std::string& name, const Dama
   fmt::print(stderr, "{}: {}: {} are whole, {} are lost and written as zeros\n", program, name,
              format_size(damage.bytes(Kind::there)), format_size(lost));
   return cli::fail(program, Error(Code::damaged, damage.lost_text()));
+}
+
+Status check_map_path(const std::string& path, const std::string& image) {
+  namespace fs = std::filesystem;
+  if (path.empty()) return {};
+  const auto refuse = [&path](const char* what) {
+    return Error(Code::refused, fmt::format("--map: {} is {}; name a new file", path, what));
+  };
+  std::error_code ignored;
+  if (fs::is_block_file(path, ignored)) return refuse("a block device");
+  const bool is_there = fs::is_regular_file(path, ignored);
+  if (is_there ? fs::equivalent(path, image == "-" ? "/proc/self/fd/1" : image, ignored)
+               : fs::weakly_canonical(fs::absolute(path), ignored) ==
+                     fs::weakly_canonical(fs::absolute(image), ignored))
+    return refuse("where the image goes");
+  if (!is_there) return {};
+  std::string begin(4096, ' ');
+  std::ifstream(path).read(begin.data(), std::ssize(begin));
+  return begin.find('\0') == std::string::npos ? Status() : refuse("no text file");
 }
 
 Status write_damage_map(const std::string& path, const DamageMap& damage,

@@ -77,7 +77,8 @@ void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v)
   out.text("--map", "PATH", v.map,
            "With --skip-damaged: list the lost ranges in this file, as a ddrescue(1) map.");
   out.check([&v]() -> Status {
-    if (v.map.empty() || v.skip_damaged) return {};
+    if (v.map.empty() || v.skip_damaged)
+      return check_map_path(v.map, v.file.empty() ? "-" : v.file);
     return Error(Code::invalid, "--map is for --skip-damaged");
   });
   out.check(is_here).run([&] { return export_image(remote, v); });

@@ -135,6 +135,13 @@ TEST_CASE("a drive goes back to the kernel ten seconds after its last seat, or o
   CHECK(!rig.machine.is_taken("S1"));
 }
 
+TEST_CASE("a release fails if the kernel does not show the drive afterwards") {
+  Rig rig;
+  rig.open(1).kill();
+  rig.machine.kernel_finds_drives = false;
+  CHECK(rig.call(Verb::release).code == Code::timed_out);
+}
+
 TEST_CASE("a service that stops gives back only what has no seat") {
   for (const bool seated : {true, false}) {
     Rig rig;
