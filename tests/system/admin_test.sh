@@ -20,6 +20,11 @@ sp-attach data --client 2 --timeout 20s >/dev/null
 
 expect 3 "to 2: name that" sp-attach data --detach
 expect 5 "attached to client 2" sp-volume delete data --dry-run
+sp-snap create data@dry >/dev/null
+expect 5 "attached to client 2" sp-snap rollback data data@dry --dry-run
+sp-snap delete data@dry --yes >/dev/null
+sp-snap delete data@dry --now --dry-run >/dev/null
+sp-snap delete data@dry --now --yes >/dev/null
 sp-attach data --detach --client 2 >/dev/null
 sp-volume delete data --dry-run >/dev/null
 expect 3 "does not exist" sp-volume create other --size 16M --template nope
@@ -59,6 +64,12 @@ sp-volume delete short short >/dev/null
 # One whose volume is taken by force.
 sp-attach data --socket "$dir/taken" >/dev/null 2>"$dir/taken.log" & taken=$!
 wait_for '[ "$(state)" = ready ]'
+# A command that cannot serve the volume does not take it first.
+for wrong in "--socket $dir/taken" "--vhost $dir/no/folder" "--socket $dir/free --wait-for-room 5x"; do
+  # shellcheck disable=SC2086
+  if sp-attach data --force $wrong >/dev/null 2>&1; then fail "sp-attach $wrong has succeeded"; fi
+  [ "$(state)" = ready ] || fail "sp-attach $wrong has taken the volume"
+done
 sp-attach data --client 2 --force --timeout 20s >/dev/null
 code=0; wait "$taken" || code=$?
 [ "$code" -eq 5 ] || fail "sp-attach --socket ended with $code, not 5, when its volume was taken"

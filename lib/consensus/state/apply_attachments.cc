@@ -168,10 +168,27 @@ void fence(Draft& draft, const Reassignment& change) {
   }
 }
 
+bool has_no_process(const Draft& draft, const Attachment& row) {
+  const ServiceId id = draft.map().service_of(row.client);
+  const Service* service = draft.find<Service>(id);
+  return id.instance != 1 && (service == nullptr || !service->up);
+}
+
+// A process may ask for a volume before it registers. As a reader it is in nobody's way.
+void drop_abandoned_users(Draft& draft, VolumeId volume) {
+  const bool spares = draft.map().cluster.feature_level >= level_of_client_hosts;
+  for (const Attachment& row : attachments_of(draft, volume)) {
+    const bool may_be_starting =
+        row.rights == Rights::read_only && row.state == AttachmentState::requested;
+    if (has_no_process(draft, row) && !(spares && may_be_starting))
+      draft.erase<Attachment>(Key(volume, row.client));
+  }
+}
+
 Status reassign(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, force));
   SP_CHECK(check_owner_stays(draft, change, force));
-  drop_abandoned(draft, change.volume);
+  drop_abandoned_users(draft, change.volume);
   if (!force) SP_CHECK(check_exclusive(draft, change));
   detach(draft, change, force);
   if (force && (!change.read_write.empty() || !change.read_only.empty())) fence(draft, change);
@@ -197,7 +214,7 @@ Status reassign_beside(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, false));
   SP_CHECK(check_owner_stays(draft, change, false));
   if (force && !change.detach_all && change.detach.empty()) return reassign(draft, change, true);
-  drop_abandoned(draft, change.volume);
+  drop_abandoned_users(draft, change.volume);
   detach(draft, change, force);
   if (!change.read_write.empty() && SP_PLANTED_BUG(state_second_writer_fences_first))
     fence(draft, change);
@@ -243,12 +260,8 @@ Result<uint16_t> free_position(const Draft& draft, ClientId client) {
 }
 
 void drop_abandoned(Draft& draft, VolumeId volume) {
-  for (const Attachment& row : attachments_of(draft, volume)) {
-    const ServiceId id = draft.map().service_of(row.client);
-    const Service* service = draft.find<Service>(id);
-    if (id.instance == 1 || (service != nullptr && service->up)) continue;
-    draft.erase<Attachment>(Key(volume, row.client));
-  }
+  for (const Attachment& row : attachments_of(draft, volume))
+    if (has_no_process(draft, row)) draft.erase<Attachment>(Key(volume, row.client));
 }
 
 void ask_for_devices(Draft& draft, ClientId client) {

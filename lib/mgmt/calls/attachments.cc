@@ -187,6 +187,27 @@ bool has_moved_away(const map::Map& map, const Plan& asked) {
   });
 }
 
+using Generations = std::map<std::pair<VolumeId, ClientId>, uint32_t>;
+
+Generations being_detached(const map::Map& map, const Plan& asked) {
+  Generations leaving;
+  for (const auto& item : asked.volumes)
+    for (auto at = map.attachments.lower_bound({item.volume, 0});
+         at != map.attachments.end() && at->first.first == item.volume; ++at)
+      if (at->second.leaves() &&
+          (item.detach_all || std::ranges::count(item.detach, at->second.client) != 0))
+        leaving[at->first] = at->second.generation;
+  return leaving;
+}
+
+// Attaching a volume again takes back a detach that still waits for the device to be closed.
+bool is_taken_back(const map::Map& map, const Generations& leaving) {
+  return std::ranges::any_of(leaving, [&map](const auto& one) {
+    const auto row = map.attachments.find(one.first);
+    return row != map.attachments.end() && row->second.generation == one.second;
+  });
+}
+
 bool gone_again(const map::Map& map, const Plan& asked) {
   for (const auto& item : asked.volumes) {
     for (const auto* list : {&item.read_write, &item.read_only}) {
@@ -273,7 +294,7 @@ void volumes_reassign_wait(const ContextPtr& context) {
     // The Context outlives the wait, so the map that `over` looks at is there.
     Context* raw = context.get();
     context->wait([raw, asked] { return settled(raw->map(), *asked); }, timeout,
-                  [raw, asked](bool over) {
+                  [raw, asked, leaving = being_detached(raw->map(), *asked)](bool over) {
                     if (!over)
                       return raw->fail(names::timeout, unsettled_text(raw->map(), *asked) +
                                                            "; the request stays in force");
@@ -284,6 +305,9 @@ void volumes_reassign_wait(const ContextPtr& context) {
                     if (gone_again(raw->map(), *asked))
                       return raw->fail(names::refused,
                                        "the volume was detached by another request meanwhile");
+                    if (is_taken_back(raw->map(), leaving))
+                      return raw->fail(names::refused,
+                                       "another request has attached the volume again meanwhile");
                     raw->reply_ok();
                   });
   });

@@ -59,10 +59,11 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
       if (runs)
         writers[name].push_back(static_cast<ClientId>(row["client"].integer_or_zero()));
       else
-        fmt::print(stderr,
-                   "warning: client {} has '{}' and is down: start it before you migrate a virtual "
-                   "machine\n",
-                   client, name);
+        fmt::print(
+            stderr,
+            "warning: client {0} has '{1}' and is down: start it before you migrate a virtual "
+            "machine. If it stays down: sp-attach {1} --client {0} --detach --force\n",
+            client, name);
     }
   }
   return {};

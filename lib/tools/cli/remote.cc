@@ -135,6 +135,16 @@ Error without_element_number(const Error& error) {
   return Error(error.code(), is_named ? rest : name + ": " + rest);
 }
 
+// `describe`: "Volume/NAME" or "Snapshot/NAME".
+bool is_in_trash(Remote& remote, const std::string& describe) {
+  const auto deleted = remote.get("SpVolumesDeleted");
+  return deleted.ok() && std::ranges::any_of(deleted->elements(), [&](const api::Value& row) {
+           const std::string kind = row["snapshot"].boolean_or_false() ? "Snapshot/" : "Volume/";
+           return describe == kind + api::path_part(row["name"].text_or_empty()) ||
+                  describe == kind + api::path_part("~" + row["globalId"].text_or_empty());
+         });
+}
+
 }  // namespace
 
 Status check_same(const api::Value& asked, const api::Value& there) {
@@ -465,6 +475,11 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
                     const std::string& call, const std::string& what) {
   if (!confirmation.dry_run) return change(call, confirmation.now ? for_good : "", what);
   const auto there = get(describe);
+  if (!there.ok() && confirmation.now && there.error().code() == Code::not_found &&
+      is_in_trash(*this, describe)) {
+    print_line("would do: " + what);
+    return exit_done;
+  }
   if (!there.ok()) return failed(there.error());
   const auto found = objects_in(*there);
   const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();

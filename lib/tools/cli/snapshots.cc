@@ -129,9 +129,9 @@ int roll_back(Remote& remote, const std::string& volume, const std::string& snap
   if (!dry_run)
     return remote.change_text(call_of("VolumeRevert", volume), "toSnapshot", snapshot, what);
   // Both are looked up, so that a wrong name shows before it counts.
-  const auto there = remote.get(call_of("Volume", volume));
+  const auto there = remote.get(call_of("Snapshot", snapshot));
   if (!there.ok()) return remote.failed(there.error());
-  return remote.destroy({.dry_run = true}, call_of("Snapshot", snapshot), "", what);
+  return remote.destroy({.dry_run = true}, call_of("Volume", volume), "", what);
 }
 
 }  // namespace sp::cli

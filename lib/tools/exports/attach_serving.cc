@@ -1,8 +1,11 @@
 #include "tools/exports/attach_serving.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <cstdio>
+#include <filesystem>
 
 #include "access/attach/presenters.h"
 #include "access/attach/vhost_service_linux.h"
@@ -10,6 +13,8 @@
 #include "access/nvmf/server.h"
 #include "access/target/lone.h"
 #include "platform/base/client_id.h"
+#include "platform/io/linux/socket_path.h"
+#include "platform/os/os_linux.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
 
@@ -45,6 +50,15 @@ Status check(const Serving& serving) {
                  "devices see sp.toml(5)");
   if (serving.uses_network()) SP_CHECK(address_of(serving));
   return {};
+}
+
+Status check_can_listen(const std::string& path) {
+  if (path.empty()) return {};
+  const std::filesystem::path folder = std::filesystem::path(path).parent_path();
+  if (access(folder.c_str(), W_OK | X_OK) != 0) return os::system_error("listen at " + path, errno);
+  SP_CHECK(io::clear_socket_path(path));
+  if (access(path.c_str(), F_OK) != 0) return {};
+  return os::system_error("listen at " + path, EADDRINUSE);
 }
 
 // `options` has what all protocols need.
@@ -108,6 +122,11 @@ void Serving::add(cli::Options& options) {
 
 int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* rights,
                  const cli::Config& config, const cli::NodeConfig& node) const {
+  // With force, the attachment ends another one. So whatever can be wrong is found before.
+  const auto room_wait = cli::room_wait(node, wait_for_room);
+  if (!room_wait.ok()) return remote.failed(room_wait.error());
+  if (const Status free = check_can_listen(socket + vhost); !free.ok())
+    return remote.failed(free.error());
   const auto instance = cli::claim_client_instance(config, node.id);
   if (!instance.ok()) return remote.failed(instance.error());
   const ClientId client = client_of(node.id, *instance);
@@ -117,7 +136,7 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
     target::Lone::Options options{.name = asked.names.front(), .id_text = api::global_id};
     SP_TRY(options.member,
            cli::member_options(running.host(), config, node, ServiceKind::client, *instance, {}));
-    SP_TRY(options.writes.room_wait, cli::room_wait(node, wait_for_room));
+    options.writes.room_wait = *room_wait;
     options.writes.direct_writes = node.direct_writes;
     options.shown = std::bind_front(tell, remote.output.format);
     options.ended = [&running](Error why) { running.finish(std::move(why)); };

@@ -316,6 +316,19 @@ TEST_CASE(
   CHECK(mentions(**attach, "operationRefused"));
 }
 
+TEST_CASE("a detach that another request has taken back is no success") {
+  Bench bench;
+  const auto detach = bench.start("POST", "VolumesReassignWait",
+                                  R"({"reassign":[{"volume":"alpha","detach":[2]}]})");
+  bench.settle();
+  REQUIRE_FALSE(detach->has_value());
+  for (auto& [key, row] : bench.member.row.attachments) row.state = map::AttachmentState::ready;
+  bench.api->map_changed();
+  bench.settle();
+  REQUIRE(detach->has_value());
+  CHECK(mentions(**detach, "attached the volume again"));
+}
+
 TEST_CASE("reassignments that contradict themselves are refused whole") {
   Bench bench;
   for (const char* json :

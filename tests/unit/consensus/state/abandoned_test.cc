@@ -55,3 +55,16 @@ TEST_CASE("instances of clients are bounded") {
   world.done(create_volume("v"));
   world.refused(reassign(1, {client_of(60, 2)}), Code::not_found, "not on a node");
 }
+
+TEST_CASE("two readers that start together do not take the volume from each other") {
+  World world;
+  world.done(RaiseFeatureLevel{level_of_client_hosts});
+  world.done(create_volume("v"));
+  for (const uint8_t instance : {8, 9}) {
+    Reassign command = reassign(1, {});
+    command.volumes[0].read_only = {client_of(2, instance)};
+    world.done(command);
+  }
+  CHECK(world.map().attachment(1, client_of(2, 8)) != nullptr);
+  world.done(DeleteVolume{1});  // neither has registered
+}
