@@ -74,6 +74,14 @@ echo "== one plan is not stored in two members"
 plan='[plan:shop]\nsites = berlin rome\ngroup.all = tag:app=shop\n'
 printf '%b' "$plan" | at 0 sp-dr set shop - >/dev/null
 printf '%b' "$plan" | refused 5 "member 'demo' has a plan shop" at 1 sp-dr set shop -
+printf '%b' "$plan" | at 2 sp-dr set shop - >/dev/null
+
+echo "== a switch does not leave half of a machine in another member"
+for member in 0 1; do
+  at $member sp-volume create half$member --size 4M --template demo --tag vmid=5 --tag app=shop --tag vc-policy=gold >/dev/null
+done
+refused 5 "half1 of vmid=5 is in member 'm1'" at 0 sp-dr switch shop --to rome --yes
+for member in 0 1; do at $member sp-volume delete half$member half$member >/dev/null; done
 at 0 sp-dr remove shop --yes >/dev/null
 
 echo "== a volume in another member is not taken for deleted"
@@ -89,11 +97,13 @@ refused 5 "still exists" at 1 sp-vcctl forget vmid=8 all --yes
 at 0 sp-volume delete kept kept >/dev/null
 
 echo "== a drain moves an image after its clones"
-at 0 sp-volume create image --size 4M --template demo >/dev/null
-at 0 sp-volume freeze image >/dev/null
-at 0 sp-snap clone image thin >/dev/null
-refused 4 "image waits until its clones have left" at 0 sp-system drain demo
+at 0 sp-volume create image --size 4M --template demo --tag vmid=6 >/dev/null
+at 0 sp-snap create image@golden >/dev/null
+at 0 sp-snap clone image@golden thin >/dev/null
+at 0 sp-volume create other --size 4M --template demo --tag vmid=6 >/dev/null
+refused 4 "the move of image, other waits until clones have left" at 0 sp-system drain demo
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
+same "$(at 0 sp-volume list --json | jq -r '.[] | select(.member == "demo") | .name' | sort | xargs)" "image other"
 at 0 sp-system drain demo >/dev/null
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
 

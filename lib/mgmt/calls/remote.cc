@@ -118,20 +118,45 @@ bool stands_for_copy_at(const map::Volume& snapshot, const std::string& location
   return snapshot.tags.contains(site_tag::origin) || is_shared_with(snapshot, location);
 }
 
+// A backup that has yet to go there, while the site is not known to have another one of that id.
+bool is_on_its_way(const map::Map& map, const map::Volume& snapshot, const Wanted& wanted) {
+  if (!snapshot.tags.contains(site_tag::to + wanted.location)) return false;
+  const Wishes& lists = pairs_in(map, copies_bucket);
+  if (!lists.contains(wanted.location)) return true;
+  const auto heard = parse_json(lists.at(wanted.location));
+  return !heard.ok() ||
+         std::ranges::none_of((*heard)["snapshots"].elements(), [&](const Value& row) {
+           return "~" + row["remoteId"].text_or_empty() == wanted.id;
+         });
+}
+
+// A copy has an id of this cluster as well, which may be the wanted one by chance.
+Result<const map::Volume*> with_wanted_id(Context& context, const Wanted& wanted) {
+  auto found = context.snapshot(wanted.id);
+  if (!found.ok() || "~" + global_id_of(identity_of(context.map(), **found)) == wanted.id)
+    return found;
+  return Error(Code::not_found, wanted.id + " is not here");
+}
+
 // Code::not_found: the site has to be asked.
 Result<const map::Volume*> known_here(Context& context, const Wanted& wanted) {
-  auto found = context.snapshot(wanted.id);
-  if (!found.ok() || stands_for_copy_at(**found, wanted.location)) return found;
-  for (const map::Volume* const copy : copies_of(context.map(), wanted.id.substr(1)))
-    if (is_shared_with(*copy, wanted.location))
-      return context.snapshot("~" + global_id(context.map(), copy->id));
+  auto found = with_wanted_id(context, wanted);
+  if (found.ok() && (stands_for_copy_at(**found, wanted.location) ||
+                     is_on_its_way(context.map(), **found, wanted)))
+    return found;
+  const auto copies = copies_of(context.map(), wanted.id.substr(1));
+  if (copies.size() == 1) return context.snapshot("~" + global_id(context.map(), copies[0]->id));
+  if (!copies.empty())
+    return Error(Code::refused, fmt::format("{} snapshots are copies of {}: clone one by its name",
+                                            copies.size(), wanted.id));
   return Error(Code::not_found, wanted.id + " is not here");
 }
 
 void clone_wanted(Context& context, const Wanted& wanted) {
   auto snapshot = known_here(context, wanted);
   // The run has fetched nothing, because the original is here.
-  if (!snapshot.ok()) snapshot = context.snapshot(wanted.id);
+  if (!snapshot.ok() && snapshot.error().code() == Code::not_found)
+    snapshot = with_wanted_id(context, wanted);
   if (!snapshot.ok()) return context.fail(snapshot.error());
   const map::CloneVolume clone{.snapshot = (*snapshot)->id,
                                .name = wanted.name,
@@ -212,7 +237,7 @@ void snapshot_from_remote(const ContextPtr& context) {
   if (const auto here = known_here(*context, *wanted); here.ok()) return refuse(*context, **here);
   wish_for(context, {{wanted->key, fetch_wish(*wanted, true)}},
            [refuse, wanted = *wanted](Context& over) {
-             const auto original = over.snapshot(wanted.id);
+             const auto original = with_wanted_id(over, wanted);
              const bool is_fetched = known_here(over, wanted).ok() || !original.ok();
              is_fetched ? over.reply_ok() : refuse(over, **original);
            });

@@ -187,9 +187,11 @@ Result<map::FreezeVolume> read_freeze(Context& context) {
   return command;
 }
 
-void freeze(const ContextPtr& context) {
+void freeze(const ContextPtr& context, VolumeId awaited) {
   const auto command = read_freeze(*context);
   if (!command.ok()) return context->fail(command.error());
+  if (command->volume != awaited)
+    return context->fail(Error(Code::refused, "another volume has got that name meanwhile"));
   freeze_volume(*context, *command, [](Context& over) { over.reply_ok(); });
 }
 
@@ -284,7 +286,9 @@ void volume_freeze(const ContextPtr& context) {
   const auto asked = read_freeze(*context);  // before a move is cancelled for it
   if (!asked.ok()) return context->fail(asked.error());
   when_detached(context, asked->volume, [context, volume = asked->volume] {
-    when_at_rest(context, volume, [context] { context->in_turn([context] { freeze(context); }); });
+    when_at_rest(context, volume, [context, volume] {
+      context->in_turn([context, volume] { freeze(context, volume); });
+    });
   });
 }
 

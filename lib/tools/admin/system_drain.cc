@@ -27,22 +27,18 @@ class Drain {
     SP_TRY(const api::Value snapshots, remote_.get("SnapshotsList"));
     leaving_ = handled_;
     note_clones(volumes, snapshots);
-    // The newest first, so that clones are under way before their images are looked at.
-    std::map<int64_t, const api::Value*, std::greater<>> rows;
+    std::vector<Item> items;
     std::set<std::string> families;
     for (const api::Value& row : volumes.elements()) {
-      rows[row["visibleVolumeId"].integer_or_zero()] = &row;
       families.insert(row["name"].text_or_empty());
+      if (!handled_.contains(row["name"].text_or_empty())) items.push_back({&row, false});
     }
     // The others go along with their volumes, and replicas are deleted with their last clones.
     for (const api::Value& row : snapshots.elements())
       if (row["tags"][map::replica_tag].is_null() &&
           !families.contains(row["onVolume"].text_or_empty()))
-        rows[row["visibleVolumeId"].integer_or_zero()] = &row;
-    for (const auto& [serial, row] : rows) {
-      const std::string name = (*row)["name"].text_or_empty();
-      if (!handled_.contains(name)) SP_CHECK(send_unless_needed(*row, !families.contains(name)));
-    }
+        items.push_back({&row, true});
+    SP_CHECK(send_clones_first(std::move(items)));
     if (handled_.empty()) fmt::print("'{}' has no volumes and no snapshots\n", values_.name);
     SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport"));
     SP_CHECK(name_what_stays("SpSharesList", "share", "sp-share delete"));
@@ -53,6 +49,13 @@ class Drain {
   struct Destination {
     std::string name;
     int64_t free_bytes = 0;  // less what this drain has sent there
+  };
+
+  struct Item {
+    const api::Value* row = nullptr;
+    bool is_snapshot = false;
+    std::set<std::string> clones{};    // that stand on it or on its machine, and are not of that
+    std::set<std::string> together{};  // what moves with it, and itself
   };
 
   Status find_destinations() {
@@ -97,16 +100,55 @@ class Drain {
   }
 
   // A clone shares the blocks of its image at the destination only if the image is not leaving.
-  Status send_unless_needed(const api::Value& row, bool is_snapshot) {
-    const std::string name = row["name"].text_or_empty();
+  Status send_clones_first(std::vector<Item> items) {
+    for (Item& item : items) find_clones(item);
+    const auto is_handled = [this](const std::string& name) { return handled_.contains(name); };
+    while (!items.empty()) {
+      auto later = std::ranges::stable_partition(items, [&](const Item& item) {
+                     return std::ranges::all_of(item.clones, is_handled);
+                   }).begin();
+      if (later == items.begin()) ++later;  // machines that are clones of each other
+      for (auto item = items.begin(); item != later; ++item)
+        if (!is_handled((*item->row)["name"].text_or_empty())) SP_CHECK(send_unless_needed(*item));
+      items.erase(items.begin(), later);
+    }
+    return {};
+  }
+
+  void find_clones(Item& item) {
+    item.together = clones_.empty() || item.is_snapshot
+                        ? std::set{(*item.row)["name"].text_or_empty()}
+                        : machine_of(*item.row);
+    for (const std::string& name : item.together)
+      if (const auto found = clones_.find(name); found != clones_.end())
+        item.clones.insert(found->second.begin(), found->second.end());
+    for (const std::string& name : item.together) item.clones.erase(name);
+  }
+
+  Status send_unless_needed(const Item& item) {
     const auto is_leaving = [this](const std::string& clone) { return leaving_.contains(clone); };
-    if (std::ranges::none_of(clones_[name], is_leaving)) return send(row, is_snapshot);
-    handled_.insert(name);
-    leaving_.insert(name);
+    if (std::ranges::none_of(item.clones, is_leaving)) return send(*item.row, item.is_snapshot);
+    handled_.insert(item.together.begin(), item.together.end());
+    leaving_.insert(item.together.begin(), item.together.end());
     const int code = remote_.failed(
-        Error(Code::transient, name + " waits until its clones have left: then drain again"));
+        Error(Code::transient,
+              fmt::format("the move of {} waits until clones have left: then drain again",
+                          fmt::join(item.together, ", "))));
     if (code_ == exit_done) code_ = code;
     return {};
+  }
+
+  // The volumes that would move with this one.
+  std::set<std::string> machine_of(const api::Value& volume) {
+    std::set<std::string> names{volume["name"].text_or_empty()};
+    for (const Destination& destination : destinations_) {
+      const auto plan = ask(volume["globalId"].text_or_empty(), false, destination.name, true);
+      if (!plan.ok()) continue;
+      for (const api::Value& other : (*plan)["volumes"].elements())
+        names.insert(other.text_or_empty());
+      break;
+    }
+    return names;
   }
 
   // Their hosts know the portals of this member.
@@ -120,11 +162,12 @@ class Drain {
     return {};
   }
 
-  Result<api::Value> ask(const std::string& id, bool is_snapshot, const std::string& to) {
+  Result<api::Value> ask(const std::string& id, bool is_snapshot, const std::string& to,
+                         bool dry_run) {
     api::Json json;
     json.begin_object().put(is_snapshot ? "cluster" : "to", to);
     if (is_snapshot) json.put("onAttached", "export");
-    if (values_.dry_run) json.put_boolean("dryRun", true);
+    if (dry_run) json.put_boolean("dryRun", true);
     return remote_.post((is_snapshot ? "SnapshotMoveToRemote/~" : "SpVolumeMove/~") + id,
                         json.end_object().take());
   }
@@ -136,7 +179,8 @@ class Drain {
     std::ranges::stable_sort(destinations_, std::greater(), &Destination::free_bytes);
     std::string why;
     for (Destination& destination : destinations_) {
-      const auto begun = ask(row["globalId"].text_or_empty(), is_snapshot, destination.name);
+      const auto begun =
+          ask(row["globalId"].text_or_empty(), is_snapshot, destination.name, values_.dry_run);
       if (begun.ok()) {
         constexpr int64_t copies = 3;
         destination.free_bytes -= (*begun)["bytes"].integer_or_zero() * copies;

@@ -70,25 +70,26 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
   return newest;
 }
 
-// Each member of a system takes points of its part of a machine, in the same slots. Two machines
-// that have had one name in one cluster never share a slot.
+// Of a copy: the id of the cluster that has taken it.
+std::string_view taken_in(const care::Point& point) {
+  const std::string_view origin = point.snapshots[0].tag(care::tag::origin);
+  return origin.substr(0, origin.find('.'));
+}
+
+// Each member of a system takes points of its part of a machine, in the same slots.
 bool is_split(const care::Estate& estate, const care::Point& chosen) {
-  const std::vector<const care::Point*> all = care::all_points(estate, chosen.entity);
   const care::VolumeSet volumes = care::volumes_of(chosen);
   std::set<std::string_view> slots;
-  for (const care::Point* const point : all)
+  for (const care::Point* const point : care::all_points(estate, chosen.entity))
     if (point->site == chosen.site && volumes.overlaps(care::volumes_of(*point)))
       slots.insert(point->slot);
   for (auto at = estate.points.lower_bound({chosen.entity, chosen.site});
-       at != estate.points.end() && at->first.entity == chosen.entity &&
-       at->first.site == chosen.site;
-       ++at) {
+       at != estate.points.end() && at->first.entity == chosen.entity; ++at) {
     const care::Point& last = at->second.front();
-    const bool is_other_part = !last.has_tag(care::tag::gone) && slots.contains(last.slot) &&
-                               std::ranges::none_of(at->second, [&](const care::Point& point) {
-                                 return &point == &chosen;
-                               });
-    if (is_other_part) return true;
+    if (last.site == chosen.site && taken_in(last) != taken_in(chosen) &&
+        !volumes.overlaps(care::volumes_of(last)) && slots.contains(last.slot) &&
+        !last.has_tag(care::tag::gone))
+      return true;
   }
   return false;
 }

@@ -10,6 +10,7 @@
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/units.h"
+#include "tools/dr/other_members.h"
 #include "tools/dr/verbs.h"
 #include "tools/replicate/verbs.h"
 
@@ -286,8 +287,10 @@ Status depart(Site& site, const Values& v) {
                    fmt::format("the plan has not come up here yet: 'sp-dr switch {} --to {}'",
                                site.name(), ledger.work.here));
     SP_TRY(const keeper::View view, site.cluster().look());
-    SP_CHECK(check_departure(site, view, live_members(view.estate, ledger)));
+    const Members members = live_members(view.estate, ledger);
+    SP_CHECK(check_departure(site, view, members));
     SP_CHECK(check_none_stays(view.estate, ledger, v));
+    if (!v.partial) SP_CHECK(check_none_is_split(site.cluster(), view.estate, members));
     if (Status over = v.dry_run ? Status() : hand_over(site, bytes); !over.ok())
       return !ledger.is_at(Phase::stopping)
                  ? over

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/times.h"
+#include "tools/dr/other_members.h"
 #include "tools/dr/verbs.h"
 #include "tools/vcctl/files.h"
 
@@ -99,32 +100,6 @@ Status check_not_replaced(Site& site, const Values& v) {
   Ledger next = ledger;
   SP_TRY(next.heard.witnesses, witnesses_now(site.cluster()));
   return next.heard.witnesses == ledger.heard.witnesses ? Status() : site.write({heard_pair(next)});
-}
-
-// The other site keeps one term and one list of machines for a plan, whichever member speaks.
-Status check_no_member_has(vcctl::Cluster& cluster, const sites::DrPlan& plan,
-                           const std::string& here) {
-  const auto system = cluster.call(keeper::get("SpSystem"));
-  if (!system.ok()) return {};  // the management service of version 0.1.0
-  for (const api::Value& member : (*system)["members"].elements()) {
-    const std::string name = member["name"].text_or_empty();
-    if (member["state"].text_or_empty() != "active") continue;
-    const auto bucket = cluster.call(keeper::get(
-        fmt::format("RemoteCommand/{}/KV/List/{}", api::path_part(name), sites::dr_bucket)));
-    if (!bucket.ok() && bucket.error().code() != Code::not_found)
-      warn(fmt::format("member '{}' may have a plan of this name: {}", name,
-                       bucket.error().message()));
-    if (!bucket.ok()) continue;
-    care::Tags pairs;
-    for (const auto& [key, value] : (*bucket)["pairs"].members())
-      pairs.emplace(key, value.text_or_empty());
-    // That member may be the other site of the plan.
-    const auto theirs = sites::ledger_of(pairs, plan.name);
-    if (theirs.ok() && theirs->work.here == here)
-      return Error(Code::refused,
-                   fmt::format("member '{}' has a plan {}: choose another name", name, plan.name));
-  }
-  return {};
 }
 
 }  // namespace
@@ -245,7 +220,7 @@ Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& tex
     if (!before.ok()) {
       for (const auto& [key, value] : changes) after[key] = value;
       SP_TRY(const Ledger ledger, sites::ledger_of(after, v.plan));
-      SP_CHECK(check_no_member_has(cluster, plan, ledger.work.here));
+      SP_CHECK(check_no_member_has(cluster, v.plan, ledger.work.here));
     }
     return v.dry_run ? Status() : cluster.write(sites::dr_bucket, bucket, changes);
   };

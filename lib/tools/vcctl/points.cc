@@ -159,22 +159,20 @@ class Reverting {
     return {};
   }
 
-  // Returns the slot of the point that has what was before; empty: there is none from this run.
+  // Returns the slot of the point that has what was before; empty: none was taken.
   Result<std::string> execute() {
     const bool begun = std::ranges::any_of(
         volumes_, [](const care::Row& row) { return row.tags.contains(care::tag::reverting); });
     care::Take before;
-    // Also when it goes on: the machine may have run since the interruption.
-    if (!volumes_.empty()) {
+    if (begun) {
+      SP_CHECK(save_unfinished());
+    } else if (!volumes_.empty()) {
       SP_TRY(before, cluster_.take_now(chosen_.view, *chosen_.alive, {}, before_revert_kept_s));
     }
-    if (begun)
-      warn(fmt::format("for 7 days point {} has what the volumes held after the unfinished revert",
-                       before.slot));
     const Status status = forward();
     if (status.ok()) {
       SP_CHECK(mark(""));
-      return begun ? "" : before.slot;
+      return before.slot;
     }
     if (!begun && status.error().code() != Code::timed_out && back(before).ok())
       return Error(status.error()).with("nothing was reverted");
@@ -187,6 +185,19 @@ class Reverting {
       return care::is_same(care::mark_of_volume(volume), care::mark_of_snapshot(snapshot));
     });
     return at == volumes_.end() ? nullptr : &*at;
+  }
+
+  // The machine may have run since the interruption. It may also be half way, so these snapshots
+  // are no recovery point.
+  Status save_unfinished() {
+    const int64_t now_s = chosen_.view.now.host_s;
+    care::Take take = care::take_of(chosen_.view.estate, *chosen_.alive,
+                                    "unfinished-" + care::second_label(now_s), now_s);
+    for (care::Take::Item& item : take.items) item.tags.clear();
+    SP_CHECK(cluster_.change(keeper::take_point(take, {}, before_revert_kept_s)));
+    for (const care::Take::Item& item : take.items)
+      warn(fmt::format("for 7 days {} has the content after the unfinished revert", item.name));
+    return {};
   }
 
   Status mark(const std::string& value) {

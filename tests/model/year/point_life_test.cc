@@ -30,6 +30,7 @@ TEST_CASE("a revert saves what was written since an earlier revert was interrupt
   REQUIRE_EQ(trouble(sites.revert(sites.berlin, "vmid=1", slot)), "");
   CHECK(sites.read(sites.berlin, "db") == 1);
   CHECK(has_snapshot_with(sites.berlin, 2));
+  CHECK(sites.berlin.look()->estate.series("vmid=1")->size() == 1);
 }
 
 TEST_CASE("a revert is refused while two volumes are known as the same one") {

@@ -198,6 +198,23 @@ TEST_CASE("a client that does not run, or does not answer, detaches when it can"
   CHECK(bench.member.row.attachment(1, 2)->state == map::AttachmentState::detaching);
 }
 
+TEST_CASE("a freeze that waits for a detach does not freeze another volume of that name") {
+  DriverBench bench;
+  auto& map = bench.member.row;
+  const VolumeId alpha = bench.member.named("alpha"), beta = bench.member.named("beta");
+  for (auto& [key, row] : map.attachments) row.state = map::AttachmentState::detaching;
+  const auto answer = bench.start("POST", "VolumeFreeze/alpha");
+  bench.settle();
+  REQUIRE_FALSE(answer->has_value());
+  bench.data("POST", "VolumeUpdate/alpha", R"({"rename":"old"})");
+  bench.data("POST", "VolumeUpdate/beta", R"({"rename":"alpha"})");
+  map.attachments.clear();
+  bench.api->map_changed();
+  bench.settle();
+  CHECK(answer->value().status != 200);
+  CHECK_FALSE((map::is_snapshot(map, alpha) || map::is_snapshot(map, beta)));
+}
+
 TEST_CASE("a volume in another template than its snapshot moves there") {
   DriverBench bench;
   bench.data("POST", "VolumeSnapshot/alpha", R"({"name":"s"})");

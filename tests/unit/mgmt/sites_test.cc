@@ -149,8 +149,7 @@ TEST_CASE("a call for another site is answered with what the run made of it") {
 TEST_CASE("a snapshot that a site has never got is not taken for the backup with its id") {
   TwoSites bench;
   bench.data("POST", "VolumeSnapshot/beta", R"({"name":"new"})");
-  const std::string id =
-      bench.data("GET", "Snapshot/new").elements().at(0)["globalId"].text_or_empty();
+  std::string id = bench.data("GET", "Snapshot/new").elements().at(0)["globalId"].text_or_empty();
   const auto restore = [&](const char* name) {
     auto answer = bench.start(
         "POST", "VolumeFromRemote",
@@ -171,6 +170,16 @@ TEST_CASE("a snapshot that a site has never got is not taken for the backup with
   CHECK(parent_of("first") == "old");
   CHECK(restore("second")->has_value());
   CHECK(parent_of("second") == "old");
+
+  id = bench.data("GET", "Snapshot/old").elements().at(0)["globalId"].text_or_empty();
+  CHECK_FALSE(restore("of-the-id-of-the-copy")->has_value());
+
+  bench.data("POST", "VolumeSnapshot/beta", R"({"name":"due","tags":{"sp-to.rome":"1"}})");
+  id = bench.data("GET", "Snapshot/due").elements().at(0)["globalId"].text_or_empty();
+  CHECK(restore("of-a-backup-on-its-way")->has_value());
+  bench.member.row.buckets[copies_bucket].pairs["rome"] =
+      fmt::format(R"({{"snapshots":[{{"remoteId":"{}"}}]}})", id);
+  CHECK_FALSE(restore("of-the-older-one")->has_value());
 }
 
 }  // namespace
