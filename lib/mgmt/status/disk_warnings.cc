@@ -38,9 +38,10 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
                   fmt::format("{}: {} blocks were damaged, and are mended: replace it before it "
                               "fails",
                               who, news.blocks_repaired));
-  // Never verified in full, it counts from the beginning.
+  // Never verified in full, it counts from the beginning. A date far ahead is of a wrong clock.
   const int64_t last_ms = news.scrub_ended_ms != 0 ? news.scrub_ended_ms : news.scrub_begun_ms;
-  if (last_ms != 0 && now_ms - last_ms > scrub_late_ms) late.push_back(std::to_string(disk.id));
+  if (last_ms != 0 && std::abs(now_ms - last_ms) > scrub_late_ms)
+    late.push_back(std::to_string(disk.id));
 }
 
 // A volume or snapshot whose newest content the layer is, or who has written it.

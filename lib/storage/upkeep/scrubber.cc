@@ -99,9 +99,9 @@ bool Scrubber::is_wanted(const map::DiskCare* care, int64_t now) const {
   const disk::DiskNotes& notes = disk_.keeper->notes();
   if (care != nullptr && care->scrubs != 0 && care->scrubs != notes.scrubs_begun) return true;
   const int64_t period = ms(context_.tuning.scrub_period);
-  if (period == 0 || runs()) return false;
-  return notes.scrub_begun_ms == 0 || now - notes.scrub_begun_ms >= period ||
-         notes.scrub_begun_ms - now > period;
+  if (period == 0) return false;
+  if (notes.scrub_begun_ms - now > period) return true;
+  return !runs() && (notes.scrub_begun_ms == 0 || now - notes.scrub_begun_ms >= period);
 }
 
 void Scrubber::begin(const map::DiskCare* care, int64_t now) {

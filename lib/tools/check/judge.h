@@ -10,6 +10,7 @@ namespace sp::check {
 
 struct Hardware {
   api::Value status, nodes, services, disks;  // SpStatus, SpNodesList, ServicesList, DisksList
+  api::Value drains;                          // SpDisksDraining
 };
 
 Verdict judge_cluster(const Hardware& hardware);  // without a quorum `status` alone is read

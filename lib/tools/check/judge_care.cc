@@ -60,10 +60,11 @@ void add_plan(Verdict& verdict, const CareFacts& facts, const CareFacts::Plan& p
                 fmt::format("plan {0}: {1}; see 'sp-dr check {0}'", plan.name, risk));
   if (!plan.stands_by || plan.test_every_s == 0) return;
   const int64_t age_s = facts.now_s - plan.tested_s;
-  if (plan.test_passed && age_s <= plan.test_every_s) return;
+  if (plan.test_passed && std::abs(age_s) <= plan.test_every_s) return;
   verdict.add(Level::warning, "PlanUntested",
               fmt::format("plan {0} {1}: 'sp-dr test {0}'", plan.name,
                           plan.tested_s == 0 ? "was never tested"
+                          : age_s < 0        ? "was tested while the clock was wrong"
                           : plan.test_passed ? "was tested " + care::age_text(age_s) + " ago"
                                              : "has failed its last test"));
 }

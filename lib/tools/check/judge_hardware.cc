@@ -45,9 +45,17 @@ bool in_maintenance(const Hardware& hardware, const api::Value& node) {
 
 bool serves(const api::Value& disk) { return disk["generationLeft"].integer_or_zero() == -1; }
 
-// One that was drained holds nothing.
+// Healing drains a disk that has died, and a drain may be cut short by the disk's death.
+bool is_drained(const Hardware& hardware, const api::Value& disk) {
+  return disk["softEject"].text_or_empty() == "on" &&
+         std::ranges::any_of(hardware.drains.elements(), [&disk](const api::Value& drain) {
+           return drain["id"].integer_or_zero() == disk["id"].integer_or_zero() &&
+                  drain["empty"].boolean_or_false() && !drain["rebuilding"].boolean_or_false();
+         });
+}
+
 bool is_missed(const Hardware& hardware, const api::Value& disk) {
-  return !serves(disk) && disk["softEject"].text_or_empty() != "on" &&
+  return !serves(disk) && !is_drained(hardware, disk) &&
          !in_maintenance(hardware, node_of(hardware, disk));
 }
 
@@ -195,6 +203,11 @@ Verdict judge_node(const Hardware& hardware, uint64_t id) {
     up += serves(disk) ? 1 : 0;
     fullest = std::max(fullest, fill_percent(disk));
     if (status == "up") add_disk(verdict, hardware, disk);
+    // The findings name only a few drives of each kind.
+    const std::string drive = "drive " + disk["drive"]["serial"].text_or_empty();
+    const auto names_it = [&drive](const api::Value& finding) { return names(finding, drive); };
+    if (std::ranges::none_of(hardware.status["warnings"].elements(), names_it))
+      add_drive(verdict, disk);
   }
   verdict.well = fmt::format("{} is {}{}, {} of {} disks up", name, status,
                              planned ? " and in maintenance" : "", up, all);

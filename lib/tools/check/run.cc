@@ -47,6 +47,12 @@ Result<Verdict> ask_cluster(cli::Remote& remote, const Values& v) {
   SP_TRY(hardware.nodes, remote.get("SpNodesList"));
   SP_TRY(hardware.services, remote.get("ServicesList"));
   SP_TRY(hardware.disks, remote.get("DisksList"));
+  const auto is_drained = [](const auto& disk) {
+    return disk.second["softEject"].text_or_empty() == "on";
+  };
+  if (std::ranges::any_of(hardware.disks.members(), is_drained)) {
+    SP_TRY(hardware.drains, remote.get("SpDisksDraining"));
+  }
   if (v.verb == "cluster") return judge_cluster(hardware);
   const uint64_t number = number_in(v.number).value_or(0);
   return v.verb == "node" ? judge_node(hardware, number) : judge_disk(hardware, number);

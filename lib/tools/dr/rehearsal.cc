@@ -69,27 +69,26 @@ Status begin_test(Site& site, const Members& members) {
   return site.start(machines, "test");
 }
 
-Status rehearse(Site& site, const Values& v) {
+Status note_test(Site& site, int64_t begun_s, bool passed) {
+  api::Json json;
+  json.begin_object().key("time").number(begun_s).put_boolean("passed", passed);
+  SP_CHECK(site.read());
+  return site.write({{"tested." + site.name(), json.end_object().take()}});
+}
+
+// Prints the points if it has passed.
+Status try_points(Site& site, const Values& v, int64_t begun_s) {
   SP_CHECK(site.check_hook(site.ledger().plan.vm));
   if (!v.dry_run) SP_CHECK(end_test(site));
-  if (v.end) {
-    print_state(site, v, fmt::format("the test of plan {} is over", site.name()));
-    return {};
-  }
-  const int64_t begun_s = site.now_s();
   SP_TRY(const keeper::View view, site.cluster().look());
   SP_TRY(const Choice choice, choose_as_asked(view.estate, site.ledger(), v));
   if (!v.dry_run) {
     const Status started = begin_test(site, choice.members);
     const Status ended = v.keep ? Status() : end_test(site);
-    api::Json json;
-    json.begin_object().key("time").number(begun_s).put_boolean("passed",
-                                                                started.ok() && ended.ok());
-    SP_CHECK(site.read());
-    SP_CHECK(site.write({{"tested." + site.name(), json.end_object().take()}}));
     if (!started.ok() && !ended.ok()) warn(ended.error().message());
     SP_CHECK(started);
     SP_CHECK(ended);
+    SP_CHECK(note_test(site, begun_s, true));
   }
   print_points(
       site, v, choice.members, begun_s,
@@ -97,6 +96,21 @@ Status rehearse(Site& site, const Values& v) {
           "plan {} passed its test{}", site.name(),
           v.keep ? fmt::format("; 'sp-dr test {} --end' deletes the clones", site.name()) : ""));
   return {};
+}
+
+Status rehearse(Site& site, const Values& v) {
+  if (v.end) {
+    SP_CHECK(site.check_hook(site.ledger().plan.vm));
+    if (!v.dry_run) SP_CHECK(end_test(site));
+    print_state(site, v, fmt::format("the test of plan {} is over", site.name()));
+    return {};
+  }
+  const int64_t begun_s = site.now_s();
+  Status tried = try_points(site, v, begun_s);
+  if (tried.ok() || v.dry_run) return tried;
+  if (const Status noted = note_test(site, begun_s, false); !noted.ok())
+    warn(noted.error().message());
+  return tried;
 }
 
 }  // namespace

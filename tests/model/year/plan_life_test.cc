@@ -161,6 +161,22 @@ TEST_CASE("a test of a plan leaves a clone alone that was renamed") {
   CHECK(sites.read(sites.rome, "web-drtest") == 0);
 }
 
+TEST_CASE("a test that cannot begin has not passed") {
+  TwoSites sites("volume:web");
+  sites.create(sites.berlin, "web");
+  const std::string slot = sites.send_points(sites.berlin);
+  const auto has_passed = [&sites] {
+    return dr::tested_of(*dr::Site::open(sites.rome, sites.plan)).passed;
+  };
+  REQUIRE_EQ(trouble(sites.rehearse(sites.rome)), "");
+  REQUIRE(has_passed());
+  sites.post(sites.rome, "SnapshotDelete/berlin:web@vc-" + slot);
+  CHECK_FALSE(sites.rehearse(sites.rome, {.dry_run = true}).ok());
+  CHECK(has_passed());
+  CHECK_FALSE(sites.rehearse(sites.rome).ok());
+  CHECK_FALSE(has_passed());
+}
+
 TEST_CASE("a fail-over does not start half of a machine that is split over two members") {
   TwoSites sites("vmid=1");
   sites.create(sites.berlin, "root", first_machine);

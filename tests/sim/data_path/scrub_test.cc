@@ -110,6 +110,21 @@ TEST_CASE("a scrub goes on where it was when its server starts anew") {
                               2 * period));
 }
 
+TEST_CASE("a scrub that began while the clock was a year ahead goes on when it is right again") {
+  Rig rig(scrubbing());
+  for (uint64_t block = 1; block <= 20; ++block) REQUIRE(rig.write(block, 10 + block).ok());
+  ServerProcess& process = rig.servers[1];
+  constexpr int64_t year_ms = int64_t{365} * 24 * 3600 * 1000;
+  const int64_t true_ms = process.host->host().clock.wall_ms();
+  process.host->set_wall_offset_ms(year_ms);
+  REQUIRE(rig.world.run_until([&] { return news(process).scrub_begun_ms > true_ms + year_ms / 2; },
+                              2 * period));
+  process.host->set_wall_offset_ms(0);
+  rig.world.run_for(seconds(1));
+  rig.corrupt(1, 20);
+  CHECK(rig.world.run_until([&] { return repaired(rig) == 1; }, 3 * period));
+}
+
 TEST_CASE("a scrub that is asked for begins at once, and is over soon") {
   ClusterOptions options = quiet();
   options.serve.scrub_period = {};  // never by itself

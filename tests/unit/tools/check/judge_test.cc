@@ -52,6 +52,28 @@ TEST_CASE("a disk on a drive that is not well is a warning") {
     CHECK(of_disk(R"("drive":{"health":")" + health + R"("})").exit_code() == 1);
 }
 
+TEST_CASE("a disk that is down is no matter only once its drain has left nothing to do") {
+  Hardware hardware;
+  hardware.disks =
+      api::parse_json(R"({"10":{"id":10,"generationLeft":5,"softEject":"on"}})").value();
+  for (const auto& [drain, code] : {std::pair{R"("empty":false)", 1},
+                                    {R"("empty":true,"rebuilding":true)", 1},
+                                    {R"("empty":true,"rebuilding":false)", 0}}) {
+    hardware.drains = api::parse_json(fmt::format(R"([{{"id":10,{}}}])", drain)).value();
+    CHECK(judge_disk(hardware, 10).exit_code() == code);
+  }
+}
+
+TEST_CASE("a node has a warning for a drive that no finding names") {
+  Hardware hardware;
+  hardware.nodes = api::parse_json(R"({"1":{"id":1,"status":"up"}})").value();
+  hardware.services = api::parse_json(R"({"servers":{"1":{"nodeId":1}}})").value();
+  hardware.disks = api::parse_json(R"({"10":{"id":10,"serverId":1,"generationLeft":-1,)"
+                                   R"("drive":{"health":"failing","serial":"S6"}}})")
+                       .value();
+  CHECK(judge_node(hardware, 1).kind() == "WARNING DRIVE-FAILING");
+}
+
 TEST_CASE("a site is late beyond its objective, and critical beyond four of them") {
   for (const auto& pair : {std::pair{900, 0}, {901, 1}, {3600, 1}, {3601, 2}}) {
     CareFacts facts = at_noon();
@@ -76,6 +98,8 @@ TEST_CASE("a plan needs a test that has passed, where it stands by") {
   CHECK(judge_sites(facts).kind() == "WARNING PlanUntested");
   facts.plans[0].test_passed = true;
   ++facts.now_s;
+  CHECK(judge_sites(facts).kind() == "WARNING PlanUntested");
+  facts.plans[0].tested_s = facts.now_s + 86400;  // by a clock that was ahead
   CHECK(judge_sites(facts).kind() == "WARNING PlanUntested");
   facts.plans[0].stands_by = false;
   CHECK(judge_sites(facts).exit_code() == 0);
