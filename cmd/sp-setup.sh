@@ -113,14 +113,15 @@ write_config() {
 
 # Runs on the server of a drive. Prints "PATH,PARTS": a path that is the same after a reboot, and how many disks the drive becomes.
 describe_drive() { # path
-  local LC_ALL=C path=$1 parts=1 link sys
+  local LC_ALL=C path=$1 parts=1 link sys namespace
   sys=/sys/class/block/$(basename "$(readlink -f "$1")")
+  namespace=$(cat "$sys/nsid" "$sys/../nsid" 2>/dev/null | head -n 1 || true)
   if [ -b "$1" ] && [ ! -L "$1" ]; then
     for link in /dev/disk/by-id/*; do
       # A name of LVM's goes with the content of the drive.
       [[ $link -ef $1 && $link =~ ^[A-Za-z0-9_./:@+=#-]+$ && $link != */lvm-pv-uuid-* ]] || continue
       # All namespaces of a drive share this one, and it may lead to any of them.
-      [[ ! -e $sys/nsid || ! -e ${link}_$(<"$sys/nsid") ]] || continue
+      [[ -z $namespace || ! -e ${link%-part[0-9]*}_$namespace ]] || continue
       path=$link
       break
     done

@@ -67,6 +67,7 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   init --id 7 "$drive"
   init --id 8 --force-overwrite cluster-disk:8 "$drive"
   assert_failure 5
+  refute_output --partial "add --force-overwrite"
   init --id 8 --force-overwrite cluster-disk:7 "$drive"
   assert_success
 }

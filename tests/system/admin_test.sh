@@ -65,7 +65,8 @@ sp-volume delete short short >/dev/null
 sp-attach data --socket "$dir/taken" >/dev/null 2>"$dir/taken.log" & taken=$!
 wait_for '[ "$(state)" = ready ]'
 # A command that cannot serve the volume does not take it first.
-for wrong in "--socket $dir/taken" "--vhost $dir/no/folder" "--socket $dir/free --wait-for-room 5x"; do
+for wrong in "--socket $dir/taken" "--vhost $dir/no/folder" "--socket $dir/free --wait-for-room 5x" \
+  "--socket $dir/$(printf %0108d 0)" "--iscsi 192.0.2.1"; do
   # shellcheck disable=SC2086
   if sp-attach data --force $wrong >/dev/null 2>&1; then fail "sp-attach $wrong has succeeded"; fi
   [ "$(state)" = ready ] || fail "sp-attach $wrong has taken the volume"

@@ -175,20 +175,22 @@ bool has_no_process(const Draft& draft, const Attachment& row) {
 }
 
 // A process may ask for a volume before it registers. As a reader it is in nobody's way.
-void drop_abandoned_users(Draft& draft, VolumeId volume) {
-  const bool spares = draft.map().cluster.feature_level >= level_of_client_hosts;
-  for (const Attachment& row : attachments_of(draft, volume)) {
-    const bool may_be_starting =
-        row.rights == Rights::read_only && row.state == AttachmentState::requested;
+void drop_abandoned_users(Draft& draft, const Reassignment& change) {
+  const bool spares =
+      draft.map().cluster.feature_level >= level_of_client_hosts && !change.detach_all;
+  for (const Attachment& row : attachments_of(draft, change.volume)) {
+    const bool may_be_starting = row.rights == Rights::read_only &&
+                                 row.state == AttachmentState::requested &&
+                                 !contains(change.detach, row.client);
     if (has_no_process(draft, row) && !(spares && may_be_starting))
-      draft.erase<Attachment>(Key(volume, row.client));
+      draft.erase<Attachment>(Key(change.volume, row.client));
   }
 }
 
 Status reassign(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, force));
   SP_CHECK(check_owner_stays(draft, change, force));
-  drop_abandoned_users(draft, change.volume);
+  drop_abandoned_users(draft, change);
   if (!force) SP_CHECK(check_exclusive(draft, change));
   detach(draft, change, force);
   if (force && (!change.read_write.empty() || !change.read_only.empty())) fence(draft, change);
@@ -214,7 +216,7 @@ Status reassign_beside(Draft& draft, const Reassignment& change, bool force) {
   SP_CHECK(check_reassignment(draft, change, false));
   SP_CHECK(check_owner_stays(draft, change, false));
   if (force && !change.detach_all && change.detach.empty()) return reassign(draft, change, true);
-  drop_abandoned_users(draft, change.volume);
+  drop_abandoned_users(draft, change);
   detach(draft, change, force);
   if (!change.read_write.empty() && SP_PLANTED_BUG(state_second_writer_fences_first))
     fence(draft, change);

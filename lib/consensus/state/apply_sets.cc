@@ -83,9 +83,16 @@ void keep_copies(const Map& map, std::vector<DiskId>& target, const DiskSet& set
 // A drain was accepted because its copies could stay in different fault sets. If the disks for that
 // are gone since, the drained disk keeps its copy.
 void keep_fault_sets(const Map& map, std::vector<DiskId>& target, const DiskSet& set) {
+  const auto is_in_groups = [&](DiskId disk) {
+    const Template& row = map.templates.at(map.groups.at(set.id.group).template_name);
+    return std::ranges::any_of(placement_groups_of(row), [&](const std::string& name) {
+      return map.placement_groups.at(name).disks.contains(disk);
+    });
+  };
   for (const DiskId disk : set.acting) {
     const auto care = map.disk_care.find(disk);
-    if (care == map.disk_care.end() || care->second.drain != Drain::on) continue;
+    if (care == map.disk_care.end() || care->second.drain != Drain::on || !is_in_groups(disk))
+      continue;
     for (size_t place = target.size(); place-- > 0 && is_crowded(map, target);) {
       std::vector<DiskId> other = target;
       other[place] = disk;

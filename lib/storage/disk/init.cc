@@ -15,12 +15,15 @@ namespace sp::disk {
 
 namespace {
 
-// "cluster-disk:101" is only that disk, or one of ours whose number cannot be read any more.
+// "cluster-disk:" and a disk's number or uuid is only that disk, or one whose superblocks cannot be
+// read any more.
 bool is_named(const Holding& holding, const std::string& name) {
   if (name == holding.name) return true;
   if (!holding.ours || !name.starts_with(holding.name + ":")) return false;
-  const DiskId number = holding.superblock.disk;
-  return number == 0 || name.substr(holding.name.size() + 1) == std::to_string(number);
+  const Superblock& there = holding.superblock;
+  const std::string which = name.substr(holding.name.size() + 1);
+  return there.disk == 0 || which == std::to_string(there.disk) ||
+         which == fmt::format("{:016x}", there.uuid);
 }
 
 class Initialiser : public std::enable_shared_from_this<Initialiser> {
@@ -149,6 +152,13 @@ Status may_overwrite(const std::string& path, const std::vector<Holding>& holds,
   for (const Holding& holding : holds) {
     const auto names_it = [&holding](const std::string& name) { return is_named(holding, name); };
     if (std::ranges::any_of(allowed, names_it)) continue;
+    for (const std::string& name : allowed)
+      if (name.starts_with(holding.name + ":"))
+        return Error(
+            Code::refused,
+            fmt::format("{} holds {}, which is not {}: the device may have another name by "
+                        "now; see 'sp-disk-scan'",
+                        path, holding.description, name));
     found += (found.empty() ? "" : " and ") + holding.description;
     words += " --force-overwrite " + holding.name;
   }

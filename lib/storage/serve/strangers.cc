@@ -12,9 +12,10 @@ namespace sp::serve {
 
 namespace {
 
+// By its uuid, because a good disk may have the same number, and this path after a reboot.
 std::string renewal(const DiskIdentity& disk, const std::string& id) {
-  return fmt::format("sp-disk-init --id {} --force-overwrite cluster-disk:{} {}", id, disk.id,
-                     disk.path);
+  return fmt::format("sp-disk-init --id {} --force-overwrite cluster-disk:{:016x} {}", id,
+                     disk.uuid, disk.path);
 }
 
 wire::Stranger stranger(wire::StrangerKind kind, const DiskIdentity& disk, std::string why) {

@@ -211,6 +211,11 @@ int await_drain(Remote& remote, const std::string& disk) {
     if (drain == nullptr || (*drain)["softEject"].text_or_empty() != "on")
       return Error(Code::failed, fmt::format("the drain of disk {} was {}: see 'sp-disk drain'",
                                              disk, drain == nullptr ? "cancelled" : "paused"));
+    if (amount_in((*drain)["setsWithoutPlace"]) != 0)
+      return Error(
+          Code::failed,
+          fmt::format("the drain of disk {} has no other disk for {} disk sets: see 'sp-status'",
+                      disk, amount_in((*drain)["setsWithoutPlace"])));
     return work_goes_on(fmt::format(
         "left: {} disk sets, {} columns, {}{}", amount_in((*drain)["setsLeft"]),
         amount_in((*drain)["columnsLeft"]), format_size(amount_in((*drain)["bytesLeft"])),

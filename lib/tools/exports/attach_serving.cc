@@ -1,6 +1,9 @@
 #include "tools/exports/attach_serving.h"
 
 #include <fmt/format.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -53,12 +56,32 @@ Status check(const Serving& serving) {
 }
 
 Status check_can_listen(const std::string& path) {
-  if (path.empty()) return {};
   const std::filesystem::path folder = std::filesystem::path(path).parent_path();
-  if (access(folder.c_str(), W_OK | X_OK) != 0) return os::system_error("listen at " + path, errno);
+  const auto failed = [&path](int why) { return os::system_error("listen at " + path, why); };
+  if (path.size() >= sizeof(sockaddr_un::sun_path)) return failed(ENAMETOOLONG);
+  if (access(folder.c_str(), W_OK | X_OK) != 0) return failed(errno);
   SP_CHECK(io::clear_socket_path(path));
-  if (access(path.c_str(), F_OK) != 0) return {};
-  return os::system_error("listen at " + path, EADDRINUSE);
+  return access(path.c_str(), F_OK) == 0 ? Status(failed(EADDRINUSE)) : Status();
+}
+
+Status check_can_listen(const io::Address& address) {
+  const addrinfo wanted{.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
+  addrinfo* found = nullptr;
+  if (getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &wanted, &found) != 0)
+    return {};  // the service says what is wrong
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
+  const os::Fd probe(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  if (probe && setsockopt(probe.number(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+      ::bind(probe.number(), found->ai_addr, found->ai_addrlen) == 0)
+    return {};
+  return os::system_error("listen at " + address.text(), errno);
+}
+
+Status check_can_listen(const Serving& serving) {
+  if (!serving.uses_network()) return check_can_listen(serving.socket + serving.vhost);
+  SP_TRY(const io::Address address, address_of(serving));
+  return check_can_listen(address);
 }
 
 // `options` has what all protocols need.
@@ -125,8 +148,7 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
   // With force, the attachment ends another one. So whatever can be wrong is found before.
   const auto room_wait = cli::room_wait(node, wait_for_room);
   if (!room_wait.ok()) return remote.failed(room_wait.error());
-  if (const Status free = check_can_listen(socket + vhost); !free.ok())
-    return remote.failed(free.error());
+  if (const Status free = check_can_listen(*this); !free.ok()) return remote.failed(free.error());
   const auto instance = cli::claim_client_instance(config, node.id);
   if (!instance.ok()) return remote.failed(instance.error());
   const ClientId client = client_of(node.id, *instance);

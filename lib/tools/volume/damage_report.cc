@@ -1,6 +1,7 @@
 #include "tools/volume/damage_report.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -12,6 +13,24 @@
 #include "tools/cli/exit_code.h"
 
 namespace sp::replicate {
+
+namespace {
+
+// Also of pipes, and of files that are yet to be made. Everything may go to /dev/null.
+bool is_same_place(const std::string& one, const std::string& other) {
+  struct stat first {};
+  struct stat second {};
+  if (stat(one.c_str(), &first) == 0)
+    return stat(other.c_str(), &second) == 0 && !S_ISCHR(first.st_mode) &&
+           first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+  const auto whole = [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::absolute(path, ignored).lexically_normal();
+  };
+  return whole(one) == whole(other);
+}
+
+}  // namespace
 
 int print_damage(const std::string& program, const std::string& name, const DamageMap& damage) {
   using Kind = DamageMap::Kind;
@@ -35,12 +54,9 @@ Status check_map_path(const std::string& path, const std::string& image) {
   };
   std::error_code ignored;
   if (fs::is_block_file(path, ignored)) return refuse("a block device");
-  const bool is_there = fs::is_regular_file(path, ignored);
-  if (is_there ? fs::equivalent(path, image == "-" ? "/proc/self/fd/1" : image, ignored)
-               : fs::weakly_canonical(fs::absolute(path), ignored) ==
-                     fs::weakly_canonical(fs::absolute(image), ignored))
+  if (is_same_place(path, image == "-" ? "/proc/self/fd/1" : image))
     return refuse("where the image goes");
-  if (!is_there) return {};
+  if (!fs::is_regular_file(path, ignored)) return {};
   std::string begin(4096, ' ');
   std::ifstream(path).read(begin.data(), std::ssize(begin));
   return begin.find('\0') == std::string::npos ? Status() : refuse("no text file");

@@ -66,5 +66,7 @@ TEST_CASE("two readers that start together do not take the volume from each othe
     world.done(command);
   }
   CHECK(world.map().attachment(1, client_of(2, 8)) != nullptr);
-  world.done(DeleteVolume{1});  // neither has registered
+  world.done(reassign(1, {}, {client_of(2, 8)}));  // nobody is there to confirm that
+  CHECK(world.map().attachment(1, client_of(2, 8)) == nullptr);
+  world.done(DeleteVolume{1});
 }
