@@ -22,5 +22,7 @@ if [ -z "$cache" ] || ! mkdir -p "$cache" 2>/dev/null || ! sum=$(everything_that
   exec "$@"
 fi
 mark=$cache/${sum%% *}
-[ -e "$mark" ] || "$@" || exit
-touch "$mark" 2>/dev/null || true
+[ ! -e "$mark" ] || exit 0
+"$@" || exit
+# Somebody may have edited the text before the check has read it.
+[ "$(everything_that_counts "$@" | sha256sum)" != "$sum" ] || touch "$mark" 2>/dev/null || true

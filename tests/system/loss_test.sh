@@ -34,6 +34,9 @@ status=0
 sp-volume export old "$dir/image" 2>"$dir/said" || status=$?
 if [ "$status" -ne 9 ] || ! grep -q 'damaged on every copy' "$dir/said"; then fail "what is lost is read: $status"; fi
 status=0
+ln -s . "$dir/alias"
+sp-volume export old "$dir/image" --skip-damaged --map "$dir/alias/image" 2>/dev/null && fail "the map may replace the image"
+[ ! -e "$dir/image" ] || fail "the export has begun although its map would replace it"
 sp-volume export old "$dir/image" --skip-damaged --map "$dir/map" 2>"$dir/said" || status=$?
 [ "$status" -eq 9 ] || fail "what was skipped is not told by the exit code: $status"
 # Each object that was named differs as a whole, and no other one does.

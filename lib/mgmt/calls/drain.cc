@@ -128,7 +128,7 @@ void disks_draining(const ContextPtr& context) {
       json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
       json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
       json.put_number("columnsLeft", left.columns);
-      json.put_number("setsWithoutPlace", left.stuck);
+      json.put_number("setsWithoutPlace", left.stuck).put_boolean("healed", care.healed_ms != 0);
       json.put_boolean("rebuilding", rebuilds_beside(map, id)).end_object();
     }
     context->reply(json.end_array().take());

@@ -45,17 +45,17 @@ bool in_maintenance(const Hardware& hardware, const api::Value& node) {
 
 bool serves(const api::Value& disk) { return disk["generationLeft"].integer_or_zero() == -1; }
 
-// Healing drains a disk that has died, and a drain may be cut short by the disk's death.
-bool is_drained(const Hardware& hardware, const api::Value& disk) {
+// What SpDisksDraining says of the disk under this key.
+bool drain_is(const Hardware& hardware, const api::Value& disk, const char* key) {
   return disk["softEject"].text_or_empty() == "on" &&
-         std::ranges::any_of(hardware.drains.elements(), [&disk](const api::Value& drain) {
+         std::ranges::any_of(hardware.drains.elements(), [&](const api::Value& drain) {
            return drain["id"].integer_or_zero() == disk["id"].integer_or_zero() &&
-                  drain["empty"].boolean_or_false() && !drain["rebuilding"].boolean_or_false();
+                  drain[key].boolean_or_false();
          });
 }
 
 bool is_missed(const Hardware& hardware, const api::Value& disk) {
-  return !serves(disk) && !is_drained(hardware, disk) &&
+  return !serves(disk) && !drain_is(hardware, disk, "empty") &&
          !in_maintenance(hardware, node_of(hardware, disk));
 }
 
@@ -72,6 +72,13 @@ size_t fault_sets_hit(const Hardware& hardware) {
 
 Level level_of_loss(const Hardware& hardware) {
   return fault_sets_hit(hardware) > 1 ? Level::critical : Level::warning;
+}
+
+// Healing drains a disk that has died. Such a disk is empty before its copies are made again.
+Level level_of_down(const Hardware& hardware, const api::Value& disk) {
+  if (is_missed(hardware, disk)) return level_of_loss(hardware);
+  const bool heals = drain_is(hardware, disk, "healed") && drain_is(hardware, disk, "rebuilding");
+  return heals ? Level::warning : Level::ok;
 }
 
 int64_t percent_of(const api::Value& disk, const char* used, const char* all) {
@@ -100,7 +107,7 @@ void add_disk(Verdict& verdict, const Hardware& hardware, const api::Value& disk
   const std::string reason = disk["stateReason"].text_or_empty();
   if (!serves(disk))
     return verdict.add(
-        is_missed(hardware, disk) ? level_of_loss(hardware) : Level::ok,
+        level_of_down(hardware, disk),
         state == "testing" ? "DISK-TESTED"
         : state == "down"  ? "DISK-DOWN"
                            : "DISK-RETIRED",

@@ -98,6 +98,14 @@ Status try_points(Site& site, const Values& v, int64_t begun_s) {
   return {};
 }
 
+bool has_points_if_asked(Site& site, const Values& v) {
+  if (v.point.empty()) return true;
+  const auto view = site.cluster().look();
+  if (!view.ok()) return true;
+  const Choice choice = choose(view->estate, site.ledger(), v.point, v.gone);
+  return !choice.members.empty() && (choice.missing.empty() || v.partial);
+}
+
 Status rehearse(Site& site, const Values& v) {
   if (v.end) {
     SP_CHECK(site.check_hook(site.ledger().plan.vm));
@@ -107,7 +115,8 @@ Status rehearse(Site& site, const Values& v) {
   }
   const int64_t begun_s = site.now_s();
   Status tried = try_points(site, v, begun_s);
-  if (tried.ok() || v.dry_run) return tried;
+  // That there is no point of the time which somebody has asked for says nothing of the plan.
+  if (tried.ok() || v.dry_run || !has_points_if_asked(site, v)) return tried;
   if (const Status noted = note_test(site, begun_s, false); !noted.ok())
     warn(noted.error().message());
   return tried;

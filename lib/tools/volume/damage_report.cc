@@ -25,7 +25,7 @@ bool is_same_place(const std::string& one, const std::string& other) {
            first.st_dev == second.st_dev && first.st_ino == second.st_ino;
   const auto whole = [](const std::string& path) {
     std::error_code ignored;
-    return std::filesystem::absolute(path, ignored).lexically_normal();
+    return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
   };
   return whole(one) == whole(other);
 }

@@ -169,6 +169,7 @@ TEST_CASE("a test that cannot begin has not passed") {
     return dr::tested_of(*dr::Site::open(sites.rome, sites.plan)).passed;
   };
   REQUIRE_EQ(trouble(sites.rehearse(sites.rome)), "");
+  CHECK_FALSE(sites.rehearse(sites.rome, {.point = "2001-01-01T00:00:00Z"}).ok());
   REQUIRE(has_passed());
   sites.post(sites.rome, "SnapshotDelete/berlin:web@vc-" + slot);
   CHECK_FALSE(sites.rehearse(sites.rome, {.dry_run = true}).ok());

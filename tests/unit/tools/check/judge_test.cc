@@ -57,8 +57,9 @@ TEST_CASE("a disk that is down is no matter only once its drain has left nothing
   hardware.disks =
       api::parse_json(R"({"10":{"id":10,"generationLeft":5,"softEject":"on"}})").value();
   for (const auto& [drain, code] : {std::pair{R"("empty":false)", 1},
-                                    {R"("empty":true,"rebuilding":true)", 1},
-                                    {R"("empty":true,"rebuilding":false)", 0}}) {
+                                    {R"("empty":true,"healed":true,"rebuilding":true)", 1},
+                                    {R"("empty":true,"healed":true)", 0},
+                                    {R"("empty":true,"rebuilding":true)", 0}}) {
     hardware.drains = api::parse_json(fmt::format(R"([{{"id":10,{}}}])", drain)).value();
     CHECK(judge_disk(hardware, 10).exit_code() == code);
   }
