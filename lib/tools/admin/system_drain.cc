@@ -104,9 +104,9 @@ class Drain {
     for (Item& item : items) find_clones(item);
     const auto is_handled = [this](const std::string& name) { return handled_.contains(name); };
     while (!items.empty()) {
-      auto later = std::ranges::stable_partition(items, [&](const Item& item) {
-                     return std::ranges::all_of(item.clones, is_handled);
-                   }).begin();
+      auto later = std::stable_partition(items.begin(), items.end(), [&](const Item& item) {
+        return std::ranges::all_of(item.clones, is_handled);
+      });
       if (later == items.begin()) ++later;  // machines that are clones of each other
       for (auto item = items.begin(); item != later; ++item)
         if (!is_handled((*item->row)["name"].text_or_empty())) SP_CHECK(send_unless_needed(*item));
