@@ -30,7 +30,7 @@ sp-bench v --time 1s --ramp 0s --format=tsv >"$work/tsv"
 grep -q "^read	" "$work/tsv"
 head -c 1M /dev/urandom >"$work/strange"
 sp-attach --socket "$work/nbd" v >"$work/attach.log" 2>&1 & attach=$!
-for _ in $(seq 100); do [ -S "$work/nbd" ] && break; sleep 0.1; done
+for _ in $(seq 100); do qemu-img info "nbd+unix:///v?socket=$work/nbd" >/dev/null 2>&1 && break; sleep 0.1; done
 code=0; sp-bench v --reads 0 --yes --time 1s 2>"$work/error" || code=$?
 [ $code = 5 ] || fail "a volume of somebody else's: exit $code"
 nbdcopy "$work/strange" "nbd+unix:///v?socket=$work/nbd" || fail "nbdcopy: $(cat "$work/attach.log")"

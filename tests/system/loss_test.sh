@@ -64,7 +64,7 @@ sp-snap send old@after --from old@before >"$dir/stream" 2>"$dir/said" || status=
 [ "$status" -eq 9 ] || fail "an incremental stream hides what is lost: $status"
 sp-attach old --socket "$dir/nbd" >/dev/null 2>&1 &
 server=$!
-wait_for "[ -S $dir/nbd ]"
+wait_for "qemu-img info 'nbd+unix:///old?socket=$dir/nbd' >/dev/null 2>&1"
 mapfile -t writes < <(awk -F'\t' '$1 == "old" { print "--cmd=discard", $2, $3 }' "$dir/going")
 timeout 60 qemu-io -d unmap -f raw "${writes[@]}" "nbd+unix:///old?socket=$dir/nbd" >/dev/null
 kill "$server"

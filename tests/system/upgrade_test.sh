@@ -22,7 +22,7 @@ change() { # volume, command of qemu-io...
   for command in "${@:2}"; do commands+=(-c "$command"); done
   sp-attach "$volume" --socket "$dir/$volume.sock" >"$dir/$volume.log" 2>&1 &
   attach_pid=$!
-  wait_for '[ -S "$dir/$volume.sock" ]'
+  wait_for 'qemu-img info "nbd+unix:///$volume?socket=$dir/$volume.sock" >/dev/null 2>&1'
   qemu-io -f raw "${commands[@]}" "nbd+unix:///$volume?socket=$dir/$volume.sock" >/dev/null
   detach_load
 }

@@ -77,7 +77,7 @@ for part in second minute; do
 done
 sp-attach web --socket "$dir/web.sock" >"$dir/attach.log" 2>&1 &
 started+=($!)
-wait_for "[ -S '$dir/web.sock' ]"
+wait_for "qemu-img info 'nbd+unix:///web?socket=$dir/web.sock' >/dev/null 2>&1"
 fio --name=load --ioengine=nbd --uri="nbd+unix:///?socket=$dir/web.sock" --thread --rw=randrw --rate_iops=15,5 --time_based --runtime=1000 >"$dir/fio.log" 2>&1 &
 started+=($!)
 
