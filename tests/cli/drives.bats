@@ -70,6 +70,10 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   refute_output --partial "add --force-overwrite"
   init --id 8 --force-overwrite cluster-disk:7 "$drive"
   assert_success
+  init --id 9 --force-overwrite cluster-disk:0000000000000001 "$drive"
+  assert_failure 5
+  init --id 9 --force-overwrite "cluster-disk:$(sp-disk-scan --json "$drive" | jq -r '.[0].uuid')" "$drive"
+  assert_success
 }
 
 @test "--parts does not rely on partitions that only the kernel remembers" {

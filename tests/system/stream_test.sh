@@ -20,6 +20,17 @@ sp-snap verify "$dir/one.stream" --json | jq -e '.[0].name == "v@one" and .[0].c
 there sp-snap receive copy@one <"$dir/one.stream" >/dev/null
 same v@one copy@one
 
+# Another volume gets the name of the one that is being filled. No snapshot is made of it.
+code=0
+{
+  head -c 10M "$dir/one.stream"
+  until there sp-volume rename late.receiving aside >/dev/null 2>&1; do sleep 0.05; done
+  there sp-volume create late.receiving --size 4M --template demo >/dev/null
+  tail -c +$(((10 << 20) + 1)) "$dir/one.stream"
+} | there sp-snap receive late >/dev/null 2>&1 || code=$?
+[ "$code" -eq 3 ] || fail "a receiver whose volume was renamed ends with $code"
+for volume in aside late.receiving; do there sp-volume delete $volume $volume --now >/dev/null; done
+
 # What was written, discarded, and grown.
 io v "write -P 4 1M 64k" "discard 2M 3M" "write -z 50M 1M"
 sp-volume resize v +8M >/dev/null
