@@ -12,9 +12,6 @@ namespace sp::sim {
 
 namespace {
 
-// From the end of a server until the other disks have a state without it.
-constexpr auto agreed_and_stored_within = std::chrono::seconds(1) + state_on_disks_within;
-
 class NodesAway {
  public:
   NodesAway(Cluster& cluster, uint64_t seed) : cluster_(cluster), draws_(mix64(seed ^ 0x1ef7u)) {}
@@ -71,7 +68,6 @@ class NodesAway {
           cluster_.end_server(node, Cluster::Death::power);
       }
       pass(std::chrono::milliseconds(draws_.below(draws_.below(2) == 0 ? 300 : 2500)));
-      if (!clients_go_on_) pass(agreed_and_stored_within);
       if (draws_.below(2) == 0) continue;
       for (Cluster::Node& node : cluster_.nodes) cluster_.start_server(node);
       pass(std::chrono::milliseconds(draws_.below(600)));

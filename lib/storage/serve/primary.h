@@ -48,6 +48,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void attachments_changed();  // fences: from the return on no write of an invalid attachment is
                                // taken or will be seen to appear
   void layers_changed();
+  void state_kept();                       // the copy of the agreed state on its disk has caught up
   bool is_settled(VolumeId volume) const;  // no write of it is undecided here, newer ones are held
   bool is_empty(VolumeId merged) const;    // a ghost of map::merges_of, and it stays so
   void admit(ClientRequest request);
@@ -111,6 +112,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void collected();
   bool settle_unknown(), settle_forgetful();
   void merge_records();
+  bool waits_for_state() const { return disk_.keeper && disk_.keeper->holds_back_epoch(begun_at_); }
   void ask_activation();
   // primary_write.cc
   void admit_write(ClientRequest request);
@@ -197,6 +199,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Replica& replica_;
   map::DiskSet row_;
   uint32_t min_copies_;
+  const uint64_t begun_at_ = context_.map().index;
   Phase phase_ = Phase::collecting;
   bool superseded_ = false;  // a copy knows a newer epoch
   CopyList copies_;

@@ -41,7 +41,14 @@ void Primary::drive() {
     phase_ = Phase::asking;
     activation_next_ = {};
   }
-  if (phase_ == Phase::asking && !activation_asked_ && now >= activation_next_) ask_activation();
+  if (phase_ == Phase::asking && !activation_asked_ && now >= activation_next_ &&
+      !waits_for_state())
+    ask_activation();
+}
+
+void Primary::state_kept() {
+  if (phase_ == Phase::asking) drive();
+  layers_changed();
 }
 
 void Primary::ask_begin(Copy& copy) {

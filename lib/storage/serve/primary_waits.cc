@@ -7,8 +7,14 @@
 namespace sp::serve {
 
 namespace {
+
 constexpr auto told_after = std::chrono::seconds(1);  // younger requests are ordinary traffic
+
+std::string writes_state(DiskId disk) {
+  return "disk " + std::to_string(disk) + ": its copy of the agreed state is being written";
 }
+
+}  // namespace
 
 std::string Primary::waits_for() const {
   switch (phase_) {
@@ -24,7 +30,9 @@ std::string Primary::waits_for() const {
       }
       return text.empty() ? "activation" : text;
     }
-    case Phase::asking: return "activation: the beacons have not agreed to it";
+    case Phase::asking:
+      return waits_for_state() ? "activation: " + writes_state(disk_.id)
+                               : "activation: the beacons have not agreed to it";
     default: break;
   }
   if (superseded_) return "the map: a copy knows a newer epoch";
@@ -71,7 +79,7 @@ std::string Primary::overdue() const {
   const VolumeFacts& volume = context_.volume(request.volume());
   if ((request.is_write() || volume.is_snapshot) && disk_.keeper &&
       disk_.keeper->holds_back(request.volume(), volume.stand.layer))
-    return "disk " + std::to_string(disk_.id) + ": its copy of the agreed state is being written";
+    return writes_state(disk_.id);
   if (!request.is_write()) {
     return "a decision or a fence: the read of volume " +
            std::to_string(request.read.object.volume) + " has to wait";

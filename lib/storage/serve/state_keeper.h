@@ -45,6 +45,9 @@ class StateKeeper {
   bool holds_back_freeing(VolumeId layer);
   // The same for removing disk sets and columns, and for beginning a disk set after a loss.
   bool holds_back_sets();
+  // The same for activating an epoch that the map of this index has. A rebuild that does not know
+  // the epoch then refuses the disk, and does not overwrite what was written in that epoch.
+  bool holds_back_epoch(uint64_t index) { return copy_.index < index && hurry(); }
 
   // Writes a page and flushes, to see whether the disk takes it.
   void try_disk(Callback<void(Status)> done);

@@ -161,7 +161,7 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
                                                  *opened.superblock, opened.copy);
     disk->keeper->on_caught_up = [this, id = disk->id] {
       for (auto& [set, primary] : primaries_)
-        if (primary->disk() == id) primary->layers_changed();
+        if (primary->disk() == id) primary->state_kept();
     };
   }
   map::Disk& row = disk->row;

@@ -88,6 +88,7 @@ class ServerImpl final : public Server {
   void update_led_sets();
   void update_group(GroupId group);
   void check_sets_by_scan() const;
+  void store_epoch(const map::DiskSet& row);
   void update_set(SetId set);
   upkeep::SetWork* work_of(SetId set);
   void report_coding(member::Report& report);

@@ -291,6 +291,13 @@ void ServerImpl::count_other_servers() {
   context_.other_servers = static_cast<uint32_t>(others.size());
 }
 
+// Only the primary waits for that (Primary::waits_for_state).
+void ServerImpl::store_epoch(const map::DiskSet& row) {
+  for (const DiskId id : row.acting)
+    if (LocalDisk* const disk = context_.disk(id); disk && disk->keeper && context_.holds(id))
+      disk->keeper->holds_back_epoch(context_.map().index);
+}
+
 void ServerImpl::update_set(SetId set) {
   const map::DiskSet* row = context_.row(set);
   if (row != nullptr && !row->acting.empty() && own_disks_.contains(row->acting.front()))
@@ -305,6 +312,7 @@ void ServerImpl::update_set(SetId set) {
     const bool here =
         std::ranges::any_of(row->base, ours) || std::ranges::any_of(row->recovering, ours);
     fences_of(set).follow(context_.map(), *row, min_copies, here);
+    if (!row->activated) store_epoch(*row);
   }
   if (found != primaries_.end()) {
     const bool over = row == nullptr || row->epoch != found->second->epoch() ||

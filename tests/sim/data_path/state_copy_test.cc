@@ -95,6 +95,21 @@ TEST_CASE("a new attachment writes only when the disk has the state that fences 
   }
 }
 
+TEST_CASE("an epoch is activated only when the primary's disk has the state with that epoch") {
+  in_each_phase([](StateCopyRig& rig, io::Duration phase) {
+    rig.world.run_for(seconds(2));
+    rig.take(rig.clients[1].volume_id, "other");  // the pause between two copies begins
+    rig.world.run_for(phase);
+    const map::DiskSet before = rig.control.map().sets.begin()->second;
+    rig.agree(map::SetEvict{before.id, before.epoch, before.acting.back()});
+    const uint64_t begun = rig.control.map().index;
+    REQUIRE_GT(rig.control.map().sets.at(before.id).epoch, before.epoch);
+    REQUIRE(rig.world.run_until([&] { return rig.control.map().sets.at(before.id).activated; },
+                                seconds(10)));
+    CHECK_GE(rig.state_index_of_primary(), begun);
+  });
+}
+
 TEST_CASE("a write that waits for the state on its disk says so") {
   StateCopyRig rig;
   rig.write_blocks(0, 1);
