@@ -43,9 +43,11 @@ Result<std::vector<usage::Source>> sources_of(const Values& v) {
   }
   std::vector<usage::Source> sources;
   std::set<std::pair<std::string, std::string>> seen;
+  std::set<ClusterId> ids;
   for (const cli::ClusterOptions& cluster : clusters) {
     SP_TRY(const auto config, cluster.load());
-    if (!seen.emplace(config.minute_series.text(), config.cluster_name).second)
+    if (!seen.emplace(config.minute_series.text(), config.cluster_name).second ||
+        !ids.insert(config.cluster_id).second)
       return Error(Code::invalid, cluster.config +
                                       " would count a cluster twice: give each cluster once, with "
                                       "the address of its database in minute_series");

@@ -61,12 +61,20 @@ told("sp_part_age_seconds", TWO[:1380], 3, part="space", cluster="second")
 volume("arrived", TWO[:360], size=2, name="left", tags={"team": "x"}, cluster="second")
 volume("arrived", TWO[360:], size=4, tags={"team": "x"})
 volume("remote", TWO[:720], size=8, tags={"team": "x"}, cluster="second")
+# The hosts of both stay in this cluster. One leaves at 6:00, and gets another tenant there at 12:00.
+writes("remote", {DAY + 10: (DAY + 9, 3), DAY + 20: (DAY + 9, 8)})
+volume("departed", TWO[:360], tags={"(tenant)": "seller"})
+volume("departed", TWO[360:720], tags={"(tenant)": "seller"}, cluster="second")
+volume("departed", TWO[720:1380], tags={"(tenant)": "buyer"}, cluster="second")
+writes("departed", {minute: (DAY, minute - DAY) for minute in TWO[:1000]})
 volume("orphan", TWO, name="gone@last", kind="snapshot", parent="gone")
 
 # Counters begin anew: at a lower value, at a higher one, and with a clock that shows no change.
 volume("reset", TWO)
 writes("reset", {DAY - 1: (0, 1000), DAY: (0, 1100), DAY + 1: (DAY, 30), DAY + 2: (DAY + 1, 500),
                  DAY + 3: (DAY + 1, 7)})
+volume("returned", TWO)
+writes("returned", {DAY - 1: (0, 1000), DAY + 1: (DAY, 5), DAY + 2: (0, 1010)})
 volume("moved", TWO)
 writes("moved", {DAY - 1: (0, 10), DAY + 5: (0, 60), DAY + 6: (0, 60)})
 writes("moved", {DAY + 6: (DAY + 5, 20), DAY + 7: (DAY + 5, 70)}, node="2")

@@ -54,6 +54,7 @@ holds 'row(.id == "steady") | .volume == "steady" and .provisioned_gib_hours == 
   and .stored_mean_bytes == (2 | gib) and .write_ops == 14400 and .write_bytes == 14400 * 4096 and .read_ops == 28800 and .space_covered_percent == 100'
 holds 'row(.id == "steady") | .snapshots_gib_hours == 6 and .snapshots_peak_bytes == (1 | gib) and .snapshots_mean_bytes == (0.25 | gib)'
 holds 'row(.id == "reset").write_ops == 100 + 30 + 500 + 7'
+holds 'row(.id == "returned").write_ops == 5 + 10'
 holds 'row(.id == "moved").write_ops == 50 + 70'
 holds 'row(.id == "old").write_ops == 5'
 holds 'row(.id == "huge").write_ops == 3 and row(.id == "huge").write_bytes == 3 * 4096'
@@ -68,6 +69,7 @@ holds 'row(.id == "blink") | .volume == null and .write_ops == 9'
 
 exits 0 sp-usage tenants --day "$month-02" --json
 holds 'row(.tenant == "owner") | .volumes == 1 and .provisioned_gib_hours == 240 and .write_ops == 14400'
+holds 'row(.tenant == "owner").snapshots_gib_hours == 0'
 exits 0 sp-usage tag tenant --day "$month-02" --json
 holds 'row(.value == "acme") | .volumes == 2 and .provisioned_gib_hours == 240 + 24 and .provisioned_peak_bytes == (14 | gib) and .write_ops == 14400 + 360 and .snapshots_gib_hours == 6'
 holds 'row(.value == "zeta") | .provisioned_gib_hours == 144 and .write_ops == 1080'
@@ -78,12 +80,17 @@ holds 'row(.value == null).snapshots_gib_hours == 24 + 18'
 exits 0 sp-usage templates --day "$month-02" --json
 holds 'row(.template == "slow") | .provisioned_gib_hours == 144 and .write_ops == 1080'
 
-sed 's/"test"/"second"/' "$SP_CONFIG" >"$dir/second.toml"
+sed 's/"test"/"second"/; s/aa"$/bb"/' "$SP_CONFIG" >"$dir/second.toml"
 exits 0 sp-usage --day "$month-02" --json --with "$dir/second.toml"
 holds '.cluster == "test, second" and .space_minutes == 1380 and .operations_minutes == 1439 and .silent_minutes == {"second/1": 1}'
 holds 'row(.id == "arrived") | .volume == "arrived" and .provisioned_gib_hours == 6 * 2 + 18 * 4 and .provisioned_peak_bytes == (4 | gib)'
+holds 'row(.id == "steady").stored_mean_bytes == (2 | gib)'
+exits 0 sp-usage tenants --day "$month-02" --json --with "$dir/second.toml"
+holds 'row(.tenant == "seller").write_ops == 719 and row(.tenant == "buyer").write_ops == 280'
 exits 0 sp-usage tag team --day "$month-02" --json --with "$dir/second.toml"
-holds 'row(.value == "x") | .volumes == 2 and .provisioned_gib_hours == 84 + 96 and .provisioned_peak_bytes == (12 | gib)'
+holds 'row(.value == "x") | .volumes == 2 and .provisioned_gib_hours == 84 + 96 and .provisioned_peak_bytes == (12 | gib) and .write_ops == 8'
+sed 's/127.0.0.1:/127.0.0.2:/' "$SP_CONFIG" >"$dir/same.toml"
+exits 2 sp-usage --with "$dir/same.toml"
 exits 2 sp-usage --with "$SP_CONFIG"
 said 'count a cluster twice'
 sed -i "s/:$port\"/:$((port + 2))\"/" "$dir/second.toml"

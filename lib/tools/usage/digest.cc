@@ -31,9 +31,9 @@ bool same_ends(const Summary& a, const Summary& b) {
   return a.first_ms == b.first_ms && a.last_ms == b.last_ms;
 }
 
-// The first minute from which a volume has one name, template and tag for the rest of the day.
+// The minutes in which a volume is told of, if it has one name, template and tag in all of them.
 // Not of a snapshot, whose tag may be that of its volume.
-std::optional<int64_t> settled_from(const std::vector<Summary>& gauges) {
+std::optional<Period> settled_minutes(const std::vector<Summary>& gauges) {
   const Summary *info = nullptr, *tag = nullptr;
   for (const Summary& one : gauges) {
     const std::string metric = one.label("__name__");
@@ -44,17 +44,19 @@ std::optional<int64_t> settled_from(const std::vector<Summary>& gauges) {
   }
   if (info == nullptr || info->label("kind") == "snapshot") return {};
   if (tag != nullptr && (!same_ends(*tag, *info) || tag->count != info->count)) return {};
-  return info->first_ms / ms_a_minute;
+  return Period{info->first_ms / ms_a_minute, info->last_ms / ms_a_minute + 1};
 }
 
 // Each service has all columns at its first and its last scrape, and they only grow in between.
-bool ends_suffice(const std::vector<Summary>& counters, int64_t from_minute) {
+bool ends_suffice(const std::vector<Summary>& counters, Period settled) {
   std::map<std::string, std::map<std::string, const Summary*>> services;
   for (const Summary& one : counters) {
     auto& columns = services[one.label("node") + " " + one.label("service")];
     const std::string metric = one.label("__name__");
     if (!columns.emplace(metric, &one).second) return false;
-    if (!one.usable || one.falls || one.first_ms / ms_a_minute < from_minute) return false;
+    if (!one.usable || one.falls || one.first_ms / ms_a_minute < settled.begin) return false;
+    // It may have moved to another member, and have other labels there.
+    if (one.last_ms / ms_a_minute >= settled.end) return false;
     if (metric == since_metric && one.least != one.most) return false;
   }
   return std::all_of(services.begin(), services.end(), [](const auto& service) {
@@ -138,7 +140,7 @@ std::optional<std::vector<Sample>> Digest::steady_samples(const Summary& summary
 std::set<std::string> Digest::make_series(const Summaries& summaries,
                                           std::vector<Series>& into) const {
   std::set<std::string> to_read;
-  const auto settled = settled_from(summaries.gauges);
+  const auto settled = settled_minutes(summaries.gauges);
   const bool by_ends = settled && ends_suffice(summaries.counters, *settled);
   for (const Summary& one : summaries.counters) {
     if (by_ends)

@@ -30,11 +30,11 @@ std::string percent(int64_t part, int64_t whole) {
 void add_space(Fields& fields, const Report& report, const Space& space, const std::string& key,
                const std::array<const char*, 3>& titles) {
   std::optional<std::string> mean, peak, hours;
-  if (report.space_minutes > 0 && (space.minutes_known > 0 || space.minutes_there == 0)) {
+  if (report.mean_minutes > 0 && (space.minutes_known > 0 || space.minutes_there == 0)) {
     // Minutes without a figure are taken to be as the others were, for the mean alone.
     const long double known = std::max<int64_t>(space.minutes_known, 1);
     const long double all = space.byte_minutes * space.minutes_there / known;
-    mean = fmt::format("{:.0f}", std::round(all / report.space_minutes));
+    mean = fmt::format("{:.0f}", std::round(all / report.mean_minutes));
     peak = std::to_string(space.peak_bytes);
     hours = fmt::format("{:.4f}", space.byte_minutes / 60 / (1 << 30));
   }

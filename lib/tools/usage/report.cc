@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "tools/cli/tenant_tag.h"
 #include "tools/usage/digest.h"
 #include "tools/usage/timeline.h"
 
@@ -25,7 +26,7 @@ using Families = std::map<std::string, std::set<std::string>>;
 // What is kept of a volume or snapshot from one day to the next.
 struct Carried {
   std::optional<Labels> labels;
-  std::map<std::string, Reading> readings;
+  Readings readings;
   int64_t gaps_counted_to = 0;
 };
 
@@ -55,16 +56,20 @@ struct Account {
 
 using Accounts = std::map<std::string, Account>;
 
-// For each minute of the period: whether all sources have the figures.
+// For each minute of the period.
 struct Coverage {
-  std::vector<bool> space, operations;
+  std::vector<bool> space, operations;  // all sources have the figures
+  std::vector<bool> some_space;         // any source has
 };
 
 // Enters the usage of one source into the accounts.
 class Bookkeeper {
  public:
-  Bookkeeper(const Source& source, Report& report, Accounts& accounts)
-      : cluster_(source.cluster),
+  // `all` are the keepers of all sources, this one included.
+  Bookkeeper(const Source& source, const std::deque<Bookkeeper>& all, Report& report,
+             Accounts& accounts)
+      : all_(all),
+        cluster_(source.cluster),
         store_(source.store),
         report_(report),
         period_(report.period),
@@ -73,42 +78,65 @@ class Bookkeeper {
 
   // `node_prefix` goes before the numbers of its silent nodes.
   Status read_coverage(Coverage& coverage, const std::string& node_prefix);
-  Status read_day(Period day);
+  Status turn_to(Period day);
+  Status book_day();  // when all keepers have turned to that day
 
  private:
   size_t index(int64_t minute) const { return static_cast<size_t>(minute - period_.begin); }
   bool in_period() const { return day_.begin >= period_.begin; }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
 
-  Result<Families> list_families() const {
-    SP_TRY(const auto all, store_.list({R"(__name__="sp_volume_info")",
-                                        R"(__name__="sp_volume_counting_since_seconds")"},
-                                       window()));
-    std::map<std::string, std::string> parents;
-    for (const auto& labels : all.elements()) {
-      auto& parent = parents[labels["id"].text_or_empty()];
-      if (labels["kind"].text_or_empty() == "snapshot")
-        parent = std::max(parent, labels["parent"].text_or_empty());
-    }
-    parents.erase("");
+  Families list_families() const {
     Families families;
-    for (const auto& [id, parent] : parents) families[parent.empty() ? id : parent].insert(id);
+    for (auto [id, parent] : parents_) {
+      for (const Bookkeeper& other : all_)
+        if (const auto known = other.parents_.find(id); known != other.parents_.end())
+          parent = std::max(parent, known->second);
+      families[parent.empty() ? id : parent].insert(id);
+    }
     return families;
+  }
+
+  // The host of a volume counts its I/O, and the member that has the volume tells whose it is.
+  Result<std::vector<Series>> series_elsewhere(const std::vector<std::string>& ids) const {
+    std::vector<Series> all;
+    for (const Bookkeeper& other : all_) {
+      if (&other == this) continue;
+      std::vector<std::string> known = ids;
+      std::erase_if(known, [&other](const auto& id) { return !other.parents_.contains(id); });
+      SP_TRY(auto series, other.digest_.series_of(known));
+      std::ranges::move(series, std::back_inserter(all));
+    }
+    return all;
   }
 
   Status read_families(const Families& families) {
     std::vector<std::string> wanted;
-    for (const auto& [head, ids] : families) wanted.insert(wanted.end(), ids.begin(), ids.end());
-    SP_TRY(const auto all, digest_.series_of(wanted));
-    std::map<std::string, std::vector<const Series*>> by_id;
-    for (const Series& series : all) by_id[series.label("id")].push_back(&series);
     for (const auto& [head, ids] : families) {
-      const Timeline volume(window(), by_id[head]);
+      wanted.insert(wanted.end(), ids.begin(), ids.end());
+      if (!ids.contains(head)) wanted.push_back(head);
+    }
+    SP_TRY(const auto here, digest_.series_of(wanted));
+    SP_TRY(const auto elsewhere, series_elsewhere(wanted));
+    std::map<std::string, std::vector<const Series*>> by_id, with_others;
+    for (const Series& series : here) by_id[series.label("id")].push_back(&series);
+    for (const Series& series : elsewhere) {
+      const std::string id = series.label("id");
+      with_others.try_emplace(id, by_id[id]).first->second.push_back(&series);
+    }
+    for (const auto& [head, ids] : families) {
+      const bool is_shared = with_others.contains(head);
+      const Timeline volume(window(), (is_shared ? with_others : by_id)[head]);
       for (const auto& id : ids) {
-        if (id == head)
-          book(head, volume, id, volume);
+        if (id == head && !is_shared) {
+          book(head, volume, id, volume, volume);
+          continue;
+        }
+        const Timeline own(window(), by_id[id]);
+        if (with_others.contains(id))
+          book(head, volume, id, own, Timeline(window(), with_others[id]));
         else
-          book(head, volume, id, Timeline(window(), by_id[id]));
+          book(head, volume, id, own, own);
       }
       // Nothing else adds to these minutes of the row, and a day of sums takes 35 kB.
       const auto own = accounts_.find(head);
@@ -117,11 +145,13 @@ class Bookkeeper {
     return {};
   }
 
-  // A snapshot without the tag has that of its volume, while that exists.
+  // A snapshot without the tag has that of its volume, while that exists. One without a tenant was
+  // released, or is from before its volume had one.
   const std::string& key_of(const std::string& head, const Timeline::Minute& volume,
                             const Labels& labels, const std::string& tag) const {
     if (report_.grouping.by == By::volume) return head;
     if (report_.grouping.by == By::template_name) return labels.template_name;
+    if (report_.grouping.tag == cli::tenant_tag) return tag;
     return tag.empty() && volume.tag != nullptr ? *volume.tag : tag;
   }
 
@@ -131,15 +161,16 @@ class Bookkeeper {
     return at->second;
   }
 
+  // `own` has the series of this source, and `labelled` those of all sources.
   void book(const std::string& head, const Timeline& volume, const std::string& id,
-            const Timeline& own) {
+            const Timeline& own, const Timeline& labelled) {
     Carried& carried = carried_[id];
     const auto done = own.operations(carried.readings, period_.begin - minutes_a_day, day_.end);
     if (in_period()) {
       book_space(head, volume, id, own, carried);
       for (const auto& [minute, counts] : done) {
-        auto known = own.last_by(minute);
-        if (!known) known = carried.labels ? carried.labels : own.first_after(minute);
+        auto known = labelled.last_by(minute);
+        if (!known) known = carried.labels ? carried.labels : labelled.first_after(minute);
         const Labels labels = known.value_or(Labels{});
         Account& account = account_of(key_of(head, volume.at(minute), labels, labels.tag));
         if (!labels.is_snapshot) account.volumes.insert(id);
@@ -147,7 +178,7 @@ class Bookkeeper {
         for (size_t i = 0; i < counts.size(); ++i) account.row.counts[i] += counts[i];
       }
     }
-    if (auto labels = own.last_by(day_.end - 1)) carried.labels = std::move(labels);
+    if (auto labels = labelled.last_by(day_.end - 1)) carried.labels = std::move(labels);
     // Snapshots come and go by the million.
     if (id != head && carried.readings.empty() && carried.gaps_counted_to < day_.end)
       carried_.erase(id);
@@ -199,13 +230,15 @@ class Bookkeeper {
     return to - from - 1;
   }
 
+  const std::deque<Bookkeeper>& all_;
   const std::string cluster_;
   const Store& store_;
   Report& report_;
   const Period period_;
   Digest digest_;
   Period day_;
-  std::vector<bool> told_;  // for each minute of the period: space was told
+  std::map<std::string, std::string> parents_;  // by the ids of that day; of a volume empty
+  std::vector<bool> told_;                      // for each minute of the period: space was told
   std::map<std::string, Carried> carried_;
   Accounts& accounts_;
 };
@@ -232,19 +265,32 @@ Status Bookkeeper::read_coverage(Coverage& coverage, const std::string& node_pre
     }
   }
   for (size_t at = 0; at < told_.size(); ++at) {
-    if (!told_[at]) coverage.space[at] = false;
+    if (told_[at])
+      coverage.some_space[at] = true;
+    else
+      coverage.space[at] = false;
     if (!asked[at] || failed[at]) coverage.operations[at] = false;
   }
   return {};
 }
 
-Status Bookkeeper::read_day(Period day) {
+Status Bookkeeper::turn_to(Period day) {
   day_ = day;
-  SP_TRY(auto families, list_families());
-  if (families.empty()) return {};
-  size_t all_ids = 0;
-  for (const auto& [head, ids] : families) all_ids += ids.size();
-  SP_CHECK(digest_.turn_to(day_, window(), all_ids));
+  SP_TRY(const auto all, store_.list({R"(__name__="sp_volume_info")",
+                                      R"(__name__="sp_volume_counting_since_seconds")"},
+                                     window()));
+  parents_.clear();
+  for (const auto& labels : all.elements()) {
+    auto& parent = parents_[labels["id"].text_or_empty()];
+    if (labels["kind"].text_or_empty() == "snapshot")
+      parent = std::max(parent, labels["parent"].text_or_empty());
+  }
+  parents_.erase("");
+  return parents_.empty() ? Status() : digest_.turn_to(day_, window(), parents_.size());
+}
+
+Status Bookkeeper::book_day() {
+  Families families = list_families();
   while (!families.empty()) {
     Families some;
     for (size_t ids = 0; ids < ids_a_call && !families.empty();)
@@ -261,19 +307,21 @@ Result<Report> make_report(const std::vector<Source>& sources, Period period,
   Report report{.period = period, .grouping = grouping};
   Accounts accounts;
   const std::vector<bool> all_minutes(static_cast<size_t>(period.minutes()), true);
-  Coverage coverage{all_minutes, all_minutes};
+  Coverage coverage{all_minutes, all_minutes, std::vector<bool>(all_minutes.size())};
   std::deque<Bookkeeper> keepers;
   for (const Source& source : sources) {
     report.cluster += (keepers.empty() ? "" : ", ") + source.cluster;
-    SP_CHECK(keepers.emplace_back(source, report, accounts)
+    SP_CHECK(keepers.emplace_back(source, keepers, report, accounts)
                  .read_coverage(coverage, sources.size() > 1 ? source.cluster + "/" : ""));
   }
   report.space_minutes = std::ranges::count(coverage.space, true);
+  report.mean_minutes = std::ranges::count(coverage.some_space, true);
   report.operations_minutes = std::ranges::count(coverage.operations, true);
   // The day before tells where counters stood.
   for (int64_t day = period.begin - minutes_a_day; day < period.end; day += minutes_a_day) {
     for (Bookkeeper& keeper : keepers)
-      SP_CHECK(keeper.read_day({day, std::min(day + minutes_a_day, period.end)}));
+      SP_CHECK(keeper.turn_to({day, std::min(day + minutes_a_day, period.end)}));
+    for (Bookkeeper& keeper : keepers) SP_CHECK(keeper.book_day());
     for (auto& [key, account] : accounts) account.close_day();
   }
   for (auto& [key, account] : accounts) {

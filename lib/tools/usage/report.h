@@ -52,6 +52,7 @@ struct Report {
   Period period;
   Grouping grouping;
   int64_t space_minutes = 0;                      // in which the cluster told of its space
+  int64_t mean_minutes = 0;                       // the same, but of several clusters any one
   int64_t operations_minutes = 0;                 // in which all nodes answered
   std::map<std::string, int64_t> silent_minutes;  // by node
   std::vector<Row> rows;                          // by name

@@ -7,6 +7,7 @@ namespace sp::usage {
 namespace {
 
 constexpr size_t since_column = counter_names.size();
+constexpr size_t readings_kept = 16;  // of one service
 
 std::optional<size_t> column_of(const std::string& metric) {
   for (size_t i = 0; i < counter_names.size(); ++i)
@@ -40,7 +41,6 @@ std::vector<std::pair<int64_t, Reading>> whole_readings(const std::vector<const 
 }
 
 Counts growth(const Reading& before, const Reading& after) {
-  if (before.since != after.since) return after.counts;
   Counts grown{};
   for (size_t i = 0; i < grown.size(); ++i) {
     if (after.counts[i] < before.counts[i]) return after.counts;
@@ -105,20 +105,24 @@ std::optional<Labels> Timeline::first_after(int64_t minute) const {
   return labels_at(minute);
 }
 
-std::vector<std::pair<int64_t, Counts>> Timeline::operations(
-    std::map<std::string, Reading>& readings, int64_t known_from, int64_t end) const {
+std::vector<std::pair<int64_t, Counts>> Timeline::operations(Readings& readings, int64_t known_from,
+                                                             int64_t end) const {
   std::vector<std::pair<int64_t, Counts>> done;
   for (const auto& [service, series] : counters_) {
-    auto last = readings.find(service);
     for (const auto& [minute, reading] : whole_readings(series)) {
       if (minute >= end) break;
-      if (last == readings.end()) {
-        const bool young = reading.since >= static_cast<double>(known_from * 60);
-        last = readings.emplace(service, young ? Reading{reading.since, {}} : reading).first;
+      std::vector<Reading>& earlier = readings[service];
+      const auto same = std::ranges::find(earlier, reading.since, &Reading::since);
+      Counts grown{};
+      if (same != earlier.end()) {
+        grown = growth(*same, reading);
+        earlier.erase(same);
+      } else if (!earlier.empty() || reading.since >= static_cast<double>(known_from * 60)) {
+        grown = reading.counts;
       }
-      const Counts grown = growth(last->second, reading);
       if (grown != Counts{}) done.emplace_back(minute, grown);
-      last->second = reading;
+      if (earlier.size() == readings_kept) earlier.erase(earlier.begin());
+      earlier.push_back(reading);
     }
   }
   return done;

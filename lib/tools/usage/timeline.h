@@ -25,6 +25,9 @@ struct Reading {
   double since = 0;  // when they began at 0, in seconds since 1970
   Counts counts{};
 };
+// By node and service, the newest last. A volume that is attached again may return to an earlier
+// thread of its service, and so to earlier counters.
+using Readings = std::map<std::string, std::vector<Reading>>;
 
 class Timeline {
  public:
@@ -45,8 +48,8 @@ class Timeline {
   // What was done, with the minute that shows it, before `end`. `readings` goes from one day to
   // the next. Counters that are new to it count in full if they began at `known_from` or later;
   // of older ones nobody knows when they got to their value.
-  std::vector<std::pair<int64_t, Counts>> operations(std::map<std::string, Reading>& readings,
-                                                     int64_t known_from, int64_t end) const;
+  std::vector<std::pair<int64_t, Counts>> operations(Readings& readings, int64_t known_from,
+                                                     int64_t end) const;
 
  private:
   Minute& slot(const Sample& sample);
