@@ -58,11 +58,14 @@ Result<std::list<Strand>> open_strands(const std::string& directory, const Query
 std::optional<Record> selected_record(const Strand& strand, const Query& query, Page& page) {
   const std::string_view line = strand.lines.line();
   const bool is_in_time = strand.time_ms >= query.since_ms && strand.time_ms < query.until_ms;
-  if (time_of_line(line) && !(is_in_time && query.may_select(line))) return std::nullopt;
+  const bool tells_of_loss = line.find(R"("kind":"lost")") != std::string_view::npos;
+  if (time_of_line(line) && !(is_in_time && (tells_of_loss || query.may_select(line))))
+    return std::nullopt;
   std::optional<Record> record = parse_line(line);
   if (!record && strand.lines.is_complete()) ++page.unreadable;
-  if (record && !query.selects(*record)) return std::nullopt;
-  return record;
+  if (!record || query.selects(*record)) return record;
+  if (record->kind == "lost") page.lost += record->count;
+  return std::nullopt;
 }
 
 }  // namespace

@@ -27,6 +27,7 @@ struct Page {
   std::vector<Record> records;  // the newest first
   std::string next;             // empty: there are no older records
   uint64_t unreadable = 0;      // lines that were passed over
+  uint64_t lost = 0;            // records that were never written, and might have been selected
 };
 
 // What the verification of one chain has found.

@@ -20,6 +20,7 @@ void reply_audit_page(Context& context, const audit::Page& page) {
   json.begin_object().put_number("node", context.self().node).key("records").begin_array();
   for (const audit::Record& record : page.records) json.raw(audit::to_json(record));
   json.end_array().put("next", page.next).put_number("unreadable", page.unreadable);
+  json.put_number("lost", page.lost);
   context.reply(json.end_object().take());
 }
 

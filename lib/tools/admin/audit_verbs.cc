@@ -78,6 +78,7 @@ Result<audit::Page> page_from(const Source& source, const audit::Query& query) {
     page.records.push_back(audit::record_of(record));
   page.next = data["next"].text_or_empty();
   page.unreadable = static_cast<uint64_t>(data["unreadable"].integer_or_zero());
+  page.lost = static_cast<uint64_t>(data["lost"].integer_or_zero());
   return page;
 }
 
@@ -87,7 +88,7 @@ Status collect(const Source& source, audit::Query query, uint64_t limit,
   SP_CHECK(check_present(source));
   query.limit = std::min(limit + 1, audit::page_records_max);
   std::set<std::string> seen;
-  uint64_t unreadable = 0;
+  uint64_t unreadable = 0, lost = 0;
   do {
     SP_TRY(audit::Page page, page_from(source, query));
     for (audit::Record& record : page.records) {
@@ -95,8 +96,12 @@ Status collect(const Source& source, audit::Query query, uint64_t limit,
       records.push_back(std::move(record));
     }
     unreadable += page.unreadable;
+    lost += page.lost;
     query.cursor = page.next;
   } while (!query.cursor.empty() && seen.size() <= limit);
+  if (lost != 0)
+    warn(fmt::format("{}: {} records of this time were lost, so the list may be incomplete",
+                     source.name, lost));
   if (unreadable != 0)
     warn(fmt::format("{}: lines that are no records: {}; run 'sp-audit verify'", source.name,
                      unreadable));

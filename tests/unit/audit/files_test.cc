@@ -158,6 +158,8 @@ TEST_CASE("records wait while they cannot be written, and the lost ones are coun
   CHECK(directory.verdict().fault == "");
   CHECK(directory.verdict().lost == lost);
   CHECK(read_page(directory.path, {.until_ms = 2})->records.size() == 30 - lost);
+  CHECK(read_page(directory.path, {.volume = "web"})->lost == lost);
+  CHECK(read_page(directory.path, {.until_ms = 2, .volume = "web"})->lost == 0);
 }
 
 TEST_CASE("large records that cannot be written do not fill the memory") {
