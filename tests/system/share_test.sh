@@ -46,6 +46,13 @@ ip=10.99.0.52 says 'error 30' 'old write old </dev/null'
 share update old --client 10.99.0.5 >/dev/null
 ip=10.99.0.52 says 'error 2' 'old read old'
 share delete old old >/dev/null
+at 4 sp-volume create foreign --size 32M --template demo >/dev/null
+mkdir -p "$dir/tree/sp-share/mine"
+mke2fs -q -F -t ext4 -d "$dir/tree" "$dir/image" 32M >/dev/null
+with_volume foreign 'nbdcopy "$dir/image" "$url"'
+status=0
+share create foreign --volume foreign --address 10.99.0.53 --client 0.0.0.0/0 2>"$dir/said" || status=$?
+{ [ "$status" = 5 ] && grep -q 'rename it' "$dir/said"; } || fail "a foreign folder: $status, $(cat "$dir/said")"
 share delete data data >/dev/null
 
 at 4 sp-volume create home --size 320M --template demo >/dev/null
@@ -74,6 +81,9 @@ rm "$files/large"
 wait_for "[ \$(stored) -lt $((with_file - 6000000)) ]"
 kill -9 "$ganesha"
 is_same_but_restarted "the death of ganesha"
+owner=$(field home node)
+wait_for '! ganesha=$(ganesha_of "$owner") || kill -9 "$ganesha"; is_elsewhere'
+is_same_but_restarted "a file server that keeps dying"
 
 at 4 sp-volume resize home 640M >/dev/null
 if [ -n "${GROWS_BY_A_MOVE:-}" ]; then

@@ -12,6 +12,7 @@
 #include <filesystem>
 
 #include "access/nfs/ganesha_config.h"
+#include "cluster/map/share_options.h"
 #include "platform/os/os_linux.h"
 
 namespace sp::share {
@@ -27,6 +28,8 @@ struct XfsGrowth {
 };
 constexpr unsigned long ext4_resize = _IOW('f', 16, uint64_t), xfs_grow = _IOW('X', 110, XfsGrowth);
 constexpr uint64_t growth_bytes_min = 1 << 20;  // a smaller rest makes no group of blocks
+
+constexpr char server_mark[] = "clients-of-";  // see forget_clients_of_others()
 
 // Not through a link: that could lead out of the volume.
 bool is_folder(const std::string& path) {
@@ -55,6 +58,11 @@ Status write_back_all(const std::string& folder) {
   return ::syncfs(opened.number()) == 0 ? Status() : system_error("write back " + folder, errno);
 }
 
+// No other node would do better.
+Error refused_for_good(const std::string& why) {
+  return {Code::refused, std::string(map::hopeless_share) + why};
+}
+
 // ganesha walks these as root, and follows links. It makes only folders and plain files there.
 Status check_client_records(const std::string& clients) {
   namespace fs = std::filesystem;
@@ -65,10 +73,10 @@ Status check_client_records(const std::string& clients) {
     if (error) break;
     if (type == fs::file_type::directory || (type == fs::file_type::regular && at.depth() > 0))
       continue;
-    return Error(Code::refused,
-                 fmt::format("its folder /{}/{} holds a link, or something else that no file "
-                             "server has made; attach the volume and empty that folder",
-                             top_folder, clients_folder));
+    return refused_for_good(
+        fmt::format("its folder /{}/{} holds a link, or something else that no file "
+                    "server has made; attach the volume and empty that folder",
+                    top_folder, clients_folder));
   }
   return error ? system_error("read " + clients, error.value()) : Status();
 }
@@ -82,6 +90,17 @@ os::Fd open_beneath(const std::string& root, std::initializer_list<const char*> 
   return folder;
 }
 
+Status grow_through(const std::string& folder_of_it, const Content& content, uint64_t size_bytes) {
+  uint64_t blocks = size_bytes / content.block_bytes;
+  if (blocks < content.blocks + growth_bytes_min / content.block_bytes) return {};
+  SP_TRY(const os::Fd folder, os::open_fd(folder_of_it, O_RDONLY | O_DIRECTORY));
+  XfsGrowth growth{blocks, content.inodes_percent};
+  const int result = content.kind == Content::Kind::xfs
+                         ? ::ioctl(folder.number(), xfs_grow, &growth)
+                         : ::ioctl(folder.number(), ext4_resize, &blocks);
+  return result == 0 ? Status() : system_error("resize " + folder_of_it, errno);
+}
+
 }  // namespace
 
 Status arrange_folders(const std::string& root) {
@@ -91,10 +110,9 @@ Status arrange_folders(const std::string& root) {
   if (is_folder(clients) && is_folder(files)) return check_client_records(clients);
   SP_TRY(const auto inside, names_in(top));
   for (const std::string& name : inside)
-    if (name != files_folder)
-      return Error(Code::refused,
-                   std::string("its folder /") + top_folder +
-                       " is not as sp-nfs makes it; attach the volume and rename it");
+    if (name != files_folder && !name.starts_with(server_mark))
+      return refused_for_good(std::string("its folder /") + top_folder +
+                              " is not as sp-nfs makes it; attach the volume and rename it");
   SP_CHECK(have_folder(files));
   SP_TRY(const auto names, names_in(root));
   for (const std::string& name : names) {
@@ -127,11 +145,39 @@ Status keep_client_records(const std::string& root) {
   return {};
 }
 
-Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point) {
+Status forget_clients_of_others(const std::string& root, const std::string& server) {
+  namespace fs = std::filesystem;
+  const fs::path top = fs::path(root) / top_folder;
+  const std::string own = server_mark + server;
+  SP_TRY(const auto names, names_in(top));
+  const auto found = std::ranges::find_if(
+      names, [](const std::string& name) { return name.starts_with(server_mark); });
+  std::error_code error;
+  if (found == names.end()) {
+    // If the file system is too full for the mark, its clones only wait longer.
+    if (!server.empty()) fs::create_directory(top / own, error);
+    return {};
+  }
+  if (*found == own) return {};
+  if (server.empty()) {
+    fs::remove(top / *found, error);
+    return error ? system_error("remove " + *found, error.value()) : Status();
+  }
+  SP_TRY(const auto records, names_in(top / clients_folder));
+  for (const std::string& name : records) {
+    fs::remove_all(top / clients_folder / name, error);
+    if (error) return system_error("remove the records of earlier clients", error.value());
+  }
+  fs::rename(top / *found, top / own, error);
+  return error ? system_error("rename " + *found, error.value()) : Status();
+}
+
+Status mount_share(const std::string& node, const Content& content, uint64_t size_bytes,
+                   const std::string& mount_point) {
   SP_CHECK(os::make_folder(mount_point));
   // XFS: also attributes are written at once; clones have the same UUID. ext4 can do no better
   // than a second. Without discards, a deleted file would keep its space in the cluster.
-  const bool xfs = kind == Content::Kind::xfs;
+  const bool xfs = content.kind == Content::Kind::xfs;
   // Clients follow links themselves; nothing on this node may. Linux before 5.10 ignores that flag.
   const unsigned long flags = MS_DIRSYNC | MS_NODEV | MS_NOSUID | MS_NOATIME | MS_NOSYMFOLLOW;
   if (::mount(node.c_str(), mount_point.c_str(), xfs ? "xfs" : "ext4", flags,
@@ -141,6 +187,10 @@ Status mount_share(const std::string& node, Content::Kind kind, const std::strin
     return error;
   }
   Status arranged = arrange_folders(mount_point);
+  // A full file system has no room for the folders until it has grown with its volume.
+  if (!arranged.ok() && arranged.error().code() != Code::refused &&
+      grow_through(mount_point, content, size_bytes).ok())
+    arranged = arrange_folders(mount_point);
   if (!arranged.ok()) (void)unmount_share(mount_point, false);
   return arranged;
 }
@@ -156,15 +206,8 @@ Status unmount_share(const std::string& mount_point, bool write_back) {
 
 Status grow_file_system(const std::string& mount_point, const Content& content,
                         uint64_t size_bytes) {
-  uint64_t blocks = size_bytes / content.block_bytes;
-  if (blocks < content.blocks + growth_bytes_min / content.block_bytes) return {};
   // A folder that only the share's file system has: no other one is grown, whoever has unmounted.
-  SP_TRY(const os::Fd folder, os::open_fd(mount_point + '/' + top_folder, O_RDONLY | O_DIRECTORY));
-  XfsGrowth growth{blocks, content.inodes_percent};
-  const int result = content.kind == Content::Kind::xfs
-                         ? ::ioctl(folder.number(), xfs_grow, &growth)
-                         : ::ioctl(folder.number(), ext4_resize, &blocks);
-  return result == 0 ? Status() : system_error("resize " + mount_point, errno);
+  return grow_through(mount_point + '/' + top_folder, content, size_bytes);
 }
 
 }  // namespace sp::share

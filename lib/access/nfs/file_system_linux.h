@@ -10,7 +10,8 @@ namespace sp::share {
 
 // Replays its journal. Names are on the volume before a call that changes them returns: NFS
 // promises that, and the file server's records of its clients are names. Then arrange_folders().
-Status mount_share(const std::string& node, Content::Kind kind, const std::string& mount_point);
+Status mount_share(const std::string& node, const Content& content, uint64_t size_bytes,
+                   const std::string& mount_point);
 // With the folder. Whoever is still inside keeps what he has, until the device goes.
 Status unmount_share(const std::string& mount_point, bool write_back);
 Status grow_file_system(const std::string& mount_point, const Content& content,
@@ -22,5 +23,9 @@ Status arrange_folders(const std::string& root);
 // Before each start of ganesha. It sets the records of clients aside for its grace period, and
 // forgets them two starts later, even if no client has had the time to come back.
 Status keep_client_records(const std::string& root);
+// After that. The clone of a shared volume has the records of clients that will never come, and new
+// opens would wait for them. A folder beside the records names the server that they belong to.
+// An empty `server` removes that folder, and keeps the records.
+Status forget_clients_of_others(const std::string& root, const std::string& server);
 
 }  // namespace sp::share

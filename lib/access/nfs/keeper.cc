@@ -203,6 +203,10 @@ void Keeper::hand_on() {
 void Keeper::failed(const char* what, const Error& why) {
   if (leaving_ && abandoned_ && stage_ < Stage::attached) return;
   silence();
+  if (!leaving_ && why.message().starts_with(map::hopeless_share)) {
+    hopeless_ = true;
+    return complain(why.message());
+  }
   retry_at_ = host_.clock.now() + pause_after(++failures_);
   hands_on_ = failures_ >= tries_;
   complain(std::string("cannot ") + what + ": " + why.message());

@@ -1,9 +1,12 @@
 #include "access/nfs/steps_linux.h"
 
+#include <fmt/format.h>
+
 #include "access/attach/sectors.h"
 #include "access/nfs/file_system_linux.h"
 #include "access/nfs/ganesha_config.h"
 #include "access/nfs/held_device.h"
+#include "access/nfs/next_owner.h"
 #include "access/nfs/server_linux.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
@@ -13,6 +16,7 @@ namespace sp::share {
 namespace {
 
 constexpr auto confirm_patience = std::chrono::seconds(2);
+constexpr uint32_t level_of_server_marks = 9;
 
 // As the kernel sees it, the physical sector of a device may have 512 bytes.
 Result<std::vector<std::string>> mkfs_command(bool xfs, bool wipe, const std::string& node) {
@@ -74,6 +78,7 @@ class LinuxSteps final : public Steps {
 
   void attach(Done done) override {
     done_ = std::move(done);
+    attached_bytes_ = device_->size_bytes();
     const uint32_t sector_bytes = attach::sector_bytes_of(row().tags);
     machine_.devices.attach({.name = name_, .id = own_.volume, .sector_bytes = sector_bytes},
                             std::move(unattached_),
@@ -94,7 +99,8 @@ class LinuxSteps final : public Steps {
   }
   void hand_on(Done done) override {
     if (owner_of(member().map(), own_.volume) == own_.volumes.self())
-      return ask(map::MoveExport{own_.volume, 0}, std::move(done));
+      return ask(map::MoveExport{own_.volume, next_owner(member().map(), own_.volume)},
+                 std::move(done));
     begin(std::move(done))(Error(Code::stale, "it is another node's"));
   }
 
@@ -119,9 +125,13 @@ class LinuxSteps final : public Steps {
   }
 
   void mount(Done done) override {
-    jobs_.run([node = node_, kind = content_.kind,
-               at = mount_point_] { return mount_share(node, kind, at); },
-              begin(std::move(done)));
+    done_ = std::move(done);
+    const uint64_t size = device_->size_bytes();
+    if (size == attached_bytes_) return mount_with_size(size);
+    // Where the kernel cannot resize the device, grow() says so.
+    machine_.devices.resized(name_, [this, alive = alive_, size](const Status&) {
+      if (*alive) mount_with_size(size);
+    });
   }
 
   void grow(Done done) override {
@@ -149,12 +159,16 @@ class LinuxSteps final : public Steps {
     done_ = std::move(started);
     server_ended_ = std::move(ended);
     to_serve_ = share;
-    jobs_.run([at = mount_point_] { return keep_client_records(at); },
-              [this](Status status) {
-                if (!to_serve_) status = Error(Code::closed, "it is not wanted any more");
-                if (status.ok()) status = run_server(*to_serve_);
-                if (!status.ok()) end(std::move(status));
-              });
+    jobs_.run(
+        [at = mount_point_, server = server_name(share)]() -> Status {
+          SP_CHECK(keep_client_records(at));
+          return forget_clients_of_others(at, server);
+        },
+        [this](Status status) {
+          if (!to_serve_) status = Error(Code::closed, "it is not wanted any more");
+          if (status.ok()) status = run_server(*to_serve_);
+          if (!status.ok()) end(std::move(status));
+        });
   }
   void kill_server() override {
     to_serve_.reset();
@@ -210,6 +224,19 @@ class LinuxSteps final : public Steps {
     inspection_.reset();
   }
 
+  // As clients know the server. The sp-nfs of an earlier level would leave an outdated mark.
+  std::string server_name(const map::Share& share) const {
+    const map::Cluster& cluster = member().map().cluster;
+    if (cluster.feature_level < level_of_server_marks) return "";
+    return fmt::format("{:016x}-{}", cluster.id, share.volume);
+  }
+
+  void mount_with_size(uint64_t size) {
+    jobs_.run([node = node_, content = content_, size,
+               at = mount_point_] { return mount_share(node, content, size, at); },
+              [this](Status mounted) { end(std::move(mounted)); });
+  }
+
   void formatted(const Status& status) {
     mkfs_.reset();
     if (!status.ok())
@@ -250,6 +277,7 @@ class LinuxSteps final : public Steps {
   std::string share_id_, node_, mkfs_said_;
   std::optional<map::Share> to_serve_;  // none: the server is to be killed
   Content content_;
+  uint64_t attached_bytes_ = 0;
   Buffer mark_;
   bool abandoned_ = false;
   bool waits_for_volume_ = false;  // a step that would never end when `unattached_` goes

@@ -87,12 +87,6 @@ std::optional<ServiceId> target_of(const map::Command& command) {
   return std::nullopt;
 }
 
-// A target service hands on what it cannot serve.
-bool hands_on(const map::Command& command) {
-  const auto* const move = command.get_if<map::MoveExport>();
-  return move != nullptr && move->to == 0;
-}
-
 // Which tables a service gets beside those that all get, as bits.
 constexpr size_t view_buckets = 1, view_secrets = 2;
 
@@ -132,8 +126,9 @@ bool may_propose(ServiceId service, const map::Command& command) {
     case ServiceKind::beacon: return true;
     case ServiceKind::server: return server || own_disk;
     case ServiceKind::client:
+      // A target service hands on what it cannot serve.
       return client || attaches_itself(service, command) || grows_or_tags(command) ||
-             target_of(command) == service || hands_on(command);
+             target_of(command) == service || command.is<map::MoveExport>();
     case ServiceKind::mgmt:
       return !membership && !target_of(command) && (!server || command.is<map::TakeDiskOut>());
   }

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "api/fields.h"
+#include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/moving.h"
 #include "mgmt/permits.h"
@@ -12,6 +13,7 @@
 #include "mgmt/snapshot_names.h"
 #include "mgmt/space_check.h"
 #include "mgmt/take_snapshots.h"
+#include "mgmt/target_views.h"
 #include "mgmt/trash.h"
 #include "platform/base/units.h"
 
@@ -234,6 +236,14 @@ void volume_create(const ContextPtr& context) {
   });
 }
 
+// By this member or by another one.
+bool is_served_over_nfs(const map::Map& map, VolumeId volume) {
+  const auto mark = map.export_marks.find(volume);
+  return map.shares.contains(map::export_key(map, volume)) ||
+         (mark != map.export_marks.end() &&
+          protocol_at(mark->second.service) == map::Protocol::nfs);
+}
+
 void volume_update(const ContextPtr& context) {
   context->in_turn([context] {
     auto found = context->volume(context->argument(0));
@@ -266,6 +276,11 @@ void volume_update(const ContextPtr& context) {
     update.tags = fields.tags("tags");
     const bool force = read_force(fields);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+    if (update.size_bytes.value_or(UINT64_MAX) < volume.size_bytes &&
+        is_served_over_nfs(context->map(), volume.id))
+      return context->fail(names::refused,
+                           "the volume is shared over NFS, and shrinking would destroy its file "
+                           "system: copy the files to a smaller share");
     if (target != nullptr && target->name != bound_for) {
       // It would have the limits of one template on the disks of another.
       if (!may_set_limits(context->map(), context->caller()) && target->limits != volume.limits)

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/fields.h"
+#include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/status/planned_warnings.h"
 #include "mgmt/target_views.h"
@@ -54,6 +55,27 @@ void find_unserved(const map::Map& map, Findings& findings) {
     findings.critical(FindingCode::export_unserved,
                       fmt::format("nobody serves the share{} {}, and hosts wait: start sp-nfs",
                                   shares.size() == 1 ? "" : "s", some_of(shares)));
+}
+
+// A share whose content is refused has never had clients.
+void find_failing_shares(const map::Map& map, const TargetReports& targets, Findings& findings) {
+  std::vector<std::string> failing;
+  for (const auto& [volume, row] : map.shares) {
+    const auto report = targets.all().find(row.owner);
+    if (report == targets.all().end() || targets.serves(row.owner, volume)) continue;
+    const std::string head = map::share_trouble_head(row.name);
+    const auto fails = [&head](const wire::TargetTrouble& trouble) {
+      return trouble.text.starts_with(head) &&
+             !trouble.text.substr(head.size()).starts_with(map::hopeless_share);
+    };
+    if (std::ranges::any_of(report->second->news.target.troubles, fails))
+      failing.push_back(row.name);
+  }
+  if (!failing.empty())
+    findings.critical(FindingCode::export_unserved,
+                      fmt::format("nobody serves the share{} {}, and hosts wait: 'sp-share list' "
+                                  "says why sp-nfs fails",
+                                  failing.size() == 1 ? "" : "s", some_of(failing)));
 }
 
 // The member that has the volume has not granted it to the service (map/remote_export.h).
@@ -129,6 +151,7 @@ void put_targets(Json& json, const map::Map& map, const Reports& reports, int64_
     find_alone(map, "target group " + group, homes_of(map, group), now_ms, findings);
   find_alone(map, "the shares", of_shares, now_ms, findings);
   const TargetReports targets(map, reports);
+  find_failing_shares(map, targets, findings);
   for (const auto& [service, report] : targets.all())
     for (const wire::TargetTrouble& trouble : report->news.target.troubles)
       findings.warn(FindingCode::target_trouble, map::target_text(service) + ": " + trouble.text);

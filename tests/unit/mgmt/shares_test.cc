@@ -1,4 +1,5 @@
 // Shares through the API, over the rules of the real state.
+#include "access/nfs/next_owner.h"
 #include "cluster/map/share_options.h"
 #include "target_bench.h"
 
@@ -63,6 +64,42 @@ TEST_CASE_FIXTURE(ShareBench, "the state of a share is what its owner says of th
   CHECK_EQ(shown("state"), "\"refused\"");
   for (const NodeId node : {1, 2}) stop(map::Protocol::nfs, node);
   CHECK_EQ(shown("state") + shown("node"), "\"down\"0");
+}
+
+TEST_CASE_FIXTURE(ShareBench, "a share that its owner fails to start is a critical finding") {
+  create();
+  const auto is_unserved = [this](const wire::TargetNews& said) {
+    news[row().owner] = said;
+    report();
+    return mentions(call("GET", "SpStatus"), "EXPORT-UNSERVED");
+  };
+  CHECK_FALSE(is_unserved({}));
+  CHECK(is_unserved({.troubles = {{"share 'home': cannot mount"}}}));
+  CHECK_FALSE(is_unserved({.troubles = {{"share 'home': cannot be served: no"}}}));
+  wire::TargetNews growing{.troubles = {{"share 'home': cannot grow"}}};
+  growing.serving = {beta};
+  CHECK_FALSE(is_unserved(growing));
+}
+
+TEST_CASE_FIXTURE(ShareBench, "a share that is handed on reaches every node") {
+  start_target(member.row, map::Protocol::nfs, 3);
+  member.row.cluster.feature_level = share::level_of_named_owners;
+  create();
+  std::set<ClientId> owners;
+  for (int turn = 0; turn < 3; ++turn) {
+    owners.insert(row().owner);
+    const map::MoveExport move{beta, share::next_owner(member.row, beta)};
+    REQUIRE(apply_really(member.row, move).ok());
+  }
+  CHECK_EQ(owners.size(), 3u);
+}
+
+TEST_CASE_FIXTURE(ShareBench, "the volume of a share grows, and does not shrink") {
+  create();
+  const std::string shrink = "{'size':52428800,'shrinkOk':true}";
+  CHECK_REFUSED(refusal("VolumeUpdate/beta", shrink), "operationRefused", "destroy");
+  post("VolumeUpdate/beta", "{'sizeAdd':1048576}");
+  CHECK_EQ(member.row.volumes.at(beta).size_bytes, 101 << 20);
 }
 
 TEST_CASE_FIXTURE(ShareBench, "leave to erase ends before a share is served, and never returns") {

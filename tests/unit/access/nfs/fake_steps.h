@@ -24,6 +24,7 @@ struct Scene {
   bool is_damaged = false;  // its first block, until that is written
   bool has_lease = true, fenced = false;
   std::map<std::string, int> failing;  // so many times
+  std::string failure_head;            // before the text of each failure
   std::string hanging;                 // this step ends only after abandon()
 
   std::vector<std::string> taken;
@@ -150,7 +151,7 @@ class FakeSteps final : public Steps {
   Status outcome(const std::string& name) {
     if (s_.failing[name] == 0) return {};
     --s_.failing[name];
-    return Error(Code::failed, name + " has failed");
+    return Error(Code::failed, s_.failure_head + name + " has failed");
   }
   void step(const std::string& name, Done done, const std::function<void()>& effect) {
     CHECK_FALSE(std::exchange(s_.busy, true));

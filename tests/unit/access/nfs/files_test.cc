@@ -92,6 +92,27 @@ TEST_CASE_FIXTURE(Folder, "clients of a grace period that did not end are waited
   CHECK((fs::exists(clients / "v4recov/away") && fs::exists(clients / "v4recov/back")));
 }
 
+TEST_CASE_FIXTURE(Folder, "a share waits for its own clients, and not for those of another one") {
+  const fs::path record = root / "sp-share/clients/v4recov/client";
+  REQUIRE(arrange_folders(root).ok());
+  for (const char* id : {"original", "clone"}) {
+    REQUIRE(forget_clients_of_others(root, id).ok());
+    CHECK_FALSE(fs::exists(record));
+    fs::create_directories(record);
+    REQUIRE(arrange_folders(root).ok());
+    REQUIRE(forget_clients_of_others(root, id).ok());
+    CHECK(fs::exists(record));
+  }
+  SUBCASE("a lower feature level in between") {
+    for (const char* id : {"", "third"}) REQUIRE(forget_clients_of_others(root, id).ok());
+    CHECK(fs::exists(record));
+  }
+  SUBCASE("the records are removed by hand") {
+    fs::remove_all(root / "sp-share/clients");
+    CHECK(arrange_folders(root).ok());
+  }
+}
+
 TEST_CASE_FIXTURE(Folder, "links among the records of clients move nothing outside the volume") {
   const fs::path volume = root / "volume", clients = volume / "sp-share/clients";
   for (const fs::path& folder : {volume / "sp-share/files", clients, root / "a/file", root / "b"})
@@ -109,7 +130,8 @@ TEST_CASE_FIXTURE(Folder, "links among the records of clients move nothing outsi
     fs::create_directory_symlink(root / "a", clients / "v4old/client/rest");
   }
   for (const Status& status : {arrange_folders(volume), keep_client_records(volume)})
-    CHECK((!status.ok() && status.error().code() == Code::refused));
+    CHECK((!status.ok() && status.error().message().starts_with(map::hopeless_share) &&
+           status.error().code() == Code::refused));
   CHECK(fs::exists(root / "a/file"));
   CHECK(fs::is_empty(root / "b"));
 }

@@ -88,6 +88,15 @@ TEST_CASE("a step that fails is tried again, and the third failure hands the sha
     }
 }
 
+TEST_CASE_FIXTURE(Scene, "folders that no node can serve are refused, and not handed on") {
+  failing["mount"] = 10;
+  failure_head = map::hopeless_share;
+  start();
+  run(20s);
+  CHECK_EQ(count("mount") + count("hand on"), 1);
+  CHECK(keeper->trouble().starts_with("share 'home': cannot be served: "));
+}
+
 TEST_CASE_FIXTURE(Scene, "a cluster that does not answer is no reason to hand a share on") {
   failing = {{"confirm", 10}, {"tell", 10}};
   start();
