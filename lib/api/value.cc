@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "api/utf8.h"
 #include "platform/base/limits.h"
 
 namespace sp::api {
@@ -94,26 +95,6 @@ class Builder : public nlohmann::json_sax<nlohmann::json> {
   size_t depth_ = 0;  // of open_ in use
   std::vector<std::string_view> names_;
 };
-
-// The length of the valid UTF-8 sequence in front, or 0 (RFC 3629, section 4).
-size_t utf8_length(std::string_view text) {
-  const auto byte = [&](size_t i) -> unsigned {
-    return i < text.size() ? static_cast<unsigned char>(text[i]) : 0u;
-  };
-  const auto follows = [&](size_t count) {
-    for (size_t i = 1; i <= count; ++i) {
-      if ((byte(i) & 0xc0) != 0x80) return false;
-    }
-    return true;
-  };
-  const unsigned first = byte(0), second = byte(1);
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first <= 0xdf) return follows(1) ? 2 : 0;
-  if ((first == 0xe0 && second < 0xa0) || (first == 0xed && second >= 0xa0)) return 0;
-  if (first >= 0xe0 && first <= 0xef) return follows(2) ? 3 : 0;
-  if ((first == 0xf0 && second < 0x90) || (first == 0xf4 && second >= 0x90)) return 0;
-  return first >= 0xf0 && first <= 0xf4 && follows(3) ? 4 : 0;
-}
 
 // Stands in JSON text as it is.
 bool is_plain(char c) {

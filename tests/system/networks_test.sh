@@ -31,11 +31,15 @@ start_load
 
 step_is "the only address of a node changes"
 refuses "no other network" sp-node drain-network 1
+# It has the active management service, which the changed file does not lead to.
+for node in 1 3; do cluster kill "$node" --only mgmt; done
+wait_for 'at 2 sp-mgmt --node 2 --is-active >/dev/null 2>&1'
+for node in 1 3; do cluster start "$node"; done
 sed -i 's/"10.99.0.2"/"10.99.0.22"/' "$SP_CONFIG"
-refuses "node 2 keeps its earlier addresses: its host does not have the address 10.99.0.22" sp-node reload
+refuses "node 2 keeps its earlier addresses: its host does not have the address 10.99.0.22" at 2 sp-node reload --node 2
 at 2 sysctl -qw net.ipv4.conf.eth1.promote_secondaries=1
 at 2 ip addr add 10.99.0.22/24 dev eth1
-sp-node reload >/dev/null
+at 2 sp-node reload --node 2 >/dev/null
 wait_for '! uses_address 2 10.99.0.2'
 at 2 ip addr del 10.99.0.2/24 dev eth1
 load_goes_on

@@ -84,15 +84,17 @@ bool Addresses::follow(const map::Map& map) {
 }
 
 // The file may have changed since the last start. Services that have run since then dial the
-// earlier addresses, and learn the new ones only here.
+// earlier addresses, and learn the new ones only here. The first map may be an old snapshot, so the
+// last one counts that does not have the new addresses yet.
 void Addresses::keep_earlier_addresses(const map::Map& map) {
   const auto agreed = map.nodes.find(self_);
-  if (agreed == map.nodes.end() || std::exchange(knows_earlier_addresses_, true)) return;
+  if (agreed == map.nodes.end() || knows_earlier_addresses_) return;
   const map::NodeIps now = map::ips_of(own());
   std::vector<std::string> earlier;
   for (const std::string& ip : map::ips_of(agreed->second)) {
     if (ip.empty()) continue;
-    if (std::ranges::count(now, ip) != 0) return;  // they get here by this one
+    knows_earlier_addresses_ = std::ranges::count(now, ip) != 0;
+    if (knows_earlier_addresses_) return;  // they get here by this one
     earlier.push_back(ip);
   }
   links_.networks().keep_listening_on(std::move(earlier));
@@ -100,7 +102,8 @@ void Addresses::keep_earlier_addresses(const map::Map& map) {
 
 // Each file may be right by itself, and yet two files may list the networks in different orders.
 std::string Addresses::conflict_with(const map::Map& map) const {
-  if (own().other_addresses.empty()) return "";
+  if (own().other_addresses.empty() && map.cluster.feature_level < map::level_of_networks)
+    return "";
   for (const map::Node& node : nodes_) {
     const auto agreed = map.nodes.find(node.id);
     if (agreed == map.nodes.end() || !agreed->second.up) continue;

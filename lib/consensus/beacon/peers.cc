@@ -237,10 +237,20 @@ void Peers::tick() {
     else if (!peer.missed_since)
       peer.missed_since = now;
     const bool ours = node > options_.self || now - peer.away_since > dial_back_after;
-    if (peer.link == 0 && peer.address && !peer.has_lost_address && ours && now >= peer.dial_at)
+    if (peer.link == 0 && peer.address && !peer.has_lost_address && ours && now >= peer.dial_at &&
+        !is_replaced(peer))
       peer.link = dial(node, peer);
   }
   look_for_moved();
+}
+
+// Another node is connected at its agreed address, and a dial would replace the link to that one.
+// If this node comes back at another address, it dials us.
+bool Peers::is_replaced(const Peer& peer) const {
+  return peer.agreed && std::ranges::any_of(peers_, [&peer](const auto& other) {
+           return other.second.ready && other.second.agreed == peer.agreed &&
+                  other.second.proved == other.second.start_id;
+         });
 }
 
 LinkId Peers::dial(NodeId node, Peer& peer) {

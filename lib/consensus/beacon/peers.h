@@ -110,6 +110,7 @@ class Peers {
     bool refused = false;
     io::Instant since;
   };
+  bool is_replaced(const Peer& peer) const;
   LinkId dial(NodeId node, Peer& peer);
   void adopt(LinkId id, NodeId node, uint64_t start_id);
   std::string why_absent(const Peer& peer) const;

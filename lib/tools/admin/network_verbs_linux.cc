@@ -153,6 +153,8 @@ std::string reload_trouble(const api::Value& node, const Config& config) {
 int reload_addresses(Remote& remote) {
   const auto config = remote.config();
   if (!config.ok()) return remote.failed(config.error());
+  // The active management service listens at its new address only afterwards.
+  remote.use_socket_if_unreachable("SpNetworksList");
   const auto begun = remote.post("SpNodesReload", "{}");
   if (!begun.ok()) return remote.failed(begun.error());
   const auto nodes = await_reload(remote, (*begun)["reloads"].integer_or_zero());

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "api/utf8.h"
 #include "cluster/map/system_rules.h"
 #include "platform/base/units.h"
 #include "tools/cli/api_access.h"
@@ -281,6 +282,22 @@ Result<api::Client*> Remote::client() {
   return &*client_;
 }
 
+void Remote::use_socket_if_unreachable(const std::string& probe) {
+  const auto usual = client();
+  const auto loaded = config();
+  if (!usual.ok() || !loaded.ok()) return;
+  const auto node = own(*loaded);
+  auto local = node.ok() ? local_api_options(*loaded, *node) : std::nullopt;
+  if (!local) return;
+  api::ClientOptions briefly = (*usual)->options();
+  briefly.timeout = std::min<std::chrono::milliseconds>(timeout, std::chrono::seconds(3));
+  local->timeout = timeout;
+  local->notice = std::exchange(briefly.notice, nullptr);
+  const auto answer = api::Client(std::move(briefly)).get(probe);
+  if (!answer.ok() && answer.error().code() != Code::not_authorised)
+    client_.emplace(std::move(*local));
+}
+
 // The first release refuses MultiCluster/, and its service may be active during an upgrade.
 bool Remote::refuses_prefix(const Result<api::Value>& answer) const {
   return member_.empty() && !answer.ok() &&
@@ -521,6 +538,8 @@ Status put_tags(api::Json& json, const std::vector<std::string>& tags) {
     const size_t equal = tag.find('=');
     if (equal == std::string::npos || equal == 0)
       return Error(Code::invalid, fmt::format("'{}' is not a tag: write NAME=VALUE", tag));
+    if (!api::is_utf8(tag))
+      return Error(Code::invalid, "a tag must be UTF-8; convert it with iconv");
     json.put(tag.substr(0, equal), tag.substr(equal + 1));
   }
   json.end_object();

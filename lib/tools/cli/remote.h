@@ -46,6 +46,9 @@ class Remote {
   // SpAttachmentsList. After everywhere() that of all members, if they all answer.
   Result<api::Value> attachments();
   const std::string& member() const { return member_; }  // of --in, or empty
+  // Goes on through the socket of this node's management service, if there is one and the GET
+  // `probe` finds no active service at the addresses of sp.toml.
+  void use_socket_if_unreachable(const std::string& probe);
   // Code::invalid with --in: for what needs more of a cluster than its API.
   Status check_own_cluster() const;
 

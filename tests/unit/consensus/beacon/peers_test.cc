@@ -71,7 +71,7 @@ TEST_CASE("a node at whose address another one answered is dialled again") {
   CHECK_FALSE(first.peers.connected(2));
 }
 
-TEST_CASE("a removed node is not dialled at an address that another node has now") {
+TEST_CASE("a dead node is not dialled at an address that another node has now") {
   io::SimWorld world(1, {});
   const io::Address address{"10.0.0.9", 4100};
   Talker first(world, 1, "10.0.0.1", options_of(1, {{3, address}}));
@@ -79,7 +79,9 @@ TEST_CASE("a removed node is not dialled at an address that another node has now
   REQUIRE(replacement.links.listen(address).ok());
   map::Map map;
   map.index = 7;
-  map.nodes[4].address = map.removed_nodes[3].address = address.text();
+  map.nodes[4].address = address.text();
+  SUBCASE("it is removed") { map.removed_nodes[3].address = address.text(); }
+  SUBCASE("it is still a member") { map.nodes[3].address = address.text(); }
   first.peers.follow(map, [](NodeId) { return false; });
   world.run_for(2s);
   REQUIRE(first.peers.connected(4));
