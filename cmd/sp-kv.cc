@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "api/utf8.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/remote.h"
 
@@ -71,6 +72,10 @@ int main(int argc, char** argv) {
                       .argument("VALUE", v.value, "New value.");
   setting.number("--if-version", 0, INT64_MAX, v.if_version,
                  "Make the change only if the bucket still has this version.");
+  setting.check([&v]() -> Status {
+    if (api::is_utf8(v.key) && api::is_utf8(v.value)) return {};
+    return Error(Code::invalid, "KEY and VALUE must be UTF-8; convert them with iconv or base64");
+  });
   setting.run([&] { return set(remote, v); });
   auto& unsetting = verb("unset", "Remove a key.").argument("KEY", v.key, "Name of the key.");
   unsetting.number("--if-version", 0, INT64_MAX, v.if_version,

@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
+#include "cluster/map/system_buckets.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/scope.h"
 #include "mgmt/settings.h"
@@ -24,12 +25,6 @@ bool forbid(Context& context, const std::string& why) {
   if (why.empty()) return false;
   context.fail(names::forbidden, fmt::format("token '{}' {}", context.caller().name, why));
   return true;
-}
-
-// Sites, plans, VolumeCare and the API keep their settings in these.
-bool is_system_bucket(std::string_view name) {
-  return name.starts_with("sp-") || name.starts_with("vc-") || name.starts_with("site-") ||
-         name == "sites" || name == "dr" || name == care::config_bucket;
 }
 
 bool is_system_tag(std::string_view key) {
@@ -53,7 +48,7 @@ std::string why_not_members(Context& context, const Call& call) {
     return "may not delete permanently, which needs the role admin: leave out 'now'";
   if (!json["tenant"].is_null() && json["tenant"].text_or_empty() != caller.tenant)
     return "may not choose a tenant, which needs the role admin";
-  if (call.path.starts_with("KV/") && is_system_bucket(context.argument(0)))
+  if (call.path.starts_with("KV/") && map::is_system_bucket(context.argument(0)))
     return "may not change this bucket of the system, which needs the role admin";
   if (caller.tenant.empty()) return "";
   if (call.path.starts_with("Volume") && json["force"].boolean_or_false())

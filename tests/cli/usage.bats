@@ -33,6 +33,16 @@ load helper
   assert_output --partial "'nonsense' is not a tag"
 }
 
+@test "text that is not UTF-8 is refused, and not stored with other bytes" {
+  make_config
+  run sp-kv set b k $'caf\xe9'
+  assert_failure 2
+  assert_output --partial "must be UTF-8"
+  run sp-volume create v --size 1G --tag $'city=K\xf6ln'
+  assert_failure 2
+  assert_output --partial "must be UTF-8"
+}
+
 @test "verbs that destroy want the name again" {
   make_config
   for line in "sp-volume delete v" "sp-template delete t" "sp-placement delete g" "sp-disk forget 7" "sp-node remove 7" "sp-kv delete b" "sp-share delete s"; do

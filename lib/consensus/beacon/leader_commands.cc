@@ -4,6 +4,7 @@
 
 #include "cluster/map/node_roles.h"
 #include "cluster/map/set_rules.h"
+#include "cluster/map/system_buckets.h"
 #include "consensus/beacon/confinement.h"
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
@@ -101,8 +102,9 @@ bool Leader::fits_into_buckets(const map::Command& command) const {
   const auto* const set = command.get_if<map::SetBucket>();
   if (set == nullptr) return true;
   const auto [held, grows] = bucket_bytes(consensus_.state().map(), *set);
-  return grows <= 0 ||
-         held + consensus_.bytes_coming() + static_cast<uint64_t>(grows) <= limits::kv_bytes_max;
+  const uint64_t room = limits::kv_bytes_max +
+                        (map::is_system_bucket(set->name) ? map::system_buckets_reserve_bytes : 0);
+  return grows <= 0 || held + consensus_.bytes_coming() + static_cast<uint64_t>(grows) <= room;
 }
 
 Leader::Verdict Leader::admit(Held& held) {

@@ -251,7 +251,8 @@ TEST_CASE("a driver's token has no side door to the rights of an administrator")
   CHECK(bench.outcome(driver, "POST VolumeDelete/a", "{'now':true}") == "forbidden");
   CHECK(bench.outcome(driver, "POST VolumeCreate", TokenBench::volume("b", ",'tenant':'x'")) ==
         "forbidden");
-  for (const std::string bucket : {"sites", "site-wishes", "dr", "volumecare", "sp-settings"})
+  for (const std::string bucket :
+       {"sites", "site-wishes", "dr", "dr-lock.shop", "volumecare", "sp-settings"})
     CHECK(bench.outcome(driver, "POST MultiCluster/KV/Create/" + bucket) == "forbidden");
   CHECK(bench.outcome(driver, "POST KV/Create/own") == "ok");
   CHECK(bench.outcome(driver, "POST iSCSIConfig",

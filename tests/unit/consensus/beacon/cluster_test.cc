@@ -506,6 +506,12 @@ TEST_CASE("all buckets together hold a few megabytes, and take more when somethi
   while (taken < 10 && put(taken, 128 << 10).ok()) ++taken;
   CHECK_EQ(taken, 9);
   CHECK(put(10, 128 << 10).error().code() == Code::no_space);
+  map::SetBucket lock;
+  lock.name = "dr-lock.shop";
+  lock.set["holder"] = std::string(200 << 10, 'x');
+  REQUIRE(cluster.command(mgmt, map::CreateBucket{lock.name}).ok());
+  CHECK(cluster.command(mgmt, lock).ok());  // from the reserve
+  REQUIRE(cluster.command(mgmt, map::DeleteBucket{lock.name}).ok());
   CHECK(put(0, 128 << 10).ok());  // what only replaces needs no room
   CHECK(put(0, 129 << 10).ok());
   REQUIRE(cluster.command(mgmt, map::DeleteBucket{"b1"}).ok());
