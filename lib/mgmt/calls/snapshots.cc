@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/tenant_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/in_use.h"
 #include "mgmt/moving.h"
@@ -321,6 +322,12 @@ void snapshot_delete_by_id(const ContextPtr& context) {
   delete_named(context, context->snapshot(name), name, Kind::snapshot);
 }
 
+bool is_above_quota(const map::Map& map, const std::string& tenant) {
+  const auto row = map.tenants.find(tenant);
+  return row != map.tenants.end() &&
+         map::usage_of_tenant(map, tenant).bytes > row->second.bytes_max;
+}
+
 void volume_revert(const ContextPtr& context) {
   const auto volume = context->volume(context->argument(0));
   if (!volume.ok()) return context->fail(volume.error());
@@ -336,6 +343,11 @@ void volume_revert(const ContextPtr& context) {
   if (keeps_size && *grow.size_bytes < (*snapshot)->size_bytes)
     return context->fail(names::refused, "the snapshot is larger than the volume: say revertSize");
   const bool grows = keeps_size && *grow.size_bytes > (*snapshot)->size_bytes;
+  if (grows && is_above_quota(context->map(), (*volume)->tenant))
+    return context->fail(
+        Error(Code::no_space,
+              "the tenant is above its quota, so the volume could not get its size "
+              "back: say revertSize, or have the quota raised"));
   const map::Command revert = revert_command(*context, **volume, **snapshot);
   const map::Map& map = context->map();
   const bool is_refused =

@@ -55,6 +55,18 @@ TEST_CASE("a full quota stops neither recovery points nor moves") {
   CHECK(bench.done(acme, "GET VolumesList").elements().size() == 1);
 }
 
+TEST_CASE("a revert that could not keep the size within the quota changes nothing") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", "");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumeSnapshot/a", "{'name':'small'}");
+  bench.done(acme, "POST VolumeUpdate/a", "{'size':1048576}");
+  bench.member.row.tenants.at("acme").bytes_max = 65536;
+  CHECK(bench.outcome(acme, "POST VolumeRevert/a", "{'toSnapshot':'small','revertSize':false}") !=
+        "ok");
+  CHECK(bench.row("a").size_bytes == 1048576);
+}
+
 TEST_CASE("a tenant follows snapshots, clones and the trash, and not its name") {
   TokenBench bench;
   const std::string acme = bench.tenant("acme", ",'prefix':'acme-'");
