@@ -6,6 +6,7 @@
 #include <string>
 
 #include "api/fields.h"
+#include "api/template_tag.h"
 
 namespace sp::api {
 
@@ -29,8 +30,7 @@ const map::Template* wanted_template(Fields& fields, const map::Map& map, const 
                                      const std::string& present);
 
 // What a snapshot holds stays where it was taken. Another template for it is one for the volumes
-// that are made of it, and is kept in this tag.
-inline constexpr std::string_view template_tag = "clone-template";
+// that are made of it, and is kept in `template_tag`.
 std::string template_of_clones(const map::Volume& snapshot);
 
 // Limits that a request may have: iops, bw, limitType, guaranteedIops.

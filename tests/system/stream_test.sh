@@ -34,13 +34,14 @@ for volume in aside late.receiving; do there sp-volume delete $volume $volume --
 # What was written, discarded, and grown.
 io v "write -P 4 1M 64k" "discard 2M 3M" "write -z 50M 1M"
 sp-volume resize v +8M >/dev/null
-sp-snap create v@two >/dev/null
+sp-snap create v@two --tag clone-template=demo >/dev/null
 [ "$(sp-snap diff v@one v@two --format=tsv --no-header | head -n 2)" = "$(printf '1048576\t65536\tdata\n2097152\t3145728\tzero')" ] || fail "diff: $(sp-snap diff v@one v@two)"
 sp-snap send v@two --from v@one | zstd -q >"$dir/two.zst"
 [ "$(stat -c %s "$dir/two.zst")" -lt 100000 ] || fail "a small difference is large"
 zstd -dc "$dir/two.zst" >"$dir/two.stream"
 there sp-snap receive copy@two <"$dir/two.stream" >/dev/null
 same v@two copy@two
+there sp-snap show copy@two --json | jq -e '.[0].tags["clone-template"] == null' >/dev/null || fail "the copy names a template of the sender"
 [ "$(there sp-snap diff copy@one copy@two --total --format=tsv --no-header | cut -f2)" = 65536 ] || fail "more than what has changed was written"
 
 # Receivers that ended between two of their calls: the clone of the base had not got its size yet; the snapshot was taken, and its volume still there.

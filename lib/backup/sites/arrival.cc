@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "api/template_tag.h"
 #include "backup/stream/catalogue.h"
 #include "cluster/map/loss_rules.h"
 #include "platform/base/planted.h"
@@ -94,6 +95,7 @@ Status Arrival::take_head() {
   Head& head = landed_.head = reader_->head();
   if (!SP_PLANTED_BUG(sites_keeps_own_tags_of_sender))
     std::erase_if(head.tags, [](const auto& tag) { return tag.first.starts_with("sp-"); });
+  head.tags.erase(std::string(api::template_tag));
   SP_CHECK(check_head(head));
   if (home_.snapshot(head.snapshot, intake_.site) != nullptr)
     return Error(Code::exists, fmt::format("'{}' is here already", head.name));
@@ -132,7 +134,7 @@ void Arrival::make_volume() {
       return end(
           Error(Code::stale,
                 fmt::format("'{}' is a difference to a snapshot that is not here", head.name)));
-    json.put("parent", home_.path_of(base->id));
+    json.put("parent", home_.path_of(base->id)).put("template", base->template_name);
   }
   Pairs tags{{replicate::token_tag, Token{head.snapshot, head.base, 0}.text()},
              {api::site_tag::from, intake_.site}};
