@@ -102,6 +102,16 @@ void keep_fault_sets(const Map& map, std::vector<DiskId>& target, const DiskSet&
   }
 }
 
+// A promotion drops the last copy outside the target. That is to be the one in the fault set of the
+// new copy, or two copies would be there until the next one has moved.
+DiskSet with_replaced_copy_last(const Map& map, DiskSet set, DiskId promoted) {
+  if (map.cluster.feature_level < level_of_healing) return set;
+  std::stable_partition(set.acting.begin(), set.acting.end(), [&](DiskId disk) {
+    return std::ranges::count(set.target, disk) != 0 || !is_crowded(map, {disk, promoted});
+  });
+  return set;
+}
+
 }  // namespace
 
 void disks_went_down(Draft& draft, const std::set<DiskId>& disks) {
@@ -251,9 +261,9 @@ Status apply_one(Draft& draft, const SetPromote& command) {
   SP_TRY(const DiskSet* set, find_set(draft, command.set));
   const bool any_revision = SP_PLANTED_BUG(state_promotes_at_any_revision);
   if (command.revision != set->revision && !any_revision) return stale(*set);
-  const SetEvent event =
-      promote(*set, any_revision ? set->revision : command.revision, command.disk,
-              draft.find<AllocationGroup>(command.set.group)->copies);
+  const SetEvent event = promote(with_replaced_copy_last(draft.map(), *set, command.disk),
+                                 any_revision ? set->revision : command.revision, command.disk,
+                                 draft.find<AllocationGroup>(command.set.group)->copies);
   if (!event.changed)
     return Error(Code::refused, "disk " + std::to_string(command.disk) +
                                     " is not recovering in an activated epoch of " +

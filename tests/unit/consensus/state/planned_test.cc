@@ -73,6 +73,21 @@ TEST_CASE("a copy leaves a drained disk only once another one is complete") {
   world.all_whole();
 }
 
+TEST_CASE("two copies that move at once never share a fault set, whichever arrives first") {
+  for (const size_t first : {0, 1}) {
+    Planned world(3);
+    world.done(RaiseFeatureLevel{level_of_healing});
+    world.recover();
+    const DiskSet before = world.set(0);
+    std::vector<DiskId> after = before.target;
+    for (const size_t place : {1, 2}) after[place] ^= 1;  // the other disk of that node
+    world.done(RetargetSets{{{before.id, before.target, after}}});
+    world.done(SetPromote{before.id, world.set(0).revision, after[1 + first]});
+    CHECK_EQ(world.set(0).acting.size(), 3);
+    CHECK_FALSE(is_crowded(world.map(), world.set(0).acting));
+  }
+}
+
 TEST_CASE("what has not left a disk stays when draining is paused, and it gets nothing more") {
   Planned world;
   const size_t held = world.copies(10);
