@@ -2,6 +2,8 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/first_sets.h"
+#include "cluster/map/group_placement.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
@@ -33,17 +35,13 @@ void rename_group(Draft& draft, const std::string& from, const std::string& to) 
   }
 }
 
-// 32 sets per disk: shares come within 2 %, and a lost disk has many partners to be recovered from.
 uint32_t chosen_set_count(const Draft& draft, const Template& row) {
   std::set<DiskId> disks;
   for (const std::string& name : placement_groups_of(row)) {
     const auto& members = draft.find<PlacementGroup>(name)->disks;
     disks.insert(members.begin(), members.end());
   }
-  uint32_t count = 64;
-  while (count < 4096 && count < 32 * disks.size()) count *= 2;
-  if (draft.map().cluster.feature_level < level_of_splits) return count;
-  return std::max(count, std::min(sets_for_disks(disks.size(), row.copies), coded_sets_max));
+  return first_set_count_for(disks.size(), row.copies, draft.map().cluster.feature_level);
 }
 
 Status check_template(const Draft& draft, const PutTemplate& command) {
@@ -108,6 +106,12 @@ void rename_template(Draft& draft, const std::string& from, const std::string& t
   for (const VolumeId id : users) draft.edit<Volume>(id).template_name = to;
 }
 
+// A placement would spread them by the size of the disks again.
+bool may_have_balanced_columns(const Draft& draft, GroupId group) {
+  return draft.map().cluster.feature_level >= level_of_balanced_columns &&
+         draft.find<Coding>(group) != nullptr;
+}
+
 Status update_template(Draft& draft, const PutTemplate& command) {
   const std::string& before = command.name_before.empty() ? command.row.name : command.name_before;
   const Template* known = draft.find<Template>(before);
@@ -123,6 +127,9 @@ Status update_template(Draft& draft, const PutTemplate& command) {
                                     " disk sets; 'sp-template split' changes that number");
   const bool moves = known->copies != command.row.copies ||
                      placement_groups_of(*known) != placement_groups_of(command.row);
+  const bool places = moves || known->place_all != command.row.place_all ||
+                      known->place_head != command.row.place_head ||
+                      known->place_tail != command.row.place_tail;
   if (before != command.row.name) rename_template(draft, before, command.row.name);
   Template& row = draft.edit<Template>(command.row.name);
   row = command.row;
@@ -135,7 +142,7 @@ Status update_template(Draft& draft, const PutTemplate& command) {
       return Error(Code::refused, "template '" + row.name + "' is coded as " +
                                       scheme_text(coding->data) + ": " + why +
                                       ", or bring it back to copies first ('--erasure none')");
-  place_group(draft, id);
+  if (places || !may_have_balanced_columns(draft, id)) place_group(draft, id);
   if (group.min_copies == old_group.min_copies) return {};
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
@@ -194,7 +201,9 @@ Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
     rename_group(draft, command.name, *command.rename);
     name = *command.rename;
   }
-  place_groups_of(draft, {name});
+  const bool keeps_disks = command.add.empty() && command.remove.empty();
+  for (const GroupId id : groups_placed_in(draft, {name}))
+    if (!keeps_disks || !may_have_balanced_columns(draft, id)) place_group(draft, id);
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/quotas.h"
 #include "cluster/map/split_rules.h"
@@ -18,7 +19,6 @@ using Disks = std::vector<DiskId>;
 
 constexpr GroupId planned_group = 1;
 constexpr uint32_t copies = 3, min_copies = 2;
-constexpr uint32_t first_set_count = 128;
 constexpr uint64_t fill_percent_rebuilt = 90;  // of the space check, sp-placement(8)
 
 // Disks that fail together.
@@ -112,13 +112,14 @@ class SchemePlanner {
 
   void place() {
     plan_.set_count = assumptions_.set_count.value_or(set_count_for(site_.disks.size()));
+    const uint32_t first =
+        map::first_set_count_for(site_.disks.size(), copies, map::level_of_splits);
     if (is_coded()) plan_.set_count = std::min(plan_.set_count, map::coded_sets_max);
     map_.sets.clear(), map_.bands.clear(), map_.codings.clear();
-    map_.groups[planned_group] = {
-        .id = planned_group,
-        .template_name = "plan",
-        .set_count = plan_.set_count,
-        .first_set_count = plan_.set_count > first_set_count ? first_set_count : 0};
+    map_.groups[planned_group] = {.id = planned_group,
+                                  .template_name = "plan",
+                                  .set_count = plan_.set_count,
+                                  .first_set_count = plan_.set_count > first ? first : 0};
     settle();
     if (!is_coded()) return;
     map_.codings[planned_group] = {.group = planned_group,
@@ -283,7 +284,8 @@ class SchemePlanner {
 }  // namespace
 
 uint32_t set_count_for(size_t disk_count) {
-  return std::max(first_set_count, map::sets_for_disks(disk_count, copies));
+  return std::max(map::first_set_count_for(disk_count, copies, map::level_of_splits),
+                  map::sets_for_disks(disk_count, copies));
 }
 
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,

@@ -480,6 +480,14 @@ TEST_CASE("coding: balancing moves columns from a full disk, and they do not com
   CHECK_GE(cluster.settle(), plan.sets.size());
   CHECK_EQ(columns_on(cluster.map(), 10).size(), before - plan.sets.size());
   CHECK(cluster.hindrance().empty());
+  PutTemplate limited{.row =
+                          cluster.map().templates.at(cluster.map().groups.at(coded).template_name)};
+  limited.create = false;
+  limited.row.limits.iops = 1000;
+  cluster.done(limited);
+  cluster.done(UpdatePlacementGroup{.name = limited.row.place_all, .rename = "renamed"});
+  CHECK_EQ(cluster.settle(), 0);
+  cluster.done(UpdatePlacementGroup{.name = "renamed", .rename = limited.row.place_all});
   // A disk that is added gets its share all the same.
   cluster.add_node(7, 1);
   cluster.settle();

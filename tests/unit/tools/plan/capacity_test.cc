@@ -31,10 +31,10 @@ uint64_t in_blocks(uint64_t bytes) { return bytes / 4096 * 4096; }
 
 }  // namespace
 
-TEST_CASE("the sets double until each disk has 24 copies") {
+TEST_CASE("the number of disk sets is that of a new template") {
   CHECK(set_count_for(3) == 128);
-  CHECK(set_count_for(16) == 128);
-  CHECK(set_count_for(17) == 256);
+  CHECK(set_count_for(16) == 512);
+  CHECK(set_count_for(17) == 1024);
   CHECK(set_count_for(1512) == 16384);
   CHECK(set_count_for(4095) == 32768);
 }
