@@ -58,7 +58,10 @@ std::string lack_of_space(const map::Map& map, const map::AllocationGroup& group
   const CodedFigures& figures = codings.at(group.id);
   if (!figures.known) return "not all disk sets have reported how much of them is coded";
   const uint32_t sets_before = std::max(std::bit_floor(group.set_count), 1U);
-  const uint64_t blocks = figures.coded / sets_before / limits::block_bytes;
+  // The sets of earlier steps may be copies still, or coded again. Each of these is an upper bound.
+  const uint64_t blocks = std::min(figures.coded / map::left_to_split(group),
+                                   (figures.coded + figures.plain) / sets_before) /
+                          limits::block_bytes;
   if (blocks == 0) return {};
   DiskUsage usage = disk_usage(reports);
   const uint32_t next = map::next_to_split(group);

@@ -61,6 +61,21 @@ TEST_CASE("a split says why it waits") {
   CHECK(bench.step().waits_for == "disk set 1.0 is rebuilding a copy");
 }
 
+TEST_CASE("a late step of a coded split counts the data of its own sets") {
+  SplitBench bench;
+  bench.agree(map::WantSets{1, 128});
+  for (int step = 0; step < 2; ++step) {
+    bench.agree(*bench.step().command);
+    bench.activate_sets();
+  }
+  bench.agree(map::SetCoding{1, 2});
+  bench.activate_sets();
+  auto reports = bench.reports_with(794);
+  reports.front().report.news.coding.groups = {
+      {.group = 1, .sets = 96, .blocks_plain = 320, .blocks_coded = 320}};
+  CHECK(bench.step(&reports).waits_for.find("more than 80 % full") != std::string::npos);
+}
+
 TEST_CASE("coded sets go back to copies for a split only where that fits") {
   SplitBench bench;
   bench.agree(map::SetCoding{1, 2});
@@ -78,8 +93,7 @@ TEST_CASE("coded sets go back to copies for a split only where that fits") {
   auto with_loss = fitting;
   const map::Disk& disk = bench.agreed.map().disks.begin()->second;
   with_loss.front().service = disk.server;
-  with_loss.front().report.news.coding.columns = {
-      {.disk = disk.id, .group = 1, .stripes_lost = 1}};
+  with_loss.front().report.news.coding.columns = {{.disk = disk.id, .group = 1, .stripes_lost = 1}};
   CHECK(bench.step(&with_loss).waits_for.find("lost") != std::string::npos);
   bench.agree(map::WantSets{1, 64});
   REQUIRE(bench.step().command);
