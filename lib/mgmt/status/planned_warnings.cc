@@ -17,6 +17,9 @@ namespace {
 // What recovery leaves to a disk of each kind, while clients use it as well.
 constexpr uint64_t copied_a_second_solid = 100 << 20, copied_a_second_turning = 40 << 20;
 
+// Nobody has to end a maintenance. What is down later than this has other causes.
+constexpr int64_t overdue_told_ms = int64_t{7} * 24 * 3600 * 1000;
+
 bool contains(const std::vector<DiskId>& disks, DiskId disk) {
   return std::find(disks.begin(), disks.end(), disk) != disks.end();
 }
@@ -41,7 +44,7 @@ void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
     if (map::is_in_maintenance(row, now_ms))
       findings.note(FindingCode::maintenance, fmt::format("node {} is in maintenance until {}{}",
                                                           id, time_text(row.until_ms), why));
-    else if (lacks_something(map, id))
+    else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
       findings.warn(FindingCode::maintenance,
                     fmt::format("the maintenance of node {} was to end at {}{}: it is not back", id,
                                 time_text(row.until_ms), why));

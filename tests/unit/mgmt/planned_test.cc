@@ -173,6 +173,7 @@ TEST_CASE("status says once what is planned, and that it takes longer") {
   CHECK(texts(2'000'000) == "note: node 3 is in maintenance until 1970-01-01 01:16 UTC, memory\n");
   CHECK(is_expected_down(map, 3, 2'000'000));
   CHECK(texts(5'000'000).starts_with("warning: the maintenance of node 3 was to end at"));
+  CHECK(texts(int64_t{30} * 24 * 3600 * 1000).find("maintenance") == std::string::npos);
   CHECK_FALSE(is_expected_down(map, 3, 5'000'000));
   CHECK_FALSE(is_expected_down(map, 3, 0));  // a clock that was set back
   map.maintenance.clear();
