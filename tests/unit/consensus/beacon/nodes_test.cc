@@ -230,21 +230,25 @@ TEST_CASE("services find their beacon at an address that its snapshot does not h
   cluster.entries_kept = 5;
   cluster.form();
   auto& mgmt = cluster.add_service(ServiceKind::mgmt, 1);
-  for (int i = 0; i < 20; ++i)
-    REQUIRE(cluster.command(mgmt, map::CreateBucket{"b" + std::to_string(i)}).ok());
-  cluster.world.run_for(5s);
-  cluster.entries_kept = 10'000;
   const Cluster::Service& server = cluster.add_service(ServiceKind::server, 3);
-  for (const std::string ip : {"10.0.0.33", "10.0.0.34"}) {
-    REQUIRE(cluster.run_until([&] { return server.leased(); }, 10s));
+  REQUIRE(cluster.run_until([&] { return server.leased(); }, 10s));
+  const auto is_found_at = [&](const std::string& ip) {
     cluster.world.net().assign_address(ip_of(3), ip);
     cluster.rows[2].address = ip + ":4100";
     cluster.kill(3);
     cluster.world.run_for(5s);
     cluster.restart(3);
-    CHECK(cluster.run_until([&] { return server.leased(); }, 30s));
-    cluster.world.run_for(5s);
-  }
+    cluster.world.run_for(30s);
+    return server.leased();
+  };
+  REQUIRE(is_found_at("10.0.0.33"));
+  for (int i = 0; i < 20; ++i)
+    REQUIRE(cluster.command(mgmt, map::CreateBucket{"b" + std::to_string(i)}).ok());
+  cluster.world.run_for(5s);
+  cluster.entries_kept = 10'000;
+  REQUIRE(is_found_at("10.0.0.34"));
+  cluster.world.net().release_address("10.0.0.33");
+  CHECK(is_found_at("10.0.0.35"));
 }
 
 TEST_CASE("a node that is removed and added with another address keeps that one") {
