@@ -48,6 +48,17 @@ sp-volume import raw "$dir/raw@monday.img" --template demo >/dev/null
 sp-snap create raw@monday >/dev/null
 sp-state save "$dir/saved"
 [ "$(stat -c %a "$dir/saved")" = 600 ] || fail "others may read a saved state, which has the secrets of hosts"
+(umask 022 && sp-state save >"$dir/redirected")
+[ "$(stat -c %a "$dir/redirected")" = 600 ] || fail "others may read a state that was saved to standard output"
+ln -s far/state "$dir/link"
+! sp-state save "$dir/link" 2>/dev/null || fail "a state is saved through a link into a folder that is not there"
+mkdir "$dir/far"
+sp-state save "$dir/link"
+{ [ -L "$dir/link" ] && [ -s "$dir/far/state" ]; } || fail "the link was replaced"
+sp-disk-init --id 999 --size 256M "$dir/spare.img" >/dev/null
+refused 5 "a disk of a cluster" sp-state save --overwrite "$dir/spare.img"
+refused 5 "a disk of a cluster" sp-volume export raw "$dir/spare.img" --overwrite
+rm "$dir/spare.img"
 sp-volume create young --size 8M --template demo >/dev/null
 sp-volume export raw "$dir/raw.img" >/dev/null
 sp-state save "$dir/newer"

@@ -125,10 +125,11 @@ expect 5 script -qec "sp-snap send v@one" /dev/null
 
 # Raw images: as large as they are, but with holes; through pipes of unknown length. What an export left that was killed long ago goes with the next one; what
 # somebody on another host may still write to stays.
-touch -d '2 hours ago' "$dir/v.raw.part.2000000000"
-touch "$dir/v.raw.part.2000000001"
+touch -d '2 hours ago' "$dir"/v.raw.{sp-part,part}.2000000000
+touch "$dir/v.raw.sp-part.2000000001"
 sp-volume export v@two "$dir/v.raw"
-[ "$(cd "$dir" && echo v.raw.part.*)" = v.raw.part.2000000001 ] || fail "the wrong remains of exports are left"
+[ "$(cd "$dir" && echo v.raw.sp-part.*)" = v.raw.sp-part.2000000001 ] || fail "the wrong remains of exports are left"
+rm "$dir/v.raw.part.2000000000" || fail "a piece that the user has split off is gone"
 for file in "$dir"/{v,one}.raw "$dir"/here/state[123]/state.db*; do
   [ "$(stat -c %a "$file")" = 600 ] || fail "others may read $file: mode $(stat -c %a "$file")"
 done

@@ -12,11 +12,16 @@ class WholeFile {
   // Code::exists for a file that is there, unless `replace`.
   static Result<WholeFile> of(const std::string& file, bool replace);
   const std::string& path() const { return part_.empty() ? file_ : part_; }
-  // The file has its name from now on; or nothing is left of it.
+  // The file has its name from now on, also after a loss of power; or nothing is left of it. If
+  // another file has got the name meanwhile, both stay.
   Status end(bool whole) const;
 
  private:
   std::string file_, part_;  // empty: `file_` itself is written to
+  bool replaces_ = false;
 };
+
+// If standard output is a file, only its owner may read it.
+void keep_output_private();
 
 }  // namespace sp::replicate

@@ -3,12 +3,14 @@
 #include <sys/stat.h>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
 #include <iostream>
 
 #include "platform/io/linux/real_host.h"
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/whole_file.h"
+#include "tools/volume/cluster_disk_linux.h"
 
 namespace sp {
 
@@ -43,7 +45,13 @@ int64_t now_ms() {
 }
 
 Status write_state_file(const std::string& path, bool overwrite, const rescue::StateFile& file) {
+  SP_CHECK(replicate::check_no_cluster_disk(path));
+  if (std::error_code ignored; std::filesystem::is_block_file(path, ignored))
+    return Error(Code::refused, path +
+                                    " is a block device: name a file for the output, and give "
+                                    "each disk to read with its own --from");
   SP_TRY(const auto target, replicate::WholeFile::of(path, overwrite));
+  if (target.path() == "-") replicate::keep_output_private();
   const std::vector<std::byte> bytes = rescue::encode(file);
   std::ofstream named;
   const mode_t mask = umask(S_IRWXG | S_IRWXO);  // the secrets of hosts are in it
@@ -51,6 +59,7 @@ Status write_state_file(const std::string& path, bool overwrite, const rescue::S
   umask(mask);
   std::ostream& out = target.path() == "-" ? std::cout : named;
   out.write(as_text(bytes).data(), static_cast<std::streamsize>(bytes.size())).flush();
+  if (named.is_open()) named.close();
   const bool written = out.good();
   SP_CHECK(target.end(written));
   return written ? Status() : Error(Code::io, path + ": not all of it could be written");

@@ -8,6 +8,7 @@
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/whole_file.h"
+#include "tools/volume/cluster_disk_linux.h"
 #include "tools/volume/damage_report.h"
 #include "tools/volume/volume_work.h"
 
@@ -22,6 +23,8 @@ struct Running {
 };
 
 int export_image(cli::Remote& remote, const ImageValues& v) {
+  if (const Status allowed = check_no_cluster_disk(v.file); !allowed.ok())
+    return remote.failed(allowed.error());
   const auto target = WholeFile::of(v.file, v.overwrite);
   if (!target.ok()) return remote.failed(target.error());
   const std::string part = api::path_part(v.name);
@@ -58,10 +61,9 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
   const Status settled = target->end(code == cli::exit_done);
   if (code != cli::exit_done) return code;
   if (!settled.ok()) return remote.failed(settled.error());
-  if (!v.map.empty())
-    if (const Status noted = write_damage_map(v.map, damage, "sp-volume"); !noted.ok())
-      return remote.failed(noted.error());
-  return print_damage("sp-volume", v.name, damage);
+  const int outcome = print_damage("sp-volume", v.name, damage);
+  const Status noted = v.map.empty() ? Status() : write_damage_map(v.map, damage, "sp-volume");
+  return noted.ok() ? outcome : remote.failed(noted.error());
 }
 
 }  // namespace
