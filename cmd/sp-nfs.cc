@@ -9,6 +9,7 @@
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
+#include "tools/cli/state_dir.h"
 
 using namespace sp;
 
@@ -20,6 +21,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   SP_TRY(const cli::NodeConfig own, cluster.own(config));
   share::NodeOptions options;
   options.direct_writes = own.direct_writes;
+  SP_CHECK(cli::check_state_dir(own));
   options.drivers.run_folder = own.state_dir + "/nfs";
   options.drivers.holder_command = {"/proc/self/exe", "--holder", options.drivers.run_folder};
   if (!way.empty()) {

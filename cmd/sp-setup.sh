@@ -344,7 +344,7 @@ fi
 
 for node in $(own_first); do
   say "${name[node]}: configuration${disks[node]:+, }${disks[node]}"
-  on "$node" mkdir -p /etc/sp </dev/null
+  on "$node" install -d -m 755 /etc/sp </dev/null
   tar -C "$stage" -c "${secrets[@]}" sp.toml | on "$node" tar -C /etc/sp -xm --skip-old-files
   on "$node" sync /etc/sp /etc/sp/sp.toml "${secrets[@]/#//etc/sp/}" </dev/null
   [ -z "$encrypt" ] || [ -z "${disks[node]}" ] || on "$node" sp-encrypt new-secret >&2 </dev/null
@@ -356,11 +356,13 @@ done
 if [ -z "$begun" ]; then
   say "${name[1]}: makes the cluster"
   on 1 bash -ec 'once=/run/systemd/system/sp-beacon.service.d/bootstrap.conf
-    trap "rm -f $once; systemctl daemon-reload" EXIT
+    # A start that is still queued would run without the option, and leave a log of no cluster.
+    trap "[ -n \"\$started\" ] || systemctl stop sp-beacon || true; rm -f $once; systemctl daemon-reload" EXIT
     mkdir -p "${once%/*}"
     printf "[Service]\nExecStart=\nExecStart=/usr/sbin/sp-beacon --bootstrap\nRestart=no\n" >"$once"
     systemctl daemon-reload
-    systemctl restart sp-beacon' </dev/null
+    systemctl restart sp-beacon
+    started=yes' </dev/null
 fi
 for ((node = 1; node <= nodes; node++)); do
   units=(sp-beacon sp-block sp-stat)

@@ -75,6 +75,8 @@ get() { curl --globoff --fail --silent --max-time 5 "$@"; }
 # Sets password. It is empty if the series and the alarm services have none.
 read_password() {
   password=''
+  [ ! -d "${password_file%/*}" ] || [ -x "${password_file%/*}" ] ||
+    fail 8 "cannot look for $password_file: let all users enter its directory, with chmod 755"
   [ -e "$password_file" ] || return 0
   [ -r "$password_file" ] || fail 8 "cannot read $password_file: run it as root"
   password=$(head -c 4096 <"$password_file" | tr '\0' ' ' | LC_ALL=C sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g; /^$/d')
@@ -259,13 +261,22 @@ alertmanager_config() {
   done <"$share/alertmanager.yml"
 }
 
+# Also after root has copied them from another node.
+give_folder() {
+  if [ -d "$etc" ] && [ "$(id -u)" -eq 0 ] && getent group sp-watch >/dev/null; then chgrp -R sp-watch "$etc"; fi
+}
+give_password() {
+  if [ -e "$password_file" ] && [ "$(id -u)" -eq 0 ] && getent passwd sp-watch sp-mgmt >/dev/null; then chown sp-watch:sp-mgmt "$password_file"; fi
+}
+
 # Without a place for alarms, what was configured stays.
 configure() {
   local new complaint
+  give_folder
   [ -n "$smtp$slack_file$watchdog$forget" ] || [ ! -e "$etc/alertmanager.yml" ] || return 0
   # The folder keeps the secrets: only its group gets in.
   install -d -m 750 "$etc" 2>/dev/null || fail 8 "cannot write to $etc: run it as root"
-  if [ "$(id -u)" -eq 0 ] && getent group sp-watch >/dev/null; then chgrp sp-watch "$etc"; fi
+  give_folder
   new=$(alertmanager_config)
   complaint=$(amtool check-config <<<"$new" 2>&1) || fail 2 "Alertmanager refuses this, and nothing was changed: $complaint"
   if [ -n "$slack_file" ]; then printf %s "$slack_url" | store "$etc/slack-url"; else rm -f "$etc/slack-url"; fi
@@ -275,13 +286,14 @@ configure() {
 
 # A password that exists stays. sp-mgmt reads it for the graphs of the page.
 configure_password() {
+  give_password
   [ -n "$protect" ] || return 0
   [ -w "${password_file%/*}" ] || fail 8 "cannot write to $password_file: run it as root"
   if [ "$protect" = no ]; then
     rm -f "$password_file"
   else
     [ -e "$password_file" ] || (umask 077 && od -An -N16 -tx1 /dev/urandom | tr -d ' ' >"$password_file")
-    if [ "$(id -u)" -eq 0 ] && getent passwd sp-watch sp-mgmt >/dev/null; then chown sp-watch:sp-mgmt "$password_file"; fi
+    give_password
     chmod 440 "$password_file"
   fi
   read_password
@@ -365,8 +377,9 @@ enable() {
   # Not as root: the directory of the lists belongs to the user sp-watch.
   systemctl start sp-series-targets.service || fail 1 "cannot list the nodes: see journalctl -u sp-series-targets"
   systemctl enable --quiet --now "${keepers[@]}"
-  systemctl restart sp-alertmanager.service
-  [ -z "$protect" ] || systemctl restart sp-series@{second,minute}.service sp-vmalert.service
+  [ -z "$protect" ] || systemctl restart sp-series@{second,minute}.service
+  # After an upgrade, sp-vmalert has to read the new rules.
+  systemctl restart sp-alertmanager.service sp-vmalert.service
   local end=$((SECONDS + 60))
   while [[ $(look | grep -v ^stat-) == *$'\tno'* ]]; do
     [ "$SECONDS" -lt "$end" ] || { status || true; fail 6 "not all parts answer: see journalctl -u 'sp-series*' -u sp-vmalert -u sp-alertmanager"; }

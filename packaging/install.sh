@@ -46,6 +46,12 @@ install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
 install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
+if [ "${PREFIX:-/usr}" != /usr ]; then
+  for unit in packaging/systemd/*.service; do
+    sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/lib/systemd/system/${unit##*/}"
+  done
+  sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/share/sp/sshd-sp-repl.conf" "$root/sbin/sp-setup"
+fi
 cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
 install -d "$root/share/doc/sp"
 install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"

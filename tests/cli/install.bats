@@ -44,6 +44,14 @@ setup() {
   assert_output ""
 }
 
+@test "with another prefix, the units start the programs under it" {
+  DESTDIR=$BATS_TEST_TMPDIR/local PREFIX=/usr/local BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
+  for unit in "$BATS_TEST_TMPDIR"/local/usr/local/lib/systemd/system/*.service; do
+    program=$(sed -nE 's/^ExecStart=([^ ]+).*/\1/p' "$unit")
+    [ -x "$BATS_TEST_TMPDIR/local$program" ] || fail "$(basename "$unit") starts $program, which is not installed"
+  done
+}
+
 # What systemd makes of the units and of a line in /etc/fstab, without a system that runs: order NAME After|Before prints that list of a unit.
 compute_order() {
   local units=$BATS_TEST_TMPDIR/order unit
