@@ -263,7 +263,7 @@ alertmanager_config() {
 
 # Also after root has copied them from another node.
 give_folder() {
-  if [ -d "$etc" ] && [ "$(id -u)" -eq 0 ] && getent group sp-watch >/dev/null; then chgrp -R sp-watch "$etc"; fi
+  if [ -d "$etc" ] && [ "$(id -u)" -eq 0 ] && getent group sp-watch >/dev/null; then chgrp -R sp-watch "$etc/"; fi
 }
 give_password() {
   if [ -e "$password_file" ] && [ "$(id -u)" -eq 0 ] && getent passwd sp-watch sp-mgmt >/dev/null; then chown sp-watch:sp-mgmt "$password_file"; fi

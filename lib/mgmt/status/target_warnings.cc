@@ -57,7 +57,6 @@ void find_unserved(const map::Map& map, Findings& findings) {
                                   shares.size() == 1 ? "" : "s", some_of(shares)));
 }
 
-// A share whose content is refused has never had clients.
 void find_failing_shares(const map::Map& map, const TargetReports& targets, Findings& findings) {
   std::vector<std::string> failing;
   for (const auto& [volume, row] : map.shares) {
@@ -65,8 +64,7 @@ void find_failing_shares(const map::Map& map, const TargetReports& targets, Find
     if (report == targets.all().end() || targets.serves(row.owner, volume)) continue;
     const std::string head = map::share_trouble_head(row.name);
     const auto fails = [&head](const wire::TargetTrouble& trouble) {
-      return trouble.text.starts_with(head) &&
-             !trouble.text.substr(head.size()).starts_with(map::hopeless_share);
+      return trouble.text.starts_with(head);
     };
     if (std::ranges::any_of(report->second->news.target.troubles, fails))
       failing.push_back(row.name);

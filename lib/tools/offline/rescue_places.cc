@@ -46,8 +46,9 @@ int64_t now_ms() {
 
 Status write_state_file(const std::string& path, bool overwrite, const rescue::StateFile& file) {
   SP_CHECK(replicate::check_no_cluster_disk(path));
-  if (std::error_code ignored; std::filesystem::is_block_file(path, ignored))
-    return Error(Code::refused, path +
+  if (std::error_code ignored;
+      std::filesystem::is_block_file(path == "-" ? "/proc/self/fd/1" : path, ignored))
+    return Error(Code::refused, (path == "-" ? "standard output" : path) +
                                     " is a block device: name a file for the output, and give "
                                     "each disk to read with its own --from");
   SP_TRY(const auto target, replicate::WholeFile::of(path, overwrite));

@@ -30,7 +30,7 @@ std::vector<off_t> partition_starts(dev_t drive) {
   return starts;
 }
 
-bool is_cluster_disk(const std::string& path) {
+bool is_cluster_disk(const std::string& path, ClusterId own) {
   struct stat info {};
   if (stat(path.c_str(), &info) != 0 || !(S_ISREG(info.st_mode) || S_ISBLK(info.st_mode)))
     return false;
@@ -45,15 +45,16 @@ bool is_cluster_disk(const std::string& path) {
     if (at < 0 || pread(fd.number(), page.data(), page.size(), at) != ssize_t{page.size()})
       return false;
     const auto found = disk::decode_superblock(page);
-    return found.ok() || found.error().code() == Code::damaged;
+    if (own != 0 && S_ISREG(info.st_mode)) return found.ok() && found->cluster == own;
+    return found.ok() || found.error().code() != Code::not_found;
   });
 }
 
 }  // namespace
 
-Status check_no_cluster_disk(const std::string& output) {
+Status check_no_cluster_disk(const std::string& output, ClusterId own) {
   const bool is_standard = output.empty() || output == "-";
-  if (!is_cluster_disk(is_standard ? "/proc/self/fd/1" : output)) return {};
+  if (!is_cluster_disk(is_standard ? "/proc/self/fd/1" : output, own)) return {};
   return Error(Code::refused, fmt::format("{} is a disk of a cluster: write to another file",
                                           is_standard ? "standard output" : output));
 }

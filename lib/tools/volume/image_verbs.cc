@@ -23,7 +23,9 @@ struct Running {
 };
 
 int export_image(cli::Remote& remote, const ImageValues& v) {
-  if (const Status allowed = check_no_cluster_disk(v.file); !allowed.ok())
+  const auto config = remote.config();
+  if (!config.ok()) return remote.failed(config.error());
+  if (const Status allowed = check_no_cluster_disk(v.file, config->cluster_id); !allowed.ok())
     return remote.failed(allowed.error());
   const auto target = WholeFile::of(v.file, v.overwrite);
   if (!target.ok()) return remote.failed(target.error());

@@ -6,6 +6,7 @@
 #include "backup/stream/fd_stream_linux.h"
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
+#include "tools/volume/cluster_disk_linux.h"
 #include "tools/volume/stream_verbs.h"
 #include "tools/volume/volume_work.h"
 
@@ -44,6 +45,7 @@ struct Running {
 
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::Remote& remote,
                                     const Plan& plan) {
+  SP_CHECK(check_no_cluster_disk("-"));
   SP_TRY(auto sink, open_sink(daemon.host(), daemon.real().watcher(), "-", false));
   auto running = std::make_shared<Running>();
   Running* const raw = running.get();

@@ -75,7 +75,7 @@ TEST_CASE_FIXTURE(ShareBench, "a share that its owner fails to start is a critic
   };
   CHECK_FALSE(is_unserved({}));
   CHECK(is_unserved({.troubles = {{"share 'home': cannot mount"}}}));
-  CHECK_FALSE(is_unserved({.troubles = {{"share 'home': cannot be served: no"}}}));
+  CHECK(is_unserved({.troubles = {{"share 'home': cannot be served: no"}}}));
   wire::TargetNews growing{.troubles = {{"share 'home': cannot grow"}}};
   growing.serving = {beta};
   CHECK_FALSE(is_unserved(growing));
