@@ -9,6 +9,11 @@ namespace {
 TEST_CASE("a second process with the number and the attachment of a client is not served") {
   Rig rig(quiet());
   REQUIRE(rig.write(1, 11).ok());
+  SUBCASE("the first process is connected to the servers") {}
+  SUBCASE("the first process has not connected yet") {
+    rig.end_client(rig.clients[0], Death::process);
+    rig.start_client(rig.clients[0]);
+  }
   const ClientProcess& original = rig.clients[0];
   const map::Map& map = rig.control.map();
   const ServiceId service = service_of_client(original.id);

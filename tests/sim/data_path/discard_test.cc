@@ -59,7 +59,10 @@ TEST_CASE("a write of a fenced client does not appear after a discard that found
   Rig rig(quiet());
   REQUIRE(rig.write(0, 1).ok());
   rig.world.run_for(milliseconds(500));
-  rig.world.disks().stall(rig.servers[0].paths[0], milliseconds(900));
+  size_t slow = 0;
+  SUBCASE("the primary's disk is slow") {}
+  SUBCASE("another disk is slow, so the primary has stored the new attachment") { slow = 1; }
+  rig.world.disks().stall(rig.servers[slow].paths[0], milliseconds(900));
   Buffer data = Buffer::allocate(limits::block_bytes);
   encode_stamp(data.mutable_bytes(), {rig.clients[0].volume_id, 1}, 12);
   rig.clients[0].volume->write(limits::block_bytes, data.bytes(), [](const Status&) {});

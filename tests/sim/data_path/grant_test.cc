@@ -89,6 +89,24 @@ TEST_CASE_FIXTURE(DirectRig, "grant: late content of a write that was sent again
   CHECK_EQ(content(block), 3);
 }
 
+TEST_CASE_FIXTURE(DirectRig, "grant: late content of a write that came out of turn is refused") {
+  // The first write waits until the primary's disk has this change, so the second is out of turn.
+  world.disks().stall(servers[primary].paths[0], milliseconds(100));
+  agree(map::UpdateVolume{.volume = source, .tags = {{"changed", "yes"}}});
+  const uint64_t changed = control.map().index;
+  REQUIRE(world.run_until([&] { return servers[primary].member->map().index >= changed; },
+                          seconds(10)));
+  delay_client_to(second);
+  Buffer other = Buffer::allocate(limits::block_bytes);
+  encode_stamp(other.mutable_bytes(), {source, 100}, 1);
+  clients[0].volume->write(100 * limits::block_bytes, other.bytes(), [](const Status&) {});
+  finish(begin_write(2));
+  finish(begin_large_write(3));
+  world.run_for(milliseconds(300));
+  kill({primary});
+  CHECK_EQ(content(block), 3);
+}
+
 TEST_CASE("grant: a write fails for lack of space only when no copy holds it any more") {
   ClusterOptions options = DirectRig::direct();
   options.disk_bytes = options.volume_bytes = 128u << 20;
