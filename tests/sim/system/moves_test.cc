@@ -188,16 +188,19 @@ TEST_CASE("a host that sleeps through two moves goes on, unless it was detached"
 }
 
 TEST_CASE("a volume arrives only when a server that lags has stopped serving it") {
-  SystemRig rig(6, 2);
-  const auto disk = rig.use(1, rig.create(0, "disk"));
-  rig.ok(rig.move(0, disk.id, 1));
-  rig.until([&] { return rig.is_in_phase(0, Phase::held); });
-  rig.until([&] { return rig.map(1).find_volume("disk") != nullptr; });
-  rig.member(0).node(3).server->host->pause(900ms);
-  rig.until([&] { return rig.is_in_phase(0, Phase::handed_over); });
-  rig.ok(rig.get(1, "MultiCluster/Volume/disk"));
-  rig.until_moved(disk.id, 1);
-  rig.verify(disk);
+  // One seed may miss the moment in which both members would serve.
+  for (const uint64_t seed : {6, 7, 8}) {
+    SystemRig rig(seed, 2);
+    const auto disk = rig.use(1, rig.create(0, "disk"));
+    rig.ok(rig.move(0, disk.id, 1));
+    rig.until([&] { return rig.is_in_phase(0, Phase::held); });
+    rig.until([&] { return rig.map(1).find_volume("disk") != nullptr; });
+    rig.member(0).node(3).server->host->pause(900ms);
+    rig.until([&] { return rig.is_in_phase(0, Phase::handed_over); });
+    rig.ok(rig.get(1, "MultiCluster/Volume/disk"));
+    rig.until_moved(disk.id, 1);
+    rig.verify(disk);
+  }
 }
 
 TEST_CASE("writes go on when the destination hangs during the hold") {
