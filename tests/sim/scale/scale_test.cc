@@ -56,8 +56,11 @@ TEST_CASE("the map of a client does not grow with the volumes of others") {
 TEST_CASE("the turns of a leader at rest grow no faster than the servers") {
   sim::ScaleShape shape = small;
   shape.phase_ms = 2000;  // some work comes once a second, so a shorter count depends on its start
+  shape.snapshot_rate = 5;
+  // The turns follow the number of other nodes. From 4 to 12 nodes, that alone is a factor of 3.7.
+  shape.nodes = 8;
   const double turns_of_few = measure(shape).leader_turns_at_rest;
-  shape.nodes = 3 * small.nodes;
+  shape.nodes *= 3;
   CHECK(measure(shape).leader_turns_at_rest < 4 * turns_of_few);
 }
 
