@@ -41,7 +41,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   SP_TRY(const auto way, wanted_way(way_text));
   attach::BlockServiceOptions options;
   attach::DriverOptions& driver_options = options.drivers;
-  SP_CHECK(cli::check_state_dir(node));
+  SP_CHECK(cli::create_state_dir(node.state_dir));
   driver_options.run_folder = node.state_dir + "/block";
   // The folder tells an administrator, and scripts, whose holder it is.
   driver_options.holder_command = {"/proc/self/exe", "--holder", driver_options.run_folder};

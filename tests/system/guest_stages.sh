@@ -143,6 +143,19 @@ fall_back() {
   compare /srv/web1 "through the kernel's driver"
 }
 
+# The beacon does not begin with an empty state while the file system of its state_dir is missing.
+mount_state_late() {
+  umount /srv/web1 || wrong "the volume cannot be unmounted"
+  systemctl stop sp-beacon
+  mv /srv/state /srv/late
+  echo '/srv/late /srv/state none bind,noauto' >>/etc/fstab
+  systemctl start --no-block sp-beacon
+  until_true 100 "the beacon to miss its file system" logged sp-beacon "which is not mounted"
+  [ ! -e /srv/state ] || wrong "the state directory was created under its mount point"
+  mount --mkdir /srv/state || wrong "the state directory cannot be mounted"
+  until_true 300 "the disks after the mount" disks_are_up
+}
+
 restart() { # the service, under its users
   local before begin guest
   { sp-volume create machine --size 4M --template one --timeout 300s && sp-attach machine --timeout 300s; } || wrong "no volume for a socket"
@@ -201,6 +214,7 @@ case $stage in
   *)
     after_a_boot
     fall_back
+    mount_state_late
     end_stage
     systemctl poweroff 2>/dev/null
     ;;

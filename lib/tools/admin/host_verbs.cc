@@ -5,10 +5,10 @@
 #include <ctime>
 #include <thread>
 
-#include "platform/os/os_linux.h"
 #include "tools/admin/ticket_io.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/own_host.h"
+#include "tools/cli/state_dir.h"
 
 namespace sp::cli {
 
@@ -66,7 +66,7 @@ Result<api::Value> join_as_host(Remote& remote, const HostValues& values) {
   SP_TRY(const Ticket ticket, read_ticket(values.file));
   SP_CHECK(check_may_join(remote, config, ticket, values.replace));
   const NodeConfig host = host_config(config, ticket.node, ticket.name);
-  SP_CHECK(os::make_folder(host.state_dir));
+  SP_CHECK(create_state_dir(host.state_dir));
   SP_CHECK(redeem(ticket, *key_store(config, host), std::time(nullptr)));
   SP_CHECK(save_own_host(config, host));
   return api::parse_json(fmt::format(R"({{"ok":true,"id":{}}})", host.id));

@@ -9,9 +9,9 @@
 #include <thread>
 
 #include "cluster/map/node_roles.h"
-#include "platform/os/os_linux.h"
 #include "tools/admin/ticket_io.h"
 #include "tools/cli/node_keys.h"
+#include "tools/cli/state_dir.h"
 
 namespace sp::cli {
 
@@ -113,7 +113,7 @@ Result<api::Value> join_cluster(Remote& remote, const KeyValues& values) {
         fmt::format("the ticket is for node {} of cluster {:016x}, but this host is node {} "
                     "of cluster {:016x}. Run this command on the invited node",
                     ticket.node, ticket.trust.cluster, node.id, config.cluster_id));
-  SP_CHECK(os::make_folder(node.state_dir));
+  SP_CHECK(create_state_dir(node.state_dir));
   SP_CHECK(redeem(ticket, *key_store(config, node), std::time(nullptr)));
   return api::parse_json(R"({"ok":true})");
 }

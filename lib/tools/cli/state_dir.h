@@ -1,22 +1,19 @@
-// Whether a service may create its folders in the state_dir of its node.
+// Creates the state_dir of a node, unless its file system is not mounted yet.
 #pragma once
-#include <cstdlib>
-#include <filesystem>
+#include <string>
 
-#include "tools/cli/config.h"
+#include "platform/base/result.h"
 
 namespace sp::cli {
 
-// At boot, any but the usual one may be on a file system that is not mounted yet. If a service made
-// it, the beacon would take it for an empty state.
-inline Status check_state_dir(const NodeConfig& node) {
-  std::error_code ignored;
-  const bool is_unit = std::getenv("NOTIFY_SOCKET") != nullptr;
-  if (!is_unit || node.state_dir == NodeConfig().state_dir ||
-      std::filesystem::is_directory(node.state_dir, ignored))
-    return {};
-  return Error(Code::not_found,
-               "state_dir " + node.state_dir + " does not exist: create or mount the directory");
-}
+// Files in the format of fstab(5).
+struct MountTables {
+  std::string planned = "/etc/fstab";
+  std::string present = "/proc/self/mounts";
+};
+
+// Code::not_found if the directory is missing or empty, and lies on a planned file system that is
+// not mounted. The beacon would take such a directory for an empty state.
+Status create_state_dir(const std::string& state_dir, const MountTables& tables = {});
 
 }  // namespace sp::cli

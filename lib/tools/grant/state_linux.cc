@@ -11,7 +11,7 @@
 #include "platform/io/users_linux.h"
 #include "platform/os/os_linux.h"
 #include "platform/os/program_linux.h"
-#include "tools/cli/config.h"
+#include "tools/cli/state_dir.h"
 #include "tools/grant/walk_linux.h"
 
 namespace sp::grant {
@@ -144,13 +144,10 @@ Status prepare_state(const std::string& state_dir, const std::string& service,
   if (!user) return no_account(user_name);
   SP_TRY(const gid_t auditors, group_named("sp-audit"));
   ::umask(022);
-  // Any other one may be on a file system that is not mounted.
-  if (state_dir == cli::NodeConfig().state_dir) SP_CHECK(os::make_folder(state_dir));
+  SP_CHECK(cli::create_state_dir(state_dir));
   std::error_code failure;
   const std::filesystem::path real = std::filesystem::canonical(state_dir, failure);
-  if (failure)
-    return Error(Code::not_found, fmt::format("state_dir {}: {}: create or mount the directory",
-                                              state_dir, failure.message()));
+  if (failure) return os::system_error("state_dir " + state_dir, failure.value());
   SP_TRY(Held state, hold_by_walk(AT_FDCWD, state_dir + '/', state_dir));
   SP_CHECK(open_way_to(state_dir));
   if (real != state_dir) SP_CHECK(open_way_to(real));
