@@ -10,6 +10,7 @@
 #include "cluster/map/split_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/limits.h"
+#include "storage/store/store.h"
 
 namespace sp::sim {
 
@@ -102,8 +103,32 @@ Status LastSecond::change_and_fail() {
     if (draws_.below(3) == 0) SP_CHECK(write(written_volume));
   }
   SP_CHECK(caller_.wait(std::chrono::milliseconds(draws_.below(draws_.below(4) == 0 ? 20 : 700))));
+  if (draws_.below(3) == 0) begin_failover();
   stop_cluster();
   return {};
+}
+
+// Some disks then know an epoch that no copy of the state has. That lasts for about one write.
+void LastSecond::begin_failover() {
+  const map::Map& map = *cluster_.newest_map();
+  const map::DiskSet set =
+      std::next(map.sets.begin(), static_cast<std::ptrdiff_t>(draws_.below(map.sets.size())))
+          ->second;
+  if (set.acting.size() < 2) return;
+  Cluster::Node& node = cluster_.node(map.disks.at(set.acting.front()).server.node);
+  cluster_.note(fmt::format("last second: the server of node {} dies", node.id));
+  cluster_.end_server(node, Cluster::Death::process);
+  const auto has_new_epoch = [&set](const Cluster::Node& other) {
+    if (!other.server || !other.server->server) return false;
+    return std::ranges::any_of(set.acting, [&](DiskId disk) {
+      const store::Store* const store = other.server->server->store(disk);
+      return store != nullptr &&
+             store->set_record(set.id).value_or(store::SetRecord()).epoch > set.epoch;
+    });
+  };
+  cluster_.world.run_until([&] { return std::ranges::any_of(cluster_.nodes, has_new_epoch); },
+                           std::chrono::seconds(3));
+  cluster_.world.run_for(std::chrono::microseconds(draws_.below(uint64_t{50} << draws_.below(5))));
 }
 
 Status LastSecond::change() {

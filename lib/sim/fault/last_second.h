@@ -50,6 +50,7 @@ class LastSecond {
   Status revert(const std::string& name, const std::string& to);
   Status move(const std::string& name);
   Images& next_version(const std::string& changed);
+  void begin_failover();
   void stop_cluster();
   Result<Image> read_image(const std::string& name);
   std::string differences(const Images& found) const;
