@@ -105,7 +105,7 @@ Result<bool> rebuild_state(Cluster& cluster, const RebuildFrom& from) {
     return one.found->sources.front().mark.index != 0 && is_in_use(cluster, one.path);
   });
   SP_TRY(rescue::Evidence evidence, rescue::together(std::move(*seen)));
-  if (!is_kept) return false;
+  if (!is_kept && from.saved == nullptr) return false;
   if (from.saved != nullptr) {
     evidence.state = *from.saved;
     for (rescue::Source& source : evidence.sources) source.mark = map::mark_of(*from.saved);

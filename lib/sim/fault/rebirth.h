@@ -18,8 +18,8 @@ struct RebuildFrom {
   std::set<NodeId> away{};          // their disks are not given
   NodeId log = 0;                   // the log of this node's beacon is given too
 };
-// Rebuilds and applies the state of a stopped cluster, and starts nothing. False: none of the disks
-// keeps a state, and nothing has changed. Code::refused: so does sp-state, without --outdated.
+// Rebuilds and applies the state of a stopped cluster, and starts nothing. False: no state is saved
+// or on a disk, and nothing has changed. Code::refused: so does sp-state, without --outdated.
 Result<bool> rebuild_state(Cluster& cluster, const RebuildFrom& from);
 
 // Servers come and go until the end, so that epochs are half begun, copies half recovered, and the

@@ -42,6 +42,34 @@ TEST_CASE("a client that has seen the servers go down works on under the rebuilt
   CHECK_GT(cluster.operations(), done_before + 50);
 }
 
+// Newer disks keep the state, and would refuse one that is so old.
+TEST_CASE("a saved state from several epochs ago serves what older disks have taken since") {
+  ClusterSetup setup = one_volume();
+  setup.older = UINT64_MAX;
+  Cluster cluster(24, setup);
+  REQUIRE_EQ(cluster.start(), "");
+  const map::Map saved = *cluster.newest_map();
+  for (auto& node : cluster.nodes) {
+    cluster.end_server(node, Cluster::Death::process);
+    run(cluster, 1s);
+    cluster.start_server(node);
+    run(cluster, 2s);
+  }
+  for (const auto& [id, set] : cluster.newest_map()->sets)
+    REQUIRE_GE(set.epoch, saved.sets.at(id).epoch + 4);
+  end_servers(cluster);
+  end_beacons(cluster);
+  const uint64_t done_before = cluster.operations();
+
+  REQUIRE_EQ(rebuild_stopped(cluster, 77, &saved), "");
+  run(cluster, 10s);
+  CHECK_GT(cluster.operations(), done_before + 50);
+  cluster.stop_work();
+  run(cluster, 2s);
+  REQUIRE_EQ(cluster.unsettled(), "");
+  CHECK_EQ(cluster.compare_copies(), "");
+}
+
 TEST_CASE("a disk that has made a split which the state lacks waits for that split") {
   Cluster cluster(23, one_volume());
   REQUIRE_EQ(cluster.start(), "");
