@@ -12,6 +12,7 @@
 #include "api/volume_names.h"
 #include "mgmt/api.h"
 #include "mgmt/healing.h"
+#include "mgmt/split_plan.h"
 
 namespace sp::api {
 
@@ -42,6 +43,7 @@ struct Core : std::enable_shared_from_this<Core> {
   std::map<VolumeId, std::string> moves_waiting;  // and why
   VolumeNames names;
   HealingWatch healing;
+  SplitMisfits split_misfits;
   // By number, those that are asked of the series; see series_fetch.h.
   std::map<uint64_t, std::shared_ptr<void>> fetches;
   uint64_t fetches_begun = 0;

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
 #include "cluster/map/balance.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/split_rules.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -58,10 +60,7 @@ bool has_disks(const map::Map& map, const std::string& placement_group) {
   return row != map.placement_groups.end() && !row->second.disks.empty();
 }
 
-}  // namespace
-
-Rearrangement placed_after(const map::Map& map, const std::set<std::string>& placement_groups,
-                           const std::function<void(map::Map&)>& edit) {
+map::Map tables_of_placement(const map::Map& map) {
   map::Map then;
   then.cluster = map.cluster;  // placement depends on the feature level
   then.nodes = map.nodes;
@@ -74,6 +73,32 @@ Rearrangement placed_after(const map::Map& map, const std::set<std::string>& pla
   then.services = map.services;
   then.codings = map.codings;
   then.bands = map.bands;
+  return then;
+}
+
+void add_placed(Rearrangement& change, GroupId group, const map::PlacementResult& result) {
+  for (size_t i = 0; i < result.sets.size(); ++i)
+    if (!result.sets[i].empty()) change.sets[{group, static_cast<uint16_t>(i)}] = result.sets[i];
+  for (size_t i = 0; i < result.columns.size(); ++i)
+    change.columns[{group, static_cast<uint16_t>(i)}] = result.columns[i];
+}
+
+// The set or band that holds the data of `id` now, and into how many parts it is about to split.
+// A band has `sets_per_row` sets.
+std::pair<SetId, uint64_t> source_of(const map::Map& map, const Rearrangement& change, SetId id,
+                                     uint32_t sets_per_row) {
+  if (id.group != change.doubled) return {id, 1};
+  const map::AllocationGroup& group = map.groups.at(id.group);
+  const uint32_t index = id.index % (std::bit_floor(group.set_count) / sets_per_row);
+  if (index < map::next_to_split(group) / sets_per_row) return {id, 1};
+  return {{id.group, static_cast<uint16_t>(index)}, 2};
+}
+
+}  // namespace
+
+Rearrangement placed_after(const map::Map& map, const std::set<std::string>& placement_groups,
+                           const std::function<void(map::Map&)>& edit) {
+  map::Map then = tables_of_placement(map);
   edit(then);
   Rearrangement change;
   for (const auto& [name, row] : then.templates) {
@@ -83,13 +108,16 @@ Rearrangement placed_after(const map::Map& map, const std::set<std::string>& pla
       can_be_placed = can_be_placed && has_disks(then, used);
     }
     if (!is_affected || !can_be_placed) continue;
-    const map::PlacementResult result = map::place_group(then, row.group);
-    for (size_t i = 0; i < result.sets.size(); ++i)
-      if (!result.sets[i].empty())
-        change.sets[{row.group, static_cast<uint16_t>(i)}] = result.sets[i];
-    for (size_t i = 0; i < result.columns.size(); ++i)
-      change.columns[{row.group, static_cast<uint16_t>(i)}] = result.columns[i];
+    add_placed(change, row.group, map::place_group(then, row.group));
   }
+  return change;
+}
+
+Rearrangement placed_after_doubling(const map::Map& map, GroupId group) {
+  map::Map then = tables_of_placement(map);
+  map::follow_splits(then, group, {.least = 2 * std::bit_floor(map.groups.at(group).set_count)});
+  Rearrangement change{.doubled = group};
+  add_placed(change, group, map::place_group(then, group, 0, true));
   return change;
 }
 
@@ -244,10 +272,11 @@ uint64_t Forecast::objects_of(const map::DiskSet& set, uint64_t bytes) const {
 Forecast::Shift Forecast::shift_of(const Rearrangement& change) const {
   Shift shift;
   for (const auto& [id, after] : change.sets) {
-    const auto set = map_.sets.find(id);
+    const auto [source, parts] = source_of(map_, change, id, 1);
+    const auto set = map_.sets.find(source);
     if (set == map_.sets.end()) continue;
     const std::vector<DiskId> before = map::final_target(map_, set->second);
-    const uint64_t bytes = amount_at(set_bytes_, id);
+    const uint64_t bytes = amount_at(set_bytes_, source) / parts;
     const uint64_t moving = amount_at(moving_, id.group) / map_.groups.at(id.group).set_count;
     const auto lacking = [&](DiskId disk) {
       return is_among(set->second.acting, disk) ? 0 : bytes;
@@ -264,7 +293,10 @@ Forecast::Shift Forecast::shift_of(const Rearrangement& change) const {
     }
   }
   for (const auto& [id, after] : change.columns) {
-    const map::Band* const band = map::band_of(map_, id);
+    const map::Coding* const coding = map::coding_of(map_, id.group);
+    if (coding == nullptr) continue;
+    const map::Band* const band =
+        map::band_of(map_, source_of(map_, change, id, coding->data).first);
     for (size_t i = 0; band != nullptr && i < std::min(after.size(), band->wanted.size()); ++i) {
       if (after[i] == band->wanted[i]) continue;
       const uint64_t bytes = column_bytes(id.group);

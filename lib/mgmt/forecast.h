@@ -22,12 +22,15 @@ inline constexpr char forced_move_tag[] = "forced";
 
 // Where sets and columns are to be.
 struct Rearrangement {
-  std::map<SetId, std::vector<DiskId>> sets, columns;  // by set, and by band
+  std::map<SetId, std::vector<DiskId>> sets{}, columns{};  // by set, and by band
+  GroupId doubled = 0;  // its rows are those that it has when its present split is complete
 };
 // What placement makes of the groups that use these placement groups, after `edit`. That gets only
 // the tables that placement looks at.
 Rearrangement placed_after(const map::Map& map, const std::set<std::string>& placement_groups,
                            const std::function<void(map::Map&)>& edit);
+// What placement makes of the group when the number of its sets has doubled.
+Rearrangement placed_after_doubling(const map::Map& map, GroupId group);
 std::set<std::string> placement_groups_with(const map::Map& map, DiskId disk);
 
 class Forecast {

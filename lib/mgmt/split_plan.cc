@@ -115,7 +115,16 @@ SplitStep next_split(const map::Map& map, const map::AllocationGroup& group,
       return waits(why);
   }
   step.command = {group.id, group.set_count, count};
+  step.places_again = count == map::left_to_split(group);
   return step;
+}
+
+const SplitMisfit* misfit_in_the_way(const SplitMisfits& misfits, const map::AllocationGroup& group,
+                                     const SplitStep& step) {
+  const auto found = misfits.find(group.id);
+  const bool applies =
+      step.places_again && found != misfits.end() && found->second.set_count == group.set_count;
+  return applies ? &found->second : nullptr;
 }
 
 }  // namespace sp::api

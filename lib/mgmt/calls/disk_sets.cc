@@ -11,14 +11,15 @@ namespace sp::api {
 namespace {
 
 void put_disk_sets(Json& json, const map::Map& map, const map::AllocationGroup& group,
-                   const std::vector<member::ServiceReport>& reports) {
+                   const std::vector<member::ServiceReport>& reports, const SplitMisfits& misfits) {
   const SplitStep step = next_split(map, group, &reports);
+  const SplitMisfit* const misfit = misfit_in_the_way(misfits, group, step);
   const size_t disks = map::disk_count_of(map, group);
   json.begin_object().put("name", group.template_name);
   json.put_number("diskSets", group.set_count).put_number("goal", step.goal);
   json.put_boolean("automatic", map::splits_by_itself(group)).put_number("disks", disks);
   json.put_number("copiesPerDisk", disks == 0 ? 0 : size_t{group.set_count} * group.copies / disks);
-  json.put("waitsFor", step.waits_for).end_object();
+  json.put("waitsFor", misfit != nullptr ? misfit->why : step.waits_for).end_object();
 }
 
 void disk_sets_list(const ContextPtr& context) {
@@ -28,7 +29,7 @@ void disk_sets_list(const ContextPtr& context) {
     Json json;
     json.begin_array();
     for (const auto& [name, row] : map.templates)
-      put_disk_sets(json, map, map.groups.at(row.group), *reports);
+      put_disk_sets(json, map, map.groups.at(row.group), *reports, context->core().split_misfits);
     context->reply(json.end_array().take());
   });
 }

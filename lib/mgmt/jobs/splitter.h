@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/member/member.h"
+#include "mgmt/usage.h"
 #include "platform/base/lifetime.h"
 #include "platform/io/reactor.h"
 
@@ -20,11 +21,16 @@ class Splitter {
 
  private:
   void look(const std::vector<member::ServiceReport>* reports);
+  void count(GroupId group);
+  void decide(GroupId id);
+  void propose(const map::SplitSets& command, bool has_turn);
   void look_after(io::Duration pause);
 
   std::shared_ptr<Core> core_;
   io::Timer timer_;
-  bool is_busy_ = false;  // a command or a request for reports is open
+  bool is_busy_ = false;  // a command, a count or a request for reports is open
+  Usage usage_;           // these two: from count() to decide()
+  std::vector<member::ServiceReport> reports_;
   Lifetime life_;
 };
 

@@ -12,6 +12,7 @@
 #include "api/value.h"
 #include "cluster/map/map.h"
 #include "cluster/member/member.h"
+#include "mgmt/split_plan.h"
 
 namespace sp::api {
 
@@ -38,7 +39,8 @@ void put_waiting(Json& json, const map::Map& map, const Reports& reports, const 
 void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
                Findings& findings);
 // status/split_warnings.cc
-void split_warnings(const map::Map& map, const Reports& reports, Findings& findings);
+void split_warnings(const map::Map& map, const Reports& reports, const SplitMisfits& misfits,
+                    Findings& findings);
 // status/token_warnings.cc
 void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings);
 // status/member_warnings.cc

@@ -213,7 +213,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     planned_warnings(map, known, now_ms, findings);
     healing_warnings(map, context->core().healing, context->host().clock.now(), now_ms, findings);
     node_warnings(map, known, context->member().time(), findings);
-    split_warnings(map, known, findings);
+    split_warnings(map, known, context->core().split_misfits, findings);
     token_warnings(map, context->time_ms(), findings);
     state_warnings(map, known, findings);
     audit_warnings(map, context->self(), context->core().options.access.audit.get(), now_ms,

@@ -69,24 +69,8 @@ struct HealBench : StateBench {
     recover();
     fill(100);
   }
-  void activate_all() {
-    for (const auto& [id, set] : agreed.map().sets)
-      if (!set.activated) (void)agreed.apply(map::SetActivated{id, set.epoch});
-    member.row.sets = agreed.map().sets;
-  }
-  // All copies and columns that are being filled become complete.
   void recover() {
-    for (bool more = true; std::exchange(more, false);) {
-      activate_all();
-      for (const auto& [id, set] : agreed.map().sets)
-        if (!set.recovering.empty())
-          more |= agreed.apply(map::SetPromote{id, set.revision, set.recovering[0]}).status.ok();
-      for (const auto& [id, band] : agreed.map().bands)
-        for (uint8_t i = 0; i < band.columns.size(); ++i)
-          if (band.columns[i] != band.wanted[i])
-            more |=
-                agreed.apply(map::ColumnFilled{id, band.revision, i, band.wanted[i]}).status.ok();
-    }
+    complete_recoveries();
     happen(map::SetHealing{});
   }
 

@@ -1,5 +1,6 @@
 // Splitting through the API: its calls, its finding, and the steps that management proposes.
 #include "cluster/map/split_rules.h"
+#include "mgmt/forecast.h"
 #include "mgmt/split_plan.h"
 #include "mgmt/views.h"
 #include "state_bench.h"
@@ -46,6 +47,60 @@ TEST_CASE("a template is split step by step to the number that was asked for") {
   }
   CHECK(bench.group().set_count == 256);
   CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "SETS-FEW"));
+}
+
+TEST_CASE("the placement after a doubling is foreseen") {
+  SplitBench bench;
+  SUBCASE("with copies") {}
+  SUBCASE("with columns") { bench.agree(map::SetCoding{1, 2}); }
+  bench.activate_sets();
+  bench.agree(map::WantSets{1, 128});
+  const Rearrangement foreseen = placed_after_doubling(bench.agreed.map(), 1);
+  CHECK(foreseen.sets.size() == 128);
+  CHECK(foreseen.columns.size() == 2 * bench.agreed.map().bands.size());
+  // Every set has its source, so nothing comes to a disk that the new placement leaves as it is.
+  const auto reports = bench.reports_with(899);
+  const Usage usage;
+  CHECK(Forecast(bench.agreed.map(), reports, &usage).check_relief(foreseen).ok());
+}
+
+TEST_CASE("the last step of a split waits while the new placement would fill a disk") {
+  SplitBench bench;
+  // Other templates fill disk 10, and a balancing has moved this one away from it.
+  map::RetargetSets plan;
+  for (const auto& [id, set] : bench.agreed.map().sets) {
+    std::vector<DiskId> after = set.target;
+    std::ranges::replace(after, DiskId{10}, DiskId{11});
+    if (after != set.target) plan.sets.push_back({id, set.target, after});
+  }
+  bench.agree(plan);
+  bench.complete_recoveries();
+  const auto fill = [&bench](uint64_t blocks_on_10) {
+    bench.member.report_list = bench.reports_with(500);
+    bench.member.report_list.front().report.disks.front().blocks_used = blocks_on_10;
+  };
+  const auto run = [&bench](int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      for (const auto& [id, set] : bench.agreed.map().sets)
+        bench.stored->usage.sets[id] = 10 * limits::block_bytes;
+      bench.api->map_changed();
+      bench.world.run_for(std::chrono::seconds(1));
+      bench.activate_sets();
+    }
+  };
+  fill(800);
+  bench.agree(map::WantSets{1, 128});
+  run(30);
+  REQUIRE(bench.group().set_count == 112);
+  CHECK(bench.sets()["waitsFor"].text_or_empty().starts_with("with the new placement, disk 10 "));
+  CHECK(mentions(bench.call("GET", "SpStatus"), "the split waits, with the new placement"));
+  bench.create("v", R"("template":"t","size":1073741824)");  // the turn was passed on
+
+  const Rearrangement foreseen = placed_after_doubling(bench.agreed.map(), 1);
+  fill(300);
+  run(30);
+  REQUIRE(bench.group().set_count == 128);
+  for (const auto& [id, set] : bench.agreed.map().sets) CHECK(set.target == foreseen.sets.at(id));
 }
 
 TEST_CASE("a split says why it waits") {

@@ -38,6 +38,25 @@ struct StateBench : Bench {
       if (!set.activated) agreed.done(map::SetActivated{id, set.epoch});
     member.row.sets = agreed.map().sets;
   }
+  void activate_all() {
+    for (const auto& [id, set] : agreed.map().sets)
+      if (!set.activated) (void)agreed.apply(map::SetActivated{id, set.epoch});
+    member.row.sets = agreed.map().sets;
+  }
+  // All copies and columns that are being filled become complete.
+  void complete_recoveries() {
+    for (bool more = true; std::exchange(more, false);) {
+      activate_all();
+      for (const auto& [id, set] : agreed.map().sets)
+        if (!set.recovering.empty())
+          more |= agreed.apply(map::SetPromote{id, set.revision, set.recovering[0]}).status.ok();
+      for (const auto& [id, band] : agreed.map().bands)
+        for (uint8_t i = 0; i < band.columns.size(); ++i)
+          if (band.columns[i] != band.wanted[i])
+            more |=
+                agreed.apply(map::ColumnFilled{id, band.revision, i, band.wanted[i]}).status.ok();
+    }
+  }
   Value post(const std::string& path, const std::string& json = "") {
     return data("POST", path, json);
   }
