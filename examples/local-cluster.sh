@@ -235,7 +235,9 @@ make_disks() {
   done
 }
 
-disks_up() { [ "$(sp-disk list --format=tsv --no-header --timeout 2s | awk -F'\t' '$3 == -1' | wc -l)" -eq "$1" ]; }
+# Each try gets more time than the last, because a command needs seconds on an emulated CPU.
+ask() { "$@" --timeout $((2 + SECONDS / 5))s; }
+disks_up() { [ "$(ask sp-disk list --format=tsv --no-header | awk -F'\t' '$3 == -1' | wc -l)" -eq "$1" ]; }
 
 up() {
   if [ ! -e "$SP_CONFIG" ]; then
@@ -246,7 +248,7 @@ up() {
   [ -z "$with_shares" ] || touch "$dir/shares"
   [ -z "$with_stat" ] || touch "$dir/stat"
   start all
-  await "a quorum and an active management service" sp-template list --timeout 2s
+  await "a quorum and an active management service" ask sp-template list
   await "all disks" disks_up "$(grep -oE '"[^"]*"' <<<"$(grep '^disks = ' "$SP_CONFIG")" | wc -l)"
   # A release without sp-security encrypts nothing.
   if [ -n "$clear_data" ] && [ -x "$(dirname "$(command -v sp-beacon)")/sp-security" ]; then sp-security encrypt-data no >/dev/null; fi
