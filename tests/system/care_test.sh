@@ -184,4 +184,15 @@ says "volume n of that point has left vmid=6"
 sp-volume update m --tag vmid=7 >/dev/null
 expect 5 sp-vcctl forget vmid=6 all --yes
 says "which still exists"
+
+# --- keep holds all disks of a dated point; a revert names a disk that it leaves out ---
+expect 0 sp-vcctl revert vmid=7 latest --yes
+dated() { sp-snap list --json | jq -r '.. | select(.targetDeleteDate? and .tags["vc-entity"] == "vmid:7") | .name'; }
+same "$(dated | wc -l)" 2 "snapshots of the point before the revert"
+sp-snap keep "$(dated | head -n 1)" >/dev/null
+same "$(dated)" "" "dated snapshots of a kept point"
+old=$(sp-snap list --json | jq -r 'first(.. | select(.tags?["vc-entity"] == "vmid:6") | .tags["vc-slot"])')
+sp-volume delete n --yes >/dev/null
+expect 0 sp-vcctl revert vmid=7 "$old" --yes
+says "of that point is left out"
 echo "care_test: ok"

@@ -109,6 +109,7 @@ void Arrival::land() {
       Token::parse(there == nullptr ? "" : api::tag_of(*there, replicate::token_tag));
   const bool goes_on =
       token.ok() && !map::may_have_lost_data(home_.map(), *there) &&
+      (token->offset == 0 || there->size_bytes == head.size_bytes) &&
       (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
   marked_ = goes_on ? token->offset : 0;
   if (head.start > marked_ && !SP_PLANTED_BUG(sites_takes_stream_with_gap))

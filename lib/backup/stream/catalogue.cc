@@ -134,6 +134,12 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
                     "that one, or begin anew after 'sp-volume delete {2} {2}'",
                     name, token->snapshot, landing_name(name)));
   SP_CHECK(check_nothing_lost(name, volume));
+  if (token->offset > 0 &&
+      static_cast<uint64_t>(volume["size"].integer_or_zero()) != head.size_bytes)
+    return refuse(
+        fmt::format("the volume '{0}' was resized since it received its first part: begin again "
+                    "after 'sp-volume delete {0} {0}'",
+                    landing_name(name)));
   if (head.start > token->offset)
     return refuse(
         fmt::format("the stream begins at {}, and what is here of '{}' ends at {}: send "

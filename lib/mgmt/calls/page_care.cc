@@ -217,7 +217,7 @@ void hold_from(const ContextPtr& context, const std::shared_ptr<Holding>& holdin
     context->command(update, [=](uint64_t) { hold_from(context, holding, index + 1); });
   };
   const auto lineage = context->map().lineages.find(id);
-  if (lineage == context->map().lineages.end() || lineage->second.delete_at_s <= 0) return tag(0);
+  if (lineage == context->map().lineages.end() || lineage->second.delete_at_s == 0) return tag(0);
   context->command(map::UpdateSnapshot{id, 0}, tag);
 }
 

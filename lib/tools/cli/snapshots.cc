@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
+
 #include "backup/volumecare/point.h"
 #include "tools/cli/exit_code.h"
 
@@ -11,6 +14,24 @@ namespace {
 
 std::string call_of(const char* call, const std::string& name) {
   return std::string(call) + "/" + api::path_part(name);
+}
+
+// A hold keeps retention away from a whole point, but each snapshot expires by its own date.
+Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
+  SP_TRY(const api::Value rows,
+         remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate"}));
+  const auto is_of_point = [&snapshot](const api::Value& row) {
+    return std::ranges::all_of(
+        std::array{care::tag::entity, care::tag::slot, care::tag::time, care::tag::from},
+        [&](const char* tag) {
+          return row["tags"][tag].text_or_empty() == snapshot["tags"][tag].text_or_empty();
+        });
+  };
+  for (const api::Value& row : rows.elements())
+    if (!row["targetDeleteDate"].is_null() && is_of_point(row))
+      SP_CHECK(checked(remote.post("SnapshotUpdate/~" + row["globalId"].text_or_empty(),
+                                   R"({"deleteAfter":0})")));
+  return {};
 }
 
 // Into a list of what VolumesGroupSnapshot takes. A name of a snapshot does not begin with what
@@ -115,8 +136,12 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
   const auto there = remote.get(call_of("Snapshot", name));
   if (!there.ok()) return remote.failed(there.error());
   const api::Value& tags = there->elements().at(0)["tags"];
-  const bool holds = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null() &&
-                     tags[care::tag::hold].is_null();
+  const bool keeps_point = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null();
+  const bool holds = keeps_point && tags[care::tag::hold].is_null();
+  if (keeps_point) {
+    const Status cleared = clear_dates_of_point(remote, there->elements().at(0));
+    if (!cleared.ok()) return remote.failed(cleared.error());
+  }
   if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
   return remote.change(call_of("SnapshotUpdate", name), json.end_object().take(),
                        fmt::format("snapshot {} is kept{}{}", name, until,

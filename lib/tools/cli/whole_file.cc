@@ -78,6 +78,14 @@ Result<WholeFile> WholeFile::of(const std::string& file, bool replace) {
   return target;
 }
 
+void WholeFile::keep_readers() const {
+  struct stat old {};
+  if (part_.empty() || !replaces_ || ::stat(file_.c_str(), &old) != 0) return;
+  // The mode would open the file to another owner or group.
+  if (::lchown(part_.c_str(), old.st_uid, old.st_gid) == 0)
+    ::fchmodat(AT_FDCWD, part_.c_str(), old.st_mode & 0666, AT_SYMLINK_NOFOLLOW);
+}
+
 Status WholeFile::end(bool whole) const {
   if (part_.empty()) return {};
   Status written = whole ? write_back(part_) : Status();

@@ -12,6 +12,8 @@ class WholeFile {
   // Code::exists for a file that is there, unless `replace`.
   static Result<WholeFile> of(const std::string& file, bool replace);
   const std::string& path() const { return part_.empty() ? file_ : part_; }
+  // Gives the output the owner, group and mode of the file that it replaces, if that is allowed.
+  void keep_readers() const;
   // The file has its name from now on, also after a loss of power; or nothing is left of it. If
   // another file has got the name meanwhile, both stay.
   Status end(bool whole) const;

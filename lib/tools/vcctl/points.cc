@@ -145,6 +145,12 @@ class Reverting {
       if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
         warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
     }
+    for (const care::Row& snapshot : chosen_.point->snapshots)
+      if (std::ranges::count(snapshots_, &snapshot) == 0)
+        warn(
+            fmt::format("snapshot {} of that point is left out, because its volume is not part of "
+                        "{}: 'sp-vcctl clone' makes a volume of it",
+                        snapshot.name, chosen_.shown));
     for (const care::Row* const snapshot : snapshots_) {
       if (volume_of(*snapshot) != nullptr) continue;
       // A second volume with its identity would have its recovery points taken for the first one's.
@@ -257,7 +263,7 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
     SP_TRY(const Chosen chosen, choose(cluster, v));
     for (const care::Row& snapshot : chosen.point->snapshots) {
       if (v.dry_run) break;
-      if (!value.empty() && snapshot.delete_at_s != 0)
+      if (!value.empty())  // also ends a binding to its volume
         SP_CHECK(cluster.change(
             keeper::post("SnapshotUpdate/~" + snapshot.global_id, R"({"deleteAfter":0})")));
       SP_CHECK(cluster.change(keeper::tag_snapshot(snapshot, {{care::tag::hold, value}})));

@@ -31,7 +31,12 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
   if (!target.ok()) return remote.failed(target.error());
   const std::string part = api::path_part(v.name);
   auto row = remote.get("Snapshot/" + part);
-  if (!row.ok() && row.error().code() == Code::not_found) row = remote.get("Volume/" + part);
+  // An id also finds the copies of a snapshot that had it in an earlier life of the cluster.
+  if (v.name.starts_with('~') || (!row.ok() && row.error().code() == Code::not_found)) {
+    auto volume = remote.get("Volume/" + part);
+    if (volume.ok() || (!row.ok() && row.error().code() == Code::not_found))
+      row = std::move(volume);
+  }
   if (!row.ok()) return remote.failed(row.error());
   const api::Value& found = row->elements().empty() ? *row : row->elements().front();
   const WorkOptions options{.volume = "~" + found["visibleVolumeId"].text_or_empty(),
@@ -60,6 +65,7 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
     return std::shared_ptr<void>(std::move(running));
   };
   const int code = run_work("sp-volume", work);
+  target->keep_readers();
   const Status settled = target->end(code == cli::exit_done);
   if (code != cli::exit_done) return code;
   if (!settled.ok()) return remote.failed(settled.error());

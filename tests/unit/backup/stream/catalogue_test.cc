@@ -18,7 +18,8 @@ api::Value snapshots() {
      "templateName":"demo","tags":{"sp-origin":"c2.b.9"}}])");
 }
 api::Value volume_with(const std::string& token) {
-  return *api::parse_json(R"({"name":"new.wed.receiving","tags":{"sp-receive":")" + token + "\"}}");
+  return *api::parse_json(R"({"name":"new.wed.receiving","size":16384,"tags":{"sp-receive":")" +
+                          token + "\"}}");
 }
 Head stream(const std::string& base, uint64_t start = 0) {
   Head head;
@@ -26,6 +27,7 @@ Head stream(const std::string& base, uint64_t start = 0) {
   head.base = base;
   head.base_name = "other@name";
   head.start = start;
+  head.size_bytes = 16384;
   return head;
 }
 std::string refusal(const Result<Landing>& landing) {
@@ -75,6 +77,17 @@ TEST_CASE("what does not fit to what is here is refused, and said why") {
            std::string::npos);
   const std::string other_base = Token{"c2.b.11", "c2.b.9", 4096}.text();
   refusal(land(stream(""), "new@wed", volume_with(other_base), rows));
+}
+
+TEST_CASE("a stream does not go on in a volume that was resized") {
+  Head head = stream("");
+  head.size_bytes *= 2;
+  const auto begun = [](uint64_t offset) {
+    return volume_with(Token{"c2.b.11", "", offset}.text());
+  };
+  CHECK(land(head, "new@wed", begun(0), snapshots()).ok());
+  CHECK_NE(refusal(land(head, "new@wed", begun(8192), snapshots())).find("resized"),
+           std::string::npos);
 }
 
 TEST_CASE("a stream goes on where another one ended, or before that, never behind it") {
