@@ -75,7 +75,9 @@ void count_and_conclude(const CheckingPtr& checking) {
 }  // namespace
 
 void check_space(const ContextPtr& context, SpaceCheck check, std::function<void()> then) {
-  if (check.force || context->map().volumes.empty() || SP_PLANTED_BUG(space_is_not_checked))
+  const bool is_spared = check.spares_drivers && !context->careful();
+  if (check.force || is_spared || context->map().volumes.empty() ||
+      SP_PLANTED_BUG(space_is_not_checked))
     return with_turn(*context, std::move(then));
   const auto checking =
       std::make_shared<Checking>(Checking{context, std::move(check), std::move(then), {}, {}});
@@ -96,7 +98,8 @@ SpaceCheck check_of_move(VolumeId volume, VolumeId parent, const std::string& te
       .refusal = fmt::format("template '{}' has no room for a copy of the volume", template_name),
       .judge = judge,
       .force = force,
-      .sizes_may_do = true};
+      .sizes_may_do = true,
+      .spares_drivers = true};
 }
 
 }  // namespace sp::api

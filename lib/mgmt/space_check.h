@@ -18,6 +18,8 @@ struct SpaceCheck {
   bool may_be_forced = true;  // the call has that member
   bool needs_all = false;     // tryAgain while a disk set cannot be counted; else that is estimated
   bool sizes_may_do = false;  // of a move: nothing is counted where the whole size fits
+  // Of a move, which waits by itself until it fits. Drivers expect that it is never refused.
+  bool spares_drivers = false;
 };
 
 inline bool read_force(Fields& fields) { return fields.boolean("force").value_or(false); }

@@ -26,10 +26,11 @@ std::string read_value(Fields& fields, const char* key) {
   fields.require(key);
   std::string text = fields.text(key).value_or("");
   while (text.ends_with('\n')) text.pop_back();
-  const bool is_plain =
-      std::none_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == ';'; });
+  const bool is_plain = std::none_of(text.begin(), text.end(),
+                                     [](unsigned char c) { return c < 0x20 || c == ';'; }) &&
+                        (' ' + text).find(" # ") == std::string::npos;
   if (fields.has(key) && (text.empty() || !is_plain))
-    fields.fault(fmt::format("{} must be one line without ';'", key));
+    fields.fault(fmt::format("{} must be one line without ';' and ' # '", key));
   return is_plain ? text : "";
 }
 

@@ -87,8 +87,11 @@ void maintenance_set(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (force) begin.nodes_max = 0;
   context->in_turn([context, begin, limits, force, duration_s]() mutable {
-    const map::Node* const node = node_named(*context, std::to_string(begin.row.node));
-    if (node == nullptr) return;
+    const auto found = context->map().nodes.find(begin.row.node);
+    if (found == context->map().nodes.end())
+      return context->fail(names::does_not_exist,
+                           fmt::format("node '{}' does not belong to the cluster", begin.row.node));
+    const map::Node* const node = &found->second;
     begin.row.begun_ms = context->time_ms();
     begin.row.until_ms = begin.row.begun_ms + static_cast<int64_t>(duration_s) * 1000;
     const map::StopCheck check =

@@ -224,6 +224,19 @@ bool is_unrelated(const map::Map& map, VolumeId volume, VolumeId snapshot) {
          std::ranges::count(chain, map::layer_of(map, snapshot)) == 0;
 }
 
+// Then no snapshot can be taken. Such a volume is the one that most needs a revert.
+bool has_stopped_set(const map::Map& map, const map::Volume& volume) {
+  const uint32_t min_copies = map.groups.at(volume.group).min_copies;
+  bool is_stopped = false;
+  for_each_set(map, volume, [&](uint16_t index, uint64_t) {
+    const map::DiskSet& set = map.sets.at({volume.group, index});
+    const auto serving =
+        std::ranges::count_if(set.acting, [&map](DiskId disk) { return map.disk_serves(disk); });
+    is_stopped |= serving < min_copies;
+  });
+  return is_stopped;
+}
+
 // What the volume holds becomes a snapshot in the trash. It stays a snapshot where this service
 // does not live to put it there.
 void revert_and_keep(Context& context, VolumeId volume, const map::Command& revert,
@@ -313,13 +326,22 @@ void snapshot_update(const ContextPtr& context) {
   });
 }
 
-void snapshot_delete(const ContextPtr& context) {
-  const std::string& name = context->argument(0);
-  delete_named(context, context->snapshot(name), name, Kind::snapshot);
+// Context::snapshot finds a copy by the id of its original. If the original is in the trash, only a
+// driver's plain deletion means the copy.
+void delete_snapshot(const ContextPtr& context, const std::string& name) {
+  const map::Volume* const row = find_any_row(context->map(), context->volume_names(), name);
+  const bool is_deleted = name.starts_with('~') && row != nullptr &&
+                          map::is_in_trash(context->map(), row->id) &&
+                          (context->careful() || Fields(context->json()).has("now"));
+  auto found = context->snapshot(name);
+  if (is_deleted && (found.ok() || found.error().code() == Code::refused))
+    found = Error(Code::not_found, fmt::format("snapshot '{}' does not exist", name));
+  delete_named(context, found, name, Kind::snapshot);
 }
+
+void snapshot_delete(const ContextPtr& context) { delete_snapshot(context, context->argument(0)); }
 void snapshot_delete_by_id(const ContextPtr& context) {
-  const std::string name = "~" + context->argument(0);
-  delete_named(context, context->snapshot(name), name, Kind::snapshot);
+  delete_snapshot(context, "~" + context->argument(0));
 }
 
 bool is_above_quota(const map::Map& map, const std::string& tenant) {
@@ -354,7 +376,8 @@ void volume_revert(const ContextPtr& context) {
       revert.is<map::RevertVolume>() &&
       ((*volume)->root != (*snapshot)->root || (*volume)->group != (*snapshot)->group);
   const bool keeps = !is_refused && is_unrelated(map, grow.volume, (*snapshot)->id) &&
-                     deletion_of(*context, 0, for_good).is<map::TrashVolume>();
+                     deletion_of(*context, 0, for_good).is<map::TrashVolume>() &&
+                     (context->careful() || !has_stopped_set(map, **volume));
   const auto finish = [grow, grows](Context& reverted) {
     if (grows) return reverted.command_and_confirm(grow);
     reverted.confirm(reverted.map().index,

@@ -119,6 +119,31 @@ TEST_CASE_FIXTURE(StateBench, "what empties the trash as a side effect says so")
   CHECK(mentions(call("POST", "VolumeTemplateDelete/t"), "gone from the trash for good: v, s1"));
 }
 
+TEST_CASE_FIXTURE(StateBench, "a driver reverts a volume that takes no writes") {
+  careful = false;
+  const VolumeId mine = create("mine", R"("template":"t","size":1073741824)");
+  create("other", R"("template":"t","size":1073741824)");
+  const VolumeId foreign = snapshot("other", "foreign");
+  for (const DiskId disk : {10, 20, 30, 40})
+    agree(map::DiskFailed{.disk = disk, .start_id = disk / 10U, .why = "broken"});
+  post("VolumeRevert/mine", R"({"toSnapshot":"foreign"})");
+  CHECK(member.row.trash.empty());
+  CHECK_EQ(map::parent_of(member.row, map::layer_of(member.row, mine)),
+           map::layer_of(member.row, foreign));
+}
+
+TEST_CASE_FIXTURE(StateBench, "the id of a snapshot in the trash does not delete a copy of it") {
+  create("v", R"("template":"t","size":4096)");
+  const std::string id = global_id(member.row, snapshot("v", "original"));
+  post("VolumeSnapshot/v", fmt::format(R"({{"name":"copy","tags":{{"sp-origin":"{}.100"}}}})", id));
+  post("SnapshotDelete/original");
+  CHECK_EQ(error("POST", "SnapshotDelete/~" + id), "objectDoesNotExist");
+  careful = false;
+  post("SnapshotDeleteById/" + id, R"({"now":true})");
+  CHECK(member.row.trash.empty());
+  CHECK(member.row.find_volume("copy") != nullptr);
+}
+
 TEST_CASE_FIXTURE(StateBench, "a name that fits several things is answered with a list of them") {
   for (int i = 0; i < 2; ++i) {
     create("twice", R"("template":"t","size":4096)");
@@ -133,6 +158,8 @@ TEST_CASE_FIXTURE(StateBench, "a name that fits several things is answered with 
   member.row.nodes.at(1).name = "2";
   CHECK(mentions(call("GET", "SpNodeCheckStop/2"), "node 1 ('2'), node 2 ('n2')"));
   CHECK_EQ(data("GET", "SpNodeCheckStop/02")["nodeId"].integer_or_zero(), 2);
+  post("MaintenanceSet", R"({"nodeId":2,"duration":60})");
+  CHECK(member.row.maintenance.contains(2));
 }
 
 TEST_CASE_FIXTURE(StateBench, "a snapshot is rebased on one below it, or on none") {

@@ -215,6 +215,14 @@ TEST_CASE_FIXTURE(RoomBench, "two operations that each fit are not both let in")
   }
 }
 
+TEST_CASE_FIXTURE(RoomBench, "a driver's move that does not fit is accepted, and waits") {
+  fill("a", "t", 1000);
+  CHECK(is_too_full("VolumeUpdate/a", R"({"template":"small"})"));
+  careful = false;
+  post("VolumeUpdate/a", R"({"template":"small"})");
+  CHECK(allowance("a").error().code() == Code::refused);
+}
+
 TEST_CASE_FIXTURE(RoomBench, "a move that has ceased to fit waits, and gives back its room") {
   fill("a", "t", 380);
   bool forced = false;

@@ -75,7 +75,11 @@ TEST_CASE("locations, clusters and bridges are the sections of sites") {
   CHECK(bench.error("POST", "ClusterAdd", R"({"location":"rome","id":"c"})") == "operationRefused");
   CHECK(bench.error("POST", "LocationUpdate", R"({"location":"rome","sendBufferSize":9})") ==
         "operationRefused");
-  bench.data("POST", "ClusterAdd", R"({"location":"rome","id":"b","name":"r1"})");
+  CHECK(bench.error("POST", "ClusterAdd", R"({"location":"rome","id":"b","name":"a # b"})") ==
+        "invalidParam");
+  bench.data("POST", "ClusterAdd", R"({"location":"rome","id":"b","name":"dc #2"})");
+  CHECK(bench.site("rome").cluster == "dc #2");
+  bench.data("POST", "ClusterRename", R"({"cluster":"dc #2","name":"r1"})");
   bench.data(
       "POST", "RemoteBridgeAdd",
       R"({"remote":"r1","ip":"127.0.0.8","publicKey":"ssh-rsa AAAAmore","minimumDeleteDelay":1})");
