@@ -6,7 +6,7 @@ install_on() { # package, node...
   local node
   for node in "${@:2}"; do
     cp "$1" "$dir/root$node/root/sp_test.deb"
-    on "$node" 'apt-get install -y --no-install-recommends ./sp_test.deb acl curl jq' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
+    on "$node" 'apt-get install -y --no-install-recommends ./sp_test.deb curl jq' >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
   done
 }
 user_of() { on "$1" "awk '/^Uid:/ { print \$2 }' /proc/\$(systemctl show --value -p MainPID $2)/status | xargs id -nu"; } # node, unit
@@ -136,9 +136,18 @@ test_upgrade_from() { # package
   mount_a_volume
   [ "$(user_of 1 sp-serve@1)" = root ] || fail "$1 is not a package of 0.1.0"
   on 3 'install -D /bin/true /etc/sp/via/tunnel'
+  on 2 'set -e
+    mv /etc/sp/sp.toml /etc/sp/own.toml
+    for unit in sp-beacon sp-serve@ sp-mgmt sp-block sp-stat; do
+      mkdir -p /etc/systemd/system/$unit.service.d
+      printf "[Service]\nEnvironment=SP_CONFIG=/etc/sp/own.toml\n" >/etc/systemd/system/$unit.service.d/own.conf
+    done'
   for node in 1 2 3; do
     install_on "$dir"/packages/sp_*.deb "$node"
     on "$node" "$restart"
+    is_healthy 1
+    # From here on the commands of node 2 need the configuration too.
+    [ "$node" != 2 ] || on 2 'cp -p /etc/sp/own.toml /etc/sp/sp.toml'
     is_healthy "$node"
     have_their_users "$node"
     data_are_there

@@ -45,14 +45,21 @@ std::string show_room_wait(io::Duration wait) {
 std::string show_client(const NodeConfig& node) {
   std::string out = fmt::format("state_dir = {}\nblock_dir = {}\n", toml_string(node.state_dir),
                                 toml_string(node.block_dir));
-  out += fmt::format("block_devices = {}\nblock_poll = \"{}us\"\nvhost_dir = {}\n",
-                     node.block_devices, node.block_poll.count(), toml_string(node.vhost_dir));
+  // Release 0.1.0 refuses the following keys, so they are shown only where they matter.
+  const NodeConfig usual;
+  if (node.block_devices != usual.block_devices)
+    out += fmt::format("block_devices = {}\n", node.block_devices);
+  if (node.block_poll != usual.block_poll || !node.block_cpus.empty())
+    out += fmt::format("block_poll = \"{}us\"\n", node.block_poll.count());
+  if (node.vhost_dir != usual.vhost_dir)
+    out += fmt::format("vhost_dir = {}\n", toml_string(node.vhost_dir));
   if (!node.vhost_group.empty())
     out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
   if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
   if (!node.block_cpus.empty())
     out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
-  out += fmt::format("direct_writes = {}\n", node.direct_writes);
+  if (node.direct_writes != usual.direct_writes)
+    out += fmt::format("direct_writes = {}\n", node.direct_writes);
   return out + fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
 }
 
@@ -132,8 +139,11 @@ std::string show_config(const Config& config) {
           "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
           instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
       if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
-      out += fmt::format("spin = \"{}us\"\nsums_memory = \"{}\"\ndisks = [", server.spin.count(),
-                         server.sums_memory);
+      if (server.spin != ServerConfig().spin || server.cpu)
+        out += fmt::format("spin = \"{}us\"\n", server.spin.count());
+      if (server.sums_memory != ServerConfig().sums_memory)
+        out += fmt::format("sums_memory = \"{}\"\n", server.sums_memory);
+      out += "disks = [";
       for (size_t i = 0; i < server.disks.size(); ++i)
         out += (i == 0 ? "" : ", ") + toml_string(server.disks[i]);
       out += "]\n";

@@ -68,7 +68,7 @@ Samples care_samples(const Labels& labels, const check::CareFacts& facts) {
     out.add(Metric::care_brake, labels, facts.last_run->braked);
     out.add(Metric::care_last_run_timestamp_seconds, labels, facts.last_run->time_s);
     out.add(Metric::care_last_run_failed, labels, !facts.last_run->error.empty());
-  } else {
+  } else if (facts.with_policy > 0) {
     out.add(Metric::care_last_run_timestamp_seconds, labels, 0);
   }
   add_sites(out, labels, facts);

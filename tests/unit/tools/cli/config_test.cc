@@ -111,6 +111,9 @@ TEST_CASE("the effective configuration reads back as itself") {
   const auto again = parse_config(shown, "sp.toml");
   REQUIRE_MESSAGE(again.ok(), shown);
   CHECK(show_config(*again) == shown);
+  for (const char* refused_by_0_1_0 :
+       {"block_devices", "block_poll", "vhost_dir", "direct_writes", "spin", "sums_memory"})
+    CHECK_FALSE(contains(shown, refused_by_0_1_0));
   CHECK(contains(shown, "port = 4711"));
   CHECK(contains(shown, "table_memory = \"67108864\""));
 }
