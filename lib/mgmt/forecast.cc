@@ -89,7 +89,9 @@ std::pair<SetId, uint64_t> source_of(const map::Map& map, const Rearrangement& c
                                      uint32_t sets_per_row) {
   if (id.group != change.doubled) return {id, 1};
   const map::AllocationGroup& group = map.groups.at(id.group);
-  const uint32_t index = id.index % (std::bit_floor(group.set_count) / sets_per_row);
+  const uint32_t rows = std::bit_floor(group.set_count) / sets_per_row;
+  if (rows == 0) return {id, 1};
+  const uint32_t index = id.index % rows;
   if (index < map::next_to_split(group) / sets_per_row) return {id, 1};
   return {{id.group, static_cast<uint16_t>(index)}, 2};
 }
