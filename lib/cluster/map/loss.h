@@ -34,6 +34,9 @@ struct Loss {
   // behind those nothing was.
   std::vector<VolumeId> grown;
   std::vector<uint32_t> objects_before;
+  // As `last`, for a loss of coded data in the band of this set. Such blocks fail by themselves,
+  // so it does not change what is read.
+  VolumeId last_coded = 0;
 };
 
 template <class V, class R>
@@ -48,6 +51,7 @@ void fields(V& v, R& row) {
   v("kept", row.kept);
   v("grown", row.grown);
   v("objects_before", row.objects_before);
+  v.since(9, "last_coded_layer", row.last_coded);
 }
 
 // The disk, which is down, is waited for no more: each set that it alone was complete of goes on

@@ -52,7 +52,12 @@ uint32_t objects_of_relatives(const Map& map, const Volume& volume) {
 }
 
 bool stands_on_loss(const Map& map, const Volume& volume) {
-  return !map.losses.empty() && has_losses(map, volume.group, origin_of(map, volume.id));
+  if (map.losses.empty()) return false;
+  const VolumeId origin = origin_of(map, volume.id);
+  for (auto at = map.losses.lower_bound({volume.group, 0});
+       at != map.losses.end() && at->first.group == volume.group; ++at)
+    if (origin <= std::max(at->second.last, at->second.last_coded)) return true;
+  return false;
 }
 
 bool may_have_lost_data(const Map& map, const Volume& volume) {

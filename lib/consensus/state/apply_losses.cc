@@ -82,6 +82,7 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     Loss& loss = draft.edit<Loss>(set);
     loss.set = set;
     loss.accepted_ms = command.accepted_ms;
+    loss.last_coded = draft.map().cluster.volume_last;
   }
   lose_columns(draft, command.disk, command.group);
   leave_placement(draft, command.disk);

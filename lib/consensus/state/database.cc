@@ -43,6 +43,7 @@ constexpr char from_schema_2[] =
     "ALTER TABLE volumes ADD COLUMN transit INTEGER DEFAULT 0;"
     "ALTER TABLE attachments ADD COLUMN device_generation INTEGER DEFAULT 0;"
     "ALTER TABLE attachments ADD COLUMN pulls INTEGER DEFAULT 0;"
+    "ALTER TABLE losses ADD COLUMN last_coded_layer INTEGER DEFAULT 0;"
     "UPDATE meta SET value = '7' WHERE name = 'schema_version';"
     "COMMIT";
 

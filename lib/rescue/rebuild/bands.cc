@@ -63,6 +63,7 @@ class GroupColumns {
     map::Loss& loss = map_.losses[set];
     loss.set = set;
     loss.accepted_ms = now_ms_;
+    loss.last_coded = map_.cluster.volume_last;
   }
 
   // Without what no server would have written.

@@ -219,12 +219,23 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xe3b748dcd7a3f729);
+  CHECK_EQ(crc64(bytes), 0x9d426be984cfdcee);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);
   CHECK_EQ(decoded->cluster.reloads, 3);
   CHECK_EQ(decoded->nodes.at(node.id).other_addresses, ",fd00::1");
+}
+
+TEST_CASE("a loss of coded data keeps its bytes") {
+  Map map = full_map();
+  map.cluster.feature_level = 9;
+  map.losses[{1, 0}] = {.set = {1, 0}, .accepted_ms = 2, .last_coded = 3};
+  const auto bytes = encode(map, true);
+  CHECK_EQ(crc64(bytes), 0x5f7e95b5970b5f2e);
+  const auto decoded = decode_map(bytes);
+  REQUIRE(decoded);
+  CHECK_EQ(decoded->losses.at({1, 0}).last_coded, 3);
 }
 
 TEST_CASE("a map keeps its bytes and its content hash at each feature level") {

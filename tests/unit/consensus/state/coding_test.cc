@@ -395,7 +395,12 @@ TEST_CASE("coding: the last k columns of a band are given up only as an accepted
   CHECK_FALSE(can_read_all(cluster.map(), coded));
   SUBCASE("at the level of coding") {}
   SUBCASE("at the level of systems") { cluster.done(RaiseFeatureLevel{level_of_systems}); }
+  const VolumeId newest = cluster.map().cluster.volume_last;
+  REQUIRE(newest != 0);
   cluster.done(AcceptLoss{disks[0], 0, 5000});
+  CHECK_EQ(stands_on_loss(cluster.map(), {.id = newest, .group = coded}),
+           cluster.map().cluster.feature_level == level_of_systems);
+  CHECK_FALSE(stands_on_loss(cluster.map(), {.id = newest + 1, .group = coded}));
   CHECK_EQ(has_lost_since(cluster.map(), coded, 5000),
            cluster.map().cluster.feature_level == level_of_systems);
   CHECK_FALSE(has_losses(cluster.map(), coded, 1));

@@ -257,6 +257,7 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE codings DROP COLUMN thawing_sets;"
                        "ALTER TABLE codings DROP COLUMN thawing;"
                        "ALTER TABLE codings DROP COLUMN thawed;"
+                       "ALTER TABLE losses DROP COLUMN last_coded_layer;"
                        "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
                        nullptr, nullptr, nullptr) == SQLITE_OK);
   sqlite3_close(older);
