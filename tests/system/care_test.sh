@@ -189,6 +189,8 @@ says "which still exists"
 expect 0 sp-vcctl revert vmid=7 latest --yes
 dated() { sp-snap list --json | jq -r '.. | select(.targetDeleteDate? and .tags["vc-entity"] == "vmid:7") | .name'; }
 same "$(dated | wc -l)" 2 "snapshots of the point before the revert"
+expect 5 sp-snap keep "$(dated | head -n 1)" --bind
+same "$(dated | wc -l)" 2 "dated snapshots after a keep that was refused"
 sp-snap keep "$(dated | head -n 1)" >/dev/null
 same "$(dated)" "" "dated snapshots of a kept point"
 old=$(sp-snap list --json | jq -r 'first(.. | select(.tags?["vc-entity"] == "vmid:6") | .tags["vc-slot"])')

@@ -250,6 +250,14 @@ Status Remote::turn_to_owner_of(const std::string& volume) {
   return {};
 }
 
+void Remote::turn_to_owner(const api::Value& row) {
+  const Result<Config> own = config();
+  if (!own.ok()) return;  // such as with --in
+  const std::string owner = row["clusterId"].text_or_empty();
+  if (!owner.empty() && owner != api::location_id(own->cluster_id)) member_ = "~" + owner;
+  is_everywhere_ = false;
+}
+
 Result<api::Value> Remote::attachments() {
   if (is_everywhere_ && member_.empty()) {
     auto all = get("MultiCluster/SpAttachmentsList");

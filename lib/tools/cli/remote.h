@@ -43,6 +43,8 @@ class Remote {
   Status check_not_elsewhere(const std::string& name);
   // As --in with the member that has this volume, if that is not this cluster.
   Status turn_to_owner_of(const std::string& volume);
+  // Ends everywhere(): from now on, only the member that has this volume or snapshot is asked.
+  void turn_to_owner(const api::Value& row);
   // SpAttachmentsList. After everywhere() that of all members, if they all answer.
   Result<api::Value> attachments();
   const std::string& member() const { return member_; }  // of --in, or empty

@@ -18,6 +18,7 @@ std::string call_of(const char* call, const std::string& name) {
 
 // A hold keeps retention away from a whole point, but each snapshot expires by its own date.
 Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
+  remote.turn_to_owner(snapshot);
   SP_TRY(const api::Value rows,
          remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate"}));
   const auto is_of_point = [&snapshot](const api::Value& row) {
@@ -28,7 +29,8 @@ Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
         });
   };
   for (const api::Value& row : rows.elements())
-    if (!row["targetDeleteDate"].is_null() && is_of_point(row))
+    if (!row["targetDeleteDate"].is_null() && is_of_point(row) &&
+        row["globalId"].text_or_empty() != snapshot["globalId"].text_or_empty())
       SP_CHECK(checked(remote.post("SnapshotUpdate/~" + row["globalId"].text_or_empty(),
                                    R"({"deleteAfter":0})")));
   return {};
@@ -138,14 +140,16 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
   const api::Value& tags = there->elements().at(0)["tags"];
   const bool keeps_point = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null();
   const bool holds = keeps_point && tags[care::tag::hold].is_null();
-  if (keeps_point) {
+  if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
+  // The hold comes first: a point without dates and without a hold is open to retention.
+  const auto kept = remote.post(call_of("SnapshotUpdate", name), json.end_object().take());
+  if (kept.ok() && keeps_point) {
     const Status cleared = clear_dates_of_point(remote, there->elements().at(0));
     if (!cleared.ok()) return remote.failed(cleared.error());
   }
-  if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
-  return remote.change(call_of("SnapshotUpdate", name), json.end_object().take(),
-                       fmt::format("snapshot {} is kept{}{}", name, until,
-                                   holds ? "; its point is held until 'sp-vcctl release'" : ""));
+  return remote.told(kept,
+                     fmt::format("snapshot {} is kept{}{}", name, until,
+                                 holds ? "; its point is held until 'sp-vcctl release'" : ""));
 }
 
 int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot,
