@@ -107,9 +107,12 @@ void Arrival::land() {
   const map::Volume* const there = home_.landing(head.snapshot, intake_.site);
   const auto token =
       Token::parse(there == nullptr ? "" : api::tag_of(*there, replicate::token_tag));
+  const bool was_resized = token.ok() && token->offset != 0 && there->size_bytes != head.size_bytes;
+  // The next attempt then finds nothing here, and begins at 0.
+  if (was_resized && head.start != 0)
+    return home_.remove_volume(there->id, then(&Arrival::end_resized));
   const bool goes_on =
-      token.ok() && !map::may_have_lost_data(home_.map(), *there) &&
-      (token->offset == 0 || there->size_bytes == head.size_bytes) &&
+      token.ok() && !was_resized && !map::may_have_lost_data(home_.map(), *there) &&
       (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
   marked_ = goes_on ? token->offset : 0;
   if (head.start > marked_ && !SP_PLANTED_BUG(sites_takes_stream_with_gap))
@@ -118,6 +121,12 @@ void Arrival::land() {
                                  head.name, format_size(head.start), format_size(marked_))));
   if (goes_on) return fit_volume();
   there == nullptr ? make_volume() : home_.remove_volume(there->id, then(&Arrival::make_volume));
+}
+
+void Arrival::end_resized() {
+  end(Error(Code::stale, fmt::format("the volume that receives '{}' was resized, so the transfer "
+                                     "begins again",
+                                     landed_.head.name)));
 }
 
 void Arrival::make_volume() {

@@ -40,6 +40,7 @@ class Arrival {
  private:
   Status take_head();
   void land();
+  void end_resized();
   void make_volume();
   void fit_volume();
   void step();

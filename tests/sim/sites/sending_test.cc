@@ -295,6 +295,24 @@ TEST_CASE("a difference that broke off is begun anew when its base is gone") {
   rig.check_arrived();
 }
 
+TEST_CASE("a transfer that broke off is begun anew when its volume was resized") {
+  Rig rig;
+  rig.create("a", 1000);
+  rig.write("a", 0, 1000, 1);
+  rig.take("vm=1", {"a"});
+  CHECK_FALSE(rig.run(3'000'000).status().ok());
+  rig.settle();
+  const auto landing = std::ranges::find_if(rig.map().volumes, [](const auto& row) {
+    return row.second.tags.contains(replicate::token_tag);
+  });
+  REQUIRE(landing != rig.map().volumes.end());
+  REQUIRE(
+      rig.call("VolumeUpdate/" + landing->second.name, R"({"size":4096,"shrinkOk":true})").ok());
+  rig.settle();
+  CHECK_EQ(sent(rig.run()), "full 1000");
+  rig.check_arrived();
+}
+
 TEST_CASE("a site hears that a machine is not deleted after all") {
   Rig rig;
   rig.create("a", 100);
