@@ -133,9 +133,13 @@ rm "$dir/v.raw.part.2000000000" || fail "a piece that the user has split off is 
 for file in "$dir"/{v,one}.raw "$dir"/here/state[123]/state.db*; do
   [ "$(stat -c %a "$file")" = 600 ] || fail "others may read $file: mode $(stat -c %a "$file")"
 done
-chgrp 4242 "$dir/v.raw" && chmod 640 "$dir/v.raw"
+chgrp 4242 "$dir/v.raw"
+chmod 640 "$dir/v.raw"
 sp-volume export v@two "$dir/v.raw" --overwrite
 [ "$(stat -c '%g %a' "$dir/v.raw")" = "4242 640" ] || fail "the readers of a replaced image have lost it"
+setfacl -m u:4243:rw "$dir/v.raw"
+sp-volume export v@two "$dir/v.raw" --overwrite
+[ "$(stat -c %a "$dir/v.raw")" = 600 ] || fail "the mask of an ACL has become the rights of the group"
 [ "$(stat -c %s "$dir/v.raw")" -eq $((104 << 20)) ] || fail "the image has not the size of the volume"
 [ "$(du -m "$dir/v.raw" | cut -f1)" -lt 25 ] || fail "the image has no holes"
 expect 1 sp-volume export v@two "$dir/v.raw"

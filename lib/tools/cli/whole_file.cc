@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -81,6 +82,8 @@ Result<WholeFile> WholeFile::of(const std::string& file, bool replace) {
 void WholeFile::keep_readers() const {
   struct stat old {};
   if (part_.empty() || !replaces_ || ::stat(file_.c_str(), &old) != 0) return;
+  // With an ACL, the group bits of the mode are its mask, which may allow more than the group may.
+  if (::getxattr(file_.c_str(), "system.posix_acl_access", nullptr, 0) > 0) return;
   // The mode would open the file to another owner or group.
   if (::lchown(part_.c_str(), old.st_uid, old.st_gid) == 0)
     ::fchmodat(AT_FDCWD, part_.c_str(), old.st_mode & 0666, AT_SYMLINK_NOFOLLOW);

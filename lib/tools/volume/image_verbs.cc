@@ -34,7 +34,8 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
   // An id also finds the copies of a snapshot that had it in an earlier life of the cluster.
   if (v.name.starts_with('~') || (!row.ok() && row.error().code() == Code::not_found)) {
     auto volume = remote.get("Volume/" + part);
-    if (volume.ok() || (!row.ok() && row.error().code() == Code::not_found))
+    if (volume.ok() || volume.error().code() != Code::not_found ||
+        (!row.ok() && row.error().code() == Code::not_found))
       row = std::move(volume);
   }
   if (!row.ok()) return remote.failed(row.error());
