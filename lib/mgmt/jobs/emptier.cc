@@ -113,7 +113,6 @@ void Emptier::make_room(Excess excess, const Usage* usage) {
   std::sort(oldest.begin(), oldest.end());
   std::map<GroupId, std::map<DiskId, double>> shares;
   size_t left = usage == nullptr ? 1 : round_max_;
-  round_max_ *= 2;
   for (const auto& [deleted_ms, id] : oldest) {
     if (excess.empty() || left == 0) return;
     const GroupId group = map.volumes.at(id).group;
@@ -129,7 +128,7 @@ void Emptier::make_room(Excess excess, const Usage* usage) {
       if (full->second <= 0) excess.erase(full);
     }
     if (!helps) continue;
-    --left;
+    if (--left == 0 && usage != nullptr) round_max_ = std::min(round_max_ * 2, going_max);
     remove(id, "its room is needed");
   }
 }

@@ -155,4 +155,18 @@ TEST_CASE("where disks are full already, what is deleted makes room at once") {
   CHECK(bench.names("SpVolumesDeleted") == Names{});
 }
 
+TEST_CASE("the trash still makes room when disks have been full through many deletions") {
+  TrashBench bench;
+  member::ServiceReport report;
+  report.service = {ServiceKind::server, 3, 1};
+  report.report.disks = {{.disk = 300, .blocks_total = 1'000'000, .blocks_used = 950'000}};
+  bench.member.report_list = {report};
+  for (int round = 0; round < 70; ++round) {
+    bench.create("a");
+    bench.data("POST", "VolumeDelete/a");
+    bench.world.run_for(10s);
+    REQUIRE(bench.names("SpVolumesDeleted") == Names{});
+  }
+}
+
 }  // namespace sp::api::test
