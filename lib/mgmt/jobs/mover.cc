@@ -75,6 +75,7 @@ class Mover::Work {
   void forget_pass() { pass_bytes_ = UINT64_MAX, pass_time_ = io::Duration::max(); }
   void say(const map::Command& command, void (Work::*then)());
   void step_over();
+  void give_way();
   void pause(const Error& why);
   void trouble(const Error& why);
 
@@ -309,7 +310,7 @@ void Mover::Work::pass_ended() {
     mover_.service_.api().move_waits(
         volume_,
         keeps_up ? "it is written to as fast as it is copied: limit its writes for a while" : "");
-    return step_over();
+    return keeps_up ? give_way() : step_over();
   }
   SP_PROBE(mover_held_in_vain);
   forget_pass();  // another one first, without holding anything
@@ -342,10 +343,15 @@ void Mover::Work::pause(const Error& why) {
   ++pauses_;
   pause_.arm(length, [this] {
     busy_ = false;
-    if (pauses_ < tries_before_giving_way) return look();
-    host_.reactor.post([this, alive = std::weak_ptr<char>(alive_)] {
-      if (alive.lock()) mover_.cannot_go_on(volume_);  // may end this
-    });
+    pauses_ < tries_before_giving_way ? look() : give_way();
+  });
+}
+
+// To a move that waits for a place, if there is one.
+void Mover::Work::give_way() {
+  busy_ = false;
+  host_.reactor.post([this, alive = std::weak_ptr<char>(alive_)] {
+    if (alive.lock()) mover_.cannot_go_on(volume_);  // may end this
   });
 }
 
