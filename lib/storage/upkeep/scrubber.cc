@@ -140,6 +140,8 @@ bool Scrubber::is_due(int64_t now) const {
   const disk::DiskNotes& notes = disk_.keeper->notes();
   const double time = static_cast<double>(ms(context_.tuning.scrub_period)) * 0.9;
   const auto passed = static_cast<double>(now - notes.scrub_begun_ms);
+  // The disk may hold less now than the pass has read already.
+  if (passed >= time) return true;
   return static_cast<double>(notes.scrub_bytes) * time <= static_cast<double>(bytes_all()) * passed;
 }
 

@@ -110,6 +110,25 @@ TEST_CASE("a scrub goes on where it was when its server starts anew") {
                               2 * period));
 }
 
+TEST_CASE("a scrub ends within its period when most of what it has read is discarded") {
+  ClusterOptions options = scrubbing();
+  constexpr uint64_t objects = 40, discarded = 36;
+  options.volume_bytes = objects * limits::object_bytes;
+  Rig rig(options);
+  for (uint64_t object = 0; object < objects; ++object)
+    REQUIRE(rig.write(object * limits::blocks_per_object, 1 + object).ok());
+  ServerProcess& process = rig.servers[1];
+  const int64_t written_ms = process.host->host().clock.wall_ms();
+  const auto is_far = [&] {
+    return news(process).scrub_begun_ms > written_ms &&
+           news(process).scrub_bytes >= 30 * limits::block_bytes;
+  };
+  REQUIRE(rig.world.run_until(is_far, 3 * period));
+  const int64_t begun_ms = news(process).scrub_begun_ms;
+  rig.clients[0].volume->discard(0, discarded * limits::object_bytes, [](const Status&) {});
+  CHECK(rig.world.run_until([&] { return news(process).scrub_ended_ms > begun_ms; }, period));
+}
+
 TEST_CASE("a scrub that began while the clock was a year ahead goes on when it is right again") {
   Rig rig(scrubbing());
   for (uint64_t block = 1; block <= 20; ++block) REQUIRE(rig.write(block, 10 + block).ok());
