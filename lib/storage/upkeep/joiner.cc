@@ -145,7 +145,10 @@ void Joiner::begin() {
   // A rebuild does not wait for the places of moves, which are slow on purpose.
   const bool moves = is_move();
   const uint32_t taken = context.recoveries - (moves ? 0 : pace().places_taken());
-  if (taken >= context.tuning.recoveries || !context.map().disk_serves(disk_)) return;
+  // A set whose writes wait does not wait for other rebuilds, which may take hours.
+  const bool holds_writes = primary_.row_.acting.size() < primary_.min_copies_;
+  const uint32_t places = context.tuning.recoveries * (holds_writes ? 2 : 1);
+  if (taken >= places || !context.map().disk_serves(disk_)) return;
   if (moves) move_place_ = pace().take_place();
   ++context.recoveries;
   holds_place_ = true;

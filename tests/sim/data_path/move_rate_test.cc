@@ -81,6 +81,20 @@ TEST_CASE("move rate: a rebuild waits neither for the rate nor for the place of 
   CHECK_FALSE(rig.acts(0, 5));
 }
 
+TEST_CASE("a set whose writes wait is rebuilt before the other rebuilds have ended") {
+  MoveRig rig;
+  uint32_t& taken = static_cast<server::ServerImpl&>(*rig.servers[0].server).context().recoveries;
+  ++taken;  // as by a rebuild that takes hours
+  rig.end_server(rig.servers[1], Death::process);
+  rig.end_server(rig.servers[3], Death::process);
+  REQUIRE(rig.world.run_until([&] { return !rig.acts(1, 2) && !rig.acts(1, 4); }, seconds(10)));
+  rig.control.retarget({rig.group, 0}, {1, 3, 5});
+  CHECK(rig.seconds_to_fill(1) < 1);
+  rig.world.run_for(seconds(2));
+  CHECK_FALSE(rig.acts(0, 5));
+  --taken;
+}
+
 TEST_CASE("move rate: a long wait for the rate is not taken for a copy that does not answer") {
   MoveRig rig;
   rig.set_rate(1);
