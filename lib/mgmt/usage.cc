@@ -18,6 +18,7 @@ namespace {
 constexpr uint8_t protocol_without_coding = 8;
 constexpr size_t sets_asked_max = 16;  // at a time
 constexpr auto pause = std::chrono::milliseconds(30);
+constexpr auto reading_pause = std::chrono::milliseconds(3);
 
 class Count final : public UsageCount {
  public:
@@ -35,6 +36,7 @@ class Count final : public UsageCount {
     SetId set;
     ObjectId after;
     uint32_t modulus = 0;  // of the set, when the walk was last continued
+    uint32_t waits = 0;    // for the disk, since the walk last advanced
   };
   using Rows = std::vector<wire::Usage>;
 
@@ -98,6 +100,10 @@ class Count final : public UsageCount {
     // That of an older server ends before the list of what is coded.
     if (!reply) reply = wire::decode<wire::UsageReply>(message->body, protocol_without_coding);
     if (!reply) return again(walk, "a malformed answer");
+    // A large set needs many such waits. They are no trouble while the walk advances.
+    if (reply->status != wire::DataStatus::ok && reply->text == wire::usage_is_being_read &&
+        ++walk.waits * reading_pause < limits::usage_patience)
+      return go_on_after(reading_pause, walk);
     if (reply->status != wire::DataStatus::ok) return again(walk, reply->text);
     const auto add = [](std::map<VolumeId, uint64_t>& to, const Rows& rows) {
       uint64_t all = 0;
@@ -115,6 +121,7 @@ class Count final : public UsageCount {
     add(usage_.coded, reply->coded.layers);
     if (reply->last) return set_done();
     walk.after = reply->next;
+    walk.waits = 0;
     go_on(walk);
   }
 
@@ -127,7 +134,11 @@ class Count final : public UsageCount {
           fmt::format("disk set {} of group {}: {}", walk.set.index, walk.set.group, why);
       return set_done();
     }
-    host_.reactor.later(pause, [this, walk, alive = std::weak_ptr<char>(alive_)] {
+    go_on_after(pause, walk);
+  }
+
+  void go_on_after(io::Duration time, const Walk& walk) {
+    host_.reactor.later(time, [this, walk, alive = std::weak_ptr<char>(alive_)] {
       if (alive.lock()) go_on(walk);
     });
   }

@@ -24,6 +24,8 @@ struct Usage {
 struct CodedUsage {
   std::vector<Usage> layers;
 };
+// The text of a reply that is not ready only because the disk is being read.
+constexpr const char* usage_is_being_read = "it is being read what was discarded or coded";
 // Of some objects of the set.
 struct UsageReply {
   DataStatus status = DataStatus::ok;

@@ -129,6 +129,7 @@ Error Layers::why_unreadable(const Stand& stand, uint32_t index) const {
 
 bool Layers::load_holes(const std::vector<ObjectId>& missing) {
   SP_PROBE(serve_waits_for_holes);
+  ++misses_;
   for (const ObjectId holes : missing) {
     if (!loading_.try_emplace(holes, loads_ + 1).second) continue;
     const uint64_t load = ++loads_;

@@ -80,7 +80,8 @@ class Layers : public std::enable_shared_from_this<Layers> {
   // What the layer itself says of the blocks of this object: those with content or holes, as far
   // as these can be read just now. Nothing while they are fetched.
   std::optional<BlockSet> covered(ObjectId object);
-  void tick();  // what could not be read is tried again
+  uint64_t misses() const { return misses_; }  // how often holes were wanted, and not in memory
+  void tick();                                 // what could not be read is tried again
 
  private:
   // Which of the layers decides what a block is: the highest that has content or a hole there.
@@ -123,7 +124,7 @@ class Layers : public std::enable_shared_from_this<Layers> {
   std::unordered_map<ObjectId, Holes> holes_;       // of highest layers
   std::unordered_map<ObjectId, BlockSet> below_;    // of others, until the next view is made
   std::unordered_map<ObjectId, uint64_t> loading_;  // objects of holes, and which load counts
-  uint64_t loads_ = 0;
+  uint64_t loads_ = 0, misses_ = 0;
   std::unordered_map<ObjectId, Error> failed_;  // to be read just now
 };
 

@@ -38,8 +38,12 @@ wire::UsageReply Primary::usage(ObjectId after) {
       reply.last = false;
       if (reply.next == ObjectId()) {
         reply.status = wire::DataStatus::not_ready;
-        reply.text = "it is being read what was discarded or coded";
+        reply.text = wire::usage_is_being_read;
       }
+      // The holes of the objects behind it are fetched side by side.
+      Blocks unused;
+      for (const ObjectId later : objects)
+        if (object < later && looks < looks_max) add_alone(later, unused, looks);
       break;
     }
     const BlockSet content = contents.present(object);

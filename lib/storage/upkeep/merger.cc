@@ -13,6 +13,8 @@ constexpr uint32_t looks_max = 32;             // with one tick, while there is 
 constexpr uint32_t blocks_moved_max = 128;     // of a set, at a time
 constexpr uint32_t blocks_in_reserve_max = 8;  // the same on a full disk
 constexpr uint32_t sets_merging_max = 8;       // of a server, with blocks on their way
+constexpr uint64_t spare_percent = 10;   // of each disk, which a merge of coded blocks leaves free
+constexpr uint32_t load_waits_max = 20;  // ticks that a pass waits for the holes of one object
 constexpr io::Duration rest_first = std::chrono::milliseconds(100);
 constexpr io::Duration rest_longest = std::chrono::seconds(20);
 constexpr io::Duration stuck_after = std::chrono::seconds(5);
@@ -135,11 +137,20 @@ void Merger::look() {
   auto objects = content.changed_objects({}, cursor_, 1);
   if (!objects.empty() && objects.front().volume == part)  // not those of other layers
     objects = content.changed_objects({}, cursor_, objects_looked_at);
+  // Holes that are fetched now may have left the memory by the next pass, so this one waits for
+  // them. The objects behind are visited all the same, which fetches theirs side by side.
+  bool waits = false;
   for (const ObjectId object : objects) {
     if (object.volume != part) break;
+    const uint64_t misses = primary_.layers_->misses();
     if (!visit(object.index)) return;  // from here again
+    if (waits) continue;
+    waits = primary_.layers_->misses() != misses && ++load_waits_ < load_waits_max;
+    if (waits) continue;
     cursor_ = object;
+    load_waits_ = 0;
   }
+  if (waits) return;
   if (objects.size() == objects_looked_at && objects.back().volume == part) return;
   if (first_part)
     cursor_ = before(holes);
@@ -251,6 +262,28 @@ void Merger::read(size_t number) {
     discard({at_.from, piece.index}, piece.first, piece.count);
 }
 
+// Coded blocks become three copies until they are coded again. Clients need the last space more.
+Space::Answer Merger::spare_room_for(uint32_t blocks) {
+  Context& context = primary_.context_;
+  const uint64_t own_total = orders_.disk().store->space().blocks_total;
+  for (const DiskId disk : primary_.row_.acting) {
+    if (const LocalDisk* const local = context.place(disk).local) {
+      const store::Space space = local->store->space();
+      if ((space.blocks_used + blocks) * 100 > space.blocks_total * (100 - spare_percent))
+        return Space::Answer::full;
+      continue;
+    }
+    const auto row = context.map().disks.find(disk);
+    if (row == context.map().disks.end()) continue;
+    const uint64_t total = std::min(own_total, row->second.capacity_bytes / limits::block_bytes);
+    const Space::Answer room =
+        context.space.room(disk, blocks, total * spare_percent / 100, context.now());
+    if (room == Space::Answer::unknown) context.ask_space(disk);
+    if (room != Space::Answer::enough) return room;
+  }
+  return Space::Answer::enough;
+}
+
 // Plain blocks give their space back at once, so they may borrow from the reserve for discards.
 // Only a merge frees a disk that is full of objects.
 Space::Answer Merger::room_for_pieces() {
@@ -261,6 +294,10 @@ Space::Answer Merger::room_for_pieces() {
     const BlockSet plain =
         orders_.content().plain({at_.from, piece.index}, piece.first, piece.count);
     is_plain = is_plain && plain.count() == piece.count;
+  }
+  if (!is_plain) {
+    if (const Space::Answer spare = spare_room_for(blocks); spare != Space::Answer::enough)
+      return spare;
   }
   DiskId disk = 0;
   const Space::Answer room = primary_.room_for(blocks, disk);

@@ -79,6 +79,7 @@ class Merger {
   bool move_holes(ObjectId upper, const BlockSet& content);
   bool move_content(ObjectId upper, const BlockSet& content);
   void read(size_t number);
+  Space::Answer spare_room_for(uint32_t blocks);
   Space::Answer room_for_pieces();
   void write_below();
   void take_away();
@@ -99,6 +100,7 @@ class Merger {
   Stand lower_;                         // at_.into, and what it stands on
   ObjectId cursor_;                     // of at_.from, then of its holes
   bool found_ = false, moved_ = false;  // in this pass: anything; and could do something
+  uint32_t load_waits_ = 0;             // of the object behind cursor_
   Version ordered_to_;
   Pieces state_ = Pieces::none;
   std::vector<Piece> pieces_;

@@ -116,6 +116,15 @@ struct LayerRig : Rig {
     const Status status = end_of(outcome, done);
     REQUIRE_EQ(status.ok() ? "" : status.error().message(), "");
   }
+  // The first block of each of so many objects.
+  void write_objects(uint64_t objects) {
+    for (uint64_t object = 0; object < objects; ++object)
+      REQUIRE(write(object * limits::blocks_per_object, 1).ok());
+  }
+  void discard_objects(uint64_t objects) {
+    for (uint64_t object = 0; object < objects; ++object)
+      discard(0, object * limits::blocks_per_object, 1);
+  }
   // Blocks of the layer that the primary's disk holds.
   size_t held(VolumeId layer) {
     const map::DiskSet& row = control.map().sets.begin()->second;

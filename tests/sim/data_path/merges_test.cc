@@ -82,6 +82,31 @@ struct PairRig : MergeRig {
 
 }  // namespace
 
+TEST_CASE("merges: one ends although more objects have holes than are remembered") {
+  constexpr uint64_t objects = limits::holes_per_set_max + 1000;
+  ClusterOptions options = quiet();
+  options.volume_bytes = objects * limits::object_bytes;
+  options.disk_bytes = uint64_t{8} << 30;
+  MergeRig rig(options);
+  rig.write_objects(objects);
+  rig.take(rig.source, "kept");
+  REQUIRE(rig.write(1, 2).ok());
+  rig.take(rig.source, "s1");
+  rig.discard_objects(objects);
+  const VolumeId second = rig.take(rig.source, "s2");
+  rig.end_server(rig.servers[0], Death::process);
+  rig.heal();
+  rig.remove(rig.id("s1"));
+  rig.remove(second);
+  REQUIRE_EQ(rig.merges().size(), 1);
+  for (int turn = 0; turn < 300 && !rig.merges().empty(); ++turn) {
+    rig.world.run_for(seconds(1));
+    rig.splice();
+  }
+  CHECK(rig.merges().empty());
+  CHECK_EQ(rig.look(0, (objects - 1) * limits::blocks_per_object), zeros);
+}
+
 TEST_CASE("rotating snapshots stand on a short chain, and each shows what it did") {
   MergeRig rig;
   constexpr uint64_t blocks = 7, kept = 3;

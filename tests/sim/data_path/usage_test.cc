@@ -63,6 +63,20 @@ struct UsageRig : LayerRig {
 
 }  // namespace
 
+TEST_CASE("usage: a new primary counts a set in which many objects have holes") {
+  constexpr uint64_t objects = 600;
+  ClusterOptions options = quiet();
+  options.volume_bytes = objects * limits::object_bytes;
+  UsageRig rig(options);
+  rig.write_objects(objects);
+  rig.take(rig.source, "kept");
+  rig.discard_objects(objects);
+  rig.end_server(rig.servers[0], Death::process);
+  rig.heal();
+  CHECK_EQ(UsageRig::blocks(rig.whole().held, map::layer_of(rig.control.map(), rig.id("kept"))),
+           objects);
+}
+
 TEST_CASE("usage: sets that split during a count are counted once") {
   ClusterOptions options = quiet();
   options.placed = true;
