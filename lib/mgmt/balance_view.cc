@@ -98,6 +98,9 @@ std::set<GroupId> groups_moving(const map::Map& map) {
   std::set<GroupId> groups;
   for (const auto& [id, set] : map.sets)
     if (moves(set)) groups.insert(id.group);
+  for (const auto& [id, band] : map.bands)
+    for (size_t i = 0; i < band.wanted.size(); ++i)
+      if (band.wanted[i] != 0 && band.wanted[i] != band.columns[i]) groups.insert(id.group);
   return groups;
 }
 

@@ -86,7 +86,8 @@ Codings codings_of(const map::Map& map, const std::vector<member::ServiceReport>
       sum.coded += news.blocks_coded * limits::block_bytes;
       sum.wasted += news.blocks_wasted * limits::block_bytes;
       sum.noted += news.blocks_noted * limits::block_bytes;
-      if (sum.trouble.empty()) sum.trouble = news.trouble;
+      if (sum.trouble.empty() || news.trouble == wire::no_room_for_copies)
+        sum.trouble = news.trouble;
     }
   }
   for_each_column_news(map, reports, [&](const wire::ColumnNews& news) {
@@ -109,6 +110,17 @@ Codings codings_of(const map::Map& map, const std::vector<member::ServiceReport>
     for (const auto& [disk, bytes] : sum.columns) *sum.raw += bytes;
   }
   return codings;
+}
+
+uint64_t bytes_on_disks(const map::Map& map, GroupId group, uint64_t stored,
+                        const CodedFigures* figures) {
+  if (figures != nullptr && figures->raw) return *figures->raw;
+  const auto row = map.groups.find(group);
+  if (row == map.groups.end()) return 0;
+  const map::Coding* const coding = map::coding_of(map, group);
+  if (coding == nullptr || figures == nullptr) return stored * row->second.copies;
+  const uint64_t coded = std::min(stored, figures->coded);
+  return (stored - coded) * row->second.copies + coded + coded * map::parity_columns / coding->data;
 }
 
 std::map<DiskId, ColumnTask> column_tasks(const map::Map& map,

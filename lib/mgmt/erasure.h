@@ -33,6 +33,10 @@ struct CodedFigures {
 using Codings = std::map<GroupId, CodedFigures>;  // one for each row of Map::codings
 Codings codings_of(const map::Map& map, const std::vector<member::ServiceReport>& reports);
 
+// What `stored` bytes of the group take. An estimate while a disk with columns is away.
+uint64_t bytes_on_disks(const map::Map& map, GroupId group, uint64_t stored,
+                        const CodedFigures* figures);
+
 // Columns that come to one disk.
 struct ColumnTask {
   uint64_t columns = 0, stripes_all = 0, stripes_made = 0, bytes_made = 0;

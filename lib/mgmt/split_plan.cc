@@ -106,8 +106,11 @@ SplitStep next_split(const map::Map& map, const map::AllocationGroup& group,
   if (!is_last_step_over(map, group, count)) return step;
   if (coding != nullptr && !coding->thawed) {
     if (coding->bytes_per_second == 0) return waits("its erasure coding is paused");
-    if (is_thawing && reports != nullptr && codings_of(map, *reports)[group.id].stripes_lost > 0)
-      return waits(lost_blocks_in_the_way);
+    if (is_thawing && reports != nullptr) {
+      const CodedFigures figures = codings_of(map, *reports)[group.id];
+      if (figures.stripes_lost > 0) return waits(lost_blocks_in_the_way);
+      if (figures.trouble == wire::no_room_for_copies) return waits(figures.trouble);
+    }
     if (is_thawing) return step;
     step.needs_reports = reports == nullptr;
     if (step.needs_reports) return step;

@@ -20,8 +20,11 @@ struct CodedNews {
   uint64_t blocks_coded = 0;   // that count, in stripes
   uint64_t blocks_wasted = 0;  // in stripes, and written over or discarded since
   uint64_t blocks_noted = 0;   // notes and holes, in copies
-  std::string trouble;         // why the last stripe was given up, until one is made; for people
+  // For people: why the last stripe was given up, until one is made; or no_room_for_copies.
+  std::string trouble;
 };
+constexpr const char* no_room_for_copies =
+    "a disk is too full to convert coded data to copies: free space, or add disks";
 // Of the columns of one group on one disk.
 struct ColumnNews {
   DiskId disk = 0;

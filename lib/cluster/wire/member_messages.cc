@@ -75,6 +75,11 @@ void trim(Report& report) {
   for (DriveNews& drive : report.news.drives.all) cut(drive.disks, report_disks_max);
   CodingNews& coding = report.news.coding;
   cut(coding.groups, report_codings_max);
+  if (coding.columns.size() > report_columns_max) {
+    std::ranges::stable_sort(coding.columns, std::greater(), [](const ColumnNews& column) {
+      return column.stripes_lost > 0 || column.stripes_wrong > 0;
+    });
+  }
   cut(coding.columns, report_columns_max);
   for (CodedNews& group : coding.groups) group.trouble = group.trouble.substr(0, report_text_max);
   for (ColumnNews& column : coding.columns)

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/target_rules.h"
+#include "mgmt/band_state.h"
 #include "mgmt/calls.h"
 #include "mgmt/erasure.h"
 #include "mgmt/target_views.h"
@@ -27,14 +28,16 @@ void put_service(Json& json, const map::Service& service, uint32_t number) {
     json.key("startTime").null();
 }
 
-// "running": all sets serve; "waiting": some wait for disks or services; "down": this service sees
-// no quorum.
+// "running": all sets and bands serve; "waiting": some wait for disks or services; "down": this
+// service sees no quorum.
 std::string_view cluster_status(Context& context) {
   const map::Map& map = context.map();
   if (context.host().clock.now() >= context.member().lease_until()) return "down";
   for (const auto& [id, set] : map.sets) {
     if (!state_of(map, set, 1).serves) return "waiting";
   }
+  for (const auto& [id, band] : map.bands)
+    if (state_of(map, band).down) return "waiting";
   return "running";
 }
 

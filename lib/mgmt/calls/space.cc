@@ -49,12 +49,8 @@ void reply_total(Context& context, const Usage& usage, const Codings& codings) {
                                  : volumes) += holdings.of(id).stored;
   for (const auto& [id, bytes] : usage.groups) {
     all += bytes;
-    const auto group = map.groups.find(id);
     const auto coded = codings.find(id);
-    if (coded != codings.end() && coded->second.raw)
-      on_disks += *coded->second.raw;
-    else if (group != map.groups.end())
-      on_disks += bytes * group->second.copies;
+    on_disks += bytes_on_disks(map, id, bytes, coded == codings.end() ? nullptr : &coded->second);
   }
   Json json;
   json.begin_object().put_number("volumes", volumes).put_number("snapshots", snapshots);

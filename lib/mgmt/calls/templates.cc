@@ -128,7 +128,7 @@ void put_status(Json& json, const Context& context, const map::Template& row,
     json.end_object();
   }
   json.end_object();
-  json.put_number("onDiskSize", coded != nullptr && coded->raw ? *coded->raw : bytes * row.copies)
+  json.put_number("onDiskSize", bytes_on_disks(map, row.group, bytes, coded))
       .put_number("storedSize", bytes)
       .put_number("removingSnapshotsCount", 0)
       .put_number("snapshotsCount", snapshots);

@@ -17,7 +17,8 @@ void Census::tick() {
   if (coding == nullptr || !set_.is_active()) return;
   const uint64_t terms = mix64(mix64(mix64(coding->made) + set_.ending()) + coding->after_ms) +
                          (coding->bytes_per_second > 0 ? 1 : 0);
-  if (std::exchange(terms_, terms) != terms) running_ = false, next_ = {};
+  if (std::exchange(terms_, terms) != terms) running_ = false, next_ = {}, thawed_to_.reset();
+  catch_up();
   if (!running_) {
     if (set_.context().now() < next_) return;
     running_ = true;
@@ -55,7 +56,8 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   const size_t parts = note == nullptr ? 0 : note->parts.size();
   const bool moves = coding.bytes_per_second > 0 && set_.is_sure();
   if (moves && set_.content().may_lose_note(object, {})) set_.uncode(object, {});
-  if (set_.ending() != 0 && moves && parts > 0 && !thaw_.want(object)) return false;
+  if (set_.ending() != 0 && moves && parts > 0 && !thawed_to_ && !thaw_.want(object))
+    thawed_to_ = cursor_;
   uint32_t had = 0, counts = 0;
   for (size_t i = 0; i < parts; ++i) {
     had += note->parts[i].had;
@@ -72,6 +74,24 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   if (set_.ending() == 0 && moves && worth_asking && !is_merged(object.volume))
     proposals.push_back({set_.unit(object, coding.data), set_.shift(object)});
   return true;
+}
+
+void Census::catch_up() {
+  if (!thawed_to_ || !thaw_.wants_more()) return;
+  uint32_t& looks = set_.pace().looks;
+  const uint32_t most = std::min(looks, wire::proposals_max);
+  if (most == 0) return;
+  const auto objects = set_.content().changed_objects({}, *thawed_to_, most);
+  looks -= static_cast<uint32_t>(objects.size());
+  for (const ObjectId object : objects) set_.notes().ready_soon(object);  // side by side
+  for (const ObjectId object : objects) {
+    const bool counts = !set_.context().map().is_deleted(object.volume) &&
+                        stripe::kind_of(object) != stripe::Kind::holes;
+    if (counts && !set_.notes().ready_soon(object)) return;
+    if (counts && set_.notes().shown(object) != nullptr && !thaw_.want(object)) return;
+    thawed_to_ = object;
+  }
+  if (objects.size() < most) thawed_to_.reset();
 }
 
 // Its blocks are about to go to another layer.
@@ -100,6 +120,7 @@ void Census::add_to(wire::CodedNews& news) const {
   news.blocks_coded += counted_.blocks_coded;
   news.blocks_wasted += counted_.blocks_wasted;
   news.blocks_noted += counted_.blocks_noted;
+  if (set_.ending() != 0 && thaw_.lacks_room()) news.trouble = wire::no_room_for_copies;
 }
 
 }  // namespace sp::upkeep

@@ -20,6 +20,7 @@ class Census {
 
  private:
   bool visit(ObjectId object, const map::Coding& coding, std::vector<wire::Proposal>& proposals);
+  void catch_up();
   bool is_merged(VolumeId layer) const;
   void end_pass();
 
@@ -28,6 +29,9 @@ class Census {
   uint64_t terms_ = 0;  // a hash of those that the last pass began under
   bool running_ = false;
   ObjectId cursor_;
+  // The objects behind this one are still to be given to the thaw, which has fallen behind the
+  // count. An undo may take days, and the count must not wait for it: healing needs the figures.
+  std::optional<ObjectId> thawed_to_;
   int64_t objects_ = 0;
   wire::CodedNews counting_, counted_;
   io::Instant next_;

@@ -19,6 +19,8 @@ bool Thaw::want(ObjectId object, const BlockSet& blocks) {
   return true;
 }
 
+bool Thaw::wants_more() const { return wanted_.size() <= objects_wanted_max / 2; }
+
 void Thaw::ordered(const wire::CopyRecord& record) {
   const auto found = with_lost_.find(record.object);
   if (found == with_lost_.end() || is_neutral(record)) return;
@@ -52,6 +54,7 @@ void Thaw::tick() {
     want(object, blocks);
   }
   if (set_.coding() == nullptr) wanted_.clear();
+  if (set_.ending() == 0) lacks_room_ = false;
   if (at_ || begin()) progress();
 }
 
@@ -125,6 +128,7 @@ Thaw::Next Thaw::write(Work& work) {
   const uint64_t left = std::min<uint64_t>(set_.disk().store->space().blocks_total / 256,
                                            limits::space_under_way_blocks / 2);
   const Space::Answer room = set_.room_for(static_cast<uint32_t>(work.read.count() + left));
+  if (room != Space::Answer::unknown) lacks_room_ = room == Space::Answer::full;
   if (room == Space::Answer::full) return clear(work);
   if (room == Space::Answer::unknown || set_.room() == 0) return Next::wait;
   const BlockSet read = std::exchange(work.read, {});

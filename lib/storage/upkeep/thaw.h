@@ -19,6 +19,8 @@ class Thaw {
 
   // False: too many wait.
   bool want(ObjectId object, const BlockSet& blocks = ~BlockSet());
+  bool wants_more() const;  // few enough wait that it is worth looking for objects
+  bool lacks_room() const { return lacks_room_; }
   void ordered(const wire::CopyRecord& record);
   void tick();
   void progress();  // something may have been decided
@@ -52,7 +54,8 @@ class Thaw {
   // Objects with coded blocks that could not be read, and whether one was written since.
   std::map<ObjectId, bool> with_lost_;
   std::optional<Work> at_;
-  uint64_t round_ = 0;  // of at_
+  uint64_t round_ = 0;       // of at_
+  bool lacks_room_ = false;  // at the last attempt to write
 };
 
 }  // namespace sp::upkeep

@@ -84,6 +84,17 @@ TEST_CASE("an undo that waits for lost blocks says so") {
   CHECK(bench.status()["erasure"]["waits"].text_or_empty().starts_with("coded blocks are lost"));
 }
 
+TEST_CASE("a cluster waits while a band has too few columns") {
+  Coded bench;
+  const auto status = [&bench] {
+    return bench.data("GET", "ServicesList")["clusterStatus"].text_or_empty();
+  };
+  bench.member.row.bands.at({1, 1}).columns = {300, 400, 0, 0};
+  CHECK(status() == "running");
+  bench.member.row.bands.at({1, 1}).columns = {300, 0, 0, 0};
+  CHECK(status() == "waiting");
+}
+
 TEST_CASE("an age or a rate that is too high is refused in the units of people") {
   Coded bench;
   CHECK(mentions(bench.call("POST", "SpTemplateErasure/t3", R"({"afterMs":315360000001})"),
@@ -105,6 +116,7 @@ TEST_CASE("figures of erasure coding are sums, or unknown") {
   bench.member.row.disks.at(400).up = false;
   row = bench.status();
   CHECK(row["erasure"]["raw"].is_null());
+  CHECK(row["onDiskSize"].integer_or_zero() == 1500 * limits::block_bytes);
   CHECK(row["erasure"]["waits"].text_or_empty() == "2 of 2 bands: disk 400 is away");
   bench.member.row.services.at({ServiceKind::server, 4, 1}).up = false;
   CHECK(bench.status()["erasure"]["codedPercent"].is_null());
@@ -123,6 +135,7 @@ TEST_CASE("bands say what they lack, and how many more losses they stand") {
   CHECK(bench.data("GET", "TasksList").elements().size() == 1);
   CHECK(bench.data("GET", "VolumesGetStatusQuick")["alpha"]["decreasedRedundancy"]
             .boolean_or_false());
+  CHECK(bench.data("GET", "VolumeRelocatorStatus")["volumesToRelocate"].integer_or_zero() > 0);
   map.disks.at(400).up = false;
   CHECK(bench.finds("(band 1) lacks 2 columns, and stands no more loss; disk 400 is away"));
   map.bands.at({1, 1}).columns[3] = 0;
