@@ -27,6 +27,8 @@
   X(AskSpaceReply) \
   X(Digest) \
   X(DigestReply) \
+  X(DigestPart) \
+  X(DigestPartReply) \
   X(AskStatistics) \
   X(StatisticsReply) \
   X(Report) \

@@ -81,26 +81,66 @@ class Work final : public Comparing {
     asked->disks = row->second.acting;
     asked->replies.resize(asked->disks.size());
     asked->open = asked->disks.size();
-    for (size_t i = 0; i < asked->disks.size(); ++i) {
-      const map::Service* server = member_.map().server_of(asked->disks[i]);
-      auto reply = [anchor = anchor_, asked, i](Result<wire::Message> message) {
-        if (message.ok()) asked->replies[i] = wire::decode<wire::DigestReply>(message->body);
-        if (--asked->open == 0 && *anchor != nullptr) (*anchor)->answered(*asked);
-      };
-      if (server == nullptr) {
-        --asked->open;
-        continue;
-      }
-      wire::Digest digest;
-      digest.set = task.set;
-      digest.disk = asked->disks[i];
-      wire::Message message;
-      message.type = wire::MessageType::digest;
-      message.body = wire::encode(digest);
-      servers_->follow_addresses(member_.map());
-      servers_->request(*server, 0, std::move(message), reply);
+    servers_->follow_addresses(member_.map());
+    for (size_t i = 0; i < asked->disks.size(); ++i) ask_part(asked, i, {});
+  }
+
+  // A whole copy takes longer than a request may.
+  void ask_part(const std::shared_ptr<Asked>& asked, size_t copy, ObjectId after) {
+    const wire::DigestPart part{asked->task.set, asked->disks[copy], after};
+    request(asked, copy, wire::MessageType::digest_part, wire::encode(part), &Work::part_answered);
+  }
+
+  void part_answered(const std::shared_ptr<Asked>& asked, size_t copy,
+                     const Result<wire::Message>& message) {
+    std::optional<wire::DigestReply>& sum = asked->replies[copy];
+    if (!message.ok() && message.error().code() == Code::refused) {  // a server of 0.1.0
+      const wire::Digest whole{asked->task.set, asked->disks[copy]};
+      return request(asked, copy, wire::MessageType::digest, wire::encode(whole),
+                     &Work::whole_answered);
     }
-    if (asked->open == 0) answered(*asked);
+    auto reply = message.ok() ? wire::decode<wire::DigestPartReply>(message->body) : std::nullopt;
+    if (!reply) {
+      sum.reset();
+      return copy_ended(*asked);
+    }
+    if (sum) {
+      reply->part.hash += sum->hash;
+      reply->part.blocks += sum->blocks;
+    }
+    sum = std::move(reply->part);
+    if (!sum->ok || reply->last) return copy_ended(*asked);
+    progress_();
+    ask_part(asked, copy, reply->next);
+  }
+
+  void whole_answered(const std::shared_ptr<Asked>& asked, size_t copy,
+                      const Result<wire::Message>& message) {
+    asked->replies[copy] =
+        message.ok() ? wire::decode<wire::DigestReply>(message->body) : std::nullopt;
+    copy_ended(*asked);
+  }
+
+  using Answered = void (Work::*)(const std::shared_ptr<Asked>&, size_t,
+                                  const Result<wire::Message>&);
+  void request(const std::shared_ptr<Asked>& asked, size_t copy, wire::MessageType type,
+               std::vector<std::byte> body, Answered then) {
+    const map::Service* const server = member_.map().server_of(asked->disks[copy]);
+    if (server == nullptr) {
+      asked->replies[copy].reset();
+      return copy_ended(*asked);
+    }
+    wire::Message message;
+    message.type = type;
+    message.body = std::move(body);
+    servers_->request(*server, 0, std::move(message),
+                      [anchor = anchor_, asked, copy, then](const Result<wire::Message>& reply) {
+                        if (*anchor != nullptr) ((*anchor)->*then)(asked, copy, reply);
+                      });
+  }
+
+  void copy_ended(Asked& asked) {
+    if (--asked.open == 0) answered(asked);
   }
 
   void answered(const Asked& asked) {

@@ -147,6 +147,10 @@ SP_BODY(Digest) { c(m.set), c(m.disk); }
 
 SP_BODY(DigestReply) { c(m.ok), c(m.hash), c(m.blocks), c.text(m.text, text_max); }
 
+SP_BODY(DigestPart) { c(m.set), c(m.disk), c(m.after); }
+
+SP_BODY(DigestPartReply) { c(m.part), c(m.next), c(m.last); }
+
 SP_BODY(AskStatistics) { (void)c, (void)m; }
 
 SP_FIELDS(DiskStatistics) {

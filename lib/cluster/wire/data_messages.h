@@ -76,6 +76,18 @@ struct DigestReply {
   std::string text;
 };
 
+// The same in parts, each of which is answered soon. Hashes and counts of the parts add up.
+struct DigestPart {
+  SetId set;
+  DiskId disk = 0;
+  ObjectId after;
+};
+struct DigestPartReply {
+  DigestReply part;
+  ObjectId next;  // `after` of the next part
+  bool last = false;
+};
+
 // What a server has done since it started, and its disks since they were opened.
 struct AskStatistics {};
 struct DiskStatistics {

@@ -432,29 +432,34 @@ void Replica::recover_object(const wire::RecoverObject& request, const Buffer& d
 // digest
 
 struct DigestWork {
-  wire::DigestReply reply;
-  ObjectId cursor;
-  Callback<void(wire::DigestReply)> done;
+  wire::DigestPartReply reply;
+  std::optional<io::Instant> until;
+  Callback<void(wire::DigestPartReply)> done;
 };
 
-void Replica::digest(Callback<void(wire::DigestReply)> done) {
+void Replica::digest(ObjectId after, std::optional<io::Duration> time_max,
+                     Callback<void(wire::DigestPartReply)> done) {
   auto work = std::make_shared<DigestWork>();
+  work->reply.next = after;
+  if (time_max) work->until = host_.clock.now() + *time_max;
   work->done = std::move(done);
   digest_step(std::move(work));
 }
 
 void Replica::digest_step(std::shared_ptr<DigestWork> work) {
-  const auto objects = store_.changed_objects(set_, {}, work->cursor, 1);
-  if (objects.empty()) {
-    work->reply.ok = true;
-    return work->done(std::move(work->reply));
+  wire::DigestPartReply& reply = work->reply;
+  const auto objects = store_.changed_objects(set_, {}, reply.next, 1);
+  reply.last = objects.empty();
+  if (reply.last || (work->until && host_.clock.now() > *work->until)) {
+    reply.part.ok = true;
+    return work->done(std::move(reply));
   }
-  work->cursor = objects.front();
-  store_.object_state(work->cursor, [this, work](Result<store::ObjectState> state) {
+  reply.next = objects.front();
+  store_.object_state(reply.next, [this, work](Result<store::ObjectState> state) {
     if (!state.ok()) return work->done(std::move(work->reply));
     for (const auto& block : state->blocks) {
-      ++work->reply.blocks;
-      work->reply.hash += store::digest_share(work->cursor, block);
+      ++work->reply.part.blocks;
+      work->reply.part.hash += store::digest_share(work->reply.next, block);
     }
     digest_step(work);
   });

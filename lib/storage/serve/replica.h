@@ -42,7 +42,9 @@ class Replica {
   void recover_object(const wire::RecoverObject& request, const Buffer& data,
                       Callback<void(wire::RecoverObjectReply)> done);
   // The order-independent hash of what is decided here.
-  void digest(Callback<void(wire::DigestReply)> done);
+  // Of the objects behind `after`, as many as can be read in `time_max`.
+  void digest(ObjectId after, std::optional<io::Duration> time_max,
+              Callback<void(wire::DigestPartReply)> done);
   // By the row of this revision (UINT64_MAX: the set is gone for good) the disk is no member:
   // everything of the set goes, unless a primary with a newer row has spoken meanwhile.
   void remove(uint64_t revision, Callback<void(Status)> done);

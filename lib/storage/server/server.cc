@@ -220,9 +220,12 @@ store::Store* ServerImpl::store(DiskId id) {
 }
 
 void ServerImpl::digest(DiskId id, SetId set, Callback<void(wire::DigestReply)> done) {
-  if (LocalDisk* const disk = context_.disk(id))
-    return disk->replica(host_, set).digest(std::move(done));
   auto box = std::make_unique<Callback<void(wire::DigestReply)>>(std::move(done));
+  if (LocalDisk* const disk = context_.disk(id))
+    return disk->replica(host_, set)
+        .digest({}, std::nullopt, [box = std::move(box)](wire::DigestPartReply all) {
+          box->call_once(std::move(all.part));
+        });
   host_.reactor.post([box = std::move(box), id] {
     wire::DigestReply reply;
     reply.text = "disk " + std::to_string(id) + " is not held by this server";

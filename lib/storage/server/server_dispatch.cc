@@ -44,15 +44,24 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
 }
 
 void ServerImpl::answer_digest(const Links::Peer& from, const wire::Message& message) {
-  const auto body = wire::decode<wire::Digest>(message.body);
+  constexpr io::Duration part_time = std::chrono::milliseconds(500);
+  const bool is_part = message.type == MessageType::digest_part;
+  std::optional<wire::DigestPart> body;
+  if (is_part)
+    body = wire::decode<wire::DigestPart>(message.body);
+  else if (const auto whole = wire::decode<wire::Digest>(message.body))
+    body = {whole->set, whole->disk, {}};
   if (!body) return context_.links.close(from.link);
-  const auto reply = [this, link = from.link, request = message.request](wire::DigestReply digest) {
-    answer(link, request, MessageType::digest_reply, digest);
+  const auto reply = [this, link = from.link, request = message.request,
+                      is_part](const wire::DigestPartReply& digest) {
+    if (is_part) return answer(link, request, MessageType::digest_part_reply, digest);
+    answer(link, request, MessageType::digest_reply, digest.part);
   };
   if (LocalDisk* const disk = context_.disk(body->disk))
-    return disk->replica(host_, body->set).digest(reply);
-  wire::DigestReply refusal;
-  refusal.text = "disk " + std::to_string(body->disk) + " is not held by this server";
+    return disk->replica(host_, body->set)
+        .digest(body->after, is_part ? std::optional(part_time) : std::nullopt, reply);
+  wire::DigestPartReply refusal;
+  refusal.part.text = "disk " + std::to_string(body->disk) + " is not held by this server";
   reply(refusal);
 }
 
@@ -113,14 +122,16 @@ void ServerImpl::answer_retrim(const Links::Peer& from, const wire::Message& mes
 }
 
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
-  // These two look at the data of all volumes.
-  if ((message.type == MessageType::digest || message.type == MessageType::check_column) &&
+  const bool is_digest =
+      message.type == MessageType::digest || message.type == MessageType::digest_part;
+  // These look at the data of all volumes.
+  if ((is_digest || message.type == MessageType::check_column) &&
       map::is_confined(map::roles_of(context_.map(), from.identity.service.node))) {
     host_.log.warning("a confined node may not compare copies",
                       {{"node", from.identity.service.node}});
     return context_.links.close(from.link);
   }
-  if (message.type == MessageType::digest) return answer_digest(from, message);
+  if (is_digest) return answer_digest(from, message);
   if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);
   if (message.type == MessageType::open_grant) return open_grant(from, message);

@@ -115,6 +115,8 @@ constexpr BodyDigests body_digests[] = {
     {46, "direct_write", {0, 0, 0x5a1c598cdc495779}},
     {47, "direct_reply", {0, 0, 0xd29618d7786e7d2f}},
     {48, "open_grant", {0, 0, 0x87f4ffb7b9b5cdab}},
+    {49, "digest_part", {0, 0, 0xb465d5abc62d5e66}},
+    {50, "digest_part_reply", {0, 0, 0xadd18ff0dca6de54}},
     {64, "begin_epoch", {0xabb633665bc84ba0, 0x75237a95ea8a7b52, 0x10edf2c58e66dfd6}},
     {65, "begin_epoch_reply", {0x0966af033e90df2b, 0x0966af033e90df2b, 0x0966af033e90df2b}},
     {66, "prepare", {0x4564066f1d20c16b, 0x4564066f1d20c16b, 0x4564066f1d20c16b}},
