@@ -101,11 +101,15 @@ void Coder::begin(const Task& task) {
   if (map::ending_of(map, set) != 0 ||
       set_at_span(first, first_member, map::span_of(map, first)) != first)
     return;
-  const Version number = work->next_number();
+  const Version number = work->survey_number();
   if (number.is_zero()) return;
   --surveys_;
   const auto maker = std::make_shared<StripeMaker>(
       context_, pace_, *band, proposal, number,
+      [this, coder = set] {
+        SetWork* const now = find_(coder);
+        return now == nullptr ? Version() : now->next_number();
+      },
       [this, task](bool made, const std::string& why_not) { ended(task, made, why_not); });
   makers_.emplace(task, maker);
   maker->start();

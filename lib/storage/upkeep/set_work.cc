@@ -77,6 +77,10 @@ void SetWork::lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>
     thaw_.want(request.object, {});
 }
 
+Version SetWork::survey_number() const {
+  return member_.is_sure() ? stripe::number_of(primary_.set(), primary_.epoch(), 0) : Version();
+}
+
 Version SetWork::next_number() {
   if (!member_.is_sure() || numbers_ >= stripe::numbers_per_epoch) return {};
   return stripe::number_of(primary_.set(), primary_.epoch(), ++numbers_);

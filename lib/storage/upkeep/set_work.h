@@ -32,7 +32,10 @@ class SetWork final : public SetUpkeep {
   // For upkeep/coder.h.
   void lend(const wire::Lend& request, const Exchange::Answer<wire::Lend>& answer);
   Loans& loans() { return loans_; }
-  Version next_number();  // of a stripe that this set is the coder of; zero: none now
+  // Of a stripe that this set is the coder of; zero: none now. A survey uses up no number: an
+  // object that is not worth coding is surveyed again and again.
+  Version survey_number() const;
+  Version next_number();
   const Census& census() const { return census_; }
 
  private:

@@ -15,12 +15,13 @@ namespace sp::upkeep {
 using wire::LendMode;
 
 StripeMaker::StripeMaker(Context& context, CodingPace& pace, const map::Band& band,
-                         wire::Proposal what, Version number, Ended ended)
+                         wire::Proposal what, Version number, TakeNumber take_number, Ended ended)
     : context_(context),
       pace_(pace),
       band_(band),
       k_(static_cast<uint32_t>(band.columns.size()) - map::parity_columns),
       stripe_{what.unit, 0, number},
+      take_number_(std::move(take_number)),
       ended_(std::move(ended)),
       replies_(k_),
       head_{number, what.shift, {}},
@@ -104,6 +105,9 @@ void StripeMaker::surveyed() {
     if (!with_plain && !with_coded) members_[position].reset();
   }
   if (worth == stripe::Worth::thaw) return ask_members(LendMode::thaw);
+  const Version number = take_number_();
+  if (number.epoch() != stripe_.number.epoch()) return end(false, "the coder has no number now");
+  stripe_.number = head_.number = number;
   stripe_.shelf = stripe::free_shelf(survey, stripe_.number.sequence() >> stripe::number_set_bits);
   ask_members(worth == stripe::Worth::all ? LendMode::all : LendMode::plain);
 }

@@ -26,8 +26,11 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   // Once, in a later turn than start(). `why_not`: it was given up; `made`: a stripe.
   using Ended = std::function<void(bool made, const std::string& why_not)>;
 
+  using TakeNumber = std::function<Version()>;  // for the stripe; zero: none now
+
+  // `number` serves for the survey.
   StripeMaker(Context& context, CodingPace& pace, const map::Band& band, wire::Proposal what,
-              Version number, Ended ended);
+              Version number, TakeNumber take_number, Ended ended);
 
   void start();
   void tick();
@@ -58,6 +61,7 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   map::Band band_;
   uint32_t k_;
   stripe::Stripe stripe_;
+  TakeNumber take_number_;
   Ended ended_;  // none: it is over
   wire::LendMode mode_ = wire::LendMode::ask;
   std::vector<std::optional<ObjectId>> members_;  // by position; those that are asked

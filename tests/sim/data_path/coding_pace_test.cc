@@ -1,5 +1,6 @@
 // Erasure coding beside clients that keep asking.
 #include "coding_rig.h"
+#include "storage/server/server_impl.h"
 
 namespace sp::sim {
 namespace {
@@ -34,6 +35,31 @@ TEST_CASE("coding: a stripe gives way to clients, to nobody else, and ends befor
   CHECK(time_of_stripe(19, true).value() > at_once * 5);
   CHECK(time_of_stripe(19, false).value() < at_once * 2);
   CHECK(time_of_stripe(1'000'000, true).has_value());
+}
+
+TEST_CASE("coding: an object that is not worth a stripe uses up no stripe numbers") {
+  ClusterOptions options = CodingRig::coded();
+  options.serve.codes_what_saves_nothing = false;
+  CodingRig rig(options);
+  rig.put(0, 0, 1);
+  rig.go();
+  rig.world.run_for(seconds(10));
+  REQUIRE_EQ(rig.plain(0), 1);
+  rig.rate(0);
+  rig.world.run_for(seconds(1));
+  rig.put(0, 0, CodingRig::window), rig.put(1, 0, CodingRig::window);
+  rig.code();
+  std::optional<wire::ListStripesReply> listed;
+  static_cast<server::ServerImpl&>(*rig.server(1).server)
+      .context()
+      .exchange.ask<wire::ListStripes>(
+          rig.server(0).id, {{rig.group, 0}, rig.band().revision, {}, stripe::behind_all_units}, {},
+          [&listed](const Result<wire::ListStripesReply>& reply, const Buffer&) {
+            listed = *reply;
+          });
+  rig.until([&] { return listed.has_value(); });
+  REQUIRE_EQ(listed->stripes.size(), 1);
+  CHECK_EQ(listed->stripes[0].stripe.number.sequence() >> stripe::number_set_bits, 1);
 }
 
 TEST_CASE("coding: objects keep their age while their servers restart one after the other") {
