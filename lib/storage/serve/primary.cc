@@ -196,12 +196,27 @@ void Primary::tick() {
   drive();
   if (phase_ == Phase::active || phase_ == Phase::equalizing) check_overdue();
   if (!undecided_.empty()) advance();
+  end_long_epoch();
   retry_evict_self();
   upkeep_->tick();
   layers_->tick();  // after those who have asked since the last tick have seen what failed
   retry_parked();
   expire_parked();
   pass_tombstones();
+}
+
+// The sequence must not run into the epoch. A set without a copy to spare cannot end its epoch
+// this way: there the server stops at the limit (next_version), and its restart does.
+void Primary::end_long_epoch() {
+  if (sequence_ < context_.tuning.writes_of_epoch || phase_ != Phase::active ||
+      row_.acting.size() <= std::max(min_copies_, 1U))
+    return;
+  if (Copy* const own = copies_.find(disk_.id)) evict(*own, "its epoch has had too many writes");
+}
+
+Version Primary::next_version() {
+  SP_ASSERT(sequence_ < Version::sequence_max);
+  return {epoch(), ++sequence_};
 }
 
 // A discard has to be remembered while some copy may still have to learn of it. When everybody acts

@@ -100,6 +100,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void become_active();
   // `lost`: it lacks what it acknowledged, and is complete no more.
   void evict(Copy& copy, const std::string& why, bool lost = false);
+  void end_long_epoch();
+  Version next_version();
   void retry_evict_self();
   void forget_operations();
   bool definite(const Status& status) const;

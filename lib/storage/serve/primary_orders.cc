@@ -105,7 +105,7 @@ void Primary::order_inherited() {
   for (auto at = first; at != undecided_.end(); ++at) {
     Write& write = **at;
     wire::CopyRecord& record = write.prepare.record;
-    write.early = std::exchange(record.version, Version(epoch(), ++sequence_));
+    write.early = std::exchange(record.version, next_version());
     write.has_early = copies_.counted();
     write.acked = write.failed = 0;
     write.loading = false;

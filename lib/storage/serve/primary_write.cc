@@ -205,7 +205,7 @@ OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, 
   write.prepare.crcs.clear();
   record.discard = discard;
   record.set = set();
-  record.version = Version(epoch(), ++sequence_);
+  record.version = next_version();
   record.object = object;
   record.first_block = first;
   record.block_count = count;

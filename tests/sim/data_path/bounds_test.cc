@@ -24,6 +24,19 @@ OpenWrite& start_write(Rig& rig, std::deque<OpenWrite>& open, uint64_t block, ui
 
 }  // namespace
 
+TEST_CASE("an epoch ends before its sequence numbers do") {
+  ClusterOptions options = quiet();
+  options.serve.writes_of_epoch = 50;
+  Rig rig(options);
+  const auto epoch = [&rig] { return rig.control.map().sets.begin()->second.epoch; };
+  const uint32_t first = epoch();
+  for (uint64_t block = 0; block < 60; ++block) REQUIRE(rig.write(block, 1 + block).ok());
+  CHECK(rig.world.run_until([&] { return epoch() > first; }, seconds(5)));
+  rig.heal();
+  rig.same_copies();
+  CHECK_EQ(rig.content(59), 60);
+}
+
 TEST_CASE("a set that waits does not make the others of the volume refuse writes") {
   ClusterOptions options = quiet(6);
   options.sets = 16;
