@@ -245,12 +245,12 @@ wire::MergedReport ServerImpl::merged() {
   const map::Map& map = context_.map();
   wire::MergedReport report{map.index, {}};
   std::map<GroupId, std::vector<VolumeId>> left;
-  for (const map::Merge& merge : context_.facts.merges(map))
-    left[merge.group].push_back(merge.from);
   for (const auto& [volume, trim] : map.trims)
     left[map.volumes.at(volume).group].push_back(trim.id);
   for (const auto& [group, coding] : map.codings)
     if (const VolumeId id = map::awaited_empty(coding); id != 0) left[group].push_back(id);
+  for (const map::Merge& merge : context_.facts.merges(map))
+    left[merge.group].push_back(merge.from);
   for (auto& [group, layers] : left) {
     bool leads = false;
     for (auto at = led_.lower_bound({group, 0});
@@ -262,7 +262,13 @@ wire::MergedReport ServerImpl::merged() {
       });
     }
     // Nobody asks who leads none of its sets, and there is room for so many only.
-    if (leads) report.layers.insert(report.layers.end(), layers.begin(), layers.end());
+    if (!leads) layers.clear();
+  }
+  // Groups take turns: what one group cannot splice, because a set of it is down, piles up.
+  for (size_t turn = 0; !left.empty(); ++turn) {
+    std::erase_if(left, [turn](const auto& group) { return group.second.size() <= turn; });
+    for (const auto& [group, layers] : left)
+      if (report.layers.size() < wire::report_merged_max) report.layers.push_back(layers[turn]);
   }
   std::sort(report.layers.begin(), report.layers.end());
   return report;

@@ -88,6 +88,7 @@ void Trimmer::look() {
       if (objects == 0) return;
       const ObjectId object = batch_.back();
       const Step step = orders_.room() == 0 ? Step::later : trim(object.index);
+      if (step == Step::later && tries_ == 0 && orders_.room() > 0) fetch_ahead(objects);
       if (step == Step::later && (orders_.room() == 0 || ++tries_ < tries_max)) return;
       if (step != Step::done) found_ = failed_ = true;
       tries_ = 0;
@@ -95,6 +96,13 @@ void Trimmer::look() {
       batch_.pop_back();
     }
   }
+}
+
+// One object with each tick would make a pass longer than the time between two snapshots, and each
+// of those begins it again.
+void Trimmer::fetch_ahead(size_t objects) {
+  for (size_t i = 1; i <= std::min(objects, batch_.size()); ++i)
+    primary_.layers_->ready(stand_, batch_[batch_.size() - i].index);
 }
 
 // The next objects of a layer in which the volume had something behind its end, the last one first;

@@ -30,6 +30,7 @@ class Trimmer {
   void begin_pass();
   void end_pass();
   void look();
+  void fetch_ahead(size_t objects);
   bool find_next();
   bool find_lost();
   Step trim(uint32_t index);

@@ -82,6 +82,23 @@ struct PairRig : MergeRig {
 
 }  // namespace
 
+TEST_CASE("a trim of many objects with holes takes far less than a tick for each") {
+  constexpr uint64_t objects = 600;
+  ClusterOptions options = quiet();
+  options.volume_bytes = objects * limits::object_bytes;
+  options.disk_bytes = uint64_t{1} << 30;
+  MergeRig rig(options);
+  rig.write_objects(objects);
+  rig.take(rig.source, "kept");
+  rig.discard_objects(objects);
+  rig.end_server(rig.servers[0], Death::process);
+  rig.heal();
+  const io::Instant began = rig.world.now();
+  rig.resize(rig.source, 1);
+  rig.trim();
+  CHECK(rig.world.now() - began < limits::server_tick * (objects / 4));
+}
+
 TEST_CASE("merges: one ends although more objects have holes than are remembered") {
   constexpr uint64_t objects = limits::holes_per_set_max + 1000;
   ClusterOptions options = quiet();
