@@ -13,6 +13,7 @@ namespace {
 
 constexpr auto survey_interval = std::chrono::seconds(30);
 constexpr uint32_t tries_max = 3;
+constexpr auto retry_interval = std::chrono::minutes(5);
 // So that differences find a place beside them.
 constexpr size_t full_copies_max = 2;
 
@@ -73,13 +74,28 @@ void Run::surveyed(const Status& status) {
   note(status);
   if (status.ok()) {
     horizon_ = home_.map().cluster.volume_last;
+    forgive_failures();
     plan();
+    if (!shipping_.empty() && options_.heard)
+      begin([this](const Done& done) {
+        options_.heard([done](const Status&) { done({}); });
+        return nullptr;
+      });
   }
   tick_.arm(survey_interval, [this] {
     look_at_site();
     if (!surveying_ && !caller_.link().is_closed()) survey();
   });
   go_on();
+}
+
+// One copy can keep a run going for weeks, and no other run begins meanwhile. Shipments that fail
+// must not keep each other's run going.
+void Run::forgive_failures() {
+  const bool lasts = std::ranges::any_of(
+      shipping_, [this](const auto& one) { return !given_up_.contains(key_of(one.second)); });
+  for (const auto& [key, when] : given_up_)
+    if (lasts && home_.host().clock.now() - when >= retry_interval) failures_[key] = tries_max - 1;
 }
 
 // The next run has the new section, and goes on where this one ends.
@@ -125,6 +141,7 @@ void Run::plan() {
       if (options_.full && parcel.base != 0) parcel = {parcel.snapshot};
     if (const Status may = may_go(shipment); !may.ok() || options_.dry_run) {
       failures_[key_of(shipment)] = tries_max;
+      given_up_.erase(key_of(shipment));
       if (!may.ok() && may.error().code() == Code::damaged && !options_.dry_run) abandon(shipment);
       report_.outcomes.push_back({shipment.entity, shipment.label, how_of(shipment), 0, may});
     } else {
@@ -275,6 +292,12 @@ void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
       return;
     }
   }
+  if (given_up_.erase(key_of(shipment)) != 0)
+    std::erase_if(report_.outcomes, [&shipment](const Outcome& earlier) {
+      return !earlier.status.ok() && earlier.entity == shipment.entity &&
+             earlier.label == shipment.label;
+    });
+  if (!bytes.ok()) given_up_[key_of(shipment)] = home_.host().clock.now();
   report_.outcomes.push_back({shipment.entity, shipment.label, how_of(shipment),
                               bytes.ok() ? *bytes : 0, status_of(bytes)});
 }

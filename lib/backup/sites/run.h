@@ -16,6 +16,7 @@ struct RunOptions {
   bool full = false;                  // as if the site had no base
   bool dry_run = false;
   std::function<std::string(const care::Point&)> held;  // why it must not go; empty: it may
+  std::function<void(Done)> heard{};  // the site has answered again during a long run
 };
 
 struct Outcome {
@@ -39,6 +40,7 @@ class Run {
   using Chore = std::function<std::shared_ptr<void>(Done done)>;
   void survey();
   void surveyed(const Status& status);
+  void forgive_failures();
   void look_at_site();
   void take_wishes(const Pairs& bucket);
   void plan();
@@ -66,9 +68,10 @@ class Run {
   std::deque<Chore> chores_, wishes_;
   std::map<uint64_t, std::shared_ptr<void>> working_;
   uint64_t work_last_ = 0;
-  std::map<std::string, Shipment> shipping_;  // by entity
-  std::set<VolumeId> unreadable_;             // snapshots
-  std::map<std::string, uint32_t> failures_;  // by entity and label
+  std::map<std::string, Shipment> shipping_;     // by entity
+  std::set<VolumeId> unreadable_;                // snapshots
+  std::map<std::string, uint32_t> failures_;     // by entity and label
+  std::map<std::string, io::Instant> given_up_;  // of those, what was tried and when last
   std::set<std::string> wished_;
   std::set<VolumeId> endings_told_;
   bool site_hears_endings_ = true;  // one of version 0.1.0 does not

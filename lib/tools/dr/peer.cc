@@ -13,9 +13,12 @@ constexpr auto hello_patience = std::chrono::seconds(20);
 
 class StationPeer final : public Peer {
  public:
-  StationPeer(std::unique_ptr<station::Station> station, std::unique_ptr<sites::Caller> caller,
-              io::Duration timeout)
-      : station_(std::move(station)), caller_(std::move(caller)), timeout_(timeout) {}
+  StationPeer(vcctl::Cluster& cluster, std::unique_ptr<station::Station> station,
+              std::unique_ptr<sites::Caller> caller, io::Duration timeout)
+      : cluster_(cluster),
+        station_(std::move(station)),
+        caller_(std::move(caller)),
+        timeout_(timeout) {}
 
   Status talk_of_terms() override {
     caller_->link().set_patience(timeout_);
@@ -26,13 +29,24 @@ class StationPeer final : public Peer {
     return {};
   }
   sites::Report send(sites::RunOptions options) override {
-    return station_->send(*caller_, std::move(options));
+    std::optional<sites::Report> report;
+    const sites::Run run(*caller_, std::move(options),
+                         [&report](sites::Report made) { report = std::move(made); });
+    // A transfer may take hours. If the lock of the plan is lost, the next change says so.
+    const io::Clock& clock = station_->home().host().clock;
+    for (bool holds_lock = true; !report;) {
+      const io::Instant next = clock.now() + std::chrono::seconds(1);
+      station_->run_until([&] { return report || (holds_lock && clock.now() >= next); });
+      if (!report) holds_lock = cluster_.keep_lock().ok();
+    }
+    return std::move(*report);
   }
   Result<std::vector<care::Row>> list(const sites::Listing& listing) override {
     return station_->list(*caller_, listing);
   }
 
  private:
+  vcctl::Cluster& cluster_;
   std::unique_ptr<station::Station> station_;
   std::unique_ptr<sites::Caller> caller_;  // goes before the Station
   io::Duration timeout_;
@@ -45,7 +59,7 @@ Result<std::unique_ptr<Peer>> dial_by_station(vcctl::Cluster& cluster, const std
   SP_TRY(auto station, station::Station::open(cluster.remote(), "sp-dr"));
   SP_TRY(auto caller, station->connect(site, std::min<io::Duration>(timeout, hello_patience)));
   return std::unique_ptr<Peer>(
-      std::make_unique<StationPeer>(std::move(station), std::move(caller), timeout));
+      std::make_unique<StationPeer>(cluster, std::move(station), std::move(caller), timeout));
 }
 
 }  // namespace sp::dr

@@ -33,21 +33,20 @@ Status check_entities(Station& station, const std::string& site, const Values& v
   return {};
 }
 
-// For alarms, and for `site list`.
-Status note_run(Station& station, const std::string& site, bool heard, const Status& outcome) {
-  sites::Home& home = station.home();
-  SP_TRY(sites::Pairs states, station.wait<Result<sites::Pairs>>(
-                                  [&](auto give) { home.read_bucket(state_bucket, give); }));
-  const auto before = api::parse_json(states[site]);
-  const int64_t heard_s = heard         ? home.now_s()
-                          : before.ok() ? (*before)["heard"].integer_or_zero()
-                                        : 0;
-  api::Json json;
-  json.begin_object().put_number("heard", static_cast<uint64_t>(heard_s));
-  json.put("error", outcome.ok() ? "" : sites::printable(outcome.error().message()));
-  const std::string text = json.end_object().take();
-  return station.wait<Status>([&](auto done) {
-    home.write_bucket(state_bucket, {{site, text}}, done);
+// For alarms, and for `site list`. Without an outcome the run goes on, and the last error stays.
+void note_run(sites::Home& home, const std::string& site, bool heard,
+              const std::optional<Status>& outcome, const sites::Done& done) {
+  home.read_bucket(state_bucket, [&home, site, heard, outcome, done](Result<sites::Pairs> states) {
+    if (!states.ok()) return done(states.error());
+    const auto before = api::parse_json((*states)[site]);
+    const int64_t heard_s = heard         ? home.now_s()
+                            : before.ok() ? (*before)["heard"].integer_or_zero()
+                                          : 0;
+    std::string error = before.ok() ? (*before)["error"].text_or_empty() : "";
+    if (outcome) error = outcome->ok() ? "" : sites::printable(outcome->error().message());
+    api::Json json;
+    json.begin_object().put_number("heard", static_cast<uint64_t>(heard_s)).put("error", error);
+    home.write_bucket(state_bucket, {{site, json.end_object().take()}}, done);
   });
 }
 
@@ -62,7 +61,12 @@ sites::Report send_what_is_ours(Station& station, sites::Caller& caller, const V
     return superseded.ok() && superseded->contains(point.entity) ? superseded->at(point.entity)
                                                                  : "";
   };
-  sites::Report report = station.send(caller, {v.entities, v.full, v.dry_run, held});
+  sites::RunOptions options{v.entities, v.full, v.dry_run, held};
+  if (v.entities.empty())
+    options.heard = [&station, &caller](const sites::Done& done) {
+      note_run(station.home(), caller.site().name, true, std::nullopt, done);
+    };
+  sites::Report report = station.send(caller, std::move(options));
   if (report.trouble.ok()) report.trouble = sites::status_of(superseded);
   return report;
 }
@@ -82,7 +86,8 @@ Status run_site(Station& station, const std::string& site, const Values& v, cli:
   if (!outcome.ok() && outcome.error().code() == Code::closed)
     outcome = Error(Code::unreachable, outcome.error().message());
   if (v.dry_run || !v.entities.empty()) return outcome;
-  const Status noted = note_run(station, site, caller.ok(), outcome);
+  const Status noted = station.wait<Status>(
+      [&](auto done) { note_run(station.home(), site, caller.ok(), outcome, done); });
   return outcome.ok() ? noted : outcome;
 }
 

@@ -410,6 +410,34 @@ TEST_CASE("a long copy keeps no other machine waiting") {
   CHECK(rig.find("berlin:a@" + large) == nullptr);
 }
 
+TEST_CASE("a long run tries a machine again that has failed, and says that the site answers") {
+  Rig rig;
+  rig.create("a", 7000);
+  rig.create("b", 1);
+  rig.write("a", 0, 7000, 1);
+  const std::string large = rig.take("vm=1", {"a"});
+  const std::string small = rig.take("vm=2", {"b"});
+  // The name of the volume that would receive it is taken.
+  const std::string landing =
+      replicate::landing_name("berlin:" + api::identity_of(rig.map(), *rig.find("b@" + small)));
+  rig.create(landing, 1);
+  rig.set_site("rome", "bandwidth = 64k");
+  REQUIRE(rig.connect().ok());
+  int heard = 0;
+  rig.start({.heard = [&heard](const Done& done) {
+    ++heard;
+    done({});
+  }});
+  rig.cluster.world.run_for(1min);
+  CHECK(heard > 0);
+  CHECK(rig.find("berlin:b@" + small) == nullptr);
+  REQUIRE(rig.call("VolumeDelete/" + landing).ok());
+  CHECK(
+      rig.cluster.world.run_until([&] { return rig.find("berlin:b@" + small) != nullptr; }, 6min));
+  CHECK(rig.find("berlin:a@" + large) == nullptr);
+  CHECK_EQ(sent(rig.finish()), "full 0, full 7000");
+}
+
 TEST_CASE("digests are equal for equal content however it came to be, and for no other") {
   Rig rig;
   const auto digest = [&rig](const char* volume) {
