@@ -1,6 +1,7 @@
 // Windows, batches and pauses of a server. As base/limits.h says, unless the simulator makes them
 // small to see what happens at their bounds. Plain values.
 #pragma once
+#include "platform/base/ids.h"
 #include "platform/base/limits.h"
 #include "platform/io/clock.h"
 
