@@ -189,7 +189,7 @@ says "which still exists"
 expect 0 sp-vcctl revert vmid=7 latest --yes
 dated() { sp-snap list --json | jq -r '.. | select(.targetDeleteDate? and .tags["vc-entity"] == "vmid:7") | .name'; }
 same "$(dated | wc -l)" 2 "snapshots of the point before the revert"
-expect 5 sp-snap keep "$(dated | head -n 1)" --bind
+expect 2 sp-snap keep "$(dated | head -n 1)" --bind
 same "$(dated | wc -l)" 2 "dated snapshots after a keep that was refused"
 sp-snap keep "$(dated | head -n 1)" >/dev/null
 same "$(dated)" "" "dated snapshots of a kept point"
