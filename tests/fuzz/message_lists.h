@@ -27,8 +27,6 @@
   X(AskSpaceReply) \
   X(Digest) \
   X(DigestReply) \
-  X(DigestPart) \
-  X(DigestPartReply) \
   X(AskStatistics) \
   X(StatisticsReply) \
   X(Report) \
@@ -61,7 +59,9 @@
   X(OrderList) \
   X(PathJoin) \
   X(PathMove) \
-  X(PathProgress)
+  X(PathProgress) \
+  X(DigestPart) \
+  X(DigestPartReply)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \
