@@ -39,8 +39,10 @@ wire::UsageReply Primary::usage(ObjectId after) {
       if (reply.next == ObjectId()) {
         reply.status = wire::DataStatus::not_ready;
         reply.text = wire::usage_is_being_read;
+        break;
       }
-      // The holes of the objects behind it are fetched side by side.
+      // The holes of the objects behind it are fetched side by side. Not while the count stands
+      // still: they would push those that it waits for out of the memory.
       Blocks unused;
       for (const ObjectId later : objects)
         if (object < later && looks < looks_max) add_alone(later, unused, looks);

@@ -13,7 +13,7 @@ constexpr uint32_t looks_max = 32;             // with one tick, while there is 
 constexpr uint32_t blocks_moved_max = 128;     // of a set, at a time
 constexpr uint32_t blocks_in_reserve_max = 8;  // the same on a full disk
 constexpr uint32_t sets_merging_max = 8;       // of a server, with blocks on their way
-constexpr uint64_t spare_percent = 10;   // of each disk, which a merge of coded blocks leaves free
+constexpr uint64_t spare_percent = 10;   // of its disk, which a merge of coded blocks leaves free
 constexpr uint32_t load_waits_max = 20;  // ticks that a pass waits for the holes of one object
 constexpr io::Duration rest_first = std::chrono::milliseconds(100);
 constexpr io::Duration rest_longest = std::chrono::seconds(20);
@@ -263,25 +263,15 @@ void Merger::read(size_t number) {
 }
 
 // Coded blocks become three copies until they are coded again. Clients need the last space more.
+// Other servers do not tell how full their disks are, only what may be sent: there the margin is
+// small, as that of a thaw.
 Space::Answer Merger::spare_room_for(uint32_t blocks) {
-  Context& context = primary_.context_;
-  const uint64_t own_total = orders_.disk().store->space().blocks_total;
-  for (const DiskId disk : primary_.row_.acting) {
-    if (const LocalDisk* const local = context.place(disk).local) {
-      const store::Space space = local->store->space();
-      if ((space.blocks_used + blocks) * 100 > space.blocks_total * (100 - spare_percent))
-        return Space::Answer::full;
-      continue;
-    }
-    const auto row = context.map().disks.find(disk);
-    if (row == context.map().disks.end()) continue;
-    const uint64_t total = std::min(own_total, row->second.capacity_bytes / limits::block_bytes);
-    const Space::Answer room =
-        context.space.room(disk, blocks, total * spare_percent / 100, context.now());
-    if (room == Space::Answer::unknown) context.ask_space(disk);
-    if (room != Space::Answer::enough) return room;
-  }
-  return Space::Answer::enough;
+  const store::Space own = orders_.disk().store->space();
+  if ((own.blocks_used + blocks) * 100 > own.blocks_total * (100 - spare_percent))
+    return Space::Answer::full;
+  const uint64_t margin =
+      std::min<uint64_t>(own.blocks_total / 256, limits::space_under_way_blocks / 2);
+  return orders_.room_for(static_cast<uint32_t>(blocks + margin));
 }
 
 // Plain blocks give their space back at once, so they may borrow from the reserve for discards.

@@ -34,10 +34,10 @@ class StationPeer final : public Peer {
                          [&report](sites::Report made) { report = std::move(made); });
     // A transfer may take hours. If the lock of the plan is lost, the next change says so.
     const io::Clock& clock = station_->home().host().clock;
-    for (bool holds_lock = true; !report;) {
+    while (!report) {
       const io::Instant next = clock.now() + std::chrono::seconds(1);
-      station_->run_until([&] { return report || (holds_lock && clock.now() >= next); });
-      if (!report) holds_lock = cluster_.keep_lock().ok();
+      station_->run_until([&] { return report || clock.now() >= next; });
+      if (!report) (void)cluster_.keep_lock();
     }
     return std::move(*report);
   }

@@ -87,6 +87,26 @@ TEST_CASE("coding: an undo that has no room says so, and goes on when it has som
   CHECK_EQ(news_of(rig).trouble, "");
 }
 
+TEST_CASE("coding: a merge of coded blocks goes on when the disks are large") {
+  ClusterOptions options = CodingRig::coded();
+  options.disk_bytes = uint64_t{4} << 30;
+  CodingRig rig(options);
+  rig.fill();
+  const VolumeId first = rig.take(rig.source, "s1");
+  rig.put(0, 4, 8);
+  rig.code();
+  const VolumeId second = rig.take(rig.source, "s2");
+  rig.agree(map::DeleteVolume{first});
+  rig.agree(map::DeleteVolume{second});
+  REQUIRE_FALSE(rig.merges().empty());
+  for (int turn = 0; turn < 100 && !rig.merges().empty(); ++turn) {
+    rig.world.run_for(milliseconds(200));
+    rig.splice();
+  }
+  CHECK(rig.merges().empty());
+  CHECK_EQ(rig.wrong(), "");
+}
+
 TEST_CASE("coding: a merge of coded blocks leaves the last free space to clients") {
   constexpr size_t blocks = 64;
   CodingRig rig(with_many_objects());
