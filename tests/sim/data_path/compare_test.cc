@@ -25,7 +25,7 @@ TEST_CASE("copies are compared although reading one takes longer than a request 
   const auto member = rig.control.join(host, who, {});
   REQUIRE(rig.world.run_until([&] { return member->map().index != 0; }, seconds(5)));
   io::SimDiskOptions slow = options.world.disk;
-  slow.latency_base = milliseconds(120);
+  slow.latency_base = milliseconds(1400);
   slow.tail_probability = 0;
   rig.world.disks().set_options(rig.servers[1].paths[0], slow);
   const io::Instant began = rig.world.now();
@@ -36,6 +36,7 @@ TEST_CASE("copies are compared although reading one takes longer than a request 
   REQUIRE(rig.world.run_until([&] { return found.has_value(); }, seconds(120)));
   CHECK(rig.world.now() - began > limits::request_timeout);
   CHECK(found->differences.empty());
+  CHECK_EQ(found->copies, 3);
   CHECK_EQ(found->blocks, objects * blocks);
 }
 
