@@ -264,9 +264,11 @@ keys/trust sp-beacon:sp-node 644
 other root:root 600
 nfs root:root 700
 ../token root:root 600"
-  rm -r "$top/state"
-  run with_users sp-grant prepare beacon
-  assert_failure 3
+  cd "$top"
+  rm -r state
+  with_users sp-grant prepare beacon
+  run with_users stat -c '%U:%G %a' state
+  assert_output "root:sp-beacon 1775"
 }
 
 @test "the verbs of systemd say so" {
