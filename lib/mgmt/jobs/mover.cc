@@ -8,6 +8,7 @@
 #include "backup/stream/scan.h"
 #include "cluster/map/loss_rules.h"
 #include "mgmt/jobs/outdated_source.h"
+#include "mgmt/jobs/pass_trend.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -98,6 +99,7 @@ class Mover::Work {
   uint64_t pass_bytes_ = UINT64_MAX;  // that the last one has copied; UINT64_MAX: there was none
   io::Duration pass_time_ = io::Duration::max();  // that it took
   uint32_t passes_ = 0;                           // since writes were held, or the work began
+  PassTrend trend_;                               // of those passes
   bool last_ = false;    // the volume was to be held for the pass that runs
   bool asked_ = false;   // for a pass of which nothing was seen yet
   uint32_t pauses_ = 0;  // one after the other, with nothing done in between
@@ -310,11 +312,14 @@ void Mover::Work::pass_ended() {
     mover_.service_.api().move_waits(
         volume_,
         keeps_up ? "it is written to as fast as it is copied: limit its writes for a while" : "");
-    return keeps_up ? give_way() : step_over();
+    // While a move waits for its next turn, the writes undo what its passes have gained.
+    trend_.add_pass(pass_bytes_);
+    return keeps_up && trend_.has_stalled() ? give_way() : step_over();
   }
   SP_PROBE(mover_held_in_vain);
   forget_pass();  // another one first, without holding anything
   passes_ = 0;
+  trend_ = {};
   pauses_ = held_in_vain_++;
   pause(Error(Code::transient, "what was written last could not be copied soon enough"));
 }
