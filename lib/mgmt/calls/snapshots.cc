@@ -376,15 +376,18 @@ void volume_revert(const ContextPtr& context) {
       revert.is<map::RevertVolume>() &&
       ((*volume)->root != (*snapshot)->root || (*volume)->group != (*snapshot)->group);
   const bool keeps = !is_refused && is_unrelated(map, grow.volume, (*snapshot)->id) &&
-                     deletion_of(*context, 0, for_good).is<map::TrashVolume>() &&
-                     (context->careful() || !has_stopped_set(map, **volume));
+                     deletion_of(*context, 0, for_good).is<map::TrashVolume>();
   const auto finish = [grow, grows](Context& reverted) {
     if (grows) return reverted.command_and_confirm(grow);
     reverted.confirm(reverted.map().index,
                      [self = reverted.shared_from_this()] { self->reply_ok(); });
   };
   const auto roll_back = [context, revert, volume = grow.volume, keeps, finish] {
-    if (keeps) return revert_and_keep(*context, volume, revert, finish);
+    const auto row = context->map().volumes.find(volume);
+    const bool takes_writes =
+        row != context->map().volumes.end() && !has_stopped_set(context->map(), row->second);
+    if (keeps && (context->careful() || takes_writes))
+      return revert_and_keep(*context, volume, revert, finish);
     context->command(revert, [context, finish](uint64_t) { finish(*context); });
   };
   when_detached(context, grow.volume, [context, volume = grow.volume, roll_back] {

@@ -4,6 +4,7 @@
 #include "api/fields.h"
 #include "mgmt/audit.h"
 #include "mgmt/gate.h"
+#include "platform/base/client_id.h"
 #include "state_bench.h"
 
 namespace sp::api::test {
@@ -130,6 +131,28 @@ TEST_CASE_FIXTURE(StateBench, "a driver reverts a volume that takes no writes") 
   CHECK(member.row.trash.empty());
   CHECK_EQ(map::parent_of(member.row, map::layer_of(member.row, mine)),
            map::layer_of(member.row, foreign));
+}
+
+TEST_CASE_FIXTURE(StateBench, "a revert keeps the old content if an outage ends while it waits") {
+  careful = false;
+  const VolumeId mine = create("mine", R"("template":"t","size":1073741824)");
+  create("other", R"("template":"t","size":1073741824)");
+  snapshot("other", "foreign");
+  const ClientId command = client_of(1, 2);
+  agree(state::test::service_up(service_of_client(command), 5));
+  agree(state::test::reassign(mine, {command}));
+  for (const DiskId disk : {10, 20, 30, 40})
+    agree(map::DiskFailed{.disk = disk, .start_id = disk / 10U, .why = "broken"});
+  const auto answer = start("POST", "VolumeRevert/mine", R"({"toSnapshot":"foreign"})");
+  settle();
+  REQUIRE_FALSE(answer->has_value());
+  for (const DiskId disk : {10, 20, 30, 40})
+    agree(map::DiskReturned{member.row.disks.at(disk), disk / 10U});
+  complete_recoveries();
+  agree(state::test::reassign(mine, {}, {command}, true));
+  api->map_changed();
+  REQUIRE(world.run_until([&] { return answer->has_value(); }, std::chrono::seconds(10)));
+  CHECK_EQ(member.row.trash.size(), 1);
 }
 
 TEST_CASE_FIXTURE(StateBench, "the id of a snapshot in the trash does not delete a copy of it") {
