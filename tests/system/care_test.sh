@@ -191,8 +191,14 @@ dated() { sp-snap list --json | jq -r '.. | select(.targetDeleteDate? and .tags[
 same "$(dated | wc -l)" 2 "snapshots of the point before the revert"
 expect 2 sp-snap keep "$(dated | head -n 1)" --bind
 same "$(dated | wc -l)" 2 "dated snapshots after a keep that was refused"
-sp-snap keep "$(dated | head -n 1)" >/dev/null
+mapfile -t both < <(dated)
+sp-snap keep "${both[0]}" >/dev/null
 same "$(dated)" "" "dated snapshots of a kept point"
+sp-snap clone "${both[0]}" child >/dev/null
+sp-snap keep "${both[0]}" --bind >/dev/null
+sp-snap keep "${both[1]}" >/dev/null
+same "$(sp-snap show "${both[0]}" --json | jq -c '[.. | .bound? | booleans]')" '[false]' "the binding of another disk of a kept point"
+sp-volume delete child --yes >/dev/null
 old=$(sp-snap list --json | jq -r 'first(.. | select(.tags?["vc-entity"] == "vmid:6") | .tags["vc-slot"])')
 sp-volume delete n --yes >/dev/null
 expect 0 sp-vcctl revert vmid=7 "$old" --yes

@@ -211,14 +211,16 @@ void await_run(const ContextPtr& context, const std::shared_ptr<Holding>& holdin
 void hold_from(const ContextPtr& context, const std::shared_ptr<Holding>& holding, size_t index) {
   if (index == holding->snapshots.size()) return await_run(context, holding);
   const VolumeId id = holding->snapshots[index];
-  const auto tag = [context, holding, index, id](uint64_t) {
-    map::UpdateVolume update{.volume = id};
-    update.tags[care::tag::hold] = holding->tag;
-    context->command(update, [=](uint64_t) { hold_from(context, holding, index + 1); });
-  };
-  const auto lineage = context->map().lineages.find(id);
-  if (lineage == context->map().lineages.end() || lineage->second.delete_at_s == 0) return tag(0);
-  context->command(map::UpdateSnapshot{id, 0}, tag);
+  map::UpdateVolume update{.volume = id};
+  update.tags[care::tag::hold] = holding->tag;
+  // The hold comes first: retention may delete a point that has neither hold nor date.
+  context->command(update, [context, holding, index, id](uint64_t) {
+    const auto next = [=](uint64_t) { hold_from(context, holding, index + 1); };
+    const auto lineage = context->map().lineages.find(id);
+    if (lineage == context->map().lineages.end() || lineage->second.delete_at_s == 0)
+      return next(0);
+    context->command(map::UpdateSnapshot{id, 0}, next);
+  });
 }
 
 Result<Holding> read_holding(Context& context) {

@@ -20,7 +20,7 @@ std::string call_of(const char* call, const std::string& name) {
 Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
   remote.turn_to_owner(snapshot);
   SP_TRY(const api::Value rows,
-         remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate"}));
+         remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate", "bound"}));
   const auto is_of_point = [&snapshot](const api::Value& row) {
     return std::ranges::all_of(
         std::array{care::tag::entity, care::tag::slot, care::tag::time, care::tag::from},
@@ -28,8 +28,11 @@ Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
           return row["tags"][tag].text_or_empty() == snapshot["tags"][tag].text_or_empty();
         });
   };
+  const auto expires = [](const api::Value& row) {
+    return !row["targetDeleteDate"].is_null() || row["bound"].boolean_or_false();
+  };
   for (const api::Value& row : rows.elements())
-    if (!row["targetDeleteDate"].is_null() && is_of_point(row) &&
+    if (expires(row) && is_of_point(row) &&
         row["globalId"].text_or_empty() != snapshot["globalId"].text_or_empty())
       SP_CHECK(checked(remote.post("SnapshotUpdate/~" + row["globalId"].text_or_empty(),
                                    R"({"deleteAfter":0})")));

@@ -263,10 +263,11 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
     SP_TRY(const Chosen chosen, choose(cluster, v));
     for (const care::Row& snapshot : chosen.point->snapshots) {
       if (v.dry_run) break;
+      // The hold comes first: retention may delete a point that has neither hold nor date.
+      SP_CHECK(cluster.change(keeper::tag_snapshot(snapshot, {{care::tag::hold, value}})));
       if (!value.empty())  // also ends a binding to its volume
         SP_CHECK(cluster.change(
             keeper::post("SnapshotUpdate/~" + snapshot.global_id, R"({"deleteAfter":0})")));
-      SP_CHECK(cluster.change(keeper::tag_snapshot(snapshot, {{care::tag::hold, value}})));
     }
     tell(cluster, v, chosen,
          {value.empty() ? "released" : "held", chosen.point->time_s, chosen.point->slot});
