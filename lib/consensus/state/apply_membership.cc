@@ -34,12 +34,11 @@ void choose_mgmt(Draft& draft) {
   if (chosen != active) draft.edit_cluster().active_mgmt = chosen;
 }
 
-// Marks as down all disks that are up and for which `concerned` holds, and tells the sets.
-template <class F>
-void take_disks_down(Draft& draft, F concerned) {
+// Marks as down those of the disks that are up, and tells the sets.
+void take_disks_down(Draft& draft, const std::set<DiskId>& disks) {
   std::set<DiskId> gone;
-  for (const auto& [id, disk] : draft.map().disks)
-    if (disk.up && concerned(disk)) gone.insert(id);
+  for (const DiskId id : disks)
+    if (const Disk* const disk = draft.find<Disk>(id); disk != nullptr && disk->up) gone.insert(id);
   for (const DiskId id : gone) draft.edit<Disk>(id).up = false;
   disks_went_down(draft, gone);
 }
@@ -146,18 +145,17 @@ Status check_service(const Draft& draft, const Service& service) {
 Status update_disks(Draft& draft, const ServiceUp& command) {
   const ServiceId id = command.service.id;
   const FaultSets before = fault_sets_of(draft, command.disks);
-  std::set<DiskId> named, entered;
+  std::set<DiskId> unnamed = draft.disks_of(id), entered;
   for (const Disk& disk : command.disks) {
-    named.insert(disk.id);
+    unnamed.erase(disk.id);
     const Disk* row = draft.find<Disk>(disk.id);
     const bool same = row != nullptr && row->uuid == disk.uuid && row->server == id;
     if ((same && (row->up || !row->failure.empty())) || !may_stand_for(draft.map(), id, disk))
       continue;
-    take_disks_down(draft, [&disk](const Disk& other) { return other.id == disk.id; });
+    take_disks_down(draft, {disk.id});
     if (enter_disk(draft, id, disk)) entered.insert(disk.id);
   }
-  take_disks_down(draft,
-                  [&](const Disk& disk) { return disk.server == id && !named.contains(disk.id); });
+  take_disks_down(draft, unnamed);
   disks_came_up(draft, entered);
   place_moved_disks(draft, before);
   return {};
@@ -173,9 +171,7 @@ Status check_reporter(const Draft& draft, DiskId disk, ServiceId server, uint64_
   return {};
 }
 
-void take_disk_down(Draft& draft, DiskId id) {
-  take_disks_down(draft, [id](const Disk& disk) { return disk.id == id; });
-}
+void take_disk_down(Draft& draft, DiskId id) { take_disks_down(draft, {id}); }
 
 Status apply_one(Draft& draft, const NodeUp& command) {
   if (draft.find<Node>(command.node) == nullptr) return no_node(command.node);
@@ -190,7 +186,10 @@ Status apply_one(Draft& draft, const NodeDown& command) {
   for (const auto& [id, service] : draft.map().services)
     if (id.node == command.node && service.up) gone.push_back(id);
   for (const ServiceId id : gone) draft.edit<Service>(id).up = false;
-  take_disks_down(draft, [&command](const Disk& disk) { return disk.server.node == command.node; });
+  std::set<DiskId> disks;
+  for (const auto& [id, disk] : draft.map().disks)
+    if (disk.server.node == command.node) disks.insert(id);
+  take_disks_down(draft, disks);
   choose_mgmt(draft);
   place_targets(draft);
   return {};
@@ -234,15 +233,14 @@ Status apply_one(Draft& draft, const ServiceUp& command) {
     else
       disks.push_back(disk);
   }
-  take_disks_down(draft,
-                  [&](const Disk& disk) { return disk.server == id || held.contains(disk.id); });
-  std::set<DiskId> failed_before;
-  for (const auto& [disk_id, disk] : draft.map().disks) {
-    const DiskCare* care = draft.find<DiskCare>(disk_id);
+  const std::set<DiskId> held_before = draft.disks_of(id);
+  held.insert(held_before.begin(), held_before.end());
+  take_disks_down(draft, held);
+  for (const DiskId disk : held_before) {
+    const DiskCare* care = draft.find<DiskCare>(disk);
     const bool is_out = care != nullptr && care->trial != Trial::none;
-    if (disk.server == id && !disk.failure.empty() && !is_out) failed_before.insert(disk_id);
+    if (!draft.find<Disk>(disk)->failure.empty() && !is_out) draft.edit<Disk>(disk).failure.clear();
   }
-  for (const DiskId disk : failed_before) draft.edit<Disk>(disk).failure.clear();
   const FaultSets before = fault_sets_of(draft, disks);
   std::set<DiskId> entered;
   for (const Disk& disk : disks)
@@ -259,7 +257,7 @@ Status apply_one(Draft& draft, const ServiceDown& command) {
   if (known == nullptr) return Error(Code::not_found, text(command.service) + " is not known");
   if (!known->up || known->start_id != command.start_id) return {};
   draft.edit<Service>(command.service).up = false;
-  take_disks_down(draft, [&command](const Disk& disk) { return disk.server == command.service; });
+  take_disks_down(draft, draft.disks_of(command.service));
   choose_mgmt(draft);
   place_targets(draft);
   return {};

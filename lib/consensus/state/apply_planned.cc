@@ -47,9 +47,8 @@ Status place_drained(Draft& draft, DiskId disk) {
 void forget_idle_servers(Draft& draft) {
   std::set<ServiceId> idle;
   for (const auto& [id, service] : draft.map().services)
-    if (id.kind == ServiceKind::server && !service.up) idle.insert(id);
-  if (idle.empty()) return;
-  for (const auto& [id, disk] : draft.map().disks) idle.erase(disk.server);
+    if (id.kind == ServiceKind::server && !service.up && draft.disks_of(id).empty())
+      idle.insert(id);
   for (const ServiceId id : idle) draft.erase<Service>(id);
 }
 

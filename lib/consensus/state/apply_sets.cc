@@ -8,6 +8,7 @@
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
+#include "consensus/state/disk_index.h"
 #include "consensus/state/place.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -24,21 +25,11 @@ DiskUp up_in(const Draft& draft) {
   };
 }
 
-bool mentions(const DiskSet& set, DiskId disk) {
-  const auto has = [disk](const std::vector<DiskId>& list) {
-    return std::find(list.begin(), list.end(), disk) != list.end();
-  };
-  return has(set.base) || has(set.target) || has(set.recovering);
-}
-
 template <class Event>
 void tell_sets(Draft& draft, const std::set<DiskId>& disks, Event event) {
-  if (disks.empty()) return;
   std::vector<DiskSet> changed;
-  for (const auto& [id, set] : draft.map().sets) {
-    const auto is_mentioned = [&row = set](DiskId disk) { return mentions(row, disk); };
-    if (std::ranges::none_of(disks, is_mentioned)) continue;  // most: they are not even copied
-    SetEvent last{set, false};
+  for (const DiskSet* const set : draft.sets_on(disks)) {
+    SetEvent last{*set, false};
     bool any = false;
     for (const DiskId disk : disks) {
       if (!mentions(last.set, disk)) continue;
@@ -132,11 +123,10 @@ std::string replace_disk(Draft& draft, DiskId disk) {
   std::vector<DiskSet> changed;
   std::optional<SetId> lost;
   uint32_t lost_count = 0;
-  for (const auto& [id, set] : draft.map().sets) {
-    if (!mentions(set, disk)) continue;
-    SetEvent event = replaced(set, disk, up);
+  for (const DiskSet* const set : draft.sets_on({disk})) {
+    SetEvent event = replaced(*set, disk, up);
     if (std::find(event.set.base.begin(), event.set.base.end(), disk) != event.set.base.end()) {
-      if (lost_count++ == 0) lost = id;
+      if (lost_count++ == 0) lost = set->id;
     } else if (event.changed) {
       changed.push_back(std::move(event.set));
     }

@@ -1,5 +1,9 @@
 #include "consensus/state/draft.h"
 
+#include <algorithm>
+
+#include "consensus/state/disk_index.h"
+
 namespace sp::state {
 
 std::vector<map::Attachment> Draft::attachments_at(ClientId client) const {
@@ -17,6 +21,43 @@ std::vector<map::Attachment> Draft::attachments_at(ClientId client) const {
     if (key.second == client) volumes.insert(key.first);
   for (const VolumeId volume : volumes)
     if (const map::Attachment* const row = map_.attachment(volume, client)) rows.push_back(*row);
+  return rows;
+}
+
+std::set<DiskId> Draft::disks_of(ServiceId server) const {
+  std::set<DiskId> disks;
+  if (disks_ == nullptr) {
+    for (const auto& [id, row] : map_.disks)
+      if (row.server == server) disks.insert(id);
+    return disks;
+  }
+  disks = disks_->disks_of(server);
+  for (const auto& [id, old] : before<map::Disk>()) {
+    if (const map::Disk* const row = find<map::Disk>(id); row != nullptr && row->server == server)
+      disks.insert(id);
+    else
+      disks.erase(id);
+  }
+  return disks;
+}
+
+std::vector<const map::DiskSet*> Draft::sets_on(const std::set<DiskId>& disks) const {
+  std::vector<const map::DiskSet*> rows;
+  if (disks.empty()) return rows;
+  const auto add_if_on_disks = [&](const map::DiskSet& row) {
+    if (std::ranges::any_of(disks, [&](DiskId disk) { return mentions(row, disk); }))
+      rows.push_back(&row);
+  };
+  if (disks_ == nullptr) {
+    for (const auto& [id, row] : map_.sets) add_if_on_disks(row);
+    return rows;
+  }
+  std::set<SetId> ids;
+  for (const auto& [id, old] : before<map::DiskSet>()) ids.insert(ids.end(), id);
+  for (const DiskId disk : disks)
+    for (const SetId id : disks_->sets_on(disk)) ids.insert(id);
+  for (const SetId id : ids)
+    if (const map::DiskSet* const row = find<map::DiskSet>(id)) add_if_on_disks(*row);
   return rows;
 }
 

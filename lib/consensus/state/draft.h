@@ -15,14 +15,17 @@
 
 namespace sp::state {
 
+class DiskIndex;
+
 class Draft {
  public:
   using VolumeNames = std::map<std::string, VolumeId, std::less<>>;
   using Attached = std::set<std::pair<ClientId, VolumeId>>;  // the keys of all attachments
 
-  // Both indexes are of the map before the command. Without `attached` the table is searched.
-  Draft(map::Map& map, const VolumeNames& names, const Attached* attached = nullptr)
-      : map_(map), names_(names), attached_(attached) {}
+  // The indexes are of the map before the command. Where one is null, the table is searched.
+  Draft(map::Map& map, const VolumeNames& names, const Attached* attached = nullptr,
+        const DiskIndex* disks = nullptr)
+      : map_(map), names_(names), attached_(attached), disks_(disks) {}
 
   const map::Map& map() const { return map_; }
   // The volume of this name before the command, or 0. (Map::find_volume looks through all of them.)
@@ -33,6 +36,10 @@ class Draft {
 
   // The attachments that a client has at this moment, by volume.
   std::vector<map::Attachment> attachments_at(ClientId client) const;
+  // The disks that a server has at this moment, up or down.
+  std::set<DiskId> disks_of(ServiceId server) const;
+  // The disk sets that mention one of these disks at this moment, by id.
+  std::vector<const map::DiskSet*> sets_on(const std::set<DiskId>& disks) const;
 
   template <class Row>
   const Row* find(const typename map::Rows<Row>::Key& key) const {
@@ -111,6 +118,7 @@ class Draft {
   map::Map& map_;
   const VolumeNames& names_;
   const Attached* attached_;
+  const DiskIndex* disks_;
   std::optional<map::Cluster> cluster_;
   RowsBefore before_;
 };
