@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "platform/base/checksum.h"
+#include "platform/base/flat_map.h"
 #include "storage/serve/admission.h"
 #include "storage/serve/context.h"
 #include "storage/serve/detours.h"
@@ -83,8 +85,10 @@ class ServerImpl final : public Server {
   void note_concern(const map::Change& change, Concerns& concerns);
   void update_peers();
   void update_peer(ServiceId server);
-  void count_other_servers();
+  ServiceId note_server_of(DiskId disk, ServiceId server);
+  bool update_own_disks();
   void update_all_sets();
+  void update_held_sets();
   void update_led_sets();
   void update_group(GroupId group);
   void check_sets_by_scan() const;
@@ -153,16 +157,21 @@ class ServerImpl final : public Server {
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
       attachments_;               // as last seen: generation, and whether losing it fences
   uint32_t generation_seen_ = 0;  // newest attachment generation given out, by the last map
-  std::map<SetId, std::shared_ptr<Fences>> fences_;
+  struct SetHash {
+    size_t operator()(SetId set) const { return mix64(set.packed()); }
+  };
+  FlatMap<SetId, std::shared_ptr<Fences>, SetHash> fences_;
   uint32_t ticks_ = 0;
   SetId ticked_first_;
   std::set<std::pair<DiskId, VolumeId>> removing_volumes_;
   std::set<std::pair<DiskId, VolumeId>> held_removals_;  // wait for the copy of the state
   std::vector<VolumeId> deleted_;                        // volumes and layers, since the last sweep
   std::set<SetId> led_;                                  // whose primary the map has here
+  std::set<SetId> held_;                                 // of which the map has a copy here
   // As of the last map, to tell which changes concern all sets.
   map::Cluster cluster_seen_;
   std::map<DiskId, ServiceId> servers_seen_;
+  std::map<ServiceId, uint32_t> disk_counts_;  // of the other servers that have a disk
   std::map<GroupId, uint8_t> min_copies_seen_;
   std::set<DiskId> own_disks_;  // that the map has at this server
   std::set<std::pair<DiskId, SetId>> removing_sets_;

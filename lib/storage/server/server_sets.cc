@@ -13,9 +13,9 @@ namespace sp::server {
 
 // What some changes of the map ask of this server.
 struct ServerImpl::Concerns {
-  bool addresses = false, fences = false, layers = false, disks_moved = false;
+  bool addresses = false, fences = false, layers = false;
   bool led_sets = false;  // their primaries may wait for any disk or server
-  bool all_sets = false;  // other disks may be ours than before
+  bool own_rows = false;  // of this server or its disks
   std::set<ServiceId> peers;
   std::set<GroupId> groups;  // whose sets may decide by another rule
   std::vector<SetId> sets;
@@ -32,7 +32,7 @@ void ServerImpl::note_concern(const map::Change& change, Concerns& concerns) {
       if (const auto id = map::decode_value<ServiceId>(change.key);
           id && id->kind == ServiceKind::server) {
         concerns.led_sets = true;
-        concerns.all_sets |= *id == self;
+        concerns.own_rows |= *id == self;
         concerns.peers.insert(*id);
       }
       break;
@@ -40,10 +40,9 @@ void ServerImpl::note_concern(const map::Change& change, Concerns& concerns) {
       if (const auto id = map::decode_value<DiskId>(change.key)) {
         const auto row = map.disks.find(*id);
         const ServiceId now = row == map.disks.end() ? ServiceId{} : row->second.server;
-        const ServiceId before = std::exchange(servers_seen_[*id], now);
+        const ServiceId before = note_server_of(*id, now);
         concerns.led_sets = true;
-        concerns.all_sets |= before == self || now == self;
-        concerns.disks_moved |= before != now;
+        concerns.own_rows |= before == self || now == self;
       }
       break;
     case map::Table::group:
@@ -89,20 +88,24 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   if (knows_nothing) {
     cluster_seen_ = map.cluster;
     servers_seen_.clear();
-    for (const auto& [id, disk] : map.disks) servers_seen_.emplace(id, disk.server);
+    disk_counts_.clear();
+    for (const auto& [id, disk] : map.disks) note_server_of(id, disk.server);
     min_copies_seen_.clear();
     for (const auto& [id, group] : map.groups) min_copies_seen_.emplace(id, group.min_copies);
     for (auto& [set, known] : fences_) known->lost_track();
   }
-  for (const GroupId group : concerns.groups)
-    for (auto at = fences_.lower_bound({group, 0}); at != fences_.end() && at->first.group == group;
-         ++at)
-      at->second->lost_track();
+  if (!concerns.groups.empty())
+    for (const auto& [set, known] : fences_)
+      if (concerns.groups.contains(set.group)) known->lost_track();
   if (knows_nothing || concerns.addresses) context_.links.networks().follow(map);
   if (knows_nothing) update_peers();
   for (const ServiceId server : concerns.peers) update_peer(server);
-  if (knows_nothing || concerns.disks_moved) count_other_servers();
-  if (knows_nothing || concerns.all_sets) update_all_sets();
+  context_.other_servers = static_cast<uint32_t>(disk_counts_.size());
+  const bool has_other_disks = (knows_nothing || concerns.own_rows) && update_own_disks();
+  if (knows_nothing || has_other_disks)
+    update_all_sets();
+  else if (concerns.own_rows)
+    update_held_sets();
   for (const SetId set : concerns.sets) update_set(set);
   for (const GroupId group : concerns.groups) update_group(group);
   if (concerns.led_sets) update_led_sets();
@@ -114,18 +117,28 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   take_candidates();
 }
 
-void ServerImpl::update_all_sets() {
-  own_disks_.clear();
+// Returns whether they have changed.
+bool ServerImpl::update_own_disks() {
+  const std::set<DiskId> before = std::exchange(own_disks_, {});
   if (context_.map().services.contains(options_.self.service))
     for (const auto& [disk, server] : servers_seen_)
       if (server == options_.self.service) own_disks_.insert(disk);
+  return own_disks_ != before;
+}
+
+void ServerImpl::update_all_sets() {
   std::vector<SetId> gone;
   for (const auto& [set, primary] : primaries_) {
     if (context_.row(set) == nullptr) gone.push_back(set);
   }
   for (const SetId set : gone) update_set(set);
   led_.clear();
+  held_.clear();
   for (const auto& [set, row] : context_.map().sets) update_set(set);
+}
+
+void ServerImpl::update_held_sets() {
+  for (const SetId set : std::vector(held_.begin(), held_.end())) update_set(set);
 }
 
 // Of any other set update_set() asks only its row, its group's rule, and which disks are ours.
@@ -146,13 +159,17 @@ void ServerImpl::check_sets_by_scan() const {
     const map::Service* const server = context_.map().server_of(disk);
     return server != nullptr && server->id == options_.self.service;
   };
-  std::set<SetId> led;
+  std::set<SetId> led, held;
   for (const auto& [set, row] : context_.map().sets) {
     if (!row.acting.empty() && ours(row.acting.front())) led.insert(set);
     SP_ASSERT(fences_.at(set)->is_here() ==
               (std::ranges::any_of(row.base, ours) || std::ranges::any_of(row.recovering, ours)));
+    if (fences_.at(set)->is_here()) held.insert(set);
   }
-  SP_ASSERT(led == led_);
+  std::set<ServiceId> others;
+  for (const auto& [id, disk] : context_.map().disks)
+    if (disk.server != options_.self.service) others.insert(disk.server);
+  SP_ASSERT(led == led_ && held == held_ && others.size() == context_.other_servers);
 }
 
 // From the return on no write of an attachment that is gone is taken, and none that was taken is
@@ -289,12 +306,15 @@ void ServerImpl::update_peer(ServiceId server) {
   context_.peers.set_address(server, row->second.address, row->second.start_id);
 }
 
-void ServerImpl::count_other_servers() {
-  std::set<ServiceId> others;
-  for (const auto& [id, disk] : context_.map().disks) {
-    if (disk.server != options_.self.service) others.insert(disk.server);
-  }
-  context_.other_servers = static_cast<uint32_t>(others.size());
+// `server` is empty if the disk was forgotten. Returns where the disk was before.
+ServiceId ServerImpl::note_server_of(DiskId disk, ServiceId server) {
+  const auto is_other = [this](ServiceId id) {
+    return id != ServiceId{} && id != options_.self.service;
+  };
+  const ServiceId before = std::exchange(servers_seen_[disk], server);
+  if (is_other(server)) ++disk_counts_[server];
+  if (is_other(before) && --disk_counts_.at(before) == 0) disk_counts_.erase(before);
+  return before;
 }
 
 // Only the primary waits for that (Primary::waits_for_state).
@@ -318,6 +338,10 @@ void ServerImpl::update_set(SetId set) {
     const bool here =
         std::ranges::any_of(row->base, ours) || std::ranges::any_of(row->recovering, ours);
     fences_of(set).follow(context_.map(), *row, min_copies, here);
+    if (here)
+      held_.insert(set);
+    else
+      held_.erase(set);
     if (!row->activated) store_epoch(*row);
   }
   if (found != primaries_.end()) {
@@ -335,6 +359,7 @@ void ServerImpl::update_set(SetId set) {
   if (row == nullptr) {
     operations_.erase(set);
     fences_.erase(set);
+    held_.erase(set);
     return;
   }
   const DiskId first = row->acting.empty() ? DiskId{0} : row->acting.front();
