@@ -55,6 +55,7 @@ void Leader::end() {
   in_round_.clear();
   round_tag_ = round_index_ = 0;
   round_timer_.cancel();
+  confirm_pause_.cancel();
   taken_.clear();
   proposed_.clear();
   departing_.clear();

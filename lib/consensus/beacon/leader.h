@@ -184,7 +184,8 @@ class Leader {
   std::map<ServiceId, io::Instant> lease_end_;
   std::map<ServiceId, uint64_t> fence_floor_;
   uint64_t confirmed_ = 0;
-  ServiceId awaited_;  // whose report has kept confirmed_ from rising last
+  io::Timer confirm_pause_{host_.reactor};  // confirmed_ does not rise while it is armed
+  ServiceId awaited_;                       // whose report has kept confirmed_ from rising last
   std::map<VolumeId, CutWatch> cuts_;
   std::map<GroupId, GroupWatch> groups_;
   // Reports made under an older map than a floor say nothing.

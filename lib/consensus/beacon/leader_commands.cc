@@ -2,6 +2,7 @@
 // complains.
 #include <algorithm>
 
+#include "cluster/map/field_codec.h"
 #include "cluster/map/node_roles.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/system_buckets.h"
@@ -185,7 +186,7 @@ Leader::Verdict Leader::admit(Held& held) {
   proposed.first = held.from;
   proposed.second = held.forward;
   proposed.second.command.clear();
-  consensus_.submit(raft::Propose{tag, encode(envelope)});
+  consensus_.submit(raft::Propose{tag, encode(envelope), envelope.origin});
   return Verdict::proposed;
 }
 
@@ -294,9 +295,7 @@ void Leader::note_primaries(uint64_t index, const std::vector<map::Change>& chan
   const map::Map& map = consensus_.state().map();
   for (const map::Change& change : changes) {
     if (change.table != map::Table::set || !change.row) continue;
-    map::Map row;
-    if (!map::apply(row, change) || row.sets.empty()) continue;
-    const map::DiskSet& set = row.sets.begin()->second;
+    const map::DiskSet& set = map.sets.at(*map::decode_value<SetId>(change.key));
     const map::Service* now = map.server_of(set.acting.front());
     const Holder holder{set.acting.front(), now != nullptr ? now->id : ServiceId{}};
     const Holder before = std::exchange(primaries_[set.id], holder);

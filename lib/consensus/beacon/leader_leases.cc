@@ -16,6 +16,9 @@ constexpr size_t asking_max = 4096;  // more than nodes may ask while a lease la
 // Between rounds, for each node of the cluster, where that is longer than
 // limits::lease_round_interval: a round costs the leader two messages for each node.
 constexpr auto round_interval_of_node = std::chrono::microseconds(600);
+// Between two rises of the confirmed index, for each lease: a rise costs the leader a look at each
+// lease, and a message to each node.
+constexpr auto confirm_interval_of_lease = std::chrono::microseconds(30);
 
 // Servers, and sp-nfs, which answers from a cache: a confirmed map is in force at all of them that
 // have a lease.
@@ -167,7 +170,7 @@ uint64_t Leader::fenced_index(ServiceId id) const {
 // here, so the search begins with the service that has stopped it last: mostly it does so again.
 void Leader::raise_confirmed() {
   const map::Map& map = consensus_.state().map();
-  if (!in_charge() || map.index <= confirmed_) return;
+  if (!in_charge() || map.index <= confirmed_ || confirm_pause_.armed()) return;
   const io::Instant now = host_.clock.now();
   uint64_t least = map.index;
   auto at = lease_end_.lower_bound(awaited_);
@@ -182,6 +185,8 @@ void Leader::raise_confirmed() {
     return;
   }
   confirmed_ = least;
+  confirm_pause_.arm(confirm_interval_of_lease * std::ssize(lease_end_),
+                     [this] { raise_confirmed(); });
   for (const auto& [node, watch] : nodes_) {
     events_.send(node,
                  {MessageType::node_confirmed, 0, encode(wire::NodeConfirmed{confirmed_}), {}});

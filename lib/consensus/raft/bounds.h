@@ -12,6 +12,8 @@ struct Bounds {
   uint32_t uncommitted_entries_max = limits::raft_uncommitted_entries_max;
   uint32_t apply_ahead_max = limits::raft_apply_ahead_max;
   uint32_t snapshot_chunk_bytes = limits::raft_snapshot_chunk_bytes;
+  // With more followers than this, the news of a commit waits a moment for an append to carry it.
+  uint32_t followers_told_at_once_max = 8;
 };
 
 }  // namespace sp::raft

@@ -10,6 +10,7 @@ namespace sp::raft {
 void Raft::handle(Tick&&) {
   if (role_ == Role::leader) {
     check_quorum();
+    if (role_ == Role::leader && now_ns_ >= commit_news_due_ns_) tell_commit(true);
     if (role_ == Role::leader && now_ns_ >= heartbeat_due_ns_) start_round();
     if (role_ == Role::leader && moving_ && now_ns_ >= moving_->deadline_ns)
       end_transfer("the successor did not take over in time");
@@ -107,6 +108,7 @@ void Raft::count_vote(NodeId node) {
 }
 
 void Raft::become_leader() {
+  commit_news_due_ns_ = INT64_MAX;
   SP_ASSERT(role_ == Role::candidate);
   SP_ASSERT_OP(hard_.vote, ==, options_.self);
   SP_ASSERT_OP(hard_state_ticket_, <=, persisted_ticket_);

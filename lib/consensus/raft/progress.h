@@ -17,6 +17,7 @@ struct Progress {
   Index match = 0;  // durable there and equal to ours, up to here
   Index next = 1;   // the next entry to send
   Index sent_commit = 0;
+  Index proposed = 0;           // its newest proposal, for whose commit it waits
   std::deque<Index> in_flight;  // last index of each append not yet answered (replicate)
   bool probe_sent = false;      // waiting for an answer (probe)
   uint64_t sent_round = 0;      // the round that was current at the last append or chunk

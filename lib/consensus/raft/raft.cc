@@ -96,6 +96,8 @@ void Raft::handle(Propose&& event) {
     return refuse(event.tag, Code::transient,
                   "too many commands wait for a majority; ask again later");
   const Index index = append_own(EntryKind::command, std::move(event.command));
+  if (const auto origin = progress_.find(event.origin); origin != progress_.end())
+    origin->second.proposed = index;
   out_.answers.push_back(
       {event.tag, Answer::Outcome::accepted, index, hard_.term, options_.self, std::nullopt});
 }
@@ -223,7 +225,8 @@ void Raft::hand_out_committed() {
 int64_t Raft::deadline_ns() const {
   if (role_ == Role::stopped) return INT64_MAX;
   if (role_ == Role::leader)
-    return moving_ ? std::min(heartbeat_due_ns_, moving_->deadline_ns) : heartbeat_due_ns_;
+    return std::min(
+        {heartbeat_due_ns_, commit_news_due_ns_, moving_ ? moving_->deadline_ns : INT64_MAX});
   return may_campaign() || leader_ != 0 ? election_deadline_ns_ : INT64_MAX;
 }
 

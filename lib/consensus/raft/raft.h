@@ -61,6 +61,7 @@ struct Receive {
 struct Propose {
   uint64_t tag = 0;
   std::vector<std::byte> command;
+  NodeId origin = 0;  // this member learns of the commit without delay
 };
 struct ChangeMembers {
   uint64_t tag = 0;
@@ -253,6 +254,7 @@ class Raft {
   void start_round();
   void update_round();
   void update_commit();
+  void tell_commit(bool to_all);
   void commit_to(Index index);
   void check_quorum();
   void answer_barriers();
@@ -307,6 +309,7 @@ class Raft {
   Index term_start_ = 0;  // index of the no-op that opened the leader's term
   int64_t leases_before_end_ns_ = 0;
   int64_t heartbeat_due_ns_ = 0;
+  int64_t commit_news_due_ns_ = INT64_MAX;  // for the followers that lack the newest commit
   uint64_t round_ = 0;
   std::deque<Round> rounds_;  // from the newest confirmed one on
   uint64_t confirmed_round_ = 0;

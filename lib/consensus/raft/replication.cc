@@ -13,6 +13,7 @@ namespace sp::raft {
 template <class Value>
 Value Raft::quorum_value(Value own, Value (*of)(const Progress&)) const {
   std::vector<Value> values;
+  values.reserve(config().members.size());
   for (const Member& member : config().members) {
     if (!member.voter) continue;
     if (member.node == options_.self && member.log_id == options_.log_id) {
@@ -116,7 +117,7 @@ void Raft::on_append_answer(const Message& m) {
     p->state = Progress::State::replicate;
   }
   p->next = std::max(p->next, p->match + 1);
-  update_commit();
+  if (p->match > commit_) update_commit();
   if (role_ != Role::leader) return;
   send_more(m.from, *p);
   drive_transfer();
@@ -140,7 +141,7 @@ void Raft::on_heartbeat_answer(const Message& m) {
   if (p == nullptr || m.refused || m.round > round_) return;
   watch_abstainer(m, *p);
   p->answered_round = std::max(p->answered_round, m.round);
-  update_round();
+  if (p->answered_round > confirmed_round_) update_round();
   p->probe_sent = false;
   if (p->sent_round + 1 < m.round) {  // what was sent two rounds ago is lost, or as good as lost
     p->chunk_sent = false;
@@ -229,12 +230,21 @@ void Raft::update_commit() {
       log_.term_at(reached) == hard_.term || SP_PLANTED_BUG(raft_old_term_committed_by_counting);
   if (reached <= commit_ || !own_term) return;
   commit_ = reached;
+  const bool is_removed = log_.config_index() <= commit_ && !is_voter();
+  tell_commit(is_removed || progress_.size() <= options_.followers_told_at_once_max);
+  if (is_removed) become_follower(hard_.term, 0);
+}
+
+// An empty append and its answer cost as much as an entry does. So in a busy large group, the delay
+// saves the leader half of its messages.
+void Raft::tell_commit(bool to_all) {
+  constexpr int64_t delay_of_follower_ns = 60'000;
   for (auto& [node, p] : progress_)
     if (p.state == Progress::State::replicate && p.sent_commit < commit_ &&
-        p.next > log_.last_index())
+        p.next > log_.last_index() && (to_all || p.sent_commit < p.proposed))
       send_append(node, p, true);
-  if (log_.config_index() <= commit_ && !is_voter())
-    become_follower(hard_.term, 0);  // it has committed its own removal
+  const int64_t due_ns = now_ns_ + delay_of_follower_ns * std::ssize(progress_);
+  commit_news_due_ns_ = to_all ? INT64_MAX : std::min(commit_news_due_ns_, due_ns);
 }
 
 void Raft::commit_to(Index index) {

@@ -67,6 +67,7 @@ void draw_agreement(const Draw& draw, Tuning& tuning) {
   draw.one_of("raft.uncommitted", raft.uncommitted_entries_max, {4u, 16u});
   draw.one_of("raft.apply_ahead", raft.apply_ahead_max, {1u, 3u, 10u});
   draw.one_of("raft.chunk", raft.snapshot_chunk_bytes, {100u, 700u, 4096u});
+  draw.one_of("raft.told_at_once", raft.followers_told_at_once_max, {0u});
   draw.one_of("beacon.commands", tuning.beacon_commands_max, {4u, 32u});
 }
 

@@ -96,6 +96,7 @@ class Run {
     o.seed = dice_.number();
     o.snapshot_chunk_bytes = 7;
     o.append_bytes_max = one_entry_each_ ? 1 : 64;
+    if (o.seed % 2 == 0) o.followers_told_at_once_max = 0;
     return o;
   }
 
