@@ -167,6 +167,7 @@ class BeaconImpl final : public Beacon {
   std::optional<Followed> followed_;
   uint64_t distributed_ = 0;          // the map's index that the sessions have
   std::vector<map::Change> changes_;  // since then
+  std::vector<MapStep> steps_;        // of these
   std::vector<Taken> taken_;
   bool settling_ = false;
   bool stopped_ = false;
@@ -356,12 +357,14 @@ void BeaconImpl::take(const raft::LogEntry& entry, const Envelope* envelope,
       taken_.emplace_back(Taken{{entry.index, entry.term, entry.kind, {}}, std::nullopt, {}});
   if (envelope == nullptr) return;
   changes_.insert(changes_.end(), applied->changes.begin(), applied->changes.end());
+  add_step(host_, steps_, {entry.index, changes_.size()});
   taken.envelope = Envelope{envelope->origin, envelope->origin_start, envelope->number, {}};
   taken.applied.status = applied->status;
 }
 
 void BeaconImpl::restored() {
   changes_.clear();
+  steps_.clear();
   taken_.clear();
   followed_.reset();
   distributed_ = consensus_->state().map().index;
@@ -378,9 +381,10 @@ void BeaconImpl::settled() {
   do {
     const map::Map& map = consensus_->state().map();
     const std::vector<map::Change> changes = std::exchange(changes_, {});
+    const std::vector<MapStep> steps = std::exchange(steps_, {});
     const std::vector<Taken> taken = std::exchange(taken_, {});
     if (map.index != distributed_) {
-      sessions_.changed(map, distributed_, changes);
+      sessions_.changed(map, distributed_, changes, steps);
       hosts_.changed(map, changes);
       distributed_ = map.index;
     }

@@ -278,12 +278,17 @@ void Consensus::compact() {
   const raft::Index applied = state_->applied_index();
   const bool full = log_->frames_used_bytes() > log_->frames_total_bytes() / 4;
   const bool many = applied > base + 2 * uint64_t{options_.log_entries_kept};
+  stays_full_ = stays_full_ && full;
   if (compacting_ || slicing_ || applied <= base || host_.clock.now() < compact_next_) return;
   const bool early = SP_BUGGIFY(consensus_compacts_early, host_) != 0;
   if (!full && !many && !early) return;
   compacting_ = true;
   begin_snapshot();
-  slicing_->through = full || early ? applied : applied - options_.log_entries_kept;
+  // The newest entries spare a node that was down for a moment the transfer of the whole state.
+  const bool keeps_none = early || stays_full_ || log_fills_up();
+  const uint64_t kept = std::min<uint64_t>(options_.log_entries_kept, (applied - base) / 2);
+  slicing_->through = keeps_none ? applied : applied - kept;
+  stays_full_ = full;
 }
 
 // Without room the log goes on as long as it has some itself: what makes room goes through it.

@@ -129,8 +129,9 @@ class Consensus {
   bool stepping_ = false;
   bool failed_ = false;
   bool compacting_ = false;
-  struct Slicing {         // a snapshot that the State is encoding
-    uint64_t applied = 0;  // the indexes that it is of
+  bool stays_full_ = false;  // the log, although it was compacted for that reason
+  struct Slicing {           // a snapshot that the State is encoding
+    uint64_t applied = 0;    // the indexes that it is of
     raft::Index processed = 0;
     uint64_t bytes_since = 0;            // of the commands that were applied meanwhile
     bool for_follower = false;           // Raft has asked for it

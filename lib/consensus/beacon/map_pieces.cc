@@ -6,6 +6,15 @@
 
 namespace sp::beacon {
 
+void add_step(io::Host& host, std::vector<MapStep>& steps, MapStep command) {
+  constexpr size_t step_changes_max = 512;
+  const size_t before = steps.size() < 2 ? 0 : steps[steps.size() - 2].change_count;
+  if (steps.empty() || command.change_count - before > step_changes_max ||
+      SP_BUGGIFY(beacon_map_in_small_pieces, host) != 0)
+    steps.emplace_back();
+  steps.back() = command;
+}
+
 std::vector<wire::Message> map_pieces(io::Host& host, uint64_t from_index, uint64_t index,
                                       Bytes bytes) {
   const auto type = from_index == 0 ? wire::MessageType::map_full : wire::MessageType::map_delta;

@@ -98,7 +98,7 @@ size_t view_of(const wire::Register& registration) {
   return (registration.with_buckets ? view_buckets : 0) | (with_secrets ? view_secrets : 0);
 }
 
-std::vector<std::byte> changes_in_view(const std::vector<map::Change>& changes, size_t view) {
+std::vector<std::byte> changes_in_view(std::span<const map::Change> changes, size_t view) {
   Writer out;
   for (const map::Change& change : changes) {
     if (map::goes_with_buckets(change.table) && (view & view_buckets) == 0) continue;
@@ -444,10 +444,11 @@ void Sessions::drop_older() {
 }
 
 void Sessions::changed(const map::Map& map, uint64_t from_index,
-                       const std::vector<map::Change>& changes) {
+                       const std::vector<map::Change>& changes, std::span<const MapStep> steps) {
+  SP_ASSERT(!steps.empty() && steps.back().index == map.index);
   take_map(map);
   drop_older();
-  std::map<size_t, std::vector<std::byte>> encoded;  // by view
+  std::map<std::pair<size_t, uint64_t>, std::vector<std::byte>> encoded;  // by view and step
   for (auto& [id, session] : sessions_) {
     if (!session.registration) continue;
     if (session.map_index == 0) {
@@ -461,9 +462,16 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
                   changes_in_view(session.part->follow(map, changes, named_by(session)), 0));
       continue;
     }
-    const auto [bytes, is_new] = encoded.try_emplace(view_of(*session.registration));
-    if (is_new) bytes->second = changes_in_view(changes, bytes->first);
-    send_pieces(id, session, from_index, map.index, bytes->second);
+    const size_t view = view_of(*session.registration);
+    size_t sent = 0;
+    for (const MapStep& step : steps) {
+      const auto [bytes, is_new] = encoded.try_emplace({view, step.index});
+      if (is_new)
+        bytes->second =
+            changes_in_view(std::span(changes).first(step.change_count).subspan(sent), view);
+      send_pieces(id, session, session.map_index, step.index, bytes->second);
+      sent = step.change_count;
+    }
   }
 }
 

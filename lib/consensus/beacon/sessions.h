@@ -19,6 +19,7 @@
 #include "cluster/wire/beacon_messages.h"
 #include "consensus/beacon/client_map.h"
 #include "consensus/beacon/links.h"
+#include "consensus/beacon/map_pieces.h"
 
 namespace sp::beacon {
 
@@ -44,7 +45,8 @@ class Sessions {
   bool has(LinkId id) const { return sessions_.count(id) != 0; }
 
   // From the agreed state.
-  void changed(const map::Map& map, uint64_t from_index, const std::vector<map::Change>& changes);
+  void changed(const map::Map& map, uint64_t from_index, const std::vector<map::Change>& changes,
+               std::span<const MapStep> steps);
   void replaced(const map::Map& map);  // by a snapshot, or at the start
   void reconcile();
   // From the leader.

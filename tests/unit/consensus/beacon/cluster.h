@@ -39,6 +39,7 @@ class Cluster {
     std::string protocol;  // of a target service
     bool fences = true;    // puts each map in force at once
     uint64_t map_changes = 0;
+    std::vector<size_t> change_counts;  // of each delta; 0: a whole map
     std::optional<wire::MapPart> part;
 
     bool leased() const {
@@ -86,7 +87,7 @@ class Cluster {
     const auto database = databases.find(id);
     options.state_path = database != databases.end() ? database->second : ":memory:";
     options.bootstrap = bootstrap;
-    options.log_frames_bytes = 8u << 20;
+    options.log_frames_bytes = log_frames_bytes;
     options.snapshot_bytes = snapshot_bytes;
     options.log_entries_kept = entries_kept;
     options.commands_max = commands_max;
@@ -153,8 +154,9 @@ class Cluster {
     options.part = s.part;
     s.report = {};
     member::Member::Events events;
-    events.map_changed = [&s](const std::vector<map::Change>&) {
+    events.map_changed = [&s](const std::vector<map::Change>& changes) {
       ++s.map_changes;
+      s.change_counts.push_back(changes.size());
       if (s.fences) s.report.fenced_index = s.member->map().index;
     };
     events.make_report = [&s] { return s.report; };
@@ -226,6 +228,7 @@ class Cluster {
   wire::ClusterKey key;
   std::map<NodeId, std::shared_ptr<wire::MemoryKeyStore>> key_stores;  // null: the node has no key
   std::vector<map::Node> rows;
+  uint64_t log_frames_bytes = 8u << 20;
   uint64_t snapshot_bytes = 1u << 20;
   uint32_t entries_kept = 4096;
   std::map<NodeId, Versions> versions;  // of the beacons
