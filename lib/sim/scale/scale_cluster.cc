@@ -111,7 +111,6 @@ void ScaleCluster::start_beacon(Node& node) {
   for (const Node& other : nodes) options.nodes.push_back(other.row);
   options.log_path = fmt::format("/log{}", node.row.id);
   options.snapshot_path = fmt::format("/snapshot{}", node.row.id);
-  options.log_frames_bytes = 32 << 20;
   options.snapshot_bytes = 64 << 20;
   options.bootstrap = node.row.id == 1;
   auto started = beacon::Beacon::start(node.host->host(), std::move(options),

@@ -1,3 +1,5 @@
+#include <sys/prctl.h>
+
 #include <algorithm>
 #include <ctime>
 
@@ -29,10 +31,15 @@ io::Duration time_of_reading() {
 
 TurnMeter::TurnMeter(io::SimWorld& world, bool charges)
     : world_(world), charges_(charges), reading_(time_of_reading()) {
+  // All processes share one heap. A turn must not pay for clearing a huge page that others fill.
+  prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
   world_.watch_turns(this);
 }
 
-TurnMeter::~TurnMeter() { world_.watch_turns(nullptr); }
+TurnMeter::~TurnMeter() {
+  world_.watch_turns(nullptr);
+  prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0);
+}
 
 TurnMeter::Use TurnMeter::of(const io::SimHost& host) const {
   return host.index() < accounts_.size() ? accounts_[host.index()].use : Use{};
