@@ -12,6 +12,7 @@
 #include "platform/base/bytes.h"
 #include "platform/base/ids.h"
 #include "platform/base/limits.h"
+#include "storage/store/prefetch.h"
 #include "storage/store/records.h"
 
 namespace sp::store {
@@ -72,6 +73,11 @@ class Object {
     if (chunk == no_chunk) return no_slot;
     if ((chunk & run_flag) != 0) return (chunk & ~run_flag) + block % chunk_blocks;
     return pool_.at(chunk)[block % chunk_blocks];
+  }
+  void prefetch_slot(uint32_t block) const {
+    const uint32_t chunk = chunks_[block / chunk_blocks];
+    if (chunk != no_chunk && (chunk & run_flag) == 0)
+      prefetch_line(&pool_.at(chunk)[block % chunk_blocks]);
   }
   void set_slot(uint32_t block, uint32_t slot);
   uint32_t blocks_used() const { return blocks_used_; }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "storage/store/prefetch.h"
+
 namespace sp::store {
 
 namespace {
@@ -39,6 +41,14 @@ void KnownOperations::add(const OperationId& id, Version version, uint64_t lsn, 
   }
   keep_newest(kept_max);
   if (!known_.empty()) log({version, lsn});
+}
+
+void KnownOperations::prefetch() const {
+  if (known_.size() < 2 || log_.empty()) return;
+  prefetch_line(&known_.back().version);
+  prefetch_line(&known_[1].version);
+  prefetch_line(&log_.back());
+  prefetch_line(&log_.front());
 }
 
 void KnownOperations::log(Logged logged) {

@@ -20,6 +20,7 @@ class KnownOperations {
  public:
   // Known already: `lsn` is that of a further record. Beyond `kept_max` the lowest versions go.
   void add(const OperationId& id, Version version, uint64_t lsn, size_t kept_max);
+  void prefetch() const;  // the memory that the next add() will touch
   void keep_newest(size_t count);
   void forget_after(Version version);
   void clear();

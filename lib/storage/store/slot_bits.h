@@ -6,6 +6,8 @@
 #include <memory>
 #include <vector>
 
+#include "storage/store/prefetch.h"
+
 namespace sp::store {
 
 class SlotBits {
@@ -18,7 +20,7 @@ class SlotBits {
   bool clear(uint32_t slot) { return change(slot, false); }
   void prefetch(uint32_t slot) const {
     if (const Leaf* const leaf = leaves_[slot / 64 / leaf_words].get())
-      __builtin_prefetch(&leaf->words[slot / 64 % leaf_words], 1);
+      prefetch_line(&leaf->words[slot / 64 % leaf_words]);
   }
   // 64 slots at a time. Bits behind the last slot are clear.
   uint64_t word(size_t index) const {

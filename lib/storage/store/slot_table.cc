@@ -98,8 +98,8 @@ void SlotTable::commit(uint32_t slot, uint64_t lsn) {
 
 void SlotTable::clear(uint32_t slot, uint64_t lsn) {
   SP_ASSERT(owned(slot));
-  // One that is not committed is always here.
-  const Descriptor* const entry = pages_.find(slot);
+  // One that is not committed is always here. The count saves two cache misses for an old block.
+  const Descriptor* const entry = uncommitted_[page_of(slot)] == 0 ? nullptr : pages_.find(slot);
   if (entry == nullptr || !entry->uncommitted()) {
     if (!SP_PLANTED_BUG(store_frees_without_bit)) mark_dirty(owning_page_of(slot), lsn);
   } else {

@@ -149,6 +149,10 @@ void StoreImpl::prepare(const WriteRecord& record, std::span<const uint64_t> crc
     refuse(std::move(done), std::move(error));
     return;
   }
+  // A random write finds none of this in the caches. It arrives while the round is being collected.
+  if (const Object* const object = state_.find(record.object); object && record.block_count != 0)
+    object->prefetch_slot(record.first_block);
+  if (const SetState* const set = state_.find_set(record.set)) set->operations.prefetch();
   operation->record = record;
   operation->crcs.assign(crcs.begin(), record.kind == WriteKind::data ? crcs.end() : crcs.begin());
   operation->data = std::move(data);
