@@ -126,6 +126,13 @@ test_other_paths_and_sites() {
   ! on 1 'journalctl -u sp-grant | grep refused' || fail "a service was denied a file"
 }
 
+move_configuration() { # node, the line of a drop-in that names the new path
+  local folder
+  on "$1" 'mv /etc/sp/sp.toml /etc/sp/own.toml'
+  for folder in /etc/systemd/system/sp-{beacon,serve@,mgmt,block,stat}.service.d; do
+    on "$1" "mkdir -p $folder && printf '[Service]\n%s\n' '$2' >$folder/own.conf"
+  done
+}
 test_upgrade_from() { # package
   step "an upgrade from services that run as root, under a mounted volume"
   local restart node
@@ -136,18 +143,16 @@ test_upgrade_from() { # package
   mount_a_volume
   [ "$(user_of 1 sp-serve@1)" = root ] || fail "$1 is not a package of 0.1.0"
   on 3 'install -D /bin/true /etc/sp/via/tunnel'
-  on 2 'set -e
-    mv /etc/sp/sp.toml /etc/sp/own.toml
-    for unit in sp-beacon sp-serve@ sp-mgmt sp-block sp-stat; do
-      mkdir -p /etc/systemd/system/$unit.service.d
-      printf "[Service]\nEnvironment=SP_CONFIG=/etc/sp/own.toml\n" >/etc/systemd/system/$unit.service.d/own.conf
-    done'
+  move_configuration 2 '  Environment=SP_CONFIG=/etc/sp/own.toml'
+  on 3 'echo SP_CONFIG=/etc/sp/own.toml >/etc/default/sp && touch /etc/default/sp-1'
+  move_configuration 3 EnvironmentFile=/etc/default/sp
+  on 3 'echo EnvironmentFile=/etc/default/sp-%i >>/etc/systemd/system/sp-serve@.service.d/own.conf'
   for node in 1 2 3; do
     install_on "$dir"/packages/sp_*.deb "$node"
     on "$node" "$restart"
     is_healthy 1
-    # From here on the commands of node 2 need the configuration too.
-    [ "$node" != 2 ] || on 2 'cp -p /etc/sp/own.toml /etc/sp/sp.toml'
+    # From here on the commands of the node need the configuration too.
+    [ "$node" = 1 ] || on "$node" 'cp -p /etc/sp/own.toml /etc/sp/sp.toml'
     is_healthy "$node"
     have_their_users "$node"
     data_are_there
