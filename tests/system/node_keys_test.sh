@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # node_keys_test.sh: the procedures of sp-node-keys(7) on real processes with two networks. Under a verifying load, node keys become required and rotate, and
 # a node is confined, revoked and invited again. Then a node loses its key, and the state is rebuilt.
+#   node_keys_test.sh all     also a node that is down during four rotations
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -14,6 +15,46 @@ refused() { # exit code, words of the message, command...
   "${@:3}" >"$dir/refused.log" 2>&1 || code=$?
   [ "$code" -eq "$1" ] || fail "${*:3}: exit code $code"
   grep -qF "$2" "$dir/refused.log" || fail "${*:3}: does not say '$2'"
+}
+
+# Both ends of the TCP connections between node 3 and other nodes: program, network, inode. Other tests use the same addresses.
+sockets_of_node_3() {
+  ss -Htnpe state established | awk -v pids="pid=($(cat "$kept"/run/*.pid | paste -sd'|')|$attach_pid)," '
+    $5 ~ pids && ($3 ~ /\.3:/) != ($4 ~ /\.3:/) && match($0, /ino:[0-9]+/) {
+      split($5, process, "\""); split($3, address, ".")
+      print process[2], address[3], substr($0, RSTART, RLENGTH)
+    }'
+}
+record_sockets() {
+  local kind
+  sockets_of_node_3 >"$dir/sockets"
+  for kind in sp-{beacon,serve}' '{0,1}; do grep -q "^$kind " "$dir/sockets" || return 1; done
+}
+recorded_sockets_are_closed() {
+  local open
+  open=$(sockets_of_node_3) || fail "cannot list the connections"
+  ! grep -xFf "$dir/sockets" <<<"$open" >"$dir/open-sockets.log"
+}
+
+test_long_absence() {
+  local node pid rotations
+  cluster stop 3
+  wait_for 'is_down 3'
+  for _ in 1 2 3 4; do # wire::own_keys_max
+    rotations=()
+    for node in 1 2 4; do
+      sp-node rotate-key "$node" >/dev/null &
+      rotations+=($!)
+    done
+    for pid in "${rotations[@]}"; do wait "$pid"; done
+  done
+  : >"$kept/log/beacon3.log"
+  cluster start 3
+  wait_for 'grep -q "node [12] has no node key that the cluster trusts" "$kept/log/beacon3.log"'
+  is_down 3 || fail "node 3 is up, though it knows no key of its peers"
+  cp "$kept"/state{1,3}/keys/trust
+  healthy
+  load_goes_on
 }
 
 cluster up --nodes 3 --others 1 --disks 1 --size 256M --networks 2 >/dev/null
@@ -45,7 +86,11 @@ sp-node roles node4 client >/dev/null
 refused 8 "node 4 is confined" sp-volume export other - --node 4
 
 refused 5 "needs no ticket" sp-node invite 3
+wait_for record_sockets
+started_ms=$(date +%s%3N)
 sp-node revoke 3 3 >/dev/null
+wait_for recorded_sockets_are_closed
+echo "$name: $(wc -l <"$dir/sockets") sockets were closed $(($(date +%s%3N) - started_ms)) ms after the start of sp-node revoke"
 wait_for 'is_down 3'
 wait_for 'grep -q "node 3 is revoked" "$kept/log/beacon3.log"'
 load_goes_on
@@ -70,6 +115,7 @@ wait_for all_enrolled
 healthy
 refused 5 "nothing was changed" sp-node join "$dir/ticket" --node 3
 load_goes_on
+[ "${1:-}" != all ] || test_long_absence
 
 kill_everything
 cluster start all

@@ -29,6 +29,7 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 "$here/kill_under_load.sh" "${SECONDS_LOAD:-60}"
 "$here/memory_soak.sh"
 "$here/secrets_test.sh" all
+"$here/node_keys_test.sh" all
 "$here/erasure_full.sh"
 "$here/growth_test.sh"
 "$here/https_watch_test.sh"
