@@ -19,6 +19,7 @@ groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-install-$$
 . "$root/tests/system/network.sh"
 : "${net:?}"
 hosts=([1]=alpha beta gamma delta) machines=() drives=()
+monitoring_packages=(victoria-metrics prometheus-alertmanager)
 
 step() { echo "== $* ($SECONDS s)"; }
 wait_for() { local end=$((SECONDS + 120)); until eval "$1"; do [ "$SECONDS" -lt "$end" ] || fail "never true: $1"; sleep 0.2; done; }
@@ -60,6 +61,7 @@ make_debian() {
   # The systems reach each other only: what apt will want waits in its cache.
   cp "$dir"/packages/*.deb "$debian/tmp/"
   chroot "$debian" sh -c 'apt-get -qq update && apt-get -qq install -y --download-only /tmp/*.deb && rm /tmp/*.deb' >/dev/null
+  chroot "$debian" apt-get -qq install -y --download-only --no-install-recommends "${monitoring_packages[@]}" >/dev/null
 }
 
 # With an empty drive, and what sp-block needs of the kernel.
@@ -76,7 +78,7 @@ boot() { # node
   (
     echo "$BASHPID" >"$groups/$1/cgroup.procs"
     exec systemd-nspawn --quiet --boot --keep-unit --register=no --link-journal=no --console=passive --directory "$system" \
-      --machine "${hosts[$1]}" --network-namespace-path "/run/netns/$net$1" --capability CAP_IPC_LOCK "${devices[@]}"
+      --timezone=off --machine "${hosts[$1]}" --network-namespace-path "/run/netns/$net$1" --capability CAP_IPC_LOCK "${devices[@]}"
   ) >"$dir/boot$1.log" 2>&1 &
   machines[$1]=$!
   wait_for "init_of $1 >/dev/null && on $1 'systemctl -q is-active ssh' 2>/dev/null"

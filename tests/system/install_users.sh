@@ -28,8 +28,39 @@ have_their_users() { # node
   done
   [ "$(on "$1" 'stat -c %U:%a /etc/sp/token')" = root:600 ] || fail "the token has changed hands"
   wait_for "on $1 'sp-stat print --parts local' | grep -c '^sp_service_up.* 1\$' | grep -qx 4"
-  # A container may lack the capability for oom_score_adj.
-  ! on "$1" 'journalctl -u "sp-*" | grep -v oom_score_adj | grep -E "refused: the user|Permission denied|Read-only file"' || fail "a service was denied something"
+  nothing_was_denied "$1"
+}
+nothing_was_denied() { # node
+  # A container may lack CAP_SYS_RESOURCE, which oom_score_adj and the mark as I/O flusher need.
+  ! on "$1" 'journalctl -u "sp-*" | grep -vE "oom_score_adj|mark as I/O flusher" |
+    grep -iE "refused: the user|permission denied|not permitted|read-only file"' || fail "a service was denied something"
+}
+
+ask_monitoring() { on 2 "curl -fsS -u sp:\$(cat /etc/sp/series.password) 127.0.0.1:$1"; } # port, path and options of curl
+has_series_of_all_nodes() { # port
+  ask_monitoring "$1/api/v1/export -d 'match[]=sp_service_up'" |
+    jq -es 'map(.metric.node) | unique == ["1", "2", "3"]' >/dev/null
+}
+test_monitoring() {
+  step "its monitoring runs in the sandboxes, with a password"
+  local unit port
+  on 2 "apt-get install -y --no-install-recommends ${monitoring_packages[*]}" >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
+  on 2 'sp-watch enable --password && sp-watch status >/dev/null'
+  for port in 9782 9783 9784 9785; do
+    [ "$(on 2 "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:$port/")" = 401 ] || fail "port $port needs no password"
+  done
+  wait_for 'has_series_of_all_nodes 9782'
+  wait_for 'has_series_of_all_nodes 9783'
+  wait_for 'ask_monitoring 9785/api/v2/alerts | grep Watchdog >/dev/null'
+  on 2 'systemctl start sp-series-targets sp-series-merge sp-check'
+  # The unit also succeeds if the check finds a fault.
+  [ "$(on 2 'systemctl show --value -p ExecMainStatus sp-check')" = 0 ] || fail "sp-check: $(on 2 'sp-watch run check')"
+  for unit in sp-series@{second,minute} sp-vmalert sp-alertmanager; do
+    [ "$(user_of 2 "$unit")" = sp-watch ] || fail "$unit does not run as its user"
+    [ "$(on 2 "systemctl show --value -p NRestarts $unit")" = 0 ] || fail "$unit has restarted"
+  done
+  nothing_was_denied 2
+  on 2 'sp-security check'
 }
 
 test_hardened() {
@@ -47,6 +78,7 @@ test_hardened() {
   data_are_there
   on 2 'systemctl start sp-api-proxy sp-series-targets'
   on 2 'sed "s/^/Authorization: Storpool v1:/" /etc/sp/token | curl -fsS -H @- http://127.0.0.1:81/ctrl/1.0/VolumesList | grep -q web1'
+  test_monitoring
 
   step "a hypervisor joins it with a ticket"
   for node in 1 2 3; do on "$node" 'printf "[node.4]\nname = \"delta\"\naddress = \"10.0.0.4\"\nvoting = false\n" >>/etc/sp/sp.toml'; done
