@@ -280,6 +280,7 @@ void Consensus::compact() {
   const bool many = applied > base + 2 * uint64_t{options_.log_entries_kept};
   stays_full_ = stays_full_ && full;
   if (compacting_ || slicing_ || applied <= base || host_.clock.now() < compact_next_) return;
+  if (log_->acknowledged().base.index < base) return;  // the last compaction has freed nothing yet
   const bool early = SP_BUGGIFY(consensus_compacts_early, host_) != 0;
   if (!full && !many && !early) return;
   compacting_ = true;
