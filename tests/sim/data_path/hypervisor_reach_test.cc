@@ -9,7 +9,7 @@
 namespace sp::sim {
 namespace {
 
-constexpr NodeId other_hypervisor = 40;
+constexpr NodeId other_hypervisor = 50;
 
 struct ReachRig : Rig {
   ReachRig() : Rig(quiet()) { REQUIRE(write(1, 11).ok()); }
@@ -36,7 +36,8 @@ TEST_CASE_FIXTURE(ReachRig, "a hypervisor cannot use the attachment of another o
   const ClientId owner = clients[0].id;
   const wire::AttachmentId attachment{owner, control.map().attachment(volume, owner)->generation};
   const wire::ReadRequest reading{only_set().id, only_set().epoch, {volume, 0}, 1, 1, attachment};
-  wire::WriteRequest writing{only_set().id, only_set().epoch, {volume, 0}, 1, 1, attachment, 100};
+  wire::WriteRequest writing{only_set().id, only_set().epoch, {volume, 0}, 1, 1, attachment};
+  writing.operation = UINT64_MAX - 1;  // newer than any of the attached process
   Buffer block = Buffer::allocate(limits::block_bytes);
   encode_stamp(block.mutable_bytes(), {volume, 1}, 12);
   writing.crcs = {crc64(block.bytes())};
