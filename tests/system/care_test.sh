@@ -194,11 +194,15 @@ same "$(dated | wc -l)" 2 "dated snapshots after a keep that was refused"
 mapfile -t both < <(dated)
 sp-snap keep "${both[0]}" >/dev/null
 same "$(dated)" "" "dated snapshots of a kept point"
-sp-snap clone "${both[0]}" child >/dev/null
-sp-snap keep "${both[0]}" --bind >/dev/null
+is_bound() { sp-snap show "$1" --json | jq '.. | .bound? | booleans'; }
+for disk in 0 1; do
+  sp-snap clone "${both[disk]}" "child$disk" >/dev/null
+  sp-snap keep "${both[disk]}" --bind >/dev/null
+done
+same "$(is_bound "${both[0]}")" true "the binding of a disk after that of another one"
 sp-snap keep "${both[1]}" >/dev/null
-same "$(sp-snap show "${both[0]}" --json | jq -c '[.. | .bound? | booleans]')" '[false]' "the binding of another disk of a kept point"
-sp-volume delete child --yes >/dev/null
+same "$(is_bound "${both[0]}")" false "the binding of another disk of a kept point"
+for disk in 0 1; do sp-volume delete "child$disk" --yes >/dev/null; done
 old=$(sp-snap list --json | jq -r 'first(.. | select(.tags?["vc-entity"] == "vmid:6") | .tags["vc-slot"])')
 sp-volume delete n --yes >/dev/null
 expect 0 sp-vcctl revert vmid=7 "$old" --yes

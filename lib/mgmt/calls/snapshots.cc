@@ -382,11 +382,13 @@ void volume_revert(const ContextPtr& context) {
     reverted.confirm(reverted.map().index,
                      [self = reverted.shared_from_this()] { self->reply_ok(); });
   };
-  const auto roll_back = [context, revert, volume = grow.volume, keeps, finish] {
+  // A driver's revert keeps nothing if the volume takes no writes, before and after the waits.
+  const bool must_keep = context->careful() || !has_stopped_set(map, **volume);
+  const auto roll_back = [context, revert, volume = grow.volume, keeps, must_keep, finish] {
     const auto row = context->map().volumes.find(volume);
     const bool takes_writes =
         row != context->map().volumes.end() && !has_stopped_set(context->map(), row->second);
-    if (keeps && (context->careful() || takes_writes))
+    if (keeps && (must_keep || takes_writes))
       return revert_and_keep(*context, volume, revert, finish);
     context->command(revert, [context, finish](uint64_t) { finish(*context); });
   };
