@@ -162,6 +162,11 @@ void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight, DiskId co
   want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
   const bool keeps_copies = draft.map().cluster.feature_level >= level_of_healing;
+  // A placement warns only about the copies that it has placed, not about those that stay.
+  const auto is_still_crowded = [&](const auto& disks) { return is_crowded(draft.map(), disks); };
+  if (keeps_copies && result.warning.empty() && !group.warning.empty() &&
+      std::ranges::any_of(result.sets, is_still_crowded))
+    result.warning = group.warning;
   const auto& sets = draft.map().sets;
   auto row = sets.lower_bound({id, 0});
   for (uint32_t index = 0; index < group.set_count; ++index) {
