@@ -35,7 +35,8 @@ void format_marks(MutableBytes zeroed, const Tenure& tenure);
 
 class Disk {
  public:
-  static constexpr uint32_t requests_per_turn = 64;
+  // Few enough that the servers work on the first requests while this thread prepares the next.
+  static constexpr uint32_t requests_per_turn = 16;
   static constexpr uint64_t weight_per_turn = requests_per_turn * request_weight_min;
 
   struct Events {

@@ -144,7 +144,7 @@ TEST_CASE("what the guest changes after the back end has read it has no effect")
   CHECK(rig.stored(0, 4096) == filled(4096, 5));
 }
 
-TEST_CASE("a guest gets 64 requests in a turn and 32 MiB at a time") {
+TEST_CASE("a guest gets 16 requests in a turn and 32 MiB at a time") {
   Rig rig({256, 256 << 10});
   rig.start();
   rig.run();
@@ -153,7 +153,7 @@ TEST_CASE("a guest gets 64 requests in a turn and 32 MiB at a time") {
   SUBCASE("small requests") {
     for (int i = 0; i < 256; ++i) rig.guest.read(0, MutableBytes(into).first(4096), rig.count());
     rig.disk->kick(0);
-    CHECK(rig.device.operations_waiting() == 64);
+    CHECK(rig.device.operations_waiting() == 16);
   }
   SUBCASE("large requests") {
     for (int i = 0; i < 256; ++i) rig.guest.read(0, into, rig.count());
