@@ -31,6 +31,7 @@ endforeach()
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
   target_link_libraries(sp-serve PRIVATE ${TCMALLOC})
+  target_compile_definitions(sp-serve PRIVATE SP_TCMALLOC)
 endif()
 
 # The front of all commands is a script. Through the link it finds the pages and the other scripts.

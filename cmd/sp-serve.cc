@@ -13,6 +13,9 @@
 #include "tools/cli/exit_code.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/sandbox.h"
+#ifdef SP_TCMALLOC
+#include "platform/os/huge_heap_linux.h"
+#endif
 
 using namespace sp;
 
@@ -154,6 +157,9 @@ int main(int argc, char** argv) {
   options.run([&] {
     if (const Status taken = take_cpu(cluster, instance.value_or(1), service); !taken.ok())
       return cli::fail("sp-serve", taken.error());
+#ifdef SP_TCMALLOC
+    os::put_heap_on_huge_pages();
+#endif
     return cli::run_daemon("sp-serve", service, [&](cli::Daemon& daemon) {
       return start(daemon, cluster, instance.value_or(1));
     });

@@ -5,14 +5,14 @@ set -euo pipefail
 
 # shellcheck source=/dev/null
 case $(. /etc/os-release && echo "${VERSION_CODENAME:-}") in
-  bookworm) tcmalloc=libtcmalloc-minimal4 sanitizers=libclang-rt-14-dev ;;
-  *) tcmalloc=libtcmalloc-minimal4t64 sanitizers=libclang-rt-dev ;;
+  bookworm) sanitizers=libclang-rt-14-dev ;;
+  *) sanitizers=libclang-rt-dev ;;
 esac
 
 tools=(cmake ninja-build make pkg-config ccache mold)
 libraries=(
   libfmt-dev libisal-dev liburing-dev libblkid-dev libfdisk-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
-  "$tcmalloc" robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
+  libgoogle-perftools-dev robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
 )
 build=(g++ "${tools[@]}" "${libraries[@]}")
 # What debian13.sh and cross-arm64.sh need on this machine.
