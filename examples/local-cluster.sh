@@ -2,7 +2,7 @@
 # local-cluster.sh: a whole cluster on this machine, of the sp-* commands and nothing else: one address 127.0.0.N a node, disks in files.
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N] [--clear-data]
-#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--encrypt] [--networks N] [--netns P] [--dir D]
+#                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--spin US] [--encrypt] [--networks N] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
@@ -14,6 +14,7 @@
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --stat   sp-stat runs on all nodes
 # --direct-writes  all nodes send small writes to all copies at once: sp.toml(5)
+# --spin   a busy server polls for so many microseconds before it sleeps (0): sp-serve(8)
 # --encrypt the disks are encrypted, and the recovery key is in D/safe/recovery.key: sp-encryption(7)
 # --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
 # --clear-data  volume data is not encrypted between the services: sp-node-keys(7)
@@ -29,7 +30,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-clear_data='' encrypt=''
+clear_data='' encrypt='' spin=0
 nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
@@ -65,6 +66,7 @@ while [ $# -gt 0 ]; do
     --encrypt) encrypt=1 ;;
     --stat) with_stat=1 ;;
     --direct-writes) direct_writes=1 ;;
+    --spin) spin=${2:?}; shift ;;
     *) usage ;;
   esac
   shift
@@ -73,6 +75,7 @@ number --nodes "$nodes" 1 50
 number --networks "$networks" 1 4
 number --disks "$disks" 1 50
 number --others "$others" 0 50
+number --spin "$spin" 0 10000
 number --port-base "$port_base" 1024 65000
 [[ $dir == /* ]] || dir=$PWD/$dir
 
@@ -214,6 +217,7 @@ write_config() {
         printf '%s"%s%s"' "$([ "$disk" -eq 1 ] || echo ', ')" "${memory:+memory:}" "$(disk_path $((node * 100 + disk)))"
       done
       printf ']\n'
+      [ "$spin" -eq 0 ] || printf 'spin = "%sus"\n' "$spin"
     done
   } >"$SP_CONFIG.new"
   mv "$SP_CONFIG.new" "$SP_CONFIG"

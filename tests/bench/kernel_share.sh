@@ -25,6 +25,7 @@ bare_loads=( # name, files that are used at once, options of fio
   "8 KiB write without a flush, depth 1|3|--rw=write --bs=8k"
   "4 KiB read, depth 1|1|--rw=randread --bs=4k"
   "4 KiB read, depth 32|1|--rw=randread --bs=4k --iodepth=32"
+  "4 KiB read, depth 256|3|--rw=randread --bs=4k --iodepth=256"
   "1 MiB durable write, depth 8|3|--rw=write --bs=1M --iodepth=8 --sync=dsync"
 )
 

@@ -11,6 +11,7 @@
 # MEDIA="/dev/shm /var/tmp": a folder for each medium. PEER_DIR stands for the first one, DISK_DIR or TMPDIR for the second.
 # SECONDS_EACH=2: of each turn. REPEATS=3. SIZE_MIB=1024: of the image. One peer on two media takes about 5 minutes.
 # VHOST=1: our load goes through a vhost-user socket, whose server counts as a service and uses direct writes. This has a section and goals of its own.
+# SPIN_US=N: our services poll for so long before they sleep. The program that makes the load never polls. This has a section of its own.
 # BUILD=build: where our programs are. SKIP_OURS=1: the peers alone. KEEP=1: the section replaces the one in RESULTS.md.
 # shellcheck disable=SC2034,SC2154 # what peer_systems.sh uses and sets
 set -euo pipefail
@@ -36,9 +37,13 @@ if [ -n "${VHOST:-}" ]; then
   heading+=", through vhost-user"
   traits[ours]+=" --vhost, direct writes"
 fi
+if [ -n "${SPIN_US:-}" ]; then
+  heading+=", with polling"
+  traits[ours]+="; our services poll for $SPIN_US us"
+fi
 
 refuse() { echo "peers.sh: $*" >&2; exit 2; }
-for setting in "SECONDS_EACH=$seconds" "REPEATS=$repeats" "SIZE_MIB=$size"; do
+for setting in "SECONDS_EACH=$seconds" "REPEATS=$repeats" "SIZE_MIB=$size" "SPIN_US=${SPIN_US:-1}"; do
   [[ ${setting#*=} =~ ^[1-9][0-9]*$ ]] || refuse "$setting: give a whole number above 0"
 done
 [ "$size" -ge 64 ] || refuse "SIZE_MIB=$size: give at least 64"
@@ -151,12 +156,13 @@ by_qemu() { # has no percentiles, and does a fixed number of operations
 # --- the run ----------------------------------------------------------------------------------------
 fill_ours() { quietly sp-bench "${our_target[@]}" --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations "$1"; } # MiB
 start_ours() {
-  cluster up --clear-data --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" ${VHOST:+--direct-writes} >>"$work/log"
+  cluster up --clear-data --nodes 3 --disks 1 --size $((2 * size))M --port-base "$our_port" --devices "$disks/dev" \
+    --spin "${SPIN_US:-0}" ${VHOST:+--direct-writes} >>"$work/log"
   export SP_CONFIG=$disks/cluster/sp.toml
   quietly sp-volume create bench --size "${size}M" --template demo
   if [ -n "${VHOST:-}" ]; then
     our_target=(--vhost "$disks/vhost")
-    setsid sp-attach bench "${our_target[@]}" >>"$work/log" 2>&1 </dev/null &
+    setsid sp-attach bench "${our_target[@]}" --spin "${SPIN_US:-0}us" >>"$work/log" 2>&1 </dev/null &
     our_daemons=($!)
     await test -S "$disks/vhost"
   fi
