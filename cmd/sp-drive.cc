@@ -87,8 +87,8 @@ Result<std::string> advise(Values& v) {
   std::vector<uint8_t> servers;
   for (const auto& [instance, server] : node.servers) servers.push_back(instance);
   const health::Sheet sheet = health::look_at_drives(v.health, false);
-  return cli::advice_listed(health::advise(v.health.sysfs, sheet.drives, node.id, servers),
-                            v.output);
+  return cli::advice_listed(
+      health::advise(v.health.sysfs, sheet.drives, node.id, servers, node.block_cpus), v.output);
 }
 
 int print(const Result<std::string>& text) {

@@ -125,9 +125,10 @@ void advise_on_governors(const Folder& sysfs, std::vector<Advice>& advice) {
 // Hands out whole cores. The first one stays with the system.
 class Cores {
  public:
-  explicit Cores(const Folder& sysfs)
+  Cores(const Folder& sysfs, const std::vector<uint32_t>& used_cpus)
       : sysfs_(sysfs), free_(cpus_in(sysfs / "devices/system/cpu/online")) {
     if (!free_.empty()) take_core_of(*free_.begin());
+    for (const uint32_t cpu : used_cpus) take_core_of(static_cast<int>(cpu));
   }
 
   std::optional<int> take(Figure numa_node) {
@@ -183,7 +184,8 @@ void advise_on_server(const std::string& table, const std::map<int64_t, size_t>&
 }  // namespace
 
 std::vector<Advice> advise(const std::filesystem::path& sysfs, const std::vector<Drive>& drives,
-                           NodeId node, const std::vector<uint8_t>& servers) {
+                           NodeId node, const std::vector<uint8_t>& servers,
+                           const std::vector<uint32_t>& block_cpus) {
   const bool has_disks =
       std::ranges::any_of(drives, [](const Drive& drive) { return !drive.disks.empty(); });
   Drives chosen;
@@ -193,7 +195,7 @@ std::vector<Advice> advise(const std::filesystem::path& sysfs, const std::vector
   advise_on_iommu(sysfs, chosen, advice);
   advise_on_governors(sysfs, advice);
   for (const Drive* drive : chosen) advise_on_drive(sysfs, *drive, advice);
-  Cores cores(sysfs);
+  Cores cores(sysfs, block_cpus);
   // Those that may run anywhere take what the others leave.
   for (const bool has_home : {true, false})
     for (const uint8_t server : servers)

@@ -16,8 +16,10 @@ struct Advice {
 };
 
 // Of the drives that have disks; of all where none has one. `servers`: those of the node.
+// No server gets a core that has one of `block_cpus`.
 std::vector<Advice> advise(const std::filesystem::path& sysfs, const std::vector<Drive>& drives,
-                           NodeId node, const std::vector<uint8_t>& servers);
+                           NodeId node, const std::vector<uint8_t>& servers,
+                           const std::vector<uint32_t>& block_cpus);
 
 // Valid TOML: all but the lines for sp.toml are comments.
 std::string advice_text(const std::vector<Advice>& advice);

@@ -108,7 +108,7 @@ struct Tree {
       add_disks_named_by_serial(place, disks);
       drives.push_back({std::move(place)});
     }
-    return advise(root, drives, 3, servers);
+    return advise(root, drives, 3, servers, {});
   }
   // "topic subject; ..."
   std::string topics(const std::vector<NamedDisk>& disks = {}) const {
@@ -230,6 +230,11 @@ TEST_CASE("advice gives each server a whole core near its drives, while there ar
            "[node.3.server.2]\ncpu = 1  # A core of its own on NUMA node 0.\n"
            "[node.3.server.4]\ncpu = 2  # A core of its own on NUMA node 1.\n"
            "[node.3.server.1]\ncpu = 3  # A core of its own.\n");
+}
+
+TEST_CASE("a server is not advised to use a core of sp-block") {
+  const Tree tree;
+  CHECK_EQ(advise(tree.root, {}, 3, {1}, {1, 6}).back().cure, "cpu = 3");
 }
 
 TEST_CASE("a file that is missing, cut or of another boot is no sheet") {
