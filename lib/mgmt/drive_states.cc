@@ -130,11 +130,14 @@ void DriveStates::find_ill(FindingCode code, std::string wire::DriveNews::*why, 
 void DriveStates::find_by_kernel(Findings& findings) const {
   std::map<std::string, std::vector<std::string>> by_reason;
   const auto is_asked = [this](DiskId id) { return asks_for_direct(map_.disks.at(id)); };
-  for (const auto& [key, drive] : drives_)
-    if (drive.news->way == wire::DriveWay::kernel && !drive.news->why_kernel.empty() &&
-        std::ranges::any_of(drive.disks, is_asked))
-      by_reason[drive.news->why_kernel].push_back(
-          fmt::format("{} on node {}", key.second, key.first));
+  for (const auto& [key, drive] : drives_) {
+    if (drive.news->way != wire::DriveWay::kernel || std::ranges::none_of(drive.disks, is_asked))
+      continue;
+    // The drive service knows the reason only if the server has asked it since its start.
+    const std::string& why = drive.news->why_kernel;
+    by_reason[why.empty() ? "the log of the server has the reason" : why].push_back(
+        fmt::format("{} on node {}", key.second, key.first));
+  }
   for (const auto& [why, drives] : by_reason)
     findings.note(FindingCode::drive_by_kernel,
                   fmt::format("the kernel drives {}, though sp.toml asks for the direct way: {}",

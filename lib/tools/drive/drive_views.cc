@@ -49,7 +49,8 @@ std::string why_not_direct(const Drive& drive) {
   if (!drive.why_kernel.empty()) return drive.why_kernel;
   if (drive.kind != "nvme") return "it is no NVMe drive";
   const auto is_asked = [](const auto& disk) { return disk.path.starts_with("nvme:"); };
-  if (std::ranges::any_of(drive.disks, is_asked)) return "no server has it open";
+  if (std::ranges::any_of(drive.disks, is_asked))
+    return "no server has asked the running drive service for it";
   return "sp.toml names no disk on it by nvme:" + drive.serial;
 }
 

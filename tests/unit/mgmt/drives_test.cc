@@ -113,6 +113,14 @@ TEST_CASE("the way of a disk follows from its path, and for nvme: from the repor
            "asks for the direct way: there is no IOMMU\n");
 }
 
+TEST_CASE("a drive with the kernel is reported after sp-drive has forgotten the reason") {
+  Bench bench;
+  bench.member.report_list.clear();
+  bench.member.row.disks.at(200).device = "nvme:K";
+  report_drive(bench, a_drive("K", {200}));
+  CHECK(drive_findings(bench).starts_with("note DRIVE-BY-KERNEL the kernel drives K on node 2"));
+}
+
 TEST_CASE("of many hot drives some are named, and a failing one comes first") {
   Bench bench;
   bench.member.report_list.clear();
