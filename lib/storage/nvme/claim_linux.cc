@@ -22,6 +22,8 @@ Status check_ours(int whole, const BlockDevice& device, ClusterId cluster) {
   if (pread(whole, page.data(), page.size(), offset) < 0)
     return io::system_error(device.path, "cannot be read", errno);
   const auto superblock = disk::decode_superblock(page);
+  if (!superblock.ok() && superblock.error().code() != Code::not_found)
+    return Error(Code::refused, device.path + ": " + superblock.error().message());
   if (!superblock.ok() || superblock->cluster != cluster)
     return Error(Code::refused, device.path + " is no disk of this cluster");
   return {};

@@ -43,7 +43,8 @@ void Opener::answered(Attempts::iterator attempt, Result<SeatRequest::Answer> an
     if (error.code() != Code::unreachable) return end(attempt, error);
     auto disk = open_by_kernel(*attempt, error.message());
     if (disk.ok()) return end(attempt, std::move(disk));
-    return end(attempt, Error(Code::refused, error.message()));
+    return end(attempt, Error(Code::refused,
+                              error.message() + "; through the kernel: " + disk.error().message()));
   }
   if (answer->message.verb == Verb::by_kernel) {
     auto disk = open_by_kernel(*attempt, answer->message.text);

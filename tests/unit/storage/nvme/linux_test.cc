@@ -136,6 +136,12 @@ TEST_CASE("a drive is not taken unless it is all ours, and alone behind an IOMMU
   CHECK(host.why_not_taken().starts_with("there is no IOMMU"));
 }
 
+TEST_CASE("a disk with a damaged first superblock is not called foreign") {
+  FakeHost host;
+  std::fstream(host.root / "dev/nvme2n1").seekp(page_bytes + 100) << "decay";
+  CHECK(host.why_not_taken().ends_with("nvme2n1p1: a superblock whose checksum does not match"));
+}
+
 TEST_CASE("a folder has one service, which answers on its socket") {
   FakeHost host;
   fs::remove(host.root / host.device / "iommu_group");

@@ -168,6 +168,18 @@ TEST_CASE("a drive that cannot be taken is opened through the kernel") {
   CHECK(rig.try_open(server, "nvme:S1/1").ok());
 }
 
+TEST_CASE("without the service, an error says why the kernel cannot open the disk either") {
+  Rig rig;
+  rig.kill_service();
+  Server& server = rig.add_server({}, [](const Name&) -> Result<std::string> {
+    return Error(Code::not_found, "there is no partition 7");
+  });
+  const Status opened = rig.try_open(server, "nvme:S1/7");
+  REQUIRE(!opened.ok());
+  CHECK(opened.error().code() == Code::refused);
+  CHECK(opened.error().message().ends_with("there is no partition 7"));
+}
+
 TEST_CASE("the service reads log pages of a direct drive") {
   Rig rig;
   rig.open(1);
