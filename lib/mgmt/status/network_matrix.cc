@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "cluster/map/node_addresses.h"
 
@@ -28,6 +29,23 @@ std::string pairs_text(const WayKeys& ways) {
   std::vector<std::string> pairs;
   for (const auto& way : ways) pairs.push_back(fmt::format("{} and {}", way.low, way.high));
   return "between nodes " + some_of(pairs);
+}
+
+// If the bad ways are exactly those between two groups of nodes, returns the smaller group.
+std::vector<std::string> separated_group(const WayKeys& all, const WayKeys& bad) {
+  const std::set<NetworkMatrix::Key> bad_ways(bad.begin(), bad.end());
+  const NodeId first = all.front().low;
+  std::set<NodeId> near{first}, far;
+  for (const auto& way : all) {
+    if (way.low == first) (bad_ways.contains(way) ? far : near).insert(way.high);
+  }
+  for (const auto& way : all) {
+    if (bad_ways.contains(way) != (near.contains(way.low) != near.contains(way.high))) return {};
+  }
+  std::vector<std::string> group;
+  for (const NodeId node : near.size() <= far.size() ? near : far)
+    group.push_back(std::to_string(node));
+  return group;
 }
 
 }  // namespace
@@ -93,6 +111,8 @@ std::vector<NetworkMatrix::Fault> NetworkMatrix::explain(wire::WayState state,
     if (key.network == network) all.push_back(key);
   }
   if (bad.size() == all.size()) return {{network, state, "between all nodes", bad}};
+  if (const auto group = separated_group(all, bad); group.size() > 1)
+    return {{network, state, fmt::format("between nodes {} and the others", some_of(group)), bad}};
   const Fault of_most{network, state, "between most nodes", bad};
   const size_t peers = ways_by_node(all).size() - 1;
 

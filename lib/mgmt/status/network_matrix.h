@@ -1,6 +1,7 @@
 // NetworkMatrix: the state of each network between each two nodes that are up, from the reports of
-// the beacons. A fault is the smallest thing that explains some bad ways: the port of one node, a
-// whole network, or else a list of pairs. It refers to the map and the reports, which outlive it.
+// the beacons. A fault is the smallest thing that explains some bad ways: the port of one node, the
+// link to a group of nodes, a whole network, or else a list of pairs. It refers to the map and the
+// reports, which outlive it.
 #pragma once
 #include <map>
 #include <string>

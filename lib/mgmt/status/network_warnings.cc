@@ -36,7 +36,11 @@ void NetworkMatrix::find(Findings& findings) const {
     const auto [code, symptom] = symptom_of(fault.state);
     const bool is_bypassed = std::ranges::all_of(
         fault.ways, [this](const Key& way) { return has_good_way_beside(way, 0); });
-    const char* const outcome = is_bypassed ? "another network carries its traffic"
+    const bool is_substituted =
+        std::ranges::all_of(fault.ways, [this](const Key& way) { return has_substitute(way); });
+    const char* const outcome = is_substituted ? "another network carries its traffic"
+                                : is_bypassed
+                                    ? "only a drained network is good there: do not stop it"
                                 : fault.state == WayState::mtu ? "the services use small packets"
                                                                : "no other network is good there";
     const bool may_be_load =

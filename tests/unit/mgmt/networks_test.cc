@@ -78,6 +78,28 @@ TEST_CASE("a fault of a network is the smallest thing that explains the bad ways
            "at node 7;between nodes 8 and 9;");
 }
 
+TEST_CASE("a fault between two switches is not blamed on the ports of their nodes") {
+  for (const WayState state : {WayState::down, WayState::mtu}) {
+    for (const NodeId nodes : {4, 9}) {
+      Survey survey(nodes);
+      survey.set(2, 1, 0, state).set(2, 3, 0, state).set(2, 1, 3, WayState::good);
+      CHECK_EQ(survey.places(), "between nodes 1, 3 and the others;");
+    }
+    CHECK_EQ(
+        Survey(9).set(2, 7, 0, state).set(2, 8, 0, state).set(2, 7, 8, WayState::good).places(),
+        "between nodes 7, 8 and the others;");
+  }
+}
+
+TEST_CASE("a drained network that carries traffic must not be stopped") {
+  Survey survey(4);
+  survey.map.cluster.drained_networks = 1;
+  CHECK(survey.set(2, 3, 0, WayState::down)
+            .findings()
+            .starts_with("warning NETWORK-DOWN: network 2 is down at node 3; only a drained "
+                         "network is good there: do not stop it"));
+}
+
 TEST_CASE("a finding names the network and the node, and says whether traffic has another way") {
   Survey survey(4);
   CHECK_EQ(survey.set(2, 3, 0, WayState::mtu).findings(),
