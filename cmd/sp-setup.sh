@@ -178,7 +178,7 @@ refuse_crossed() { # node, place in its list, subnet there
 # The beacon would refuse these only after the disks are formatted.
 check_networks() { # node
   local ip other interface subnet place all
-  [ -n "${other_addresses[$1]}" ] || return 0
+  [[ ${other_addresses[*]} == *[!\ ]* ]] || return 0 # all servers have one network
   IFS=+ read -ra all <<<"${address[$1]}+${other_addresses[$1]}"
   for place in "${!all[@]}"; do
     ip=${all[place]}

@@ -156,6 +156,8 @@ on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.0.2+10.0.1.2,10.0.0.3+10.0.1.3},/d
 on 1 'ssh-keyscan 10.0.1.2 >>.ssh/known_hosts 2>/dev/null'
 on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.1.2+10.0.0.2},/dev/nvme1n1 --dry-run 2>&1' >"$dir/said" && fail "crossed networks are accepted"
 grep -q 'same order' "$dir/said" || fail "crossed networks: $(cat "$dir/said")"
+on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.1.2},/dev/nvme1n1 --dry-run 2>&1' >"$dir/said" && fail "an only address on network 2 is accepted"
+grep -q 'same order' "$dir/said" || fail "an only address on network 2: $(cat "$dir/said")"
 for node in 1 2 3; do on "$node" 'sed -i /^other_addresses/d /etc/sp/sp.toml'; done
 on 1 'sp-node reload'
 
@@ -205,4 +207,13 @@ data_are_there
 test_hardened
 test_other_paths_and_sites
 [ -z "${SP_TEST_OLD_PACKAGE:-}" ] || test_upgrade_from "$SP_TEST_OLD_PACKAGE"
+
+step "a new cluster with two networks"
+fresh_systems 1 2 3
+for node in 1 2 3; do
+  cp "$dir"/packages/sp_*.deb "$dir/root$node/root/"
+  on "$node" "ip addr add 10.0.1.$node/24 dev port && apt-get install -y ./sp_*.deb >/dev/null"
+done
+on 1 'sp-setup berlin {10.0.0.1+10.0.1.1,10.0.0.2+10.0.1.2,10.0.0.3+10.0.1.3},/dev/nvme1n1 --json' | jq -e '.networks.all == 2' >/dev/null
+wait_for "on 1 'sp-node drain-network 1' 2>/dev/null"
 echo "install_test: passed in $SECONDS s"

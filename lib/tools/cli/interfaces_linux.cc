@@ -124,9 +124,13 @@ Status check_address_change(const NodeConfig& before, const NodeConfig& after,
   // An address that was in use may be missing, because its network is down.
   const std::vector<io::Address> in_use = addresses_of(before, 0);
   for (const io::Address& address : addresses_of(after, 0)) {
-    if (std::ranges::count(in_use, address) != 0 ||
-        interface_with(address.host, interfaces) != nullptr)
-      continue;
+    if (std::ranges::count(in_use, address) != 0) continue;
+    if (map::Network::parse("fe80::/10")->contains(*map::Network::parse(address.host)))
+      return Error(
+          Code::refused,
+          fmt::format("other nodes cannot connect to the link-local address {}: choose another one",
+                      address.host));
+    if (interface_with(address.host, interfaces) != nullptr) continue;
     return Error(Code::refused,
                  fmt::format("its host does not have the address {}: add it to an interface first",
                              address.host));

@@ -81,6 +81,15 @@ TEST_CASE("two networks in one subnet are refused, and a missing address only wh
   CHECK_FALSE(check_address_change(one, two, first).ok());
 }
 
+TEST_CASE("a reload does not give a node a link-local address on network 1") {
+  const NodeConfig before = with_other_addresses("[]")->nodes.at(2);
+  NodeConfig after = before;
+  after.address = "fe80::2";
+  const Status changed = check_address_change(before, after, interfaces_at({"fe80::2/64"}));
+  REQUIRE_FALSE(changed.ok());
+  CHECK(changed.error().message().find("link-local") != std::string::npos);
+}
+
 TEST_CASE("a node that lists its subnets in another order is refused") {
   Config config = *with_other_addresses(R"(["10.0.1.2"])");
   NodeConfig& node = config.nodes.at(2);
