@@ -19,6 +19,13 @@ refuses() { # expected text, command...
 set_other_address() { # node, address
   sed -i "/^\[node\.$1\]/,/^beacon_port/{/^other_addresses/d; s/^beacon_port/other_addresses = [\"$2\"]\n&/}" "$SP_CONFIG"
 }
+start_node_4_with() { # command of sed(1) that changes its sp.toml
+  sed "$1" "$SP_CONFIG" >"$dir/stale.toml"
+  cluster kill 4
+  sp-beacon --config "$dir/stale.toml" >>"$dir/cluster/log/beacon4.log" 2>&1 &
+  echo $! >"$dir/cluster/run/beacon4.pid"
+  disown
+}
 uses_address() { at "$1" ss -Htn state established src "$2" | grep -q .; }
 all_serve() { says '^nodes +4 of 4' && says '^servers +3 of 3'; }
 
@@ -67,12 +74,20 @@ says 'network 1 is drained' || fail "sp-status does not mention the drain"
 refuses "cannot be drained" sp-node drain-network 2
 sp-node drain-network 1 --end >/dev/null
 
+step_is "a drain does not move a portal"
+sp-target add-group group --protocol nvmf >/dev/null
+sp-target add-portal group 10.99.0.1:4420 --node 1 --fixed >/dev/null
+wait_for 'sp-node drain-network 1 >/dev/null 2>"$dir/drain.log"'
+grep -q 'do not move.*10.99.0.1:4420' "$dir/drain.log" || fail "a drain does not warn of the portal"
+sp-node drain-network 1 --end >/dev/null
+sp-target delete-portal 10.99.0.1:4420 >/dev/null
+
+step_is "a node starts with a file from before the second network"
+start_node_4_with /^other_addresses/d
+wait_for 'says "expects node 4 at fd00:99::4 on network 2, but that node has no address there"'
+
 step_is "a node starts with a file that has the wrong address of another node"
-sed 's/fd00:99::1"/fd00:99::11"/' "$SP_CONFIG" >"$dir/stale.toml"
-cluster kill 4
-sp-beacon --config "$dir/stale.toml" >>"$dir/cluster/log/beacon4.log" 2>&1 &
-echo $! >"$dir/cluster/run/beacon4.pid"
-disown
+start_node_4_with 's/fd00:99::1"/fd00:99::11"/'
 wait_for 'says "node 4 expects node 1 at fd00:99::11 on network 2, but that node uses fd00:99::1"'
 
 step_is "the first switch dies"
@@ -97,5 +112,25 @@ check_load
 scrape() { sp-stat targets | jq -r '.[] | "http://\(.targets[0])/metrics"' | xargs curl -sg --noproxy '*' >"$dir/metrics"; }
 wait_for 'scrape && grep -q "^sp_cluster_network_fault{.*network=\"1\",place=\"between all nodes\",state=\"down\"} 1" "$dir/metrics"'
 grep -q '^sp_network_sent_bytes_total{.*network="2"} [1-9]' "$dir/metrics" || fail "the bytes of network 2 are not counted"
+
+step_is "four networks, of which the first is IPv6, and three die"
+cluster kill all
+repair
+make_network 3 switched
+make_network 4 routed
+for node in 1 2 3 4; do
+  at "$node" ip addr add "10.99.0.$node/24" dev eth1
+  sed -i "/^\[node\.$node\]/,/^beacon_port/s/^address = .*/address = \"fd00:99::$node\"/" "$SP_CONFIG"
+  set_other_address "$node" "10.99.0.$node\", \"10.99.2.$node\", \"10.99.3.$node"
+done
+cluster start all
+wait_for 'all_serve && [ "$(sp-node networks --format=tsv | grep -cw good)" -eq 24 ]'
+start_load
+for network in 1 2 3; do
+  fault "net$network-*" drop
+  load_goes_on
+done
+wait_for 'says "network 3 is down between all nodes; another network carries"'
+stop_load
 looks=1200 wait_for 'sp-compare >"$dir/compare.log" 2>&1'
 step_is "ok, after $(written) writes"

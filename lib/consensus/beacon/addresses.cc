@@ -109,12 +109,16 @@ std::string Addresses::conflict_with(const map::Map& map) const {
     if (agreed == map.nodes.end() || !agreed->second.up) continue;
     const map::NodeIps listed = map::ips_of(node);
     const map::NodeIps used = map::ips_of(agreed->second);
-    for (const uint8_t network : map::shared_networks(listed, used)) {
-      if (listed[network] == used[network]) continue;
+    for (size_t network = 0; network < listed.size(); ++network) {
+      const bool is_missing = network >= used.size() || used[network].empty();
+      // Below this level the map has only network 1.
+      if (is_missing && map.cluster.feature_level < map::level_of_networks) continue;
+      if (listed[network].empty() || (!is_missing && listed[network] == used[network])) continue;
       return fmt::format(
-          "expects node {} at {} on network {}, but that node uses {}: give all nodes the same "
+          "expects node {} at {} on network {}, but that node {}: give all nodes the same "
           "sp.toml, then run 'sp-node reload'",
-          node.id, listed[network], network + 1, used[network]);
+          node.id, listed[network], network + 1,
+          is_missing ? "has no address there" : "uses " + used[network]);
     }
   }
   return "";

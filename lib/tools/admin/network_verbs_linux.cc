@@ -103,6 +103,22 @@ void warn_of_unchecked_ways(uint64_t network) {
              network);
 }
 
+// The cluster does not know to which switch these addresses lead.
+void warn_of_fixed_addresses(Remote& remote, uint64_t network) {
+  std::vector<std::string> addresses;
+  if (const auto config = remote.config(); config.ok() && !config->floating_address.empty())
+    addresses.push_back(config->floating_address);
+  if (const auto portals = remote.get("SpTargetPortals"); portals.ok()) {
+    for (const api::Value& portal : portals->elements())
+      addresses.push_back(portal["address"].text_or_empty());
+  }
+  if (addresses.empty()) return;
+  fmt::print(stderr,
+             "sp-node: warning: portals and the floating address of the API do not move. Before "
+             "you stop network {}, check who needs it to reach {}\n",
+             network, api::some_of(addresses));
+}
+
 int drain_network(Remote& remote, const NetworkValues& values) {
   const uint64_t network = *parse_number(values.network, limits::networks_max);
   api::Json json;
@@ -110,8 +126,9 @@ int drain_network(Remote& remote, const NetworkValues& values) {
   const int code = remote.change(
       "SpNetworkDrain", json.take(),
       fmt::format("network {} is {}", network, values.end ? "not drained" : "drained"));
-  if (code == exit_done && !values.end && may_have_hosts_or_guests(remote))
-    warn_of_unchecked_ways(network);
+  if (code != exit_done || values.end) return code;
+  if (may_have_hosts_or_guests(remote)) warn_of_unchecked_ways(network);
+  warn_of_fixed_addresses(remote, network);
   return code;
 }
 
