@@ -77,6 +77,12 @@ void Context::describe_set(wire::BeginEpoch& request) const {
   request.keep = loss->second.kept == request.disk;
 }
 
+// The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has
+// failed.
+void Context::note_space(DiskId id, const wire::BeginEpochReply& reply) {
+  if (place(id).server != self.service) space.told(id, reply.blocks_free, now());
+}
+
 void Context::ask_space(DiskId id) {
   const Place to = place(id);
   if (to.local != nullptr || to.server.node == 0 || !peers.ready(to.server)) return;

@@ -131,6 +131,7 @@ struct Context {
   // Where the disk that the map means is. One of ours that only carries its id is not it.
   Place place(DiskId id);
   void ask_space(DiskId id);
+  void note_space(DiskId disk, const wire::BeginEpochReply& reply);
   void describe_set(wire::BeginEpoch& request) const;  // its span, and an accepted loss
   uint64_t kept_for_holes(DiskId id) const;            // of what its server has told
   Room room_on(const LocalDisk& disk) const { return room_of(disk.store->space(), other_servers); }

@@ -85,7 +85,7 @@ void Primary::begin_replied(size_t index, uint32_t round, Result<wire::BeginEpoc
   if (reply->ok) {
     copy.begin = Begin::agreed;
     copy.reply = std::move(*reply);
-    context_.space.told(copy.disk, copy.reply.blocks_free, context_.now());
+    context_.note_space(copy.disk, copy.reply);
     copy.trouble.clear();
     copy.told = copy.reply.decided_to;
   } else if (reply->epoch > epoch()) {

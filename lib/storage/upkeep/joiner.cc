@@ -241,7 +241,7 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   is_freeing_ = has_failed && !cleared && is_full(*reply) && primary_.context_.now() >= frees_next_;
   Copy* const copy = is_freeing_ ? nullptr : primary_.copies_.add(disk_, false);
   if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
-  primary_.context_.space.told(disk_, reply->blocks_free, primary_.context_.now());
+  primary_.context_.note_space(disk_, *reply);
   cleared_ = cleared;
   after_ = reply->complete_to;
   step_ = Step::sending;
