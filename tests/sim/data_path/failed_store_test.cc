@@ -35,4 +35,29 @@ TEST_CASE("a primary whose store has just failed does not say which blocks exist
   }
 }
 
+TEST_CASE("a disk that fails beside the primary's just after an activation is not called full") {
+  ClusterOptions options = quiet();
+  options.disks_per_server = 2;
+  options.control.slow_change = 0;
+  Rig rig(options);
+  ServerProcess& server = rig.servers[0];
+  const SetId set{rig.group, 0};
+  const std::vector<DiskId> target{server.disks[0], server.disks[1], rig.servers[1].disks[0]};
+  rig.control.retarget(set, target);
+  const map::DiskSet& row = rig.control.map().sets.at(set);
+  REQUIRE(rig.world.run_until(
+      [&] { return row.activated && std::ranges::is_permutation(row.acting, target); },
+      seconds(30)));
+  REQUIRE(rig.write(0, 10).ok());
+
+  // The server gives the disk up at its next tick, but the map learns that later.
+  rig.control.set_quorum(false);
+  rig.world.at(milliseconds(200), [&] { rig.control.set_quorum(true); });
+  rig.world.disks().fail_next(server.paths[1], io::SimDisks::Kind::write);
+  server.server->store(server.disks[1])->checkpoint([](const Status&) {});
+  rig.world.run_for(milliseconds(60));
+  const Status written = rig.write(1, 11);
+  CHECK_EQ(written.ok() ? "" : written.error().message(), "");
+}
+
 }  // namespace sp::sim
