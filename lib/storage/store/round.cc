@@ -79,8 +79,8 @@ void RoundBuilder::add_page() {
   used_.push_back(0);
 }
 
-void RoundBuilder::add_data(uint32_t slot, const std::byte* from) {
-  if (!pieces_.empty()) {
+void RoundBuilder::add_data(uint32_t slot, const std::byte* from, size_t index) {
+  if (index > 0) {
     DataPiece& last = pieces_.back();
     if (last.slot + last.count == slot && last.from + size_t{last.count} * page_bytes == from) {
       last.count++;

@@ -44,7 +44,9 @@ class RoundBuilder {
   uint64_t append(RecordKind kind, uint8_t flags, std::initializer_list<Bytes> parts);
   void write_anyway();  // also without new records
   void spill();         // further records go into a new page
-  void add_data(uint32_t slot, const std::byte* from);
+  // `index` counts the blocks of one call. Blocks of two calls never form one piece, so the
+  // commands do not depend on where the allocator has put their buffers.
+  void add_data(uint32_t slot, const std::byte* from, size_t index);
 
   // The data of the round, for keeping; what is given takes their place.
   void swap_pieces(std::vector<DataPiece>& pieces) { pieces_.swap(pieces); }

@@ -343,7 +343,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
         make_descriptor(record.object, record.set, record.first_block + static_cast<uint32_t>(i),
                         record.version, operation.crcs[i]));
     builder_.add_data(operation.slots[i],
-                      operation.data.data() + operation.data_offset + i * page_bytes);
+                      operation.data.data() + operation.data_offset + i * page_bytes, i);
   }
   round_blocks_ += static_cast<uint32_t>(blocks);
   newest = std::max(newest, record.version);
@@ -422,7 +422,7 @@ StoreImpl::Taken StoreImpl::take_recover(Operation& operation, uint32_t pages_li
     state_.table().claim(entry.slot, make_descriptor(source.object, source.set, entry.block,
                                                      Version::from_packed(entry.version), entry.crc,
                                                      i >= operation.entries_whole));
-    builder_.add_data(entry.slot, contents[i]);
+    builder_.add_data(entry.slot, contents[i], i);
   }
   round_blocks_ += static_cast<uint32_t>(operation.entries.size());
   ObjectBody head{source.changed.packed(), source.set.packed(), source.object.volume,
@@ -466,7 +466,7 @@ StoreImpl::Taken StoreImpl::take_repair(Operation& operation, uint32_t pages_lim
   state_.overtake(object->set, record.object, record.first_block, 1, record.version);
   state_.table().claim(slot, make_descriptor(record.object, object->set, record.first_block,
                                              record.version, operation.crcs[0]));
-  builder_.add_data(slot, operation.data.data());
+  builder_.add_data(slot, operation.data.data(), 0);
   round_blocks_++;
   operation.entries.assign(
       1, {record.version.packed(), operation.crcs[0], slot, record.first_block, 0});
