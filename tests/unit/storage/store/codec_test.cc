@@ -60,6 +60,19 @@ TEST_CASE("records come back from a page as they were appended, and pages are fi
   CHECK(read == count);
 }
 
+TEST_CASE("the pieces of a round do not depend on whether the buffers of two writes touch") {
+  const Buffer memory = Buffer::zeroed(size_t{3} * page_bytes);
+  RoundBuilder builder(1, 0);
+  builder.begin(1);
+  builder.add_data(0, memory.data(), 0);
+  builder.add_data(1, memory.data() + page_bytes, 1);
+  builder.add_data(2, memory.data() + size_t{2} * page_bytes, 0);
+  std::vector<Buffer> staging;
+  const auto& writes = builder.join_writes(staging);
+  REQUIRE(writes.size() == 1);
+  CHECK(writes[0].piece_count == 2);
+}
+
 TEST_CASE("every flipped bit of a log page is noticed") {
   RoundBuilder builder(1, 0);
   builder.begin(1);
