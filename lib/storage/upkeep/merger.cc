@@ -302,7 +302,12 @@ void Merger::write_below() {
   std::erase_if(pieces_, [](const Piece& piece) { return piece.crcs.empty(); });
   if (pieces_.size() != before) cursor_ = std::max(cursor_, ObjectId{at_.from, last});
   if (pieces_.empty()) return end_pieces();
-  const Space::Answer room = room_for_pieces();
+  Space::Answer room = room_for_pieces();
+  // This server's part of a reserve may be smaller than a batch. The next pass takes the rest.
+  while (room == Space::Answer::full && pieces_.size() > 1) {
+    pieces_.pop_back();
+    room = room_for_pieces();
+  }
   if (room == Space::Answer::unknown) return;
   if (room == Space::Answer::full) {
     cursor_ = std::max(cursor_, ObjectId{at_.from, last});

@@ -121,6 +121,12 @@ void DataCluster::format_disk(ServerProcess& process, size_t index) {
     format.layout = *disk::plan_layout(options.disk_bytes);
     format.layout->log_bytes = options.log_bytes;
   }
+  if (options.disk_slots != 0) {
+    if (!format.layout) format.layout = *disk::plan_layout(options.disk_bytes);
+    const uint64_t pages = (options.disk_slots - 1) / disk::slots_per_table_page + 1;
+    format.layout->data_bytes = options.disk_slots * limits::block_bytes;
+    format.layout->table_bytes = 2 * pages * disk::table_page_bytes;
+  }
   bool done = false;
   disk::format(tools_->host(), **disk, format, [&done](Result<disk::Superblock> superblock) {
     SP_ASSERT(superblock.ok());

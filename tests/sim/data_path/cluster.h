@@ -21,8 +21,9 @@ struct ClusterOptions {
   uint8_t copies = 3, min_copies = 2;
   bool placed = false;  // by a template of three copies, which can be coded
   uint64_t disk_bytes = 40u << 20;
-  uint64_t log_bytes = 0;  // of each; 0: what is planned
-  DiskId small_disk = 0;   // one that has
+  uint64_t log_bytes = 0;   // of each; 0: what is planned
+  uint64_t disk_slots = 0;  // likewise
+  DiskId small_disk = 0;    // one that has
   uint64_t small_disk_bytes = 0;
   uint64_t volume_bytes = 16u << 20;
   uint32_t clients = 2;

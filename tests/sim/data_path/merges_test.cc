@@ -237,6 +237,24 @@ TEST_CASE("deleting snapshots frees a disk that has as many objects as it may ha
   rig.same_copies();
 }
 
+TEST_CASE("a merge ends on a full disk whose reserve is smaller than a batch") {
+  ClusterOptions options = quiet();
+  options.disk_slots = 200;
+  MergeRig rig(std::move(options));
+  std::vector<VolumeId> snapshots;
+  uint64_t written = 0;
+  while (rig.write(written, 10 + written).ok()) {
+    if (++written % 30 == 0)
+      snapshots.push_back(rig.take(rig.source, "s" + std::to_string(written)));
+  }
+  REQUIRE_GE(snapshots.size(), 2);
+  for (const VolumeId snapshot : snapshots) rig.remove(snapshot);
+  rig.merge_all();
+  for (uint64_t block = 0; block < written; ++block)
+    CHECK_EQ(rig.look(0, block).second, 10 + block);
+  rig.same_copies();
+}
+
 TEST_CASE("what no copy has whole stays where it is, and its layer in the chain") {
   PairRig rig;
   const uint16_t block = 7;  // content in the upper one
