@@ -56,9 +56,10 @@ inline Room room_of(const store::Space& space, uint32_t servers) {
   const uint64_t holes = reserve / space_holes_divisor;
   Room room;
   room.free = share - std::min(share, space.blocks_used + reserve);
-  const uint64_t holes_mark =
-      std::min(space.blocks_total * store::share_for_recovery_percent / 100 + holes,
-               space.blocks_total - (reserve - holes));
+  const uint64_t recovery_mark = space.blocks_total * store::share_for_recovery_percent / 100;
+  // On a very small disk recovery fills most of the reserve. Holes must be able to follow it there.
+  const uint64_t holes_mark = std::clamp(space.blocks_total - (reserve - holes),
+                                         recovery_mark - holes, recovery_mark + holes);
   room.for_holes = holes_mark - std::min(holes_mark, space.blocks_used);
   // Who is told takes all but its part of `holes` for clients, and may count the servers otherwise.
   const uint64_t told = std::max(share - std::min(share, space.blocks_used + reserve - holes),

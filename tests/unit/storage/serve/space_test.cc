@@ -132,6 +132,21 @@ TEST_CASE("a disk that is full for clients takes holes, and no more of them than
   CHECK_EQ(room_of(space, servers).for_each, 0);
 }
 
+TEST_CASE("a very small disk takes holes after recovery has filled a part of its reserve") {
+  store::Space space;
+  space.blocks_total = 200;
+  space.objects_total = 1u << 22;
+  constexpr uint32_t servers = 2;
+  for (space.blocks_used = 128; space.blocks_used <= space.blocks_total; ++space.blocks_used) {
+    CAPTURE(space.blocks_used);
+    const Room room = room_of(space, servers);
+    if (space.blocks_used <= 160) CHECK_GE(room.for_each, 2);
+    CHECK_EQ(room.free, 0);
+    CHECK_LE(room.for_each, kept_for_holes(space.blocks_total, servers));
+    CHECK_LE(space.blocks_used + room.for_holes + servers * room.for_each, space.blocks_total);
+  }
+}
+
 TEST_CASE("a disk with much room lets every server write as much at a time as it likes") {
   store::Space space;
   space.blocks_total = 1u << 28;  // 1 TiB
