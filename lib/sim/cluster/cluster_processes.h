@@ -58,6 +58,7 @@ struct ClusterProcesses {
     VolumeId volume = 0;  // 0: has none
     uint64_t session = 0;
     uint64_t completed_before = 0;
+    std::optional<io::Instant> copy_answered;  // the last read of its copy (sim/fault/copies.h)
     std::unique_ptr<client::Standalone::Attempt> attempt;
     std::unique_ptr<client::Standalone> attached;
     std::unique_ptr<RingPath> rings;

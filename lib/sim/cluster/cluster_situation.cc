@@ -93,8 +93,12 @@ Wait Cluster::wait_of(VolumeId volume) {
   if (process == nullptr || !process->up) return {};
   if (!process->attached || process->fenced) return {io::Duration::max(), io::Duration::max()};
   const auto counters = process->attached->volume().counters();
-  return {std::chrono::milliseconds(counters.oldest_request_ms),
-          std::chrono::milliseconds(counters.standstill_ms)};
+  Wait wait{std::chrono::milliseconds(counters.oldest_request_ms),
+            std::chrono::milliseconds(counters.standstill_ms)};
+  // Only one of a client and its copy may be served. The volume stands still if neither is.
+  if (process->copy_answered)
+    wait.standstill = std::min(wait.standstill, world.now() - *process->copy_answered);
+  return wait;
 }
 
 std::string Cluster::wait_text(VolumeId volume) {

@@ -42,7 +42,7 @@ struct Copies::Client {
   Buffer buffer = Buffer::allocate(limits::block_bytes);
   std::unique_ptr<client::Standalone::Attempt> attempt;
   std::unique_ptr<client::Standalone> attached;
-  uint64_t reads = 0;
+  uint64_t reads = 0, reads_seen = 0;
   io::Instant began;  // to be answered
   uint64_t reads_then = 0, operations_then = 0;
   bool counts = false;
@@ -134,7 +134,8 @@ std::string Copies::check() {
   std::string wrong;
   const io::Instant now = cluster_.world.now();
   for (const auto& copy : clients_) {
-    const Cluster::ClientProcess& original = cluster_.clients[copy->position];
+    Cluster::ClientProcess& original = cluster_.clients[copy->position];
+    if (std::exchange(copy->reads_seen, copy->reads) != copy->reads) original.copy_answered = now;
     if (original.session != copy->session || !original.work || original.fenced || copy->reads == 0)
       continue;
     const uint64_t operations = original.work->completed();

@@ -5,6 +5,8 @@
 
 #include "prober.h"
 #include "sim/cluster/cluster.h"
+#include "sim/fault/copies.h"
+#include "stage.h"
 
 namespace sp::sim {
 namespace {
@@ -207,6 +209,36 @@ TEST_CASE(
     CHECK_EQ(rig.cluster.history.check().value_or(""), "");
     CHECK(rig.watch_until([&] { return rig.process->fenced; }, 30s));
   }
+}
+
+TEST_CASE("a volume does not stand still while the copy of its client is served") {
+  ClusterSetup setup = one_volume();
+  setup.sets = 1;  // another primary would tell the original that it is fenced
+  Cluster cluster(81, setup);
+  REQUIRE_EQ(cluster.start(), "");
+  const Cluster::ClientProcess& original = cluster.clients[0];
+  Copies copies(cluster);
+  const auto watch = [&](io::Duration time) {
+    for (const auto until = cluster.world.now() + time; cluster.world.now() < until;) {
+      run(cluster, 10ms);
+      REQUIRE_EQ(copies.check(), "");
+    }
+  };
+  // The copy is the first to reach the restarted beacon.
+  original.host->pause(4s);
+  cluster.end_beacon(cluster.node(original.node), Death::process);
+  cluster.start_beacon(cluster.node(original.node));
+  copies.copy_client(0, 60s);
+  watch(8s);
+  REQUIRE_FALSE(original.fenced);
+  CHECK_GT(cluster.wait_of(cluster.volumes[0]).age, 3s);
+  CHECK_LT(cluster.wait_of(cluster.volumes[0]).standstill, 1s);
+
+  for (Cluster::Node& node : cluster.nodes) {
+    if (node.server) node.server->host->pause(5s);
+  }
+  watch(3s);
+  CHECK_GT(cluster.wait_of(cluster.volumes[0]).standstill, 2s);
 }
 
 }  // namespace
