@@ -75,7 +75,11 @@ void StoreImpl::pump() {
   if (raises_now()) return;
   consider_reclaim();
   if (queue_.empty() && removals_.empty() && !want_round_ && reclaim_ != Reclaim::logging) return;
-  if (const uint32_t draw = SP_BUGGIFY(store_round_late, host_)) {
+  // With `store_round_of_one` a call waits for one delay for each call before it. A long queue
+  // would make this a slow disk, which is a fault and not a matter of timing.
+  constexpr size_t delayed_calls_max = 32;
+  const bool may_be_late = queue_.size() <= delayed_calls_max;
+  if (const uint32_t draw = may_be_late ? SP_BUGGIFY(store_round_late, host_) : 0) {
     late_timer_.arm(std::chrono::milliseconds(1 + draw % 30), [this] { pump(); });
     return;
   }
