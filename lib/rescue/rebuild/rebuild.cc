@@ -320,8 +320,8 @@ class Work {
   // A copy from before an accepted loss may be old. It cannot win, unless it is the one that was
   // given up or the one that the administrator has kept (map/loss.h).
   Copies without_given_up(SetId set, Copies copies) const {
-    const auto found = old_.losses.find(set);
-    if (found == old_.losses.end() || found->second.last == 0) return copies;
+    const auto found = map_.losses.find(set);
+    if (found == map_.losses.end() || found->second.last == 0) return copies;
     const map::Loss& loss = found->second;
     for (auto& [disk, copy] : copies)
       if (late_.contains(disk) && copy.epoch < loss.epoch && disk != loss.disk && disk != loss.kept)

@@ -345,6 +345,26 @@ TEST_CASE("an old copy on a disk that was left out does not replace an accepted 
   CHECK(second->plan.evidence.state->losses.at(set).kept == 0);
 }
 
+TEST_CASE("an accepted loss holds in both halves of a set that was split after the state") {
+  Founded world;
+  world.done(map::RaiseFeatureLevel{9});
+  map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
+  for (auto& [id, row] : first.sets) row.acting = row.base = {10};
+  const SetId set{1, 0}, half{1, 16};
+  const uint32_t epoch = first.sets.at(set).epoch;
+  first.losses[set] = {set, first.cluster.volume_last, 30, 2550, epoch};
+  world.done(map::BeginEra{13, 2600});
+  const std::vector<SetFacts> split{{set, epoch + 1, false, Version(), 0, {16, 32}},
+                                    {half, epoch + 1, false, Version(), 0, {16, 32}}};
+  const auto second = rebuilt(all_of(
+      {disk_of(first, 10, split), disk_of(world.map(), 20, {{set, 4, false, Version(4, 9)}})}));
+  REQUIRE(second.ok());
+  for (const SetId id : {set, half}) {
+    CHECK(second->plan.evidence.state->sets.at(id).base == std::vector<DiskId>{10});
+    CHECK(second->plan.evidence.state->losses.at(id).kept == 0);
+  }
+}
+
 TEST_CASE("a loss that was accepted just before the rebuild stays as it is") {
   Founded world;
   map::Map state = world.map();
