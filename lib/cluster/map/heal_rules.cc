@@ -93,13 +93,22 @@ NodeId node_in_maintenance(const Map& map, int64_t now_ms) {
   return 0;
 }
 
-// How many disks, and how many fault sets. A band has 0 for a column without a disk.
-std::pair<size_t, size_t> spread_over(const Map& map, const std::vector<DiskId>& disks) {
+struct CopySpread {
+  size_t disks = 0, nodes = 0, fault_sets = 0;
+};
+
+// A band has 0 for a column without a disk.
+CopySpread spread_over(const Map& map, const std::vector<DiskId>& disks) {
   std::set<DiskId> distinct(disks.begin(), disks.end());
   distinct.erase(0);
   std::set<std::string> fault_sets;
-  for (const DiskId disk : distinct) fault_sets.insert(fault_set_of(map, disk));
-  return {distinct.size(), fault_sets.size()};
+  std::set<NodeId> nodes;
+  for (const DiskId disk : distinct) {
+    fault_sets.insert(fault_set_of(map, disk));
+    if (const auto row = map.disks.find(disk); row != map.disks.end())
+      nodes.insert(row->second.server.node);
+  }
+  return {distinct.size(), nodes.size(), fault_sets.size()};
 }
 
 }  // namespace
@@ -159,9 +168,12 @@ std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<D
                               const std::vector<DiskId>& before, const std::vector<DiskId>& after) {
   if (std::ranges::find_first_of(after, healed) == after.end()) {
     if (after == before) return {};
-    const auto [disks_before, fault_sets_before] = spread_over(map, before);
-    const auto [disks_after, fault_sets_after] = spread_over(map, after);
-    if (disks_after >= disks_before && fault_sets_after >= fault_sets_before) return {};
+    const CopySpread old = spread_over(map, before), next = spread_over(map, after);
+    if (next.disks >= old.disks && next.fault_sets >= old.fault_sets) {
+      if (next.nodes >= old.nodes) return {};
+      return "template " + map.groups.at(group).template_name +
+             " has too few other disks on different nodes";
+    }
   }
   return "template " + map.groups.at(group).template_name +
          " has too few other disks in different fault sets";

@@ -53,7 +53,8 @@ std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<Di
                                             int64_t now_ms);
 
 // Why a set or band of the group must not get the disks `after` for the disks `before`, while
-// `healed` leave: one of those stays, or it would have fewer disks or fault sets. Empty: it may.
+// `healed` leave: one of those stays, or it would have fewer disks, nodes or fault sets.
+// Empty: it may.
 std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<DiskId>& healed,
                               const std::vector<DiskId>& before, const std::vector<DiskId>& after);
 

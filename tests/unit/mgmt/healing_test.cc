@@ -325,6 +325,28 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for a third fault set") {
   CHECK(is_whole());
 }
 
+TEST_CASE_FIXTURE(HealBench, "healing: within one rack it keeps the copies on three nodes") {
+  for (const NodeId id : {1, 2, 3, 4}) {
+    map::PutNode put = state::test::put_node(id);
+    put.node.fault_set = "rack";
+    happen(put);
+  }
+  recover();
+  fail_node(2);
+  pass(61);
+  CHECK(healed(20));
+  recover();
+  fail_node(3);
+  pass(600);
+  CHECK_EQ(proposed(), 1);
+  CHECK_EQ(waits_for(), "placement");
+  return_node(3);
+  recover();
+  fail_disk(30);
+  pass(61);
+  CHECK(healed(30));
+}
+
 TEST_CASE_FIXTURE(HealBench, "healing: it waits until the copies fit") {
   fill(2000);
   fail_node(2);
