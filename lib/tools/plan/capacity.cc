@@ -33,10 +33,11 @@ struct Domain {
 struct Site {
   explicit Site(const Hardware& hardware);
   uint32_t fault_sets_without(const Domain& lost) const;  // that have disks
+  uint32_t nodes_without(const Domain& lost) const;       // likewise
 
   map::Map map;
   std::vector<uint32_t> drive_of{0};  // by disk
-  std::vector<Domain> disks, nodes, fault_sets;
+  std::vector<Domain> drives, nodes, fault_sets;
   uint32_t voters = 0;
 };
 
@@ -56,13 +57,16 @@ Site::Site(const Hardware& hardware) {
     Domain &node = nodes.emplace_back(Domain{.fault_set = fault_set}),
            &rack = fault_sets[fault_set];
     if (given.voting) ++voters, ++node.voters, ++rack.voters;
+    std::map<uint32_t, size_t> drive_places;
     for (const Hardware::Disk& disk : given.disks) {
+      const size_t drive = drive_places.try_emplace(disk.drive, drives.size()).first->second;
+      if (drive == drives.size()) drives.push_back({.fault_set = fault_set});
       const auto number = static_cast<DiskId>(drive_of.size());
       drive_of.push_back(disk.drive);
       map.disks[number] = {
           .id = number, .server = server, .up = true, .capacity_bytes = disk.capacity_bytes};
       map.placement_groups["plan"].disks.insert(number);
-      for (Domain* domain : {&disks.emplace_back(Domain{.fault_set = fault_set}), &node, &rack}) {
+      for (Domain* domain : {&drives[drive], &node, &rack}) {
         domain->disks.insert(number);
         domain->capacity_bytes += disk.capacity_bytes;
       }
@@ -75,6 +79,12 @@ uint32_t Site::fault_sets_without(const Domain& lost) const {
   for (const Domain& rack : fault_sets)
     if (rack.disks.size() > (rack.fault_set == lost.fault_set ? lost.disks.size() : 0)) ++count;
   return count;
+}
+
+uint32_t Site::nodes_without(const Domain& lost) const {
+  return static_cast<uint32_t>(std::ranges::count_if(nodes, [&lost](const Domain& node) {
+    return !std::ranges::includes(lost.disks, node.disks);
+  }));
 }
 
 class SchemePlanner {
@@ -94,7 +104,7 @@ class SchemePlanner {
     plan_.warning = placed_.warning;
     plan_.usable_bytes = space_of(placed_, limits::fill_percent_critical);
     plan_.data_bytes = assumptions_.data_bytes.value_or(plan_.usable_bytes / 4 * 3);
-    plan_.disk = outcome_of(site_.disks);
+    plan_.disk = outcome_of(site_.drives);
     plan_.node = outcome_of(site_.nodes);
     plan_.rack =
         site_.fault_sets.size() == site_.nodes.size() ? plan_.node : outcome_of(site_.fault_sets);
@@ -111,9 +121,9 @@ class SchemePlanner {
   }
 
   void place() {
-    plan_.set_count = assumptions_.set_count.value_or(set_count_for(site_.disks.size()));
+    plan_.set_count = assumptions_.set_count.value_or(set_count_for(map_.disks.size()));
     const uint32_t first =
-        map::first_set_count_for(site_.disks.size(), copies, map::level_of_splits);
+        map::first_set_count_for(map_.disks.size(), copies, map::level_of_splits);
     if (is_coded()) plan_.set_count = std::min(plan_.set_count, map::coded_sets_max);
     map_.sets.clear(), map_.bands.clear(), map_.codings.clear();
     map_.groups[planned_group] = {.id = planned_group,
@@ -186,14 +196,15 @@ class SchemePlanner {
     Outcome outcome{.service = service_without_one_of(domains)};
     if (outcome.service == Service::data_loss) return {outcome.service, Rebuild::data_loss};
     const uint32_t needed = std::min(width(), site_.fault_sets_without({}));
+    const uint32_t nodes_needed = std::min(width(), site_.nodes_without({}));
     const auto rack_bytes = [&](const Domain* domain) {
       return site_.fault_sets[domain->fault_set].capacity_bytes;
     };
     const Domain *largest = nullptr, *scarcest = nullptr;
     for (const Domain& lost : domains) {
       if (lost.disks.empty()) continue;
-      if (site_.fault_sets_without(lost) < needed ||
-          site_.disks.size() - lost.disks.size() < width())
+      if (site_.fault_sets_without(lost) < needed || site_.nodes_without(lost) < nodes_needed ||
+          map_.disks.size() - lost.disks.size() < width())
         return {outcome.service, Rebuild::too_few_fault_sets};
       if (largest == nullptr) largest = scarcest = &lost;
       if (lost.capacity_bytes > largest->capacity_bytes) largest = &lost;
@@ -270,7 +281,7 @@ class SchemePlanner {
     std::sort(fatal.begin(), fatal.end());
     plan_.fatal_triples =
         static_cast<uint64_t>(std::unique(fatal.begin(), fatal.end()) - fatal.begin());
-    const uint64_t count = site_.disks.size();
+    const uint64_t count = map_.disks.size();
     plan_.triples = count * (count - 1) * (count - 2) / 6;
   }
 

@@ -24,6 +24,8 @@ Error at_line(uint32_t line, const std::string& what) {
   return {Code::invalid, fmt::format("line {}: {}", line, what)};
 }
 
+bool is_header(const ListRow& row);
+
 // RFC 4180, with any ends of lines. A space as `separator` stands for any run of blanks.
 class RowReader {
  public:
@@ -34,14 +36,17 @@ class RowReader {
     std::vector<ListRow> all;
     while (!text_.empty()) {
       ListRow row{line_, {}};
-      if (text_.starts_with('#'))
+      // Spreadsheets often number their rows in a first column with this heading.
+      const bool may_be_header =
+          separator_ != ' ' && text_.starts_with(std::string{'#', separator_});
+      if (text_.starts_with('#') && !may_be_header)
         text_.remove_prefix(std::min(text_.find_first_of("\r\n"), text_.size()));
       do {
         SP_TRY(std::string cell, next_cell());
         if (separator_ != ' ' || !cell.empty()) row.cells.push_back(std::move(cell));
       } while (!ends_row());
       while (!row.cells.empty() && row.cells.back().empty()) row.cells.pop_back();
-      if (!row.cells.empty()) all.push_back(std::move(row));
+      if (may_be_header ? is_header(row) : !row.cells.empty()) all.push_back(std::move(row));
     }
     return all;
   }

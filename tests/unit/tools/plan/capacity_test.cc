@@ -116,6 +116,25 @@ TEST_CASE("the loss of a rack is survived with three racks, and rebuilt with fou
   CHECK(rack(8, 4).rebuildable_bytes == 180 * gib);
 }
 
+TEST_CASE("a node is rebuilt within one rack only if three nodes remain") {
+  const auto node = [](size_t nodes) {
+    return planned(equal_nodes(nodes, 2, 1), {.data_bytes = gib})[0].node.rebuild;
+  };
+  CHECK(node(3) == Rebuild::too_few_fault_sets);
+  CHECK(node(4) == Rebuild::fits);
+}
+
+TEST_CASE("the disks of one drive are lost together") {
+  const auto with_halves = [](size_t drives) {
+    Hardware hardware = equal_nodes(3, 2 * drives);
+    for (Hardware::Node& node : hardware.nodes)
+      for (Hardware::Disk& disk : node.disks) disk.drive /= 2;
+    return planned(hardware, {.data_bytes = gib})[0].disk;
+  };
+  CHECK(with_halves(1).rebuild == Rebuild::too_few_fault_sets);
+  CHECK(with_halves(2).rebuildable_bytes == 180 * gib);
+}
+
 TEST_CASE("two racks need a witness for reads, and writes wait even then") {
   Hardware hardware = equal_nodes(4, 1, 2);
   CHECK(planned(hardware)[0].rack.service == Service::no_quorum);

@@ -54,6 +54,7 @@ TEST_CASE("an amount that can be read in two ways, or in none, is refused") {
 TEST_CASE("a list means the same however it was saved") {
   for (const char* text : {
            "node,rack,count,size\na,r1,2,3.84TB\nb,r2,1,3.84TB\n",
+           "#,Host,Rack,Size\n1,a,r1,3.84TB\n2,b,r2,3.84TB\n#,c,r3,3.84TB\n3,a,r1,3.84TB\n",
            "a,r1,2.0,3.84TB\rb,r2,1,3.84TB",
            "a\tr1\t2x3.84TB\nb\tr2\t3.84TB\n",
            "# ours\na  r1 3.84TB\nb  r2 3.84TB\na  r1 3.84TB\n",
