@@ -8,6 +8,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/bands.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/first_sets.h"
 #include "platform/base/checksum.h"
 
 namespace sp::map {
@@ -137,6 +138,18 @@ PlacementResult place_coded(const Map& map, const Coding& coding, PlacementReque
 }
 
 }  // namespace
+
+Status check_first_placement(const Map& map, const Template& row) {
+  for (size_t place = 0; place < row.copies; ++place) {
+    const std::string& name = placement_group_at(row, place, row.copies);
+    const auto group = map.placement_groups.find(name);
+    if (group == map.placement_groups.end() || group->second.disks.empty()) continue;
+    if (candidates(map, name).empty())
+      return Error(Code::refused, "template '" + row.name + "': all disks of placement group '" +
+                                      name + "' are drained; add disks to the group first");
+  }
+  return {};
+}
 
 bool may_hold(const Map& map, const AllocationGroup& group, size_t place, DiskId disk) {
   const auto row = map.templates.find(group.template_name);

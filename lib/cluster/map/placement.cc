@@ -686,6 +686,7 @@ bool Placer::follows_weights() {
   collect();
   limit_fault_sets();
   for (Class& c : classes_) {
+    if (c.disks.empty()) continue;  // no set has a copy at its positions
     if (request_.wide) {
       const uint64_t places = uint64_t{request_.set_count} * c.positions.size();
       if (!is_rounded_share(c.share, places, c.held, repetitions())) return false;

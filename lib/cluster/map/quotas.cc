@@ -9,12 +9,14 @@ namespace {
 
 constexpr uint64_t whole_place = 1 << 16;
 
-// In parts of whole_place.
+// In parts of whole_place. All shares are 0 if only empty disks with a paused drain are left.
 std::vector<uint64_t> exact_places(const std::vector<uint64_t>& share, uint64_t places) {
   const uint64_t total = std::accumulate(share.begin(), share.end(), uint64_t{0});
   std::vector<uint64_t> exact;
   exact.reserve(share.size());
-  for (const uint64_t part : share) exact.push_back(scaled(places * whole_place, part, total));
+  for (const uint64_t part : share)
+    exact.push_back(total == 0 ? places * whole_place / share.size()
+                               : scaled(places * whole_place, part, total));
   return exact;
 }
 

@@ -61,9 +61,11 @@ std::string why_not_split(const Map& map, const AllocationGroup& group, uint32_t
   }
   const uint32_t next = next_to_split(group);
   for (uint32_t index = next; index < next + count; ++index) {
-    if (!may_decide(map.sets.at({group.id, static_cast<uint16_t>(index)}), group.min_copies))
+    const auto set = map.sets.find({group.id, static_cast<uint16_t>(index)});
+    const bool is_placed = set != map.sets.end();
+    if (!is_placed || !may_decide(set->second, group.min_copies))
       return "disk set " + std::to_string(group.id) + "." + std::to_string(index) +
-             " takes no writes";
+             (is_placed ? " takes no writes" : " has no disks");
   }
   return {};
 }

@@ -74,6 +74,8 @@ Status create_template(Draft& draft, const PutTemplate& command) {
   if (draft.find<Template>(command.row.name) != nullptr)
     return Error(Code::exists, "template '" + command.row.name +
                                    "' exists already; update it, or choose another name");
+  if (draft.map().cluster.feature_level >= level_of_splits)
+    SP_CHECK(check_first_placement(draft.map(), command.row));
   const GroupId last = draft.map().cluster.group_last;
   if (last >= limits::allocation_groups_max - 1)
     return Error(Code::no_space,
@@ -146,7 +148,9 @@ Status update_template(Draft& draft, const PutTemplate& command) {
   if (group.min_copies == old_group.min_copies) return {};
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
-    const SetEvent event = min_copies_changed(*draft.find<DiskSet>(set_id), row.min_copies);
+    const DiskSet* const set = draft.find<DiskSet>(set_id);
+    if (set == nullptr) continue;  // the template was created on drained disks
+    const SetEvent event = min_copies_changed(*set, row.min_copies);
     if (event.changed) draft.edit<DiskSet>(set_id) = event.set;
   }
   return {};

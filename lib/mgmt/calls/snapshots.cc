@@ -229,10 +229,10 @@ bool has_stopped_set(const map::Map& map, const map::Volume& volume) {
   const uint32_t min_copies = map.groups.at(volume.group).min_copies;
   bool is_stopped = false;
   for_each_set(map, volume, [&](uint16_t index, uint64_t) {
-    const map::DiskSet& set = map.sets.at({volume.group, index});
-    const auto serving =
-        std::ranges::count_if(set.acting, [&map](DiskId disk) { return map.disk_serves(disk); });
-    is_stopped |= serving < min_copies;
+    const auto set = map.sets.find({volume.group, index});
+    const auto serves = [&map](DiskId disk) { return map.disk_serves(disk); };
+    is_stopped |=
+        set == map.sets.end() || std::ranges::count_if(set->second.acting, serves) < min_copies;
   });
   return is_stopped;
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/first_sets.h"
 #include "mgmt/calls.h"
 #include "mgmt/erasure.h"
 #include "mgmt/policy.h"
@@ -202,6 +203,10 @@ void template_create(const ContextPtr& context) {
         static_cast<uint32_t>(fields.number("diskSets", 1, limits::sets_per_group_max).value_or(0));
     read_policy(fields, context->map(), put.row);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+    // The beacons check this too, but only from feature level 9 on.
+    const Status placed = map::check_first_placement(context->map(), put.row);
+    if (!placed.ok() && !context->map().templates.contains(put.row.name))
+      return context->fail(placed.error());
     context->command_and_confirm(put);
   });
 }

@@ -103,6 +103,39 @@ TEST_CASE("the last step of a split waits while the new placement would fill a d
   for (const auto& [id, set] : bench.agreed.map().sets) CHECK(set.target == foreseen.sets.at(id));
 }
 
+TEST_CASE("a template on drained disks never stays without disk sets unnoticed") {
+  StateBench bench(8);
+  bench.agree(map::UpdatePlacementGroup{.name = "gone", .add = {20}});
+  bench.agree(map::CareForDisk{.disk = 20, .drain = map::Drain::on});
+  for (const char* const request :
+       {R"({"name":"a","placeAll":"gone"})", R"({"name":"b","placeAll":"ssd","placeTail":"gone"})"})
+    CHECK(mentions(bench.call("POST", "VolumeTemplateCreate", request), "'gone' are drained"));
+
+  // Version 0.1.0 has created such templates.
+  map::PutTemplate put = state::test::put_template("old");
+  put.row.place_all = "gone";
+  bench.agree(put);
+  const GroupId group = bench.agreed.map().templates.at("old").group;
+  REQUIRE_FALSE(bench.agreed.map().sets.contains({group, 0}));
+  bench.post("VolumeTemplateUpdate/old", R"({"minCopies":1})");
+  bench.agree(map::RaiseFeatureLevel{9});
+  bench.agree(map::WantSets{group, 32});
+  const auto waits_for = [&] {
+    return next_split(bench.agreed.map(), bench.agreed.map().groups.at(group), nullptr).waits_for;
+  };
+  CHECK(waits_for().ends_with("has no disks"));
+  CHECK(mentions(bench.call("GET", "SpStatus"), "has no disks"));
+
+  put.row.name = "new";
+  bench.agreed.refused(put, Code::refused, "'gone' are drained");
+  bench.agree(map::CareForDisk{.disk = 20, .drain = map::Drain::paused});
+  bench.agree(put);
+  CHECK(bench.agreed.map().sets.contains({bench.agreed.map().templates.at("new").group, 15}));
+  bench.agree(map::CareForDisk{.disk = 20, .drain = map::Drain::off});
+  bench.activate_all();
+  CHECK(waits_for().empty());
+}
+
 TEST_CASE("a split says why it waits") {
   SplitBench bench;
   bench.agree(map::WantSets{1, 128});
