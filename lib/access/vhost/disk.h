@@ -35,7 +35,7 @@ void format_marks(MutableBytes zeroed, const Tenure& tenure);
 
 class Disk {
  public:
-  // Few enough that the servers work on the first requests while this thread prepares the next.
+  // Few enough that a deep queue leaves in several sends, so the servers can start early.
   static constexpr uint32_t requests_per_turn = 16;
   static constexpr uint64_t weight_per_turn = requests_per_turn * request_weight_min;
 

@@ -21,6 +21,16 @@ std::byte* GuestMemory::find(uint64_t address, uint64_t size) const {
   return part.size() == size ? part.data() : nullptr;
 }
 
+bool GuestMemory::contains(uint64_t address, uint64_t size) const {
+  while (size > 0) {
+    const uint64_t part = first_part(address, size).size();
+    if (part == 0) return false;
+    address += part;
+    size -= part;
+  }
+  return true;
+}
+
 bool GuestMemory::read(uint64_t address, MutableBytes into) {
   while (!into.empty()) {
     const Bytes part = first_part(address, into.size());
@@ -69,6 +79,12 @@ void Segments::add(uint64_t address, uint32_t size) {
   if (size == 0) return;
   segments_.push_back({address, size});
   size_bytes_ += size;
+}
+
+bool Segments::are_in(const GuestMemory& memory) const {
+  return std::ranges::all_of(std::span(segments_).subspan(first_), [&memory](const Segment& part) {
+    return memory.contains(part.address, part.size);
+  });
 }
 
 Segments::Segment Segments::take(uint64_t size_max) {

@@ -26,6 +26,7 @@ class GuestMemory {
   // Null unless the whole range lies in one region.
   std::byte* find(uint64_t address, uint64_t size) const;
   // These may span regions. False: a part of the range is outside of the memory.
+  bool contains(uint64_t address, uint64_t size) const;
   bool read(uint64_t address, MutableBytes into);
   bool write(uint64_t address, Bytes from);
   // Call it after a store through find(), never before: the migration may copy the page at once.
@@ -54,6 +55,7 @@ class Segments {
   void clear();
   void add(uint64_t address, uint32_t size);
   uint64_t size_bytes() const { return size_bytes_; }  // that are left
+  bool are_in(const GuestMemory& memory) const;
   // False: too few bytes are left, or as of GuestMemory.
   bool read(GuestMemory& memory, MutableBytes into);
   bool write(GuestMemory& memory, Bytes from);

@@ -80,6 +80,8 @@ Answer Request::write(GuestMemory& memory, client::BlockDevice& device, uint64_t
   if (device.read_only() || chain.writable.size_bytes() > 0 || size > transfer_bytes_max ||
       !is_inside(device, sector, size))
     return Answer::error;
+  // A write that fails while it is copied would use this thread, and count against no limit.
+  if (!chain.readable.are_in(memory)) return Answer::error;
   weight_ = std::max(weight_, size);
   const uint64_t begin = sector * sector_bytes, end = begin + size;
   for (uint64_t at = begin; at < end; at += pieces_.back().size()) {

@@ -69,6 +69,24 @@ TEST_CASE("a senseless request gets an error and the queue goes on") {
   CHECK(as_text(Bytes(rig.bytes).subspan(data_at, 11)) == std::string_view("the-serial", 11));
 }
 
+TEST_CASE("a write that ends outside of the memory fails before anything is copied") {
+  RawRig rig;
+  size_t accesses = 0;
+  rig.memory.after_access = [&accesses] { ++accesses; };
+  rig.put(header_at, RequestHeader{RequestType::write});
+  const auto accesses_for = [&](uint64_t first, uint64_t second) {
+    rig.offer({{header_at, 16, next, 1},
+               {first, 4096, next, 2},
+               {second, 4096, next, 3},
+               {status_at, 1, writable}});
+    CHECK(rig.get<Answer>(status_at) == Answer::error);
+    return std::exchange(accesses, 0);
+  };
+  const uint64_t outside = rig.bytes.size();
+  accesses_for(outside, data_at);  // the first request also starts the ring
+  CHECK(accesses_for(data_at, outside) == accesses_for(outside, data_at));
+}
+
 TEST_CASE("a senseless ring stops its queue") {
   RawRig rig;
   const char* why = "";
