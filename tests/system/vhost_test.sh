@@ -68,11 +68,13 @@ both_threads_work() { [ "$(sp-top threads --count 1 --interval 500ms --format=ts
 looks=40 wait_for both_threads_work
 halt "$second"
 
-# A connected guest keeps its volume, also under a new name.
+# A connected guest keeps its volume, also under a new name and while the detach waits.
 exits 6 "" sp-attach a --detach --timeout 1s
-sp-attach a >/dev/null
 sp-volume rename a renamed >/dev/null
 wait_for '[ -S "$dir/v1/renamed" ] && [ ! -L "$dir/v1/a" ]'
+sp-volume resize renamed 32M >/dev/null
+wait_for '[ "$(blockdev --getsize64 "$dir/dev/renamed")" -eq $((32 << 20)) ]'
+sp-attach renamed >/dev/null
 halt "$first"
 sp-volume resize b 32M >/dev/null
 wait_for 'works "$dir/v1/b" --from 16M 2>/dev/null'

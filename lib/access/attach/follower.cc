@@ -274,6 +274,9 @@ void Follower::withdraw(Entry& entry, bool force) {
           if (!std::exchange(withdrawn.complained, true))
             host_.log.warning("a volume cannot be detached yet; trying again",
                               {{"volume", withdrawn.item.name}, {"why", status.error().message()}});
+          // Its users may keep it for a long time.
+          if (now != nullptr && !withdrawn.fenced && withdrawn.is_made_for(*now))
+            follow_changes(withdrawn, *now->volume);
           return;
         }
         host_.log.info("detached", {{"volume", withdrawn.item.name}});
