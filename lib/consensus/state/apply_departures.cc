@@ -346,14 +346,29 @@ Status apply_one(Draft& draft, const EndDeparture& command) {
     std::vector<VolumeId> rows = snapshots_along(draft.map(), *found);
     rows.insert(rows.end(), found->volumes.begin(), found->volumes.end());
     drop_pass_snapshots(draft, draft.edit<Departure>(command.id).pass);
+    const char* const content = found->is_in_doubt ? "doubtful" : "complete";
     for (const VolumeId id : rows) {
       // The name goes on meaning this volume, which is elsewhere now.
       if (command.has_arrived) draft.erase<Shadow>(draft.find<Volume>(id)->name);
-      command.has_arrived ? drop_hidden_volume(draft, id) : salvage(draft, id, "complete");
+      command.has_arrived ? drop_hidden_volume(draft, id) : salvage(draft, id, content);
     }
   }
   draft.erase<Departure>(command.id);
   return {};
+}
+
+// Volumes in doubt may have been written in the destination, and their data here may have been
+// freed. So they count as handed over.
+Status abandon_departure(Draft& draft, MoveId id) {
+  const Departure departure = *draft.find<Departure>(id);
+  if (departure.is_open() && departure.is_in_doubt) {
+    for (const VolumeId volume : departure.volumes) {
+      if (in_open_cut(draft.map(), volume))
+        SP_CHECK(apply_one(draft, CloseCut{draft.find<Lineage>(volume)->cut, false}));
+    }
+    hand_rows_over(draft, id, snapshots_along(draft.map(), *draft.find<Departure>(id)));
+  }
+  return apply_one(draft, EndDeparture{id, false});
 }
 
 Status apply_one(Draft& draft, const DropForwards& command) {

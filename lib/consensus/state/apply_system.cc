@@ -19,7 +19,7 @@ auto keys_tied_to(const Draft& draft, ClusterId Row::*field, ClusterId other) {
 // Its hosts are fenced. What a move from or to that member has left here stays as snapshots.
 Status part_from(Draft& draft, ClusterId other) {
   for (const map::MoveId id : keys_tied_to(draft, &map::Departure::to, other))
-    SP_CHECK(apply_one(draft, map::EndDeparture{id, false}));
+    SP_CHECK(abandon_departure(draft, id));
   for (const map::MoveId id : keys_tied_to(draft, &map::Arrival::from, other))
     if (draft.find<map::Arrival>(id) != nullptr)
       SP_CHECK(apply_one(draft, map::EndArrival{id, other, true}));

@@ -34,6 +34,8 @@ Status check_can_take_over(const Draft& draft, const std::string& who, GroupId g
 
 // Code::transient for a row that only a move may change.
 Status check_not_in_transit(const Draft& draft, VolumeId volume);
+// Ends a departure whose destination is no member any more.
+Status abandon_departure(Draft& draft, map::MoveId id);
 // For CloseCut. False: the cut is of no departure.
 bool close_cut_of_departure(Draft& draft, const map::Cut& cut, bool taken);
 

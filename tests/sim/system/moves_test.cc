@@ -304,6 +304,30 @@ TEST_CASE("a rebuilt source serves nothing until the destination has answered") 
   rig.verify(disk);
 }
 
+TEST_CASE("a volume in doubt is not served again when its destination is forgotten") {
+  SystemRig rig(9, 2);
+  const auto disk = rig.use(0, rig.create(0, "disk"));
+  rig.snapshot(0, disk, R"({"name":"taken"})");
+  SystemRig::ok(rig.move(0, disk.id, 1));
+  const map::Map saved = rig.map(0);
+  rig.until_moved(disk.id, 1);
+  rig.end_member(0);
+  rig.end_member(1);
+  rig.hosts[0].kill();
+  REQUIRE_EQ(rebuild_stopped(rig.member(0), 9, &saved), "");
+  rig.world().run_for(30s);
+  REQUIRE_EQ(rig.map(0).departures.size(), 1);
+  REQUIRE(rig.map(0).departures.begin()->second.is_in_doubt);
+
+  SystemRig::ok(rig.post(0, "SpSystemForget/m1"));
+  CHECK(rig.map(0).attachments.empty());
+  CHECK(SystemRig::ok(rig.get(0, "VolumesList")).elements().empty());
+  const api::Value kept = SystemRig::ok(rig.get(0, "SnapshotsList"));
+  CHECK_EQ(kept.elements().size(), 2);
+  for (const api::Value& row : kept.elements())
+    CHECK_EQ(row["tags"]["salvaged"].text_or_empty(), "doubtful");
+}
+
 TEST_CASE("a source that is rebuilt from a state before the move does not keep the volume") {
   SystemRig rig(13, 2);
   const auto disk = rig.use(1, rig.create(0, "disk"));
