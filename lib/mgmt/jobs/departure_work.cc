@@ -81,8 +81,7 @@ bool DepartureWork::is_stuck() const {
 DepartureWork::Progress DepartureWork::progress() const {
   Progress now{positions_, is_ready_};
   for (const Copying& one : copying_) {
-    if (one.work)
-      now.positions[{one.step.item.target, one.step.item.since, one.copy}] = one.work->position();
+    if (one.work) now.positions[one.key] = one.work->position();
   }
   return now;
 }
@@ -257,9 +256,10 @@ void DepartureWork::open_copies() {
   for (Copying& one : copying_) {
     const map::BeginCopy::Item& item = one.step.item;
     const auto since = map().volumes.find(item.since);
+    one.key = {item.target, item.since, one.copy, destination_->era_id()};
     const SnapshotCopy::Plan plan{item.since,
                                   since == map().volumes.end() ? 0 : since->second.size_bytes,
-                                  positions_[{item.target, item.since, one.copy}]};
+                                  positions_[one.key]};
     one.work = std::make_unique<SnapshotCopy>(
         core_.host, source_->open(*source_->attachment(item.target)),
         destination_->open(*destination_->attachment(one.copy)), plan,

@@ -25,7 +25,10 @@ class DepartureWork {
 
   // What a move keeps while other moves have its place.
   struct Progress {
-    std::map<std::array<VolumeId, 3>, uint64_t> positions;  // by target, `since` and copy
+    // By target, `since`, copy, and era of the destination. A destination that is restored from a
+    // backup has lost a part of the copy, and only its new era shows that.
+    using Key = std::array<uint64_t, 4>;
+    std::map<Key, uint64_t> positions;
     bool is_ready = true;  // the last check found nothing in the way
   };
 
@@ -41,6 +44,7 @@ class DepartureWork {
     VolumeId copy = 0;
     uint32_t generation = 0;
     std::unique_ptr<SnapshotCopy> work{};
+    Progress::Key key{};  // of the work
     uint64_t noted_bytes = 0;
   };
   using Then = std::function<void()>;

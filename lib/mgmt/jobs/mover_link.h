@@ -16,6 +16,7 @@ class MoverLink {
   ClientId client() const;
   bool is_registered() const;
   bool has_lease() const { return host_.clock.now() < member_->lease_until(); }
+  uint64_t era_id() const { return map::mark_of(member_->map()).era_id; }
   // Of the mover, as far as this link knows; or null.
   const map::Attachment* attachment(VolumeId volume) const;
   std::shared_ptr<client::Volume> open(const map::Attachment& row);

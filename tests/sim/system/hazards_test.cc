@@ -138,9 +138,16 @@ TEST_CASE("a move that gave its place to others continues where it was") {
   rig.pass(2min);
   const uint64_t reached = position();
   REQUIRE_LT(reached, filled_bytes);
+  bool starts_again = false;
+  SUBCASE("in the same destination") {}
+  SUBCASE("unless the destination has restarted, perhaps from a backup") {
+    rig.end_member(1);
+    rig.start_member(1);
+    starts_again = true;
+  }
   rig.net.lost_steps.clear();
   rig.until([&] { return position() != reached; });
-  CHECK_GT(position(), reached);
+  CHECK_EQ(position() < reached, starts_again);
   rig.until_moved(id, 1);
 }
 
