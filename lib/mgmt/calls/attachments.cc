@@ -9,6 +9,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
+#include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/scope.h"
 #include "mgmt/target_views.h"
@@ -220,6 +221,12 @@ bool gone_again(const map::Map& map, const Plan& asked) {
 }
 
 }  // namespace
+
+bool refuse_reassign_items(Context& context, const Value& list) {
+  const auto plan = read_plan(list, context);
+  if (!plan.ok()) context.fail(plan.error());
+  return !plan.ok() || refuse_reassignment(context, *plan);
+}
 
 std::string_view attachment_state(const map::Map& map, const map::Attachment& row) {
   if (is_abandoned(map, row)) return "gone";

@@ -5,6 +5,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
+#include "mgmt/calls/attachments.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/reassign.h"
 #include "mgmt/scope.h"
@@ -116,7 +117,10 @@ void translate_items(const ContextPtr& context, ClusterId asker,
   auto json = parse_json(with_reassign_items(context->json(), items));
   if (!json.ok()) return context->fail(json.error());
   context->set_json(std::move(json).value());
-  ended.volumes.empty() ? then() : reassign(context, ended, then);
+  if (ended.volumes.empty()) return then();
+  // A request that will be refused must not take a volume from its host first.
+  if (!refuse_reassign_items(*context, reassign_items(context->json())))
+    reassign(context, ended, then);
 }
 
 }  // namespace

@@ -29,6 +29,21 @@ TEST_CASE("a guest works while its own cluster is down, and only the owner fence
   rig.verify(SystemRig::Disk{disk.id, disk.book, 0});
 }
 
+TEST_CASE("an attach that is refused does not fence the guest") {
+  SystemRig rig(2, 2, SystemRig::setup_of(1));
+  const auto disk = rig.use(1, rig.create(0, "disk"));
+  const auto error_of = [&](ClientId client, const char* more) {
+    const std::string request = fmt::format(
+        R"([{{"volume":"disk","rw":[{}],"onRemoteAttached":"detachForce"}}{}])", client, more);
+    return rig.post(0, "MultiCluster/VolumesReassignWait", request).error;
+  };
+  CHECK_NE(error_of(59, ""), "");
+  CHECK_NE(error_of(rig.hosts[0].client, R"(,{"volume":"missing","detach":"all"})"), "");
+  rig.pass(3s);
+  REQUIRE_EQ(rig.hosts[1].taken_away, 0);
+  rig.goes_on(disk);
+}
+
 TEST_CASE("a member cannot leave from the moment of an attachment to the moment of its end") {
   SystemRig rig(3, 3, SystemRig::setup_of(1));
   const std::string id = rig.create(1, "disk");
