@@ -14,6 +14,8 @@ namespace {
 
 constexpr size_t departures_at_once_max = 2;
 constexpr auto departures_tick = std::chrono::milliseconds(500);
+// A link never accepts a destination that was restored to an older state. A new link does.
+constexpr auto link_renewed_after = std::chrono::minutes(1);
 
 bool needs_place(const map::Departure& row) { return row.is_open() && !row.is_in_doubt; }
 
@@ -58,16 +60,22 @@ void Departures::look() {
 
 // The works go with their link. While the old link lives, the beacons refuse a new one as a double.
 void Departures::drop_outdated_guests() {
-  std::erase_if(guests_, [this](const auto& entry) {
+  const io::Instant time = core_.host.clock.now();
+  for (auto& [cluster, guest] : guests_)
+    if (guest.link->has_lease()) guest.leased_at = time;
+  std::erase_if(guests_, [this, time](const auto& entry) {
     const auto& [cluster, guest] = entry;
     const auto now = map().visits.find({guest.visit.client, cluster});
     // The number may go to another client of this node, which has the same key.
     if (now != map().visits.end() && now->second.number == guest.visit.number &&
+        time - guest.leased_at < link_renewed_after &&
         (guest.link->has_lease() ||
          (now->second.trust == guest.visit.trust && now->second.beacons == guest.visit.beacons)))
       return false;
     std::erase_if(works_, [this, to = entry.first](const auto& work) {
-      return map().departures.at(work.first).to == to;
+      if (map().departures.at(work.first).to != to) return false;
+      gave_way_[work.first].progress = work.second->progress();
+      return true;
     });
     return true;
   });
@@ -127,8 +135,10 @@ Result<std::shared_ptr<MoverLink>> Departures::link_to(ClusterId cluster) {
   const map::Visit& visit = found->second;
   if (!guests_.contains(cluster)) {
     SP_TRY(member::Options options, client::guest_options(core_.host, client_, visit));
-    guests_[cluster] = {visit, std::make_shared<MoverLink>(core_.host, std::move(options),
-                                                           [this] { map_changed(); })};
+    guests_[cluster] = {
+        visit,
+        std::make_shared<MoverLink>(core_.host, std::move(options), [this] { map_changed(); }),
+        core_.host.clock.now()};
   }
   const Guest& guest = guests_.at(cluster);
   if (!guest.link->is_registered()) return not_yet;

@@ -23,6 +23,7 @@ class Departures {
   struct Guest {
     map::Visit visit;
     std::shared_ptr<MoverLink> link;
+    io::Instant leased_at;  // when the link last had a lease, or was created
   };
 
   struct Waiting {
