@@ -3,7 +3,7 @@
 #   switch  a switch dies under load, TURNS (10) times
 #   faults  a wrong MTU, loss and changed bytes at one port, with two networks
 #   flaps   a link is lost five times
-#   loss    one of two networks loses 1 % of the packets; three turns
+#   loss    one of two networks loses 1 % of the packets, TURNS (7) times
 #   single  a wrong MTU and loss on the only network; also works with the programs of 0.1.0
 #   spread  six servers and six clients: how the bytes spread, and the throughput at RATE (1gbit) for each port
 #   calm    moves in CALM_SECONDS (600) of full load, and while a server is stopped
@@ -94,9 +94,12 @@ part_faults() {
 part_loss() {
   local calm lossy ratios=()
   begin 3 1 2
-  for _ in 1 2 3; do
+  for _ in $(seq "${TURNS:-7}"); do
     start_afresh
+    # The filter costs time for each packet, also if it drops none.
+    fault 'net2-*' 'numgen random mod 100 < 1 accept'
     read -r calm _ < <(load 1s 10s)
+    repair
     fault 'net2-*' 'numgen random mod 100 < 1 drop'
     read -r lossy _ < <(load 10s 10s)
     ratios+=("$(ratio "$lossy" "$calm")")
