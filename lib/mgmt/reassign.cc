@@ -72,25 +72,33 @@ void agree(const ContextPtr& context, const map::Command& command, std::function
   });
 }
 
+bool is_one_command(const Context& context) {
+  return context.careful() || context.map().cluster.feature_level < map::level_of_clouds;
+}
+
 }  // namespace
 
-void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
-              std::function<void()> then) {
-  if (refuse_reassignment(*context, wish)) return;
+bool refuse_wish(Context& context, const map::ReassignBeside& wish) {
+  if (refuse_reassignment(context, wish)) return true;
   // The state refuses these too, but not by the name that drivers know.
   for (const map::Reassignment& change : wish.volumes) {
     const bool takes =
         !change.read_write.empty() || change.detach_all ||
-        std::ranges::count(change.detach, owner_of(context->map(), change.volume)) > 0;
-    if (takes && refuse_exported(*context, change.volume)) return;
+        std::ranges::count(change.detach, owner_of(context.map(), change.volume)) > 0;
+    if (takes && refuse_exported(context, change.volume)) return true;
   }
-  if (context->careful() || context->map().cluster.feature_level < map::level_of_clouds) {
-    if (!wish.forced.empty() && wish.forced.size() != wish.volumes.size())
-      return context->fail(
-          names::invalid_param,
-          "force must be the same for all volumes of one request: make two requests");
+  if (!is_one_command(context) || wish.forced.empty() || wish.forced.size() == wish.volumes.size())
+    return false;
+  context.fail(names::invalid_param,
+               "force must be the same for all volumes of one request: make two requests");
+  return true;
+}
+
+void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
+              std::function<void()> then) {
+  if (refuse_wish(*context, wish)) return;
+  if (is_one_command(*context))
     return agree(context, map::Reassign{wish.volumes, !wish.forced.empty()}, std::move(then));
-  }
   const auto offered = std::make_shared<const Attachments>(to_be_offered(context->map(), wish));
   if (offered->empty()) return agree(context, wish, std::move(then));
   if (!context->may_wait()) return;

@@ -12,6 +12,9 @@
 
 namespace sp::api {
 
+// The checks with which reassign() begins. True: the request has failed.
+bool refuse_wish(Context& context, const map::ReassignBeside& wish);
+
 // Runs `then` when the change is agreed and in force on all servers; else fails the request.
 void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
               std::function<void()> then);

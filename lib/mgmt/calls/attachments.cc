@@ -9,7 +9,6 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
-#include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/scope.h"
 #include "mgmt/target_views.h"
@@ -144,6 +143,18 @@ Result<Plan> read_plan(const Value& list, Context& context) {
   return plan;
 }
 
+// Of VolumesReassignWait, whose list may be in an object with a timeout.
+Result<Plan> read_waiting_plan(Context& context, io::Duration& timeout) {
+  if (context.json().array() != nullptr) return read_plan(context.json(), context);
+  Fields fields(context.json());
+  fields.require("reassign");
+  if (const auto seconds = fields.number("attachTimeout", 0, 1u << 30))
+    timeout = std::chrono::seconds(*seconds);
+  const Value* const list = fields.find("reassign");
+  SP_CHECK(fields.finish());
+  return read_plan(*list, context);
+}
+
 // Everything asked for has happened on the clients.
 bool settled(const map::Map& map, const Plan& asked) {
   for (const auto& item : asked.volumes) {
@@ -222,10 +233,12 @@ bool gone_again(const map::Map& map, const Plan& asked) {
 
 }  // namespace
 
-bool refuse_reassign_items(Context& context, const Value& list) {
-  const auto plan = read_plan(list, context);
+bool refuse_reassign_call(Context& context, const Call& call) {
+  io::Duration timeout{};
+  const auto plan = call.path.ends_with("Wait") ? read_waiting_plan(context, timeout)
+                                                : read_plan(context.json(), context);
   if (!plan.ok()) context.fail(plan.error());
-  return !plan.ok() || refuse_reassignment(context, *plan);
+  return !plan.ok() || refuse_wish(context, *plan);
 }
 
 std::string_view attachment_state(const map::Map& map, const map::Attachment& row) {
@@ -283,17 +296,8 @@ void volumes_reassign(const ContextPtr& context) {
 }
 
 void volumes_reassign_wait(const ContextPtr& context) {
-  const Value* list = &context->json();
   io::Duration timeout = limits::api_wait_max;
-  if (list->array() == nullptr) {
-    Fields fields(context->json());
-    fields.require("reassign");
-    if (const auto seconds = fields.number("attachTimeout", 0, 1u << 30))
-      timeout = std::chrono::seconds(*seconds);
-    list = fields.find("reassign");
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  }
-  auto plan = read_plan(*list, *context);
+  auto plan = read_waiting_plan(*context, timeout);
   if (!plan.ok()) return context->fail(plan.error());
   const auto asked = std::make_shared<const Plan>(std::move(plan).value());
   reassign(context, *asked, [context, asked, timeout] {

@@ -7,7 +7,7 @@ namespace sp::api {
 // requested, ready, detaching, or gone with its client.
 std::string_view attachment_state(const map::Map& map, const map::Attachment& row);
 
-// Fails the request if this list of a VolumesReassign is malformed, or forbidden to the caller.
-bool refuse_reassign_items(Context& context, const Value& list);
+// Fails a VolumesReassign or VolumesReassignWait that would be refused before it is proposed.
+bool refuse_reassign_call(Context& context, const Call& call);
 
 }  // namespace sp::api

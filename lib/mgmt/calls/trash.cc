@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/holdings.h"
 #include "mgmt/in_use.h"
@@ -134,6 +135,14 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   if (refuse_command(*context, deletion_of(*context, id, at_once))) return;
   const bool detaches = on_attached.starts_with("detach") && user_of(context->map(), id) != nullptr;
   if (!detaches) return delete_volume(context, id, at_once);
+  // The deletion would be refused, and the hosts would have lost the volume for nothing.
+  if (context->careful() &&
+      (context->map().moves.contains(id) || map::departure_of(context->map(), id) != nullptr))
+    return context->fail(Error(
+        Code::refused,
+        fmt::format(
+            "'{}' is being moved; wait for that, or cancel it ('sp-volume move NAME --cancel')",
+            name)));
   map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};
   if (on_attached == "detachForce") detach.forced.insert(id);
   reassign(context, detach, [context, id, at_once] { delete_volume(context, id, at_once); });

@@ -292,7 +292,7 @@ void run_at_owner(const ContextPtr& context, const Call& call, ClusterId asker) 
   if (is_deletion(call) && asker != map.cluster.id && context->careful())
     context->note(fmt::format("it was in member '{}'", member_name(map, map.cluster.id)));
   const auto run = [context, &call] { context->run(call); };
-  if (is_reassign(call)) return translate_clients(context, asker, run);
+  if (is_reassign(call)) return translate_clients(context, call, asker, run);
   if (is_deletion(call) && asker == map.cluster.id) return shadow_before_deletion(context, run);
   std::set<std::string> names = new_names_of(*context, call);
   if (names.empty()) return run();

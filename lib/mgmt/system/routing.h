@@ -28,6 +28,7 @@ std::string with_reassign_items(const Value& json, const Value::Array& items);
 // Before a request goes to another owner. False: it has failed.
 bool check_own_clients(Context& context);
 // At the owner: turns the clients of `asker` into those of this cluster, and then runs `then`.
-void translate_clients(const ContextPtr& context, ClusterId asker, std::function<void()> then);
+void translate_clients(const ContextPtr& context, const Call& call, ClusterId asker,
+                       std::function<void()> then);
 
 }  // namespace sp::api

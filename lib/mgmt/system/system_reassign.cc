@@ -103,7 +103,7 @@ Status translate_item(Context& context, ClusterId asker, Value& item, map::Reass
   return {};
 }
 
-void translate_items(const ContextPtr& context, ClusterId asker,
+void translate_items(const ContextPtr& context, const Call& call, ClusterId asker,
                      const std::function<void()>& then) {
   Value::Array items = reassign_items(context->json()).elements();
   if (items.empty()) return then();
@@ -119,8 +119,7 @@ void translate_items(const ContextPtr& context, ClusterId asker,
   context->set_json(std::move(json).value());
   if (ended.volumes.empty()) return then();
   // A request that will be refused must not take a volume from its host first.
-  if (!refuse_reassign_items(*context, reassign_items(context->json())))
-    reassign(context, ended, then);
+  if (!refuse_reassign_call(*context, call)) reassign(context, ended, then);
 }
 
 }  // namespace
@@ -162,7 +161,8 @@ bool check_own_clients(Context& context) {
   return true;
 }
 
-void translate_clients(const ContextPtr& context, ClusterId asker, std::function<void()> then) {
+void translate_clients(const ContextPtr& context, const Call& call, ClusterId asker,
+                       std::function<void()> then) {
   const map::Map& map = context->map();
   map::AddGuests missing;
   for (const Value& item : reassign_items(context->json()).elements()) {
@@ -171,17 +171,17 @@ void translate_clients(const ContextPtr& context, ClusterId asker, std::function
         missing.clients.push_back({asker, client});
     }
   }
-  if (missing.clients.empty()) return translate_items(context, asker, then);
+  if (missing.clients.empty()) return translate_items(context, call, asker, then);
   if (const Status keys = check_keys_of_nodes(map); !keys.ok()) return context->fail(keys.error());
   // Not through the Context: a guest without attachments is no change that the caller has made.
-  context->member().command(
-      missing, [context, asker, kept = std::make_shared<std::function<void()>>(std::move(then))](
-                   const Result<uint64_t>& index) {
-        if (context->core().closed) return;
-        if (index.ok()) return translate_items(context, asker, *kept);
-        const bool is_unknown = index.error().code() == Code::timed_out;
-        context->fail(is_unknown ? Error(Code::transient, index.error().message()) : index.error());
-      });
+  context->member().command(missing, [context, &call, asker,
+                                      kept = std::make_shared<std::function<void()>>(
+                                          std::move(then))](const Result<uint64_t>& index) {
+    if (context->core().closed) return;
+    if (index.ok()) return translate_items(context, call, asker, *kept);
+    const bool is_unknown = index.error().code() == Code::timed_out;
+    context->fail(is_unknown ? Error(Code::transient, index.error().message()) : index.error());
+  });
 }
 
 }  // namespace sp::api

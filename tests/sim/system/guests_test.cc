@@ -39,6 +39,11 @@ TEST_CASE("an attach that is refused does not fence the guest") {
   };
   CHECK_NE(error_of(59, ""), "");
   CHECK_NE(error_of(rig.hosts[0].client, R"(,{"volume":"missing","detach":"all"})"), "");
+  const std::string wrapped =
+      fmt::format(R"({{"attachTimeout":"x","reassign":[{{"volume":"disk","rw":[{}],{}}}]}})",
+                  rig.hosts[0].client, R"("onRemoteAttached":"detachForce")");
+  for (const char* path : {"MultiCluster/VolumesReassign", "MultiCluster/VolumesReassignWait"})
+    CHECK_NE(rig.post(0, path, wrapped).error, "");
   rig.pass(3s);
   REQUIRE_EQ(rig.hosts[1].taken_away, 0);
   rig.goes_on(disk);

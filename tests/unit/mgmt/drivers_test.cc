@@ -187,6 +187,16 @@ TEST_CASE("a detach is over when it is answered, so a deletion may follow") {
   CHECK(bench.member.named("alpha") == 0);
 }
 
+TEST_CASE("a careful deletion of a moving volume is refused before it detaches") {
+  DriverBench bench;
+  bench.careful = true;
+  const VolumeId alpha = bench.member.named("alpha");
+  bench.member.row.moves[alpha].volume = alpha;
+  const auto answer = bench.call("POST", "VolumeDelete/alpha", R"({"onAttached":"detachForce"})");
+  CHECK(mentions(answer, "is being moved"));
+  CHECK(bench.member.row.attachment(alpha, 2) != nullptr);
+}
+
 TEST_CASE("a client that does not run, or does not answer, detaches when it can") {
   DriverBench bench;
   SUBCASE("down") { bench.member.row.services.at({ServiceKind::client, 2, 1}).up = false; }
