@@ -208,6 +208,11 @@ void ClusterFaults::close_port(const Draws& draws) {
   const Cluster::Node& node = any_storage_node(draws);
   // The rule would be for its server as well, and older versions know no way round.
   if (host.server || cluster_.setup.older != 0) return;
+  // With several rules no server may be left for a detour, and the liveness check sees no rules.
+  for (const Cluster::Node& other : cluster_.nodes) {
+    if (&other != &node)
+      cluster_.world.net().set_port(host.ip, other.ip, Cluster::server_port, true);
+  }
   const auto set = [this, from = host.ip, to = node.ip](bool open) {
     cluster_.world.net().set_port(from, to, Cluster::server_port, open);
   };
