@@ -197,7 +197,7 @@ void Steering::leave_stalled_path(io::Instant since) {
     if (&slot == in_use_ || slot.line.answered < since) continue;
     if (best == nullptr || rank(slot, now) < rank(*best, now)) best = &slot;
   }
-  if (best == nullptr) return;
+  if (best == nullptr || SP_PLANTED_BUG(path_kept_after_stall)) return;
   SP_PROBE(path_left_after_stall);
   health_[in_use_->way.network].blame(now);
   in_use_->good_probes = 0;

@@ -65,6 +65,11 @@ void StoreImpl::start(const LogPosition& position, Done started,
   builder_.begin(next_lsn_);
   const OpenedBody body{host_.clock.wall_ms()};
   builder_.append(RecordKind::opened, 0, {struct_bytes(body)});
+  if (SP_PLANTED_BUG(store_opening_places_data)) {
+    const uint32_t slot = state_.table().allocate().value();
+    builder_.add_data(slot, home_images_.data(), 0);
+    state_.table().release(slot);
+  }
   round_tail_ = tail_;
   started_ = std::move(started);
   submit_round();
