@@ -13,6 +13,9 @@
 namespace sp::map {
 
 constexpr size_t registrars_max = 3;
+// As the index of a ChangeDirectory: the owner's state was restored, and the indexes that the
+// registrar has are of a lost history. Only the revision guards such a change.
+constexpr uint64_t index_after_restore = 0;
 
 DirectoryKey directory_key(std::string_view name);  // a name, or "~GLOBALID" in lower case
 uint64_t checksum_of_key(DirectoryKey key);         // the checksum of keys is the sum of these

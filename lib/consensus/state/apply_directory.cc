@@ -9,10 +9,15 @@ namespace sp::state {
 Status apply_one(Draft& draft, const map::ChangeDirectory& command) {
   if (command.owner != draft.map().cluster.id) SP_CHECK(check_other_member(draft, command.owner));
   auto& share = draft.edit<map::DirectoryShare>(command.owner);
-  if ((command.revision != share.revision || command.index < share.index) &&
+  const bool is_restored = command.index == map::index_after_restore;
+  if ((command.revision != share.revision || (command.index < share.index && !is_restored)) &&
       !SP_PLANTED_BUG(directory_takes_late_change))
     return Error(Code::stale, "the directory has changed meanwhile");
   share = {command.owner, command.epoch, share.revision + 1, command.index, share.checksum};
+  if (is_restored) {
+    for (const auto& [key, entry] : draft.map().directory)
+      if (entry.owner == command.owner) draft.edit<map::DirectoryEntry>(key).index = command.index;
+  }
   for (const map::DirectoryKey key : command.removed) {
     if (draft.find<map::DirectoryEntry>({key, command.owner}) == nullptr) continue;
     draft.erase<map::DirectoryEntry>({key, command.owner});

@@ -19,6 +19,7 @@ namespace {
 
 constexpr auto search_max = std::chrono::seconds(5);
 constexpr auto search_pause = std::chrono::milliseconds(50);
+constexpr int directory_readings_max = 16;  // of one search
 constexpr size_t owners_remembered_max = 1u << 16;
 
 void put_presence(Json& json, Core& core, const std::string& name, const Caller& caller) {
@@ -74,6 +75,10 @@ class Search : public std::enable_shared_from_this<Search> {
   bool is_member(ClusterId id) const { return std::ranges::count(members_, id) != 0; }
 
   void read_directory() {
+    if (++readings_ > directory_readings_max) {
+      outcome_.trouble = Error(Code::transient, "the directory is not up to date: try again");
+      return end();
+    }
     const map::DirectoryKey key = map::directory_key(name_);
     const std::vector<ClusterId> registrars = map::registrars_of(members_, key);
     if (registrars.empty()) return core_->after({}, [self = shared_from_this()] { self->end(); });
@@ -186,7 +191,7 @@ class Search : public std::enable_shared_from_this<Search> {
   std::vector<ClusterId> members_;
   uint64_t epoch_ = 0;
   size_t open_ = 0;
-  int broadcasts_ = 0;
+  int broadcasts_ = 0, readings_ = 0;
   bool is_guess_ = false;
   std::set<ClusterId> asked_;
   std::map<ClusterId, uint64_t> denied_at_;  // the index of its map

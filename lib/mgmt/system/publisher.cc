@@ -30,6 +30,10 @@ std::string key_list_text(const map::Map& map, ClusterId owner) {
   return text;
 }
 
+std::string change_request(const map::ChangeDirectory& change) {
+  return fmt::format(R"({{"change":"{}"}})", to_hex(map::encode(map::Command(change))));
+}
+
 void reply_share(const PeerStep& step) {
   const auto found = step.map().directory_shares.find(step.from);
   const auto share =
@@ -251,6 +255,7 @@ void Publisher::take_share(ClusterId id, const Value& answer) {
   if (registrar.revision == share.revision && share.epoch == epoch_) return;
 
   registrar = {.checksum = registrar.checksum, .ask_at = registrar.ask_at};
+  if (share.index > map().index) return reset_if_restored(id, share);
   const std::string* const listed = answer["keys"].text();
   if (share.checksum != registrar.checksum && listed == nullptr) {
     // Only the answer to the periodic question has "shared". So no answer starts a loop.
@@ -269,6 +274,25 @@ void Publisher::take_share(ClusterId id, const Value& answer) {
   }
 }
 
+// An agreed command brings this map past every index that any service of this cluster has sent. A
+// share that is still ahead then is from before a restore of the state.
+void Publisher::reset_if_restored(ClusterId id, const map::DirectoryShare& share) {
+  registrars_.at(id).is_asked = true;
+  const auto agreed = [this, id, revision = share.revision, index = share.index,
+                       round = round_](const Result<uint64_t>& result) {
+    if (round != round_) return;
+    registrars_.at(id).is_asked = false;
+    if (!result.ok() || !core_->active() || index <= map().index) return;
+    ask(id, change_request({map().cluster.id, revision, map::index_after_restore}),
+        &Publisher::share_reset);
+  };
+  core_->member.command(map::ChangeShadows{}, lifetime_.guard(agreed));
+}
+
+void Publisher::share_reset(ClusterId id, const Value& /*share*/) {
+  registrars_.at(id).ask_at = core_->host.clock.now();
+}
+
 void Publisher::send_batch(ClusterId id, Registrar& registrar) {
   map::ChangeDirectory change{map().cluster.id, registrar.revision.value_or(0), map().index};
   while (!registrar.dirty.empty() && registrar.sent.size() < keys_per_batch_max) {
@@ -280,8 +304,7 @@ void Publisher::send_batch(ClusterId id, Registrar& registrar) {
   }
   registrar.is_filled = registrar.is_filled || registrar.dirty.empty();
   if (registrar.is_filled) change.epoch = epoch_;
-  ask(id, fmt::format(R"({{"change":"{}"}})", to_hex(map::encode(map::Command(change)))),
-      &Publisher::batch_sent);
+  ask(id, change_request(change), &Publisher::batch_sent);
 }
 
 void Publisher::batch_sent(ClusterId id, const Value& /*share*/) {

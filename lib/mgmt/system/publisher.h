@@ -71,6 +71,8 @@ class Publisher {
   void end_waits();
   void ask(ClusterId id, std::string json, void (Publisher::*then)(ClusterId, const Value&));
   void take_share(ClusterId id, const Value& share);
+  void reset_if_restored(ClusterId id, const map::DirectoryShare& share);
+  void share_reset(ClusterId id, const Value& share);
   void send_batch(ClusterId id, Registrar& registrar);
   void batch_sent(ClusterId id, const Value& share);
   void check_shared(const SharedKeys& keys);

@@ -1,4 +1,4 @@
-// A member whose nodes are restored from a backup while a volume moves to it.
+// A member whose nodes are restored from a backup.
 #include "system_rig.h"
 
 namespace sp::sim {
@@ -65,6 +65,27 @@ TEST_CASE("a volume arrives whole in a member that has gone back in time during 
   REQUIRE(rig.world().run_until([&] { return is_read; }, 1min));
   CHECK(rig.row_in(1, id) != nullptr);
   CHECK(arrived == content);
+}
+
+TEST_CASE("the directory follows a member that has gone back in time") {
+  SystemRig rig(45, 3, SystemRig::setup_of(1));
+  rig.create(1, "early");
+  const NodeBackup backup = back_up_nodes(rig.member(1));
+  for (int i = 0; i < 100; ++i) rig.create(1, fmt::format("lost{}", i));
+  rig.end_member(1);
+  rig.hosts[1].kill();
+  for (const auto& [path, bytes] : backup) rig.world().disks().poke(path, 0, bytes);
+  rig.world().run_for(5s);
+  rig.start_member(1);
+  rig.world().run_for(20s);
+
+  rig.create(1, "later", "", "");
+  rig.pass(5s);
+  for (const std::string name : {"early", "later"})
+    SystemRig::ok(rig.get(0, "MultiCluster/Volume/" + name));
+  CHECK_EQ(rig.get(0, "MultiCluster/Volume/lost99").error, "objectDoesNotExist");
+  rig.create(1, "lost99");
+  rig.until_filled();
 }
 
 }  // namespace
