@@ -2,10 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <memory>
+#include <set>
 
 #include "api/fields.h"
+#include "backup/volumecare/elsewhere.h"
 
 namespace sp::keeper {
 
@@ -38,7 +41,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
         {get("SnapshotsList", care::row_members()), &Looking::take_snapshots},
         {get("VolumesList", care::row_members()), &Looking::take_volumes},
         {get("SpAttachmentsList"), &Looking::take_attachments}};
-    if (index == std::size(steps)) return done_(std::move(view_));
+    if (index == std::size(steps)) return look_elsewhere();
     line_.ask(steps[index].first, [this, self = shared_from_this(), index,
                                    take = steps[index].second](Result<api::Value> answer) {
       if (!answer.ok() && answer.error().code() == Code::not_found) answer = api::Value();
@@ -50,6 +53,38 @@ class Looking : public std::enable_shared_from_this<Looking> {
   }
 
  private:
+  // Points can be in another member than their volume. Asks before a series is marked as gone, and
+  // again before it loses a point.
+  void look_elsewhere() {
+    if (!is_in_system_) return done_(std::move(view_));
+    for (const auto& [id, series] : view_.estate.points) {
+      if (!id.site.empty() || !care::is_gone(view_.estate, series)) continue;
+      if (series[0].has_tag(care::tag::gone) &&
+          std::ranges::count(care::judge(view_.estate, series, view_.now), care::Why::none) == 0)
+        continue;
+      std::set<std::string> names;
+      for (const care::Point& point : series)
+        for (const care::Row& snapshot : point.snapshots)
+          for (const std::string& name : names_of_volume(snapshot))
+            if (names.insert(name).second) sought_.emplace_back(name, &snapshot);
+    }
+    seek_next();
+  }
+
+  // While a member does not answer, the volume counts as living.
+  void seek_next() {
+    if (sought_.empty()) return done_(std::move(view_));
+    line_.ask(find_in_system(sought_.back().first),
+              [this, self = shared_from_this()](const Result<api::Value>& answer) {
+                const care::Row& snapshot = *sought_.back().second;
+                const auto volume = volume_found(answer, snapshot);
+                if (!volume.ok() || volume->has_value())
+                  view_.estate.living.add(care::mark_of_snapshot(snapshot));
+                sought_.pop_back();
+                seek_next();
+              });
+  }
+
   Status take_config(const api::Value& bucket) {
     view_.versions[care::config_bucket] = version_of(bucket);
     const std::string text = bucket["pairs"][care::config_key].text_or_empty();
@@ -73,6 +108,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
   Status take_status(const api::Value& status) {
     const api::Value& cluster = status["cluster"];
+    is_in_system_ = status["system"]["members"].elements().size() > 1;
     view_.now.cluster_s = cluster["time"].integer_or_zero();
     view_.now.due_s = cluster["dueTime"].integer_or_zero();
     const std::string digits = cluster["id"].text_or_empty();
@@ -108,6 +144,8 @@ class Looking : public std::enable_shared_from_this<Looking> {
   std::function<void(Result<View>)> done_;
   View view_;
   std::vector<care::Row> snapshots_;
+  bool is_in_system_ = false;
+  std::vector<std::pair<std::string, const care::Row*>> sought_;  // a name of a snapshot's volume
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "backup/volumecare/elsewhere.h"
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/standing.h"
@@ -91,24 +92,20 @@ Status check_name_free(const care::Estate& estate, const std::string& name, cons
   return {};
 }
 
-// The volume that the snapshot was taken of, whichever entity or member has it today. A member that
-// does not answer is no reason to refuse a restore.
-std::optional<care::Row> living_volume_of(Cluster& cluster, const care::Estate& estate,
-                                          const care::Row& snapshot) {
-  const care::VolumeMark mark = care::mark_of_snapshot(snapshot);
-  const auto is_it = [&mark](const care::Row& volume) {
-    return care::key_of(volume) == mark.key && care::is_same(care::mark_of_volume(volume), mark);
-  };
+// The volume that the snapshot was taken of, whichever entity or member has it today. An error: it
+// is not known whether the volume exists.
+Result<std::optional<care::Row>> living_volume_of(Cluster& cluster, const care::Estate& estate,
+                                                  const care::Row& snapshot) {
   for (const auto& [key, entity] : estate.entities)
     for (const care::Row& volume : entity.volumes)
-      if (is_it(volume)) return volume;
-  for (const std::string& name : {"~" + mark.key, care::volume_name_of(snapshot)}) {
-    if (name.empty()) continue;
-    const auto found = cluster.call(keeper::get("MultiCluster/Volume/" + api::path_part(name)));
-    if (!found.ok() || found->elements().empty()) continue;
-    if (care::Row volume = care::row_of(found->elements().front()); is_it(volume)) return volume;
+      if (keeper::is_volume_of(volume, snapshot)) return std::optional(volume);
+  Result<std::optional<care::Row>> outcome = std::optional<care::Row>();
+  for (const std::string& name : keeper::names_of_volume(snapshot)) {
+    auto found = keeper::volume_found(cluster.call(keeper::find_in_system(name)), snapshot);
+    if (found.ok() && found->has_value()) return found;
+    if (!found.ok()) outcome = std::move(found);
   }
-  return std::nullopt;
+  return outcome;
 }
 
 // All volumes of an entity go back to a point, or none. Each has a tag meanwhile, so that no point
@@ -154,7 +151,9 @@ class Reverting {
     for (const care::Row* const snapshot : snapshots_) {
       if (volume_of(*snapshot) != nullptr) continue;
       // A second volume with its identity would have its recovery points taken for the first one's.
-      if (const auto left = living_volume_of(cluster_, chosen_.view.estate, *snapshot))
+      // A member that does not answer is no reason to refuse a restore.
+      const auto found = living_volume_of(cluster_, chosen_.view.estate, *snapshot);
+      if (const auto left = found.ok() ? *found : std::nullopt)
         return Error(Code::exists,
                      fmt::format("volume {} of that point has left {}: give it the tags of that "
                                  "machine again, or use 'sp-vcctl clone'",
@@ -296,7 +295,8 @@ Status check_all_deleted(Cluster& cluster, const Chosen& chosen,
   for (const care::Point* const point : points) {
     for (const care::Row& snapshot : point->snapshots) {
       if (!checked.insert(snapshot.tag(care::tag::volume)).second) continue;
-      if (const auto volume = living_volume_of(cluster, chosen.view.estate, snapshot))
+      SP_TRY(const auto volume, living_volume_of(cluster, chosen.view.estate, snapshot));
+      if (volume)
         return Error(
             Code::refused,
             fmt::format("{} has points of volume {}, which still exists: name points one by one",
