@@ -8,8 +8,8 @@ set -euo pipefail
 leave() { stop_browser; }
 id_of() { at "$1" sp-replicate key --json | jq -r .id; }
 set_site() { printf '[site:%s]\n%b\n' "$2" "$3" | at "$1" sp-replicate site set "$2" - >/dev/null; }
-set_care() {
-  printf '[volumecare]\nmode = primary_backup\nremote = rome\npace = 1000\n[policy:gold]\nevery = 15m\nlast = 100\nobjective = 30m\n[template:*]\npolicy = no\n' |
+set_care() { # member, further settings
+  printf '[volumecare]\nmode = primary_backup\nremote = rome\npace = 1000\n[policy:gold]\nevery = 15m\nlast = 100\nobjective = 30m\n[template:*]\npolicy = no\n%b' "${2:-}" |
     at "$1" sp-vcctl config set - >/dev/null
 }
 # A file $dir/N/cut ends what the member says after so many bytes.
@@ -94,7 +94,26 @@ at 0 sp-volume move went --to m1 --wait >/dev/null
 refused 1 "has left vmid=8" at 1 sp-vcctl revert vmid=8 latest --yes
 at 1 sp-volume delete went went >/dev/null
 refused 5 "still exists" at 1 sp-vcctl forget vmid=8 all --yes
+marked_gone() { at 1 sp-vcctl run >/dev/null && at 1 sp-snap list --json | jq 'map(select(.tags["sp-gone"])) | length'; }
+same "$(marked_gone)" 0
 at 0 sp-volume delete kept kept >/dev/null
+same "$(marked_gone)" 1
+
+echo "== the points of an earlier machine keep their policy"
+set_care 0 '[policy:archive]\nevery = 1d\nlast = 100\n'
+set_care 1 '[policy:archive]\nevery = 1d\nlast = 1\n'
+at 0 sp-volume create former --size 4M --template demo --tag vmid=4 --tag vc-policy=archive >/dev/null
+take 0 vmid=4
+at 0 sp-volume delete former former >/dev/null
+at 0 sp-volume create latter --size 4M --template demo --tag vmid=4 --tag vc-policy=gold >/dev/null
+refused 5 "the policy 'archive'" at 0 sp-volume move latter --to m1
+set_care 1 '[policy:archive]\nevery = 1d\nlast = 100\n'
+
+echo "== a backup that has yet to be sent needs its site"
+at 0 sp-snap create latter@pending --tag sp-to.oslo=1 >/dev/null
+refused 5 "site 'oslo'" at 0 sp-volume move latter --to m1
+at 0 sp-snap delete latter@pending --yes >/dev/null
+at 0 sp-volume move latter --to m1 --wait >/dev/null
 
 echo "== a drain moves an image after its clones"
 at 0 sp-volume create image --size 4M --template demo --tag vmid=6 >/dev/null
@@ -106,6 +125,12 @@ wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
 same "$(at 0 sp-volume list --json | jq -r '.[] | select(.member == "demo") | .name' | sort | xargs)" "image other"
 at 0 sp-system drain demo >/dev/null
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
+
+echo "== a received backup stays where its sender looks for it"
+at 0 sp-volume --in demo create copy --size 4M --template demo >/dev/null
+at 0 sp-snap create copy@received --tag sp-from=rome >/dev/null
+at 0 sp-volume delete copy copy >/dev/null
+refused 5 "was received from site 'rome'" at 0 sp-system drain demo
 
 echo "== the page opens another member"
 start_browser

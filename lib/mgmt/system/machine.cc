@@ -50,6 +50,60 @@ bool has_site(const map::Map& map, const std::string& name) {
   return sites != map.buckets.end() && sites->second.pairs.contains(name);
 }
 
+Status check_has_sites(const map::Map& map, const std::string& name, const care::Policy& policy) {
+  for (const std::string& site : policy.remotes) {
+    if (!has_site(map, site))
+      return Error(Code::refused, fmt::format("policy '{}' sends to site '{}', which is not "
+                                              "known here; see sp-replicate(8)",
+                                              name, site));
+  }
+  return {};
+}
+
+std::string moved_tag(const map::MovedRow& row, const char* key) {
+  const auto tag = row.tags.find(key);
+  return tag == row.tags.end() ? "" : tag->second;
+}
+
+// Points whose volumes do not move may be kept by the policy that they were taken under.
+Status check_policies_of_points(const map::Map& map, const map::Manifest& manifest,
+                                const care::Config& theirs, const care::Config& ours) {
+  std::set<std::string> moving;
+  for (const map::MovedRow& row : manifest.rows) {
+    const std::string key = moved_tag(row, care::tag::id);
+    if (!row.is_snapshot) moving.insert(key.empty() ? global_id(row.born_in, row.born_as) : key);
+  }
+  for (const map::MovedRow& row : manifest.rows) {
+    if (!row.is_snapshot || !row.tags.contains(care::tag::slot) ||
+        moving.contains(moved_tag(row, care::tag::volume)))
+      continue;
+    const std::string name = moved_tag(row, care::tag::policy);
+    const care::Policy* const wanted = theirs.find(name);
+    const care::Policy* const here = ours.find(name);
+    if (wanted == nullptr && here == nullptr) continue;
+    if (wanted == nullptr || here == nullptr || *wanted != *here)
+      return Error(Code::refused,
+                   fmt::format("snapshot '{}' has the policy '{}', which differs here; give "
+                               "VolumeCare the same settings in both members",
+                               shown_name(row), name));
+    SP_CHECK(check_has_sites(map, name, *wanted));
+  }
+  return {};
+}
+
+Status check_sites_of_backups(const map::Map& map, const map::Manifest& manifest) {
+  constexpr std::string_view prefix = site_tag::to;
+  for (const map::MovedRow& row : manifest.rows) {
+    for (const auto& [key, value] : row.tags) {
+      if (row.is_snapshot && key.starts_with(prefix) && !has_site(map, key.substr(prefix.size())))
+        return Error(Code::refused, fmt::format("snapshot '{}' has yet to go to site '{}', which "
+                                                "is not known here; see sp-replicate(8)",
+                                                shown_name(row), key.substr(prefix.size())));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string shown_name(const map::MovedRow& row) {
@@ -59,6 +113,12 @@ std::string shown_name(const map::MovedRow& row) {
 Result<map::Departure> departure_for(const map::Map& map, VolumeId volume) {
   const map::Volume& named = map.volumes.at(volume);
   if (map::is_snapshot(map, volume)) {
+    const std::string sender(tag_of(named, site_tag::from));
+    if (has_site(map, sender) && !named.tags.contains(site_tag::fetched))
+      return Error(Code::refused,
+                   fmt::format("snapshot '{}' was received from site '{}', which looks for it in "
+                               "this member; let it expire, or remove that site here",
+                               shown_name(map, named), sender));
     if (!named.tags.contains(care::tag::entity)) return map::Departure{.snapshot = volume};
     return Error(Code::refused,
                  fmt::format("snapshot '{}' is part of a recovery point, and moves only with its "
@@ -182,14 +242,10 @@ Status check_same_care(const map::Map& map, const map::Manifest& manifest,
                    fmt::format("'{}' has the policy '{}', and would get other recovery points "
                                "here; give VolumeCare the same settings in both members",
                                shown_name(row), name));
-    for (const std::string& site : wanted->remotes) {
-      if (!has_site(map, site))
-        return Error(Code::refused, fmt::format("policy '{}' sends to site '{}', which is not "
-                                                "known here; see sp-replicate(8)",
-                                                name, site));
-    }
+    SP_CHECK(check_has_sites(map, name, *wanted));
   }
-  return {};
+  SP_CHECK(check_policies_of_points(map, manifest, theirs, ours));
+  return check_sites_of_backups(map, manifest);
 }
 
 }  // namespace sp::api
