@@ -27,10 +27,12 @@ foreach(source ${sources})
   sp_precompiled(${name})
 endforeach()
 
-# A server allocates some small things for each request: with this it takes a twentieth less CPU for a write, a tenth less for a read.
+# Servers and clients allocate some small things for each request. With tcmalloc a server takes a twentieth less CPU for a write, a tenth less for a read.
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
-  target_link_libraries(sp-serve PRIVATE ${TCMALLOC})
+  foreach(name sp-serve sp-block sp-nvmf sp-iscsi sp-bench)
+    target_link_libraries(${name} PRIVATE ${TCMALLOC})
+  endforeach()
   target_compile_definitions(sp-serve PRIVATE SP_TCMALLOC)
 endif()
 
