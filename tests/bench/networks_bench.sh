@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # networks_bench.sh PART: what the faults of networks cost, on real processes in namespaces. Needs root. Prints rows of a Markdown table.
-#   switch  a switch dies under load, TURNS (10) times
+#   switch  a switch dies under load, TURNS (10) times; needs cyclictest (package rt-tests)
 #   faults  a wrong MTU, loss and changed bytes at one port, with two networks
 #   flaps   a link is lost five times
 #   loss    one of two networks loses 1 % of the packets, TURNS (7) times
@@ -62,19 +62,41 @@ until_named() { # time of the fault, text
   row "until sp-status says \"$2\"" "$(ratio $(($(now_ms) - $1)) 1000) s"
 }
 
+# A hypervisor may stop this whole machine for longer than a dead switch may cost. Real-time threads notice that, and our processes cannot delay them.
+watch_machine() {
+  cyclictest --quiet --smp --priority 50 --interval 4000 --distance 0 --default-system --duration 60 --json="$dir/stalls.json" >/dev/null 2>&1 &
+  watcher=$!
+}
+machine_has_stalled() {
+  kill -INT "$watcher"
+  wait "$watcher"
+  jq -e 'any(.thread[]; .max >= 20000)' "$dir/stalls.json" >/dev/null
+}
+
+# A turn in which the machine has stalled for 20 ms is repeated, whatever its times are.
 part_switch() {
-  local turn before calm hit
+  local turn=0 repeated=() before calm hit steady watcher
+  command -v cyclictest >/dev/null || fail "cyclictest is missing: install the package rt-tests"
   begin 3 1 2
-  for turn in $(seq "${TURNS:-10}"); do
+  while ((turn < ${TURNS:-10})); do
     start_afresh
+    watch_machine
     read -r _ calm < <(load 200ms 1s)
     before=$(disturbances)
     read -r _ hit < <(load_and_fault 2s "net$((turn % 2 + 1))-*" drop)
-    echo "$((hit - calm)) $hit $([ "$before" = "$(disturbances)" ] && echo 1 || echo 0)"
+    steady=$([ "$before" = "$(disturbances)" ] && echo 1 || echo 0)
+    if machine_has_stalled && ((steady)); then
+      repeated+=("$hit")
+      ((${#repeated[@]} <= ${TURNS:-10})) || fail "this machine stalls in most turns: use a quiet one"
+      continue
+    fi
+    echo "$((hit - calm)) $hit $steady"
+    turn=$((turn + 1))
   done >"$dir/turns"
   sort -n "$dir/turns" | awk -v kind="${KIND:-switched}" '{ more[NR] = $1; good += $1 <= 50; steady += $3; if ($2 > most) most = $2 }
     END { printf "| a %s network dies: added to the longest request; median, worst | %d ms, %d ms (the longest request: %d ms) |\n", kind, more[int((NR + 1) / 2)], more[NR], most
           printf "| turns with at most 50 ms more; without a new epoch, an election or a node down | %d of %d; %d of %d |\n", good, NR, steady, NR }'
+  row "turns that were repeated because the machine stalled; their longest requests, ms" "${#repeated[@]}; ${repeated[*]:--}"
 }
 
 part_faults() {

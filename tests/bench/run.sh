@@ -229,6 +229,7 @@ if [ "$(id -u)" -eq 0 ]; then
   section "Direct writes" "\`direct_write_bench.sh\`: three servers on loopback, with disks in memory."
   "$root/tests/bench/direct_write_bench.sh"
   echo
+  "$root/packaging/deps.sh" rt-tests >&2
   section "Networks" "\`networks_bench.sh\`: nodes in network namespaces, with disks in memory."
   printf '| case | result |\n|---|---|\n'
   for part in switch faults flaps loss single spread calm; do "$root/tests/bench/networks_bench.sh" $part; done
