@@ -156,7 +156,7 @@ uint64_t write_singly(StoreRig& rig, uint64_t first_sequence, uint16_t count) {
 }  // namespace
 
 TEST_CASE("capped rounds that crash page by page keep what was acknowledged") {
-  for (uint64_t seed = 1; seed <= (whole_run() ? 5000 : 100); seed++) {
+  for (uint64_t seed = 1; seed <= (whole_run() ? 5000 : 500); seed++) {
     CAPTURE(seed);
     CapHistory history(seed);
     for (int step = 0; step < 80; step++) history.step();
