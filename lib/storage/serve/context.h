@@ -59,6 +59,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
 struct Counters {
   uint64_t reads = 0, writes = 0, duplicates = 0;
   uint64_t direct_writes = 0, direct_writes_forwarded = 0;
+  uint64_t records_sent = 0;  // to copies, including repetitions
   uint64_t activations = 0, records_equalized = 0, evictions = 0;
   uint64_t objects_recovered = 0, bytes_recovered = 0, promotions = 0;
   uint64_t blocks_repaired = 0, blocks_lost = 0;

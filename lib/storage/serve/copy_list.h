@@ -20,6 +20,7 @@ struct Copy {
   bool counted = false;      // decisions need it
   uint32_t round = 0;        // tells late answers of an earlier user of this place
   Version sent_to;           // everything newer has still to be sent
+  uint32_t rewinds = 0;      // how often sent_to was set back
   Version acked_to;          // newest acknowledged
   Version told;              // decided_to as it knows it
   uint32_t told_fences = 0;  // up to where they are settled, likewise
@@ -32,6 +33,18 @@ struct Copy {
   std::string trouble;
 
   uint32_t bit() const { return 1u << place; }
+  // Everything that is not acknowledged is to be sent again.
+  void rewind() {
+    sent_to = {};
+    ++rewinds;
+  }
+
+  // What a request remembers of its copy until the reply.
+  struct Mark {
+    uint8_t place = 0;
+    uint32_t round = 0, rewinds = 0;
+  };
+  Mark mark() const { return {place, round, rewinds}; }
 };
 
 class CopyList {

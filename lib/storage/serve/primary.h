@@ -135,8 +135,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool load(Write& write);
   void holder_failed(Write& write, Copy& holder, const std::string& why);
   void send(Copy& copy, const Place& place, Write& write);
-  void prepared(size_t index, uint32_t round, Version version,
-                const Result<wire::PrepareReply>& reply);
+  void prepared(Copy::Mark sent, Version version, const Result<wire::PrepareReply>& reply);
   bool is_everywhere(const Write& write, uint32_t needed) const;
   void advance();
   void restart_passed_joiners();
@@ -161,7 +160,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // primary_orders.cc
   void tell_orders();
   void send_orders(Copy& copy, const Place& place, std::vector<wire::Order> orders);
-  void orders_replied(size_t index, uint32_t round, std::pair<Version, Version> range,
+  void orders_replied(Copy::Mark sent, std::pair<Version, Version> range,
                       const Result<wire::PrepareReply>& reply);
   void keep_inherited_only(std::map<Version, Write*>& records);
   void order_inherited();

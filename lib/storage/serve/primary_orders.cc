@@ -17,10 +17,10 @@ void Primary::tell_orders() {
 
 // The list has all writes from its first to its last that the copy has not acknowledged.
 void Primary::send_orders(Copy& copy, const Place& place, std::vector<wire::Order> orders) {
-  auto replied = [weak = weak_from_this(), index = copy.place, round = copy.round,
+  auto replied = [weak = weak_from_this(), sent = copy.mark(),
                   range = std::pair(orders.front().version, orders.back().version)](
                      const Result<wire::PrepareReply>& reply) {
-    if (const auto self = weak.lock()) self->orders_replied(index, round, range, reply);
+    if (const auto self = weak.lock()) self->orders_replied(sent, range, reply);
   };
   copy.told = decided_to_;
   const wire::OrderList list{set(), copy.disk, epoch(), decided_to_, std::move(orders)};
@@ -37,11 +37,11 @@ void Primary::send_orders(Copy& copy, const Place& place, std::vector<wire::Orde
       });
 }
 
-void Primary::orders_replied(size_t index, uint32_t round, std::pair<Version, Version> range,
+void Primary::orders_replied(Copy::Mark sent, std::pair<Version, Version> range,
                              const Result<wire::PrepareReply>& reply) {
-  if (!reply.ok() || !reply->ok) return prepared(index, round, range.first, reply);
-  Copy& copy = copies_.at(index);
-  if (phase_ == Phase::stopped || copy.round != round) return;
+  if (!reply.ok() || !reply->ok) return prepared(sent, range.first, reply);
+  Copy& copy = copies_.at(sent.place);
+  if (phase_ == Phase::stopped || copy.round != sent.round) return;
   copy.trouble.clear();
   const Version missing = reply->version;
   for (Write* const write : undecided_) {
@@ -61,7 +61,7 @@ void Primary::orders_replied(size_t index, uint32_t round, std::pair<Version, Ve
   }
   if (!missing.is_zero()) {
     SP_PROBE(serve_order_finds_no_content);
-    copy.sent_to = {};
+    copy.rewind();
     pump(copy);
   }
   advance();
@@ -118,7 +118,8 @@ void Primary::order_inherited() {
   for (const DiskId disk : row_.recovering)
     upkeep_->copy_failed(disk, "inherited writes were ordered");
   for (Copy& copy : copies_) {
-    copy.sent_to = copy.acked_to = {};
+    copy.acked_to = {};
+    copy.rewind();
     pump(copy);
   }
 }

@@ -414,44 +414,42 @@ void Primary::holder_failed(Write& write, Copy& holder, const std::string& why) 
 }
 
 void Primary::send(Copy& copy, const Place& place, Write& write) {
-  const size_t index = copy.place;
-  const uint32_t round = copy.round;
+  const Copy::Mark sent = copy.mark();
   const Version version = write.prepare.record.version;
   write.prepare.disk = copy.disk;
   if (!SP_BUGGIFY(serve_decided_not_carried, context_.host)) copy.told = decided_to_;
   write.prepare.decided_to = SP_PLANTED_BUG(serve_tells_decided_early) ? version : copy.told;
   begin_count(copy, write);
+  ++context_.counters.records_sent;
   if (place.local != nullptr) {
     place.local->replica(context_.host, set())
         .prepare(write.prepare, write.data, true,
-                 [weak = weak_from_this(), index, round](const wire::PrepareReply& reply) {
-                   if (const auto self = weak.lock())
-                     self->prepared(index, round, reply.version, reply);
+                 [weak = weak_from_this(), sent](const wire::PrepareReply& reply) {
+                   if (const auto self = weak.lock()) self->prepared(sent, reply.version, reply);
                  });
     return;
   }
   context_.peers.request(
       place.server, wire::MessageType::prepare, encode(write.prepare), write.data,
-      [weak = weak_from_this(), &context = context_, disk = copy.disk, index, round,
+      [weak = weak_from_this(), &context = context_, disk = copy.disk, sent,
        version](Result<wire::Message> message) {
         const auto self = weak.lock();
         if (!message.ok()) {
-          if (self) self->prepared(index, round, version, message.error());
+          if (self) self->prepared(sent, version, message.error());
           return;
         }
         auto reply = wire::decode<wire::PrepareReply>(message->body);
         if (reply && reply->ok) context.space.told(disk, reply->blocks_free, context.now());
         if (!self) return;
         if (!reply || reply->version != version)
-          return self->prepared(index, round, version, Error(Code::damaged, "a malformed reply"));
-        self->prepared(index, round, version, std::move(*reply));
+          return self->prepared(sent, version, Error(Code::damaged, "a malformed reply"));
+        self->prepared(sent, version, std::move(*reply));
       });
 }
 
-void Primary::prepared(size_t index, uint32_t round, Version version,
-                       const Result<wire::PrepareReply>& reply) {
-  Copy& copy = copies_.at(index);
-  if (phase_ == Phase::stopped || copy.round != round) return;
+void Primary::prepared(Copy::Mark sent, Version version, const Result<wire::PrepareReply>& reply) {
+  Copy& copy = copies_.at(sent.place);
+  if (phase_ == Phase::stopped || copy.round != sent.round) return;
   if (reply.ok() && reply->ok) {
     copy.acked_to = std::max(copy.acked_to, version);
     copy.trouble.clear();
@@ -475,16 +473,19 @@ void Primary::prepared(size_t index, uint32_t round, Version version,
     SP_PROBE(serve_superseded_while_active);
   }
   if (upkeep_->copy_failed(copy.disk, why)) return;
+  // A store refuses all records behind one that it lacks. One rewind serves for all of them.
+  if (reply.ok() && reply->no_space && sent.rewinds != copy.rewinds) return;
   // A lost connection: everything unacknowledged is sent again, in order, when there is a new one.
   // A refusal: it is taken out, unless it only had no room, which there may be with the next tick.
-  copy.sent_to = {};
+  copy.rewind();
   copy.trouble = why;
   if (reply.ok() && reply->no_space) return;
   if (reply.ok() && !superseded_) {
-    context_.host.reactor.post([weak = weak_from_this(), index, round, why] {
+    context_.host.reactor.post([weak = weak_from_this(), sent, why] {
       const auto self = weak.lock();
-      if (self && self->phase_ != Phase::stopped && self->copies_.at(index).round == round)
-        self->evict(self->copies_.at(index), why);
+      if (self && self->phase_ != Phase::stopped &&
+          self->copies_.at(sent.place).round == sent.round)
+        self->evict(self->copies_.at(sent.place), why);
     });
   }
 }

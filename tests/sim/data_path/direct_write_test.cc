@@ -72,6 +72,28 @@ TEST_CASE_FIXTURE(DirectRig,
   CHECK_EQ(content(block), 3);
 }
 
+TEST_CASE_FIXTURE(DirectRig, "direct: the writes behind missing content are sent again only once") {
+  constexpr uint64_t count = 100, large = limits::direct_blocks_max + 1;
+  const std::vector<std::byte> data(large * limits::block_bytes, std::byte{1});
+  uint64_t done = 0;
+  const auto begin = [&](uint64_t first, uint64_t blocks) {
+    clients[0].volume->write(first * limits::block_bytes,
+                             Bytes(data).first(blocks * limits::block_bytes),
+                             [&done](const Status& status) { done += status.ok() ? 1 : 0; });
+  };
+  cut_client_from(second);
+  world.net().set_extra_delay(servers[second].ip, servers[primary].ip, milliseconds(10), {});
+  const uint64_t before = sum(&serve::Counters::records_sent);
+  begin(0, 1);
+  for (uint64_t i = 1; i < count; ++i) {
+    begin(i * large, large);
+    world.run_for(std::chrono::microseconds(300));
+  }
+  REQUIRE(world.run_until([&] { return done == count; }, seconds(30)));
+  CHECK_EQ(sum(&serve::Counters::direct_writes_forwarded), 1);
+  CHECK_LE(sum(&serve::Counters::records_sent) - before, (3 + 1) * count);
+}
+
 TEST_CASE_FIXTURE(DirectRig,
                   "direct: a client that cannot reach a copy goes on at ordinary speed") {
   cut_client_from(third);
