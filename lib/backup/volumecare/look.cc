@@ -62,11 +62,12 @@ class Looking : public std::enable_shared_from_this<Looking> {
       if (series[0].has_tag(care::tag::gone) &&
           std::ranges::count(care::judge(view_.estate, series, view_.now), care::Why::none) == 0)
         continue;
-      std::set<std::string> names;
+      std::set<std::pair<std::string, std::string>> asked;  // several volumes can have had a name
       for (const care::Point& point : series)
         for (const care::Row& snapshot : point.snapshots)
           for (const std::string& name : names_of_volume(snapshot))
-            if (names.insert(name).second) sought_.emplace_back(name, &snapshot);
+            if (asked.emplace(name, care::mark_of_snapshot(snapshot).key).second)
+              sought_.emplace_back(name, &snapshot);
     }
     seek_next();
   }

@@ -64,7 +64,7 @@ void fields(V& v, R& row) {
 }
 
 // Stale unless the share has this revision and no higher index. So neither a late message nor a
-// former management service removes a key.
+// former management service removes a key. For restored owners, see index_after_restore.
 struct ChangeDirectory {
   ClusterId owner = 0;
   uint64_t revision = 0;
