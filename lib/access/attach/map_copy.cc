@@ -27,7 +27,7 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
   }
   for (const VolumeId id : volumes) {
     if (const auto row = map.volumes.find(id); row != map.volumes.end())
-      update.rows.volumes.insert(*row);
+      update.rows.volumes[id] = row->second;
     if (const map::Attachment* const row = map.attachment(id, client))
       update.rows.attachments[{id, client}] = *row;
     if (const auto row = map.forwards.find({id, client}); row != map.forwards.end())

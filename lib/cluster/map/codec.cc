@@ -44,7 +44,8 @@ bool has_table(const Map& map) {
 }
 
 template <class Row>
-bool decode_rows(Decoder& decoder, std::map<typename Rows<Row>::Key, Row>& rows) {
+bool decode_rows(Decoder& decoder, Map& map) {
+  auto& rows = Rows<Row>::in(map);
   rows.clear();
   const uint32_t count = decoder.count(Rows<Row>::count_max);
   for (uint32_t i = 0; i < count; ++i) {
@@ -83,7 +84,10 @@ void put_map(Encoder& encoder, const Map& map, bool with_buckets, bool with_secr
                           (std::is_same_v<Row, HostSecret> && !with_secrets);
     encoder.put(static_cast<uint32_t>(left_out ? 0 : rows.size()));
     if (left_out) return;
-    for (const auto& [key, row] : rows) encoder.put(row);
+    scan_rows(rows, {}, [&encoder](const Row& row) {
+      encoder.put(row);
+      return true;
+    });
   });
 }
 
@@ -92,7 +96,7 @@ bool get_map(Decoder& decoder, Map& map) {
   decoder.get(map.cluster);
   bool sound = !decoder.failed();
   for_each_row_type([&]<class Row>(std::type_identity<Row>) {
-    sound = sound && (!has_table<Row>(map) || decode_rows<Row>(decoder, Rows<Row>::in(map)));
+    sound = sound && (!has_table<Row>(map) || decode_rows<Row>(decoder, map));
   });
   return sound;
 }

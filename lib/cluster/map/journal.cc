@@ -100,13 +100,14 @@ void RowSlicer::add_rows(const Map& map, Writer& out, size_t bytes) {
   if (static_cast<uint8_t>(Rows<Row>::table) != table_) return;
   const auto& rows = Rows<Row>::in(map);
   const auto last = after_ ? decode_value<typename Rows<Row>::Key>(*after_) : std::nullopt;
-  auto at = last ? rows.upper_bound(*last) : rows.begin();
-  for (; at != rows.end() && out.size() < bytes; ++at) {
-    Change change = to_change(at->second);
+  const bool has_all = scan_rows(rows, last, [&](const Row& row) {
+    if (out.size() >= bytes) return false;
+    Change change = to_change(row);
     put_change(out, change);
     after_ = std::move(change.key);
-  }
-  if (at != rows.end()) return;
+    return true;
+  });
+  if (!has_all) return;
   ++table_;
   after_.reset();
 }

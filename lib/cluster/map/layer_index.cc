@@ -1,7 +1,5 @@
 #include "cluster/map/layer_index.h"
 
-#include <algorithm>
-
 #include "cluster/map/field_codec.h"
 
 namespace sp::map {
@@ -9,7 +7,10 @@ namespace sp::map {
 void LayerIndex::build(const Map& map) {
   *this = {};
   for (const auto& [id, row] : map.layers) layer_changed(map, id);
-  for (const auto& [id, row] : map.lineages) lineage_changed(map, id);
+  map.lineages.scan({}, [this](const Lineage& row) {
+    holders_.put(row.volume, row.layer);
+    return true;
+  });
 }
 
 void LayerIndex::follow(const Map& map, const Change& change) {
@@ -25,7 +26,7 @@ void LayerIndex::follow(const Map& map, const Change& change) {
 void LayerIndex::layer_changed(const Map& map, VolumeId id) {
   const auto row = map.layers.find(id);
   const bool is_there = row != map.layers.end();
-  put(parents_, &Above::children, id, is_there ? row->second.parent : 0);
+  children_.put(id, is_there ? row->second.parent : 0);
   if (is_there && row->second.holders == 0)
     ghosts_.insert(id);
   else
@@ -34,34 +35,38 @@ void LayerIndex::layer_changed(const Map& map, VolumeId id) {
 
 void LayerIndex::lineage_changed(const Map& map, VolumeId volume) {
   const auto row = map.lineages.find(volume);
-  put(layers_, &Above::holders, volume, row == map.lineages.end() ? 0 : row->second.layer);
+  holders_.put(volume, row == map.lineages.end() ? 0 : row->second.layer);
 }
 
-// Among those above this layer, and no more among those above the one before. 0: none.
-void LayerIndex::put(Places& places, std::vector<VolumeId> Above::*list, VolumeId id,
-                     VolumeId layer) {
-  const auto known = places.find(id);
-  const VolumeId before = known == places.end() ? 0 : known->second;
+void LayerIndex::Relation::put(VolumeId id, VolumeId layer) {
+  const std::span<const VolumeId> known = below.of(id);
+  const VolumeId before = known.empty() ? 0 : known.front();
   if (before == layer) return;
   if (before != 0) {
-    const auto at = above_.find(before);
-    auto& ids = at->second.*list;
-    ids.erase(std::lower_bound(ids.begin(), ids.end(), id));
-    if (at->second.holders.empty() && at->second.children.empty()) above_.erase(at);
+    below.remove(id, before);
+    above.remove(before, id);
   }
-  if (layer == 0) {
-    places.erase(id);
-    return;
+  if (layer != 0) {
+    below.add(id, layer);
+    above.add(layer, id);
   }
-  places[id] = layer;
-  auto& ids = above_[layer].*list;
-  ids.insert(std::lower_bound(ids.begin(), ids.end(), id), id);
 }
 
-const LayerIndex::Above& LayerIndex::above(VolumeId layer) const {
-  static const Above nobody;
-  const auto found = above_.find(layer);
-  return found == above_.end() ? nobody : found->second;
+LayerIndex::Above LayerIndex::above(VolumeId layer) const {
+  return {holders_.above.of(layer), children_.above.of(layer)};
+}
+
+// A layer without a holder exists only while it has children, so any child leads to a holder.
+VolumeId LayerIndex::viewer_of(const Map& map, VolumeId layer) const {
+  if (layer_of(map, layer) == layer && map.volumes.contains(layer)) return layer;
+  Above next = above(layer);
+  while (next.holders.empty() && !next.children.empty()) next = above(next.children.front());
+  return next.holders.empty() ? 0 : next.holders.front();
+}
+
+size_t LayerIndex::heap_bytes() const {
+  return holders_.below.heap_bytes() + holders_.above.heap_bytes() + children_.below.heap_bytes() +
+         children_.above.heap_bytes();
 }
 
 // That of any volume or snapshot which stands on it. `known`: of all ghosts with higher ids.

@@ -44,10 +44,12 @@ VolumeId origin_of(const Map& map, VolumeId volume) {
 uint32_t objects_of_relatives(const Map& map, const Volume& volume) {
   const VolumeId origin = origin_of(map, volume.id);
   uint64_t size_bytes = 0;
-  for (const auto& [id, other] : map.volumes)
+  map.volumes.scan({}, [&](const Volume& other) {
     if (other.group == volume.group && other.size_bytes > size_bytes &&
-        origin_of(map, id) == origin)
+        origin_of(map, other.id) == origin)
       size_bytes = other.size_bytes;
+    return true;
+  });
   return static_cast<uint32_t>((size_bytes + limits::object_bytes - 1) / limits::object_bytes);
 }
 

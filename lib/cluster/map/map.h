@@ -29,6 +29,7 @@
 #include "cluster/map/maintenance.h"
 #include "cluster/map/move.h"
 #include "cluster/map/node_key.h"
+#include "cluster/map/packable_table.h"
 #include "cluster/map/remote_export.h"
 #include "cluster/map/removed_node.h"
 #include "cluster/map/replica.h"
@@ -201,12 +202,12 @@ struct Map : TargetTables {
   std::map<std::string, Template> templates;
   std::map<GroupId, AllocationGroup> groups;
   std::map<SetId, DiskSet> sets;
-  std::map<VolumeId, Volume> volumes;
+  PackableTable<Volume> volumes;
   std::map<std::pair<VolumeId, ClientId>, Attachment> attachments;
   std::map<std::string, KeyValueBucket> buckets;
   std::map<NodeId, RemovedNode> removed_nodes;
   std::map<VolumeId, Layer> layers;
-  std::map<VolumeId, Lineage> lineages;  // by volume or snapshot
+  PackableTable<Lineage> lineages;  // by volume or snapshot
   std::map<VolumeId, Cut> cuts;
   std::map<VolumeId, Move> moves;    // by volume
   std::map<VolumeId, Trim> trims;    // by volume

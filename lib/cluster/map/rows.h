@@ -36,13 +36,13 @@ constexpr uint32_t many_rows = uint32_t{1} << 27;
     static constexpr uint32_t count_max = COUNT_MAX;                            \
     static constexpr int key_columns = KEY_COLUMNS;                             \
     static Key key(const ROW& row) { return KEY; }                              \
-    static std::map<Key, ROW>& in(Map& map) { return map.MEMBER; }              \
-    static const std::map<Key, ROW>& in(const Map& map) { return map.MEMBER; }  \
+    static auto& in(Map& map) { return map.MEMBER; }                            \
+    static const auto& in(const Map& map) { return map.MEMBER; }                \
   };
 #include "cluster/map/tables.def"
 #undef SP_TABLE
 
-// Calls f(std::type_identity<Row>{}) for every row type that is kept in a std::map, in the order of
+// Calls f(std::type_identity<Row>{}) for every row type that has a table, in the order of
 // Table. Cluster is not among them.
 template <class F>
 void for_each_row_type(F&& f) {

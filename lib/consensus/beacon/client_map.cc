@@ -53,9 +53,9 @@ map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
   }
   std::erase_if(volumes_, [&](VolumeId id) { return !map.volumes.contains(id); });
   for (const VolumeId id : volumes_) {
-    part.volumes.emplace(id, map.volumes.at(id));
+    part.volumes[id] = map.volumes.at(id);
     if (const auto row = map.lineages.find(id); row != map.lineages.end())
-      part.lineages.insert(*row);
+      part.lineages[id] = row->second;
   }
   return part;
 }

@@ -17,6 +17,10 @@ FakeMember::~FakeMember() { session_->member = nullptr; }
 
 void FakeMember::tick() {
   timer_.arm(limits::heartbeat_interval, [this] { tick(); });
+  if (session_->self.service.kind == ServiceKind::server) {
+    map_.volumes.pack(SIZE_MAX);
+    map_.lineages.pack(SIZE_MAX);
+  }
   const member::Report report = events_.make_report ? events_.make_report() : member::Report();
   control_.lease_request(session_, session_->host.clock.now(), report);
   check_confirms();

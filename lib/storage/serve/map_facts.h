@@ -54,7 +54,10 @@ class MapFacts {
   const std::vector<map::Merge>& merges(const map::Map& map);  // as map::merges_of
   // Who looks into a layer.
   using Above = map::LayerIndex::Above;
-  const Above& above(VolumeId layer) const { return layers_.above(layer); }
+  Above above(VolumeId layer) const { return layers_.above(layer); }
+  VolumeId viewer_of(const map::Map& map, VolumeId layer) const {
+    return layers_.viewer_of(map, layer);
+  }
   // All changes of the map's index, which it has; none: it is another map.
   void map_changed(const map::Map& map, const std::vector<map::Change>& changes);
 

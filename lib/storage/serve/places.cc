@@ -3,31 +3,24 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/striping.h"
 #include "cluster/stripe/names.h"
+#include "storage/serve/context.h"
 #include "storage/serve/records.h"
 
 namespace sp::serve {
 
-std::optional<uint16_t> shift_of_layer(const map::Map& map, VolumeId layer, SetId set) {
-  const auto shift_of = [&map, set](VolumeId id) -> std::optional<uint16_t> {
-    const auto volume = map.volumes.find(id);
-    if (volume == map.volumes.end()) return std::nullopt;
-    return map::striping_of(map, volume->second).first.index % map::modulus_of(map, set);
-  };
-  if (map::layer_of(map, layer) == layer && map.volumes.contains(layer)) return shift_of(layer);
-  for (const auto& [volume, lineage] : map.lineages)
-    for (VolumeId at = lineage.layer; at != 0;) {
-      if (at == layer) return shift_of(volume);
-      const auto row = map.layers.find(at);
-      at = row == map.layers.end() ? 0 : row->second.parent;
-    }
-  return std::nullopt;
+std::optional<uint16_t> shift_of_layer(const Context& context, VolumeId layer, SetId set) {
+  const map::Map& map = context.map();
+  const auto volume = map.volumes.find(context.facts.viewer_of(map, layer));
+  if (volume == map.volumes.end()) return std::nullopt;
+  return map::striping_of(map, volume->second).first.index % map::modulus_of(map, set);
 }
 
-std::optional<UserPlace> user_place(const map::Map& map, SetId set, ObjectId stored,
+std::optional<UserPlace> user_place(const Context& context, SetId set, ObjectId stored,
                                     uint32_t block) {
   const stripe::Kind kind = stripe::kind_of(stored);
   if (kind == stripe::Kind::content || kind == stripe::Kind::holes)
     return UserPlace{set, stored, block};
+  const map::Map& map = context.map();
   const auto group = map.groups.find(set.group);
   if (group == map.groups.end()) return std::nullopt;
   if (kind == stripe::Kind::notes) {
@@ -41,7 +34,7 @@ std::optional<UserPlace> user_place(const map::Map& map, SetId set, ObjectId sto
   const map::Column column = map::column_stored_as(set, k);
   const stripe::Unit unit = stripe::stripe_of(stored, {}, k).unit;
   const SetId of_member = map::set_of_band(column.band, k, column.position);
-  const auto shift = shift_of_layer(map, unit.layer, of_member);
+  const auto shift = shift_of_layer(context, unit.layer, of_member);
   const auto member = shift ? stripe::member_of(unit, *shift, k, column.position) : std::nullopt;
   if (!member) return std::nullopt;
   return UserPlace{of_member, *member, block};
@@ -54,8 +47,8 @@ std::string place_text(const UserPlace& place) {
          ", where coded";
 }
 
-std::string place_text(const map::Map& map, SetId set, ObjectId stored, uint32_t block) {
-  if (const auto place = user_place(map, set, stored, block)) return place_text(*place);
+std::string place_text(const Context& context, SetId set, ObjectId stored, uint32_t block) {
+  if (const auto place = user_place(context, set, stored, block)) return place_text(*place);
   return "a block of a stripe of volume " + std::to_string(map::layer_of_holes(stored.volume));
 }
 

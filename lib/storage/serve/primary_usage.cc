@@ -76,12 +76,12 @@ bool Primary::add_alone(ObjectId object, Blocks& alone, uint32_t& looks) {
     return true;
   }
   if (object.volume != layer) {  // holes: they go with their layer
-    const MapFacts::Above& above = facts.above(layer);
+    const MapFacts::Above above = facts.above(layer);
     if (above.holders.size() == 1 && above.children.empty()) ++alone[above.holders.front()];
     return true;
   }
   struct Look {
-    const MapFacts::Above* above;
+    std::span<const VolumeId> children;
     size_t child;
     BlockSet blocks;  // that are seen through the layer
   };
@@ -89,23 +89,23 @@ bool Primary::add_alone(ObjectId object, Blocks& alone, uint32_t& looks) {
   std::vector<std::pair<VolumeId, BlockSet>> seen_by;
   BlockSet seen, shared;
   const auto look_from = [&](VolumeId from, const BlockSet& blocks) {
-    const MapFacts::Above& above = facts.above(from);
+    const MapFacts::Above above = facts.above(from);
     for (const VolumeId holder : above.holders) {
       shared |= seen & blocks;
       seen |= blocks;
       seen_by.emplace_back(holder, blocks);
     }
-    open.push_back({&above, 0, blocks});
+    open.push_back({above.children, 0, blocks});
   };
   look_from(layer, content);
   while (!open.empty()) {
     Look& look = open.back();
     const BlockSet blocks = look.blocks & ~shared;
-    if (blocks.none() || look.child == look.above->children.size()) {
+    if (blocks.none() || look.child == look.children.size()) {
       open.pop_back();
       continue;
     }
-    const VolumeId child = look.above->children[look.child++];
+    const VolumeId child = look.children[look.child++];
     const auto covered = layers_->covered({child, object.index});
     if (!covered) return false;
     ++looks;

@@ -207,8 +207,7 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
     wish.blocks = {wanted.block};
     wish.damaged_on = disk.id;
     const SetId member = map::set_of_band(seat->column.band, seat->k(), 0);
-    if (wish.head)
-      wish.shift = shift_of_layer(context.map(), wish.stripe.unit.layer, member).value_or(0);
+    if (wish.head) wish.shift = shift_of_layer(context, wish.stripe.unit.layer, member).value_or(0);
     context.column_reader->read(
         std::move(wish), [self = shared_from_this()](const Result<ColumnReader::Blocks>& blocks) {
           self->computed(blocks);
@@ -269,12 +268,11 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
   // `changed`: since it was asked for.
   void give_up(const std::string& text, bool changed) {
     if (changed || (unasked && (lost == nullptr || lost->wait_for_absent || leaving)))
-      return finish(
-          Error(Code::transient, place_text(context.map(), set, object, first_block + index) +
-                                     " is damaged here, and copies that may have it do "
-                                     "not answer, or it keeps being written"));
+      return finish(Error(Code::transient, place_text(context, set, object, first_block + index) +
+                                               " is damaged here, and copies that may have it do "
+                                               "not answer, or it keeps being written"));
     const std::string what =
-        place_text(context.map(), set, object, first_block + index) +
+        place_text(context, set, object, first_block + index) +
         (map::is_column(set) ? " is damaged, and cannot be computed: "
                              : " is damaged on every copy that can be reached: ") +
         text;

@@ -165,7 +165,7 @@ void ServerImpl::report_lost(const LocalDisk& disk, member::Report& report) cons
   constexpr size_t counted_max = 1000, named_max = 3;
   std::map<SetId, std::pair<size_t, std::string>> sets;
   for (const auto& block : disk.store->lost(0, counted_max)) {
-    const auto place = user_place(context_.map(), block.set, block.object, block.block);
+    const auto place = user_place(context_, block.set, block.object, block.block);
     if (!place) continue;
     auto& [count, text] = sets[place->set];
     if (count < named_max) text += (count > 0 ? ", " : "") + place_text(*place);

@@ -344,7 +344,7 @@ std::vector<wire::LostRange> Scrubber::lost(size_t count_max) const {
   std::vector<wire::LostRange> ranges;
   for (const auto& [at, left] : left_) {
     const auto place =
-        left.lost ? user_place(context_.map(), left.piece.set, at.first, at.second) : std::nullopt;
+        left.lost ? user_place(context_, left.piece.set, at.first, at.second) : std::nullopt;
     if (!place) continue;
     const uint64_t offset = uint64_t{place->object.index} * limits::object_bytes +
                             uint64_t{place->first_block} * limits::block_bytes;

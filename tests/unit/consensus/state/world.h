@@ -101,10 +101,17 @@ class World {
     map::LayerIndex anew;
     anew.build(map());
     REQUIRE((layers_ == anew));
+    if (map().layers.size() < 64) check_viewers();  // it is slow on long chains
     for (const auto& [id, set] : map().sets) {
       if (std::string wrong = map::check_set(set); !wrong.empty()) FAIL(wrong);
     }
     return applied;
+  }
+  void check_viewers() {
+    for (const auto& [layer, row] : map().layers) {
+      const auto chain = chain_of(map(), layer_of(map(), layers_.viewer_of(map(), layer)));
+      REQUIRE_EQ(std::ranges::count(chain, layer), 1);
+    }
   }
   void done(const map::Command& command) {
     const Applied applied = apply(command);

@@ -335,10 +335,10 @@ TEST_CASE("keeper: a row that is lost is named as the user knows it, and mended 
   CHECK_EQ(rig.reads(coded, 1), "lost 4");
   const auto lost = rig.disk_of(1).store->lost(0, 9);
   REQUIRE_EQ(lost.size(), 1);
-  CHECK_EQ(place_text(rig.rows, lost[0].set, lost[0].object, lost[0].block),
+  CHECK_EQ(place_text(rig.context, lost[0].set, lost[0].object, lost[0].block),
            "volume 5 object " + std::to_string(7 - rig.shift) + " block 4");
   const stripe::NotePlace note = stripe::note_of({5, 4099}, 2);
-  CHECK_EQ(place_text(rig.rows, {1, 1}, note.object, note.block),
+  CHECK_EQ(place_text(rig.context, {1, 1}, note.object, note.block),
            "volume 5 object 4099 block 0 to 1023, where coded");
   CHECK_EQ(rig.sum(&News::stripes_lost), 0);
   rig.spoil(coded, 2, 2);  // the sector has come back
