@@ -14,6 +14,7 @@ using wire::Message;
 using wire::MessageType;
 
 constexpr auto tick_interval = limits::lease_length / 4;
+constexpr size_t rows_packed_per_tick = 1024;  // of each table
 constexpr auto fencing_delay_first = std::chrono::milliseconds(1);
 constexpr auto fencing_delay_last = std::chrono::milliseconds(64);
 // An address that the host has lost must not cost the lease.
@@ -139,7 +140,7 @@ void BeaconMember::start_connection(std::unique_ptr<io::Socket> socket) {
   heard_ = host_.clock.now();
   connection_ = networks_.start(std::move(socket), false,
                                 {[this](const wire::Identity&) { on_ready(); },
-                                 [this](Message message) { on_message(std::move(message)); },
+                                 [this](Message message) { received(std::move(message)); },
                                  [this](const Error& why) { on_closed(why); }});
 }
 
@@ -187,6 +188,7 @@ void BeaconMember::on_closed(const Error& why) {
     host_.log.warning("beacon lost", {{"why", why.message()}});
   connection_.reset();
   assembly_.reset();
+  waiting_.clear();
   lease_requests_.clear();
   if (was_ready) {  // the nearest one first: it is most likely starting again
     attempt_.reset();
@@ -240,6 +242,10 @@ void BeaconMember::fail_sent(const Error& why) {
 
 void BeaconMember::tick() {
   tick_timer_.arm(tick_interval, [this] { tick(); });
+  if (options_.self.service.kind == ServiceKind::server) {
+    map_.volumes.pack(rows_packed_per_tick);
+    map_.lineages.pack(rows_packed_per_tick);
+  }
   if (connected()) {
     if (host_.clock.now() - heard_ > limits::beacon_silent_after) {
       drop_connection("the beacon does not answer");
@@ -548,6 +554,7 @@ void BeaconMember::on_delta(Bytes bytes, uint64_t from_index, uint64_t index) {
     return drop_connection("a change of the map does not decode");
   }
   map_.index = index;
+  count_changes(changes.size());
   if (!changes.empty()) told_index_ = index;
   look_for_removal();
   watch_fencing(awaited);

@@ -91,6 +91,10 @@ class BeaconMember final : public Member {
   void on_reports_reply(const wire::Message& message);
   void settle_commands();
   void confirmed(uint64_t index);
+  // beacon_member_pauses.cc
+  void received(wire::Message message);
+  void take_waiting();
+  void count_changes(size_t count);
   // beacon_member_host.cc
   void start_as_host();
   void draw_beacon();
@@ -105,6 +109,9 @@ class BeaconMember final : public Member {
   std::shared_ptr<Anchor> anchor_;
   map::Map map_;
   std::optional<Assembly> assembly_;
+  std::deque<wire::Message> waiting_;  // for pause_timer_
+  io::Timer pause_timer_{host_.reactor};
+  size_t changes_since_pause_ = 0;
 
   wire::Networks networks_{quiet_host_, options_.key, options_.self};
   const std::vector<io::Address> configured_beacons_ = options_.beacons;

@@ -55,7 +55,9 @@ struct Options {
 class View {
  public:
   virtual ~View() = default;
-  virtual const map::Map& map() const = 0;  // index 0: none yet
+  // Index 0: there is none yet. A server must not keep a reference to a row of `volumes` or
+  // `lineages` beyond its turn, because its Member packs them (map/packable_table.h).
+  virtual const map::Map& map() const = 0;
   // What time it is for the whole cluster, as wire::ClusterTime says.
   virtual wire::ClusterTime time() const { return {}; }
 };

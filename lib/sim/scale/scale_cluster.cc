@@ -147,9 +147,15 @@ Status ScaleCluster::format_disks(const Server& server) {
 // rows. The attachments stay: servers count them (serve/fences.h).
 void ScaleCluster::drop_idle_rows(Server& server) const {
   auto& map = const_cast<map::Map&>(server.member->map());
-  map.volumes.erase(map.volumes.begin(), map.volumes.upper_bound(idle_last_));
-  map.layers.erase(map.layers.begin(), map.layers.upper_bound(idle_last_));
-  map.lineages.erase(map.lineages.begin(), map.lineages.upper_bound(idle_last_));
+  const auto drop_from = [this](auto& table) {
+    std::remove_reference_t<decltype(table)> kept;
+    for (auto at = table.upper_bound(idle_last_); at != table.end(); ++at)
+      kept[at->first] = at->second;
+    table = std::move(kept);
+  };
+  drop_from(map.volumes);
+  drop_from(map.layers);
+  drop_from(map.lineages);
 }
 
 void ScaleCluster::start_server(Server& server) {
@@ -251,7 +257,10 @@ Status ScaleCluster::create_idle_rows() {
   }
   SP_CHECK(agree(commands));
   idle_last_ = map().cluster.volume_last;
-  return {};
+  return wait_until("the first server has packed its rows", [this] {
+    const map::Map& held = servers.front().member->map();
+    return held.volumes.unpacked().empty() && held.lineages.unpacked().empty();
+  });
 }
 
 Status ScaleCluster::start() {

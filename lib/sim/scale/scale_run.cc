@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/layer_index.h"
 #include "cluster/map/rows.h"
 #include "sim/scale/scale_cluster.h"
 #include "sim/scale/turn_meter.h"
@@ -40,6 +41,11 @@ struct HeapCount {
   void add(const std::string& text) {
     take(text.capacity() > short_text_max ? text.capacity() + 1 : 0);
   }
+  template <class Row>
+  void add(const map::PackableTable<Row>& table) {
+    add(table.unpacked());
+    take(table.packed().heap_bytes());
+  }
   template <class A, class B>
   void add(const std::pair<A, B>& pair) {
     add(pair.first);
@@ -70,6 +76,12 @@ uint64_t heap_bytes_of(const map::Map& map) {
   map::for_each_row_type(
       [&]<class Row>(std::type_identity<Row>) { count.add(map::Rows<Row>::in(map)); });
   return count.bytes;
+}
+
+uint64_t heap_bytes_with_index(const map::Map& map) {
+  map::LayerIndex index;
+  index.build(map);
+  return heap_bytes_of(map) + index.heap_bytes();
 }
 
 class ScaleRun {
@@ -272,7 +284,7 @@ Result<ScaleFigures> ScaleRun::run() {
   SP_CHECK(create_volumes());
   SP_CHECK(take_snapshots());
   figures_.client_map_bytes = heap_bytes_of(cluster_.clients.front().attached->member().map());
-  figures_.server_map_bytes = heap_bytes_of(cluster_.servers.front().member->map());
+  figures_.server_map_bytes = heap_bytes_with_index(cluster_.servers.front().member->map());
   SP_CHECK(silence_rack());
   return figures_;
 }

@@ -21,7 +21,7 @@ struct ScaleFigures {
   double snapshots_per_second = 0;
   io::Duration write_under_snapshots{}, write_under_silence{};  // the longest
   uint64_t commands_for_silence = 0, commands_for_return = 0;
-  uint64_t client_map_bytes = 0, server_map_bytes = 0;  // of the rows, without any index
+  uint64_t client_map_bytes = 0, server_map_bytes = 0;  // rows, and the index of layers
   // CPU time: shares of one core, and the longest turns of all phases.
   double leader_at_rest = 0, follower_at_rest = 0, server_at_rest = 0;
   double leader_under_snapshots = 0, server_under_snapshots = 0, management_under_snapshots = 0;

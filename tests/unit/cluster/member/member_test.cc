@@ -87,11 +87,15 @@ struct Play {
       if (piece == SIZE_MAX) return;
     }
   }
-  void say_delta(uint64_t from, uint64_t to, uint32_t nodes) {
+  void send_delta(uint64_t from, uint64_t to, uint32_t nodes) {
     Writer out;
     for (const map::Change& change : map::rows(a_map(to, nodes))) map::encode(out, change);
-    say(MessageType::map_delta,
-        wire::MapPiece{from, to, 0, out.size(), {out.view().begin(), out.view().end()}});
+    const wire::MapPiece piece{from, to, 0, out.size(), {out.view().begin(), out.view().end()}};
+    connection->send({MessageType::map_delta, 0, encode(piece, wire::protocol_newest), {}});
+  }
+  void say_delta(uint64_t from, uint64_t to, uint32_t nodes) {
+    send_delta(from, to, nodes);
+    world.run_for(5ms);
   }
 
   static io::SimOptions logging_to(std::vector<std::string>& lines) {
@@ -124,6 +128,26 @@ struct Play {
 };
 
 }  // namespace
+
+TEST_CASE("a server takes one large delta in a turn, and keeps their order") {
+  Play play;
+  play.next(MessageType::register_);
+  play.say_map(10, 2);
+  for (uint64_t index = 10; index < 30; ++index) play.send_delta(index, index + 1, 63);
+  for (uint64_t index = 10; index < 30; ++index) {
+    REQUIRE(play.world.run_until([&] { return play.member->map().index > index; }, 1s));
+    REQUIRE_EQ(play.member->map().index, index + 1);
+  }
+  SUBCASE("more than may wait") {
+    for (uint64_t index = 30; index < 1000; ++index) play.send_delta(index, index + 1, 63);
+    CHECK(play.world.run_until([&] { return play.member->map().index == 1000; }, 1s));
+  }
+  SUBCASE("those of a connection that has ended are dropped") {
+    for (const uint64_t index : {30, 40, 31}) play.send_delta(index, index + 1, 63);
+    play.world.run_for(5ms);
+    CHECK_EQ(play.member->map().index, 31);
+  }
+}
 
 TEST_CASE("a member registers, takes the map in pieces, and changes of it") {
   Play play;
