@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make soak: SEEDS fresh simulator seeds, and 10000 sequences of all that is done with volumes; then, on real processes, servers killed under a verified
 # load for SECONDS_LOAD seconds, and FAULTS faults of processes and links (as root), and SNAPSHOTS snapshots of a database at work.
-# The simulator measures the control plane with 756 servers, which takes 11 GB of memory, and with 100000 volumes and snapshots. A system of 4032 nodes takes 21 GiB.
+# The simulator measures the control plane with 756 servers and 100000 volumes and snapshots, which takes 19 GB of memory. A system of 4032 nodes takes 21 GiB.
 # OLD=FOLDER: also an upgrade under load from the programs of an earlier release in that folder.
 # MINUTES (120): how long the memory of all services is watched under coding, snapshots and moves.
 set -euo pipefail
@@ -13,7 +13,7 @@ for beyond in 1 2; do
   "$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set beyond=$beyond --shrink
 done
 "$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set reprieves=16 --shrink
-"$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set rows=10000
+"$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set snapshot_rate=250
 "$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set nodes=6 --compare rows=10000
 SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hold what a model says*"
 SP_FIRST_YEAR=$first SP_YEARS=${SEEDS:-1000} "$root/${BUILD:-build}/tests/model_year"
