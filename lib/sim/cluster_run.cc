@@ -14,6 +14,7 @@
 #include "sim/actor/relocator.h"
 #include "sim/actor/room_maker.h"
 #include "sim/actor/split_admin.h"
+#include "sim/check/healing_check.h"
 #include "sim/check/liveness.h"
 #include "sim/check/stripe_watch.h"
 #include "sim/check/stripes.h"
@@ -548,6 +549,7 @@ class Run {
         wrong_ = "success: " + why;
       if (wrong_.empty()) wrong_ = photographer_.failure();
       if (wrong_.empty()) wrong_ = calendar_.check();
+      if (wrong_.empty()) wrong_ = healing_check_.look(cluster_.newest_map());
       if (wrong_.empty()) wrong_ = caretakers_.check();
       if (wrong_.empty()) wrong_ = faults_.check();
       if (wrong_.empty()) wrong_ = targets_.check();
@@ -577,6 +579,7 @@ class Run {
   Calendar calendar_;
   Caretakers caretakers_;
   HealingAdmin healing_;
+  HealingCheck healing_check_;
   CodingAdmin coding_;
   SplitAdmin splits_;
   KeyAdmin keys_;
