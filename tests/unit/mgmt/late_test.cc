@@ -74,7 +74,13 @@ struct CaringBench : LateBench, keeper::Line {
         done(Error(Code::no_space, "full"));
         continue;
       }
-      const Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
+      if (other_members && request.path.starts_with("MultiCluster/")) {
+        done(other_members(request.path));
+        continue;
+      }
+      Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
+      if (other_members && request.path == "SpStatus")
+        answer.body.insert(answer.body.find(R"("cluster":)"), R"("system":{"members":[{},{}]},)");
       const Value body = parse_json(answer.body).value();
       if (answer.status == 200)
         done(body["data"]);
@@ -103,6 +109,8 @@ struct CaringBench : LateBench, keeper::Line {
   bool refuses_tags = false;
   std::optional<std::pair<keeper::Call, Answered>> asked;
   std::vector<VolumeId> first_point;
+  // Makes the cluster look like a member of a system, and answers for that system.
+  std::function<Result<Value>(const std::string& path)> other_members;
 };
 
 }  // namespace
@@ -246,6 +254,31 @@ TEST_CASE("late: requests that do not say what was seen are refused") {
   const VolumeId id = bench.member.named("beta");
   bench.data("POST", "SpPurge", R"({"volumes":[)" + beta + "]}");
   CHECK(map::is_in_trash(bench.member.row, id));
+}
+
+TEST_CASE("a machine counts as deleted only when no member of the system has a volume of it") {
+  CaringBench bench(map::level_of_premises);
+  bench.keep_last(3);
+  const Value first_a = bench.data("GET", "Volume/a");
+  bench.data("POST", "VolumeDelete/a");
+  bench.data("POST", "VolumeCreate",
+             R"({"name":"a","template":"t3","size":4096,"tags":{"cvm":"1","vc-policy":"p"}})");
+  bench.run();
+  bench.data("POST", "VolumeDelete/a");
+  bench.data("POST", "VolumeDelete/b");
+  const auto is_marked_when_a_is = [&bench](const Result<Value>& found) {
+    bench.other_members = [found](const std::string& path) -> Result<Value> {
+      if (path == "MultiCluster/Volume/a") return found;
+      return Error(Code::not_found, "no such volume");
+    };
+    bench.run();
+    return std::ranges::any_of(bench.member.row.volumes, [](const auto& row) {
+      return row.second.tags.contains(care::tag::gone);
+    });
+  };
+  CHECK_FALSE(is_marked_when_a_is(Error(Code::unreachable, "a member does not answer")));
+  CHECK_FALSE(is_marked_when_a_is(first_a));  // a newer volume has had its name
+  CHECK(is_marked_when_a_is(Error(Code::not_found, "no such volume")));
 }
 
 }  // namespace sp::api::test
