@@ -18,8 +18,7 @@ class NodesAway {
 
   std::string run() {
     choose_nodes();
-    const bool servers_write = cluster_.setup.coding != 0 || !cluster_.unmerged().empty();
-    if (!clients_go_on_ && servers_write) return rebuild_from_disks(cluster_, draws_.number());
+    if (!clients_go_on_ && servers_may_write()) return rebuild_from_disks(cluster_, draws_.number());
     fail();
     const Result<bool> rebuilt = rebuild_state(cluster_, {.era_id = new_era(), .away = away_});
     // The administrator was told to bring the other disks.
@@ -39,6 +38,13 @@ class NodesAway {
 
  private:
   uint64_t new_era() { return draws_.number() | 1; }
+
+  // A deleted snapshot is swept whenever clients have overwritten blocks of it.
+  bool servers_may_write() const {
+    const auto is_ghost = [](const auto& layer) { return layer.second.holders == 0; };
+    return cluster_.setup.coding != 0 || !cluster_.unmerged().empty() ||
+           std::ranges::any_of(cluster_.newest_map()->layers, is_ghost);
+  }
 
   void choose_nodes() {
     const map::Map& map = *cluster_.newest_map();

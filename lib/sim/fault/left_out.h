@@ -5,7 +5,8 @@
 // No acknowledged write may be lost in either of these cases:
 //  - Fewer nodes are away than a write needs copies. Clients go on working in between.
 //  - More are away, and nothing writes until all disks are back: no client, no erasure coding and
-//    no merge. They have had the time to store the state in which they took their last writes.
+//    no deleted snapshot. They have had the time to store the state in which they took their last
+//    writes.
 #pragma once
 #include <string>
 
