@@ -1,6 +1,8 @@
 #include "sim/actor/calendar.h"
 
+#include <algorithm>
 #include <map>
+#include <vector>
 
 #include "api/value.h"
 #include "platform/base/checksum.h"
@@ -34,6 +36,7 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   std::string check() {
+    if (count_ + reprieves_ > 0 && !has_recorded_time_) watch_first_time();
     const map::Map* const map = kept_.empty() ? nullptr : cluster_.newest_map();
     if (map == nullptr || map->index == seen_) return "";
     seen_ = map->index;
@@ -62,7 +65,7 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
  private:
   struct Kept {
     uint64_t index = 0;   // of the map that has it
-    int64_t asked_s = 0;  // when, by the true clock
+    int64_t asked_s = 0;  // when, by the true clock less first_lag_s_
   };
 
   void later(io::Duration pause, std::function<void()> work) {
@@ -81,6 +84,24 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
     return (cluster_.setup.world.wall_start_ms + cluster_.world.now().ns / 1'000'000) / 1000;
   }
 
+  // Until a cluster has recorded a time, it cannot tell that most clocks are behind.
+  void watch_first_time() {
+    const map::Map* const map = cluster_.newest_map();
+    if (map == nullptr) return;
+    std::vector<int64_t> lags_s;
+    for (const auto& node : cluster_.nodes) {
+      const auto row = map->nodes.find(node.id);
+      if (node.beacon.up && row != map->nodes.end() && row->second.up)
+        lags_s.push_back(now_s() - node.beacon.host->host().clock.wall_ms() / 1000);
+    }
+    std::sort(lags_s.begin(), lags_s.end());
+    if (!lags_s.empty()) first_lag_s_ = std::max(first_lag_s_, lags_s[lags_s.size() / 2]);
+    if (map->clocks.empty()) return;
+    has_recorded_time_ = true;
+    const int64_t recorded_s = map->clocks.begin()->second.known_ms / 1000;
+    first_lag_s_ = std::clamp<int64_t>(now_s() - recorded_s, 0, first_lag_s_);
+  }
+
   void take() {
     const map::Map* const map = cluster_.newest_map();
     if (kept_.size() >= count_ || map == nullptr || map->cluster.feature_level < 3) return pause();
@@ -94,7 +115,8 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
           --calls_;
           const auto id =
               static_cast<VolumeId>(answer.data["snapshotVisibleVolumeId"].integer_or_zero());
-          if (answer.ok() && id != 0 && !clearing_) kept_[id] = {answer.generation, asked_s};
+          if (answer.ok() && id != 0 && !clearing_)
+            kept_[id] = {answer.generation, asked_s - first_lag_s_};
           pause();
         });
   }
@@ -134,7 +156,7 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
         [this, self = shared_from_this(), id, asked_s = now_s()](const Management::Answer& answer) {
           --calls_;
           if (!answer.ok()) return take_short_soon();
-          if (!clearing_) kept_[id] = {answer.generation, asked_s};
+          if (!clearing_) kept_[id] = {answer.generation, asked_s - first_lag_s_};
         });
   }
 
@@ -165,6 +187,8 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   std::map<VolumeId, Kept> kept_;
   uint64_t seen_ = 0, names_ = 0;
   uint32_t calls_ = 0;
+  int64_t first_lag_s_ = 0;  // of most clocks, before the cluster recorded its first time
+  bool has_recorded_time_ = false;
   bool clearing_ = false, cleared_ = false;
   std::string waits_for_;
 };

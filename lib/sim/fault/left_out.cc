@@ -18,7 +18,8 @@ class NodesAway {
 
   std::string run() {
     choose_nodes();
-    if (!clients_go_on_ && servers_may_write()) return rebuild_from_disks(cluster_, draws_.number());
+    if (!clients_go_on_ && servers_may_write())
+      return rebuild_from_disks(cluster_, draws_.number());
     fail();
     const Result<bool> rebuilt = rebuild_state(cluster_, {.era_id = new_era(), .away = away_});
     // The administrator was told to bring the other disks.
