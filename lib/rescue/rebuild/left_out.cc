@@ -7,6 +7,18 @@
 
 namespace sp::rescue {
 
+namespace {
+
+DiskId equal_late_copy(DiskId best, const Copies& here, const std::set<DiskId>& late) {
+  for (const auto& [disk, copy] : here)
+    if (disk != best && late.contains(disk) && !copy.recovering &&
+        copy.epoch == here.at(best).epoch && copy.newest == here.at(best).newest)
+      return disk;
+  return 0;
+}
+
+}  // namespace
+
 bool was_left_out(const map::Map& state, const map::Mark& mark) {
   const auto rebuilt = map::era_after(state, mark.incarnation);
   return mark.era != 0 && rebuilt != state.eras.end() &&
@@ -34,7 +46,7 @@ std::optional<Reunion> reunite(const map::DiskSet& row, const Copies& here,
   if (!has_late) return Reunion();
   if (!has_base) return std::nullopt;
   if (best != 0 && (others ? newest > *others : row.base != std::vector{best}))
-    return Reunion{best, 0};
+    return Reunion{best, 0, equal_late_copy(best, here, late)};
   // Complete copies that have taken a write in an epoch have all promised that epoch.
   Reunion reunion;
   for (const auto& [disk, copy] : here)

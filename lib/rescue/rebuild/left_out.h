@@ -20,9 +20,10 @@ namespace sp::rescue {
 bool was_left_out(const map::Map& state, const map::Mark& mark);
 
 struct Reunion {
-  DiskId winner = 0;  // one of `late` whose copy is the newest: it alone stays
+  DiskId winner = 0;  // one of `late` whose copy is the newest: it alone is complete
   // Else: copies of lower epochs than this have missed writes, and may have others. 0: none has.
   uint32_t stale_below = 0;
+  DiskId equal = 0;  // another of `late` with the same writes as the winner: it keeps its data
 };
 // `here`: the copies of the set, as for complete_copies. None: no complete copy is here that those
 // of `late` could be compared with.

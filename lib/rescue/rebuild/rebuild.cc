@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/kept_copies.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
@@ -335,6 +336,8 @@ class Work {
     loss.set = row.id;
     loss.epoch = reunion.winner != 0 ? row.epoch : std::max(loss.epoch, reunion.stale_below);
     if (reunion.winner != 0 || late_.contains(loss.kept)) loss.kept = reunion.winner;
+    if (map::can_keep_second_copy(loss) && (reunion.winner != 0 || late_.contains(loss.disk)))
+      loss.disk = reunion.equal;
     ++(reunion.winner != 0 ? sets_won_ : sets_refilled_);
   }
 

@@ -1,5 +1,6 @@
 #include "storage/serve/context.h"
 
+#include "cluster/map/kept_copies.h"
 #include "cluster/map/striping.h"
 #include "platform/base/planted.h"
 #include "storage/serve/column_reader.h"
@@ -74,7 +75,7 @@ void Context::describe_set(wire::BeginEpoch& request) const {
   const auto loss = map().losses.find(request.set);
   if (loss == map().losses.end()) return;
   request.lost_epoch = loss->second.epoch;
-  request.keep = loss->second.kept == request.disk;
+  request.keep = map::keeps_copy(loss->second, request.disk);
 }
 
 // The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has

@@ -2,6 +2,7 @@
 #include "rescue/rebuild/rebuild.h"
 
 #include "cluster/map/host_secrets.h"
+#include "cluster/map/kept_copies.h"
 #include "cluster/map/target_rules.h"
 #include "rescue/rebuild/donors.h"
 #include "rescue/rebuild/items.h"
@@ -464,4 +465,26 @@ TEST_CASE("sets that disks have split after the state are split in the rebuilt o
   const auto refused = rebuilt(evidence_of(of_level_8));
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.error().message().find("were split after the newest state") != std::string::npos);
+}
+
+TEST_CASE("a second rebuild does not drop a copy that equals the newest one") {
+  Founded world;
+  map::Map first = *rebuild(disk_of(world.map(), 10), {0, 98, 2500})->plan.evidence.state;
+  for (auto& [id, row] : first.sets) row.acting = row.base = {10};
+  const uint32_t epoch = first.sets.at({1, 0}).epoch;
+  world.done(map::BeginEra{13, 2600});
+  const auto is_kept = [&](SetFacts third) {
+    const auto second =
+        rebuilt(all_of({disk_of(first, 10, {{{1, 0}, epoch, false, Version(3, 5)}}),
+                        disk_of(world.map(), 20, {{{1, 0}, 4, false, Version(4, 9)}}),
+                        disk_of(world.map(), 30, {third})}));
+    REQUIRE(second.ok());
+    const map::Loss& loss = second->plan.evidence.state->losses.at({1, 0});
+    CHECK_FALSE(map::keeps_copy(loss, 10));
+    CHECK(map::keeps_copy(loss, 20));
+    return map::keeps_copy(loss, 30);
+  };
+  CHECK(is_kept({{1, 0}, 4, false, Version(4, 9)}));
+  CHECK_FALSE(is_kept({{1, 0}, 4, false, Version(4, 8)}));
+  CHECK_FALSE(is_kept({{1, 0}, 4, true, Version(4, 9)}));
 }
