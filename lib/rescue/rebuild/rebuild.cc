@@ -330,6 +330,12 @@ class Work {
     return copies;
   }
 
+  // Separate rebuilds of one state give the same versions to different writes.
+  bool has_equal_of_same_era(const Reunion& reunion) const {
+    return reunion.equal != 0 &&
+           disks_.at(reunion.equal)->mark.era_id == disks_.at(reunion.winner)->mark.era_id;
+  }
+
   void drop_other_side(const map::DiskSet& row, const Reunion& reunion) {
     if (reunion.winner == 0 && reunion.stale_below == 0) return;
     map::Loss& loss = map_.losses[row.id];
@@ -337,7 +343,7 @@ class Work {
     loss.epoch = reunion.winner != 0 ? row.epoch : std::max(loss.epoch, reunion.stale_below);
     if (reunion.winner != 0 || late_.contains(loss.kept)) loss.kept = reunion.winner;
     if (map::can_keep_second_copy(loss) && (reunion.winner != 0 || late_.contains(loss.disk)))
-      loss.disk = reunion.equal;
+      loss.disk = has_equal_of_same_era(reunion) ? reunion.equal : DiskId{0};
     ++(reunion.winner != 0 ? sets_won_ : sets_refilled_);
   }
 

@@ -473,11 +473,12 @@ TEST_CASE("a second rebuild does not drop a copy that equals the newest one") {
   for (auto& [id, row] : first.sets) row.acting = row.base = {10};
   const uint32_t epoch = first.sets.at({1, 0}).epoch;
   world.done(map::BeginEra{13, 2600});
+  map::Map seen_by_third = world.map();
   const auto is_kept = [&](SetFacts third) {
     const auto second =
         rebuilt(all_of({disk_of(first, 10, {{{1, 0}, epoch, false, Version(3, 5)}}),
                         disk_of(world.map(), 20, {{{1, 0}, 4, false, Version(4, 9)}}),
-                        disk_of(world.map(), 30, {third})}));
+                        disk_of(seen_by_third, 30, {third})}));
     REQUIRE(second.ok());
     const map::Loss& loss = second->plan.evidence.state->losses.at({1, 0});
     CHECK_FALSE(map::keeps_copy(loss, 10));
@@ -487,4 +488,6 @@ TEST_CASE("a second rebuild does not drop a copy that equals the newest one") {
   CHECK(is_kept({{1, 0}, 4, false, Version(4, 9)}));
   CHECK_FALSE(is_kept({{1, 0}, 4, false, Version(4, 8)}));
   CHECK_FALSE(is_kept({{1, 0}, 4, true, Version(4, 9)}));
+  seen_by_third.eras.rbegin()->second.id += 1;
+  CHECK_FALSE(is_kept({{1, 0}, 4, false, Version(4, 9)}));
 }
