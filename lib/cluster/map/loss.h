@@ -26,7 +26,7 @@ constexpr VolumeId layer_of_lost = 0x7fff'ffff;  // never the id of a volume or 
 struct Loss {
   SetId set;
   VolumeId last = 0;  // the newest layer of that time: later ones have lost nothing
-  DiskId disk = 0;
+  DiskId disk = 0;    // that was given up; if `last` is 0, see map/kept_copies.h
   int64_t accepted_ms = 0;
   uint32_t epoch = 0;  // that began with it: of earlier ones copies keep nothing,
   DiskId kept = 0;     // but for this one

@@ -43,6 +43,43 @@ Callback<void(Result<ReplyBody>, Buffer)> without_data(Callback<void(Result<Repl
       [box = std::move(box)](Result<ReplyBody> reply, Buffer) { box->call_once(std::move(reply)); };
 }
 
+// Decisions are stored lazily, so after a crash a copy has its newest writes only as records. The
+// server that asks has decided this version.
+std::optional<store::WriteRecord> undecided_write_of(const store::Store& store,
+                                                     const wire::FetchBlock& request) {
+  if (!store.has_undecided(request.object, request.block, 1)) return std::nullopt;
+  for (const store::WriteRecord& write : store.undecided(request.set))
+    if (write.version == request.version && write.kind == store::WriteKind::data &&
+        write.object == request.object && request.block >= write.first_block &&
+        request.block - write.first_block < write.block_count)
+      return write;
+  return std::nullopt;
+}
+
+using FetchDone = Callback<void(wire::FetchBlockReply, Buffer, bool)>;
+
+void answer_from_record(store::Store& store, const store::WriteRecord& write, uint16_t block,
+                        FetchDone done) {
+  store.read_undecided(write.set, write.version,
+                       [box = std::make_unique<FetchDone>(std::move(done)),
+                        index = size_t{block} - write.first_block](
+                           const Result<Buffer>& data, const std::vector<uint64_t>& crcs) {
+                         wire::FetchBlockReply reply;
+                         if (!data.ok()) {
+                           reply.ok = data.error().code() != Code::damaged;
+                           reply.perhaps_later =
+                               true;  // the damage may be in another block of the write
+                           reply.text = data.error().message();
+                           return box->call_once(std::move(reply), {}, false);
+                         }
+                         reply.ok = true;
+                         reply.crc = crcs.at(index);
+                         const Bytes content = data->bytes().subspan(index * limits::block_bytes,
+                                                                     limits::block_bytes);
+                         box->call_once(std::move(reply), Buffer::copy_of(content), false);
+                       });
+}
+
 }  // namespace
 
 void begin_epoch(Context& context, const Place& place, const wire::BeginEpoch& request,
@@ -114,6 +151,8 @@ void recover_object(Context& context, const Place& place, const wire::RecoverObj
 
 void answer_fetch_block(LocalDisk& disk, const wire::FetchBlock& request,
                         Callback<void(wire::FetchBlockReply, Buffer, bool)> done) {
+  if (const auto write = undecided_write_of(*disk.store, request))
+    return answer_from_record(*disk.store, *write, request.block, std::move(done));
   struct Call {
     wire::FetchBlock request;
     Buffer data;

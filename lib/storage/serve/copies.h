@@ -17,8 +17,8 @@ void fetch_block(Context& context, const Place& place, const wire::FetchBlock& r
 void recover_object(Context& context, const Place& place, const wire::RecoverObject& request,
                     const Buffer& data, Callback<void(Result<wire::RecoverObjectReply>)> done);
 
-// Answers a fetch_block from a disk of this server: the content, if exactly this version is decided
-// there and whole. `damaged` is set when it is there but fails verification.
+// Answers a fetch_block from a disk of this server: the content, if exactly this version is there
+// and intact, decided or not. `damaged` is set when the decided block fails verification.
 void answer_fetch_block(LocalDisk& disk, const wire::FetchBlock& request,
                         Callback<void(wire::FetchBlockReply, Buffer, bool damaged)> done);
 

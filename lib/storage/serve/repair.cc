@@ -338,8 +338,9 @@ struct TakeBlock : std::enable_shared_from_this<TakeBlock> {
   }
   void take(Result<wire::FetchBlockReply> reply, Buffer data) {
     if (!reply.ok()) return done.call_once(std::move(reply).error());
-    if (!is_whole(*reply, data) || reply->crc != wanted.crc || disk.failed)
-      return done.call_once(Status{});
+    if (reply->ok && !is_whole(*reply, data))
+      return done.call_once(Error(Code::transient, "the copy cannot be read: " + reply->text));
+    if (!reply->ok || reply->crc != wanted.crc || disk.failed) return done.call_once(Status{});
     note_repaired(context, disk, block.object, wanted.block);
     disk.store->repair(block.object, wanted.block, wanted.version, wanted.crc, std::move(data),
                        [self = shared_from_this()](const Status&) {

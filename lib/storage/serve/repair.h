@@ -39,9 +39,9 @@ void mend_block(Context& context, LocalDisk& disk, SetId set, ObjectId object, u
 void mend_with(Context& context, LocalDisk& disk, ObjectId object, const store::BlockState& block,
                Bytes content);
 
-// Of a block that came to this disk as lost: takes the content from that copy, if it has exactly
-// this version whole, for a copy that is to be cleared. Once done it is durable here. An error only
-// when the copy could not be asked.
+// Repairs a block that is damaged here, or came as lost, from a copy that is about to be cleared,
+// if that has exactly this version intact. Once done it is durable here. An error only when the
+// copy could not be asked.
 void take_lost_block(Context& context, LocalDisk& disk, const Place& from,
                      const store::LostBlock& block, Callback<void(Status)> done);
 

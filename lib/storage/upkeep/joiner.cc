@@ -9,12 +9,14 @@
 #include "storage/serve/repair.h"
 #include "storage/serve/trace.h"
 #include "storage/upkeep/set_work.h"
+#include "storage/upkeep/source_check.h"
 
 namespace sp::upkeep {
 
 namespace {
 constexpr io::Duration pause_min = std::chrono::milliseconds(100);
 constexpr io::Duration pause_max = std::chrono::seconds(5);
+constexpr io::Duration reserve_pause = std::chrono::seconds(1);
 constexpr io::Duration freeing_pause = std::chrono::seconds(20);
 // Of one message: clients wait while it is read, sent and written, in one piece each time. With
 // 128 blocks the p99 of reads beside a recovery was half as much again (tests/bench/failure.sh); a
@@ -70,13 +72,15 @@ void Joiner::tick() {
 
 MovePace& Joiner::pace() const { return SetWork::of(primary_).member_.pace().moves; }
 
-// The set has all its copies without this one, and the rate of moves holds for it.
-bool Joiner::is_move() const {
+bool Joiner::lacks_copies() const {
   const auto& groups = primary_.context_.map().groups;
   const auto group = groups.find(primary_.set().group);
-  if (!pace().is_limited() || group == groups.end()) return false;
-  return primary_.row_.acting.size() >= group->second.copies ||
-         SP_PLANTED_BUG(serve_paces_rebuilds);
+  return group == groups.end() || primary_.row_.acting.size() < group->second.copies;
+}
+
+// The set has all its copies without this one, and the rate of moves holds for it.
+bool Joiner::is_move() const {
+  return pace().is_limited() && (!lacks_copies() || SP_PLANTED_BUG(serve_paces_rebuilds));
 }
 
 void Joiner::resume_parked() {
@@ -97,6 +101,9 @@ bool Joiner::stands_still() const {
     case Step::draining:
     case Step::finishing: return waited >= limits::copy_timeout;
     case Step::sending: return waited >= limits::copy_timeout * object_patience;
+    case Step::checking:
+      return primary_.context_.now() - check_->last_progress() >=
+             limits::copy_timeout * object_patience;
     case Step::resting:
     case Step::promoting:
     case Step::stopped: break;
@@ -113,6 +120,8 @@ void Joiner::leave() {
   holds_place_ = false;
   move_place_.reset();
   parked_.clear();
+  check_.reset();
+  replaces_old_copy_ = false;
 }
 
 void Joiner::stop() {
@@ -161,25 +170,85 @@ void Joiner::begin() {
   scanned_ = false;
   objects_in_flight_ = 0;
   objects_all_ = objects_done_ = 0;
-  ask_begin(false);
+  ask_age();
+}
+
+wire::BeginEpoch Joiner::begin_request() const {
+  wire::BeginEpoch request;
+  request.set = primary_.set();
+  request.disk = disk_;
+  request.uuid = primary_.context_.place(disk_).uuid;
+  primary_.context_.describe_set(request);
+  return request;
+}
+
+bool Joiner::is_in_base() const { return std::ranges::count(primary_.row_.base, disk_) != 0; }
+
+// A copy from before a loss clears itself when it begins our epoch. So it is first asked to begin
+// epoch 0, which every copy refuses with the number of its own.
+void Joiner::ask_age() {
+  Context& context = primary_.context_;
+  const wire::BeginEpoch request = begin_request();
+  if (request.lost_epoch == 0 || is_in_base()) return ask_begin(false);
+  begin_epoch(context, context.place(disk_), request,
+              [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+               lost_epoch = request.lost_epoch](Result<wire::BeginEpochReply> reply) {
+                SP_JOINER_OR_RETURN(joiner);
+                if (!reply.ok()) return joiner->fail(reply.error().message());
+                if (reply->known && reply->epoch == 0) return joiner->fail(reply->text);
+                if (reply->known && reply->epoch < lost_epoch) return joiner->check_source(false);
+                joiner->ask_begin(false);
+              });
+}
+
+// If the only complete copy fails during a refill, an old copy is better than none.
+bool Joiner::is_reserve() const {
+  return primary_.row_.acting.size() == 1 &&
+         std::ranges::any_of(SetWork::of(primary_).joiners_, [this](const auto& other) {
+           return other.get() != this && other->replaces_old_copy_;
+         });
+}
+
+void Joiner::check_source(bool clear) {
+  if (SP_PLANTED_BUG(serve_clears_copy_before_check)) return ask_begin(clear);
+  const bool keeps_data = !clear && begin_request().keep;
+  if (!keeps_data && is_reserve()) {
+    leave();
+    step_ = Step::resting;
+    next_ = primary_.context_.now() + reserve_pause;
+    return;
+  }
+  replaces_old_copy_ = true;
+  SP_PROBE(serve_source_checked);
+  primary_.context_.host.log.info(
+      "set is verified before an old copy is cleared",
+      {{"group", primary_.set().group}, {"set", primary_.set().index}, {"disk", disk_}});
+  step_ = Step::checking;
+  check_ = std::make_shared<SourceCheck>(primary_.context_, primary_.disk_, primary_.set(), disk_,
+                                         [weak = primary_.weak_from_this(), disk = disk_,
+                                          round = round_, clear](const Status& status) {
+                                           SP_JOINER_OR_RETURN(joiner);
+                                           if (!status.ok())
+                                             return joiner->fail(status.error().message());
+                                           if (joiner->source_failed()) return;
+                                           joiner->check_.reset();
+                                           joiner->step_ = Step::beginning;
+                                           joiner->moved_ = joiner->primary_.context_.now();
+                                           joiner->ask_begin(clear);
+                                         });
+  check_->start();
 }
 
 void Joiner::ask_begin(bool clear) {
   Context& context = primary_.context_;
-  const Place place = context.place(disk_);
-  wire::BeginEpoch request;
-  request.set = primary_.set();
-  request.disk = disk_;
-  request.uuid = place.uuid;
+  wire::BeginEpoch request = begin_request();
   request.epoch = primary_.epoch();
   request.revision = promote_revision_ = primary_.row_.revision;
   // In base it is complete, and may hold records that nobody else has: nothing is dropped, and it
   // is not sent anything.
-  const auto& base = primary_.row_.base;
-  request.recovering = std::find(base.begin(), base.end(), disk_) == base.end();
+  request.recovering = !is_in_base();
   request.create = clear;
-  context.describe_set(request);
-  begin_epoch(context, place, request,
+  begin_epoch(context, context.place(disk_), request,
               [weak = primary_.weak_from_this(), disk = disk_, round = round_,
                recovering = request.recovering, clear](Result<wire::BeginEpochReply> reply) {
                 SP_JOINER_OR_RETURN(joiner);
@@ -234,7 +303,8 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   const bool too_old = own && reply->complete_to < own->complete_to;
   if (!cleared && too_old && !SP_PLANTED_BUG(serve_completes_from_any_age)) {
     SP_PROBE(serve_copy_too_old_is_cleared);
-    return take_lost(0);
+    const bool may_help = lacks_copies() && !reply->complete_to.is_zero();
+    return may_help ? check_source(true) : take_lost(0);
   }
   // Never two in a row, however long the wait for a place was.
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;

@@ -12,6 +12,9 @@
 // A full copy may find its room only in the discards that it has missed. So after a failure it gets
 // a *freeing* round now and then: all changed objects by name, no content and no live writes. Such
 // a round never completes the copy.
+//
+// A copy that is too old, or from before a map::Loss, is cleared and filled again. Where it may
+// have the last intact content of a block, a SourceCheck comes first.
 #pragma once
 #include <memory>
 #include <vector>
@@ -21,6 +24,8 @@
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
+
+class SourceCheck;
 
 class Joiner {
  public:
@@ -42,6 +47,7 @@ class Joiner {
   enum class Step : uint8_t {
     resting,
     beginning,
+    checking,
     sending,
     draining,
     finishing,
@@ -53,10 +59,16 @@ class Joiner {
                       std::shared_ptr<Primary>& keep);
 
   MovePace& pace() const;
+  bool lacks_copies() const;
   bool is_move() const;
   void resume_parked();
   void next_round();
   void begin();
+  wire::BeginEpoch begin_request() const;
+  bool is_in_base() const;
+  void ask_age();
+  bool is_reserve() const;
+  void check_source(bool clear);
   void ask_begin(bool clear);
   bool has_lost(const wire::BeginEpochReply& reply) const;
   void tell_lost();
@@ -88,9 +100,11 @@ class Joiner {
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began
   bool is_freeing_ = false;
+  bool replaces_old_copy_ = false;              // this round has begun with a SourceCheck
   bool holds_place_ = false;                    // one of the server's recoveries in flight
   MovePace::Place move_place_;                  // beside that, of a move
   std::vector<std::shared_ptr<Chunk>> parked_;  // wait for the rate of moves
+  std::shared_ptr<SourceCheck> check_;
   bool command_open_ = false;
   io::Instant next_;
   io::Duration pause_{};
