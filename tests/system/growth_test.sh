@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # growth_test.sh: the cluster that version 0.1.0 has left in tests/data grows from 4 disks to 48, under a load that verifies. Its templates, one of them erasure
 # coded, get more disk sets by themselves. Then a disk and a node fail, and the cluster returns to three copies without a command. `make soak` runs it.
+# OLD=FOLDER: the programs of an earlier release in that folder make the cluster instead, on 3 disks. That is too few for erasure coding.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -27,16 +28,34 @@ add_node() { # number, count of disks
   wait_for 'sp-placement add demo "${ids[@]}" >"$dir/add.log" 2>&1'
 }
 
-unpack "$root/tests/data/cluster-level-8.tar.xz"
+create_on_three_disks() {
+  local PATH=$OLD/bin:$OLD:$PATH
+  [ -x "$OLD/sp-serve" ] || [ -x "$OLD/bin/sp-serve" ] || fail "OLD: there is no sp-serve in $OLD"
+  cluster up --nodes 3 --disks 1 --size 96M >/dev/null
+  [ "$(level)" -lt "$newest_level" ] || fail "OLD: name the programs of an earlier release"
+  head -c 16M /dev/urandom >"$dir/image"
+  sp-volume import plain "$dir/image" --template demo >/dev/null
+  sp-snap create plain@first >/dev/null
+  contents >"$kept/contents"
+  cluster stop all
+}
+
+if [ -n "${OLD:-}" ]; then
+  OLD=$(realpath -m "$OLD")
+  create_on_three_disks
+  coded='' new_disks=(1 7 7 7 7 8 8) node=4
+else
+  unpack "$root/tests/data/cluster-level-8.tar.xz"
+  coded=striped new_disks=(7 7 7 7 8 8) node=5
+fi
 cluster start all
 healthy
 create_load
 start_load
 sp-node raise-level "$newest_level" >/dev/null
-sp-template update coded --erasure-rate 100M >/dev/null
+[ -z "$coded" ] || sp-template update coded --erasure-rate 100M >/dev/null
 
-node=5
-for count in 7 7 7 7 8 8; do
+for count in "${new_disks[@]}"; do
   add_node $((node++)) "$count"
   load_goes_on
 done
@@ -44,7 +63,7 @@ wait_for 'sp-template sets --json | jq -e "all(.[]; .diskSets == 512 and .disks 
 wait_for 'sets_are ".migrating + .recovering + .degraded + .waiting == 0"'
 load_goes_on
 is_whole "with 48 disks"
-wait_for 'sp-template status --json | jq -e "any(.[]; .erasure.coded > 7 * 1048576)" >/dev/null'
+[ -z "$coded" ] || wait_for 'sp-template status --json | jq -e "any(.[]; .erasure.coded > 7 * 1048576)" >/dev/null'
 group=$(api Volume/load | jq '.data[0].vagId')
 api "VagList/$group" | jq .data.targetDiskSets >"$dir/sets.log"
 [ "$(jq '[.[][0]] | unique | length' "$dir/sets.log")" -eq 48 ] || fail "some disks answer no reads"
@@ -70,7 +89,7 @@ check_load
 cluster stop all
 mapfile -t left < <(printf '%s\n' "$kept"/disks/* | grep -vE '/(501|10..)$')
 for disk in "${left[@]}"; do sp-disk-check "$disk" >"$dir/check.log" || fail "$disk is damaged"; done
-for volume in plain striped; do
+for volume in plain $coded; do
   sp-disk-read "$volume" "${left[@]}" >"$dir/$volume.image" 2>"$dir/read.log" || fail "$volume cannot be read from the disks"
   grep -qx "$(sha256sum <"$dir/$volume.image" | cut -c1-64) $volume" "$kept/contents" || fail "the disks have other content for $volume"
 done

@@ -31,7 +31,8 @@ SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding
 "$here/secrets_test.sh" all
 "$here/node_keys_test.sh" all
 "$here/erasure_full.sh"
-"$here/growth_test.sh"
+OLD='' "$here/growth_test.sh"
+[ -z "${OLD:-}" ] || "$here/growth_test.sh"
 "$here/https_watch_test.sh"
 [ -z "${OLD:-}" ] || "$here/rolling_upgrade.sh"
 [ -z "${OLD:-}" ] || "$here/hardening_test.sh"
