@@ -3,6 +3,7 @@
 
 #include "cluster/map/target_rules.h"
 #include "consensus/beacon/leader.h"
+#include "consensus/beacon/lease_pace.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -13,9 +14,6 @@ using wire::MessageType;
 namespace {
 constexpr auto client_report_kept = std::chrono::milliseconds(1500);
 constexpr size_t asking_max = 4096;  // more than nodes may ask while a lease lasts
-// Between rounds, for each node of the cluster, where that is longer than
-// limits::lease_round_interval: a round costs the leader two messages for each node.
-constexpr auto round_interval_of_node = std::chrono::microseconds(600);
 // Between two rises of the confirmed index, for each lease: a rise costs the leader a look at each
 // lease, and a message to each node.
 constexpr auto confirm_interval_of_lease = std::chrono::microseconds(30);
@@ -75,9 +73,8 @@ void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
 void Leader::start_round() {
   if (round_tag_ != 0 || asking_.empty()) return;
   const io::Instant now = host_.clock.now();
-  const auto nodes = static_cast<int64_t>(consensus_.state().map().nodes.size());
-  io::Instant due = round_started_ + std::max<io::Duration>(limits::lease_round_interval,
-                                                            round_interval_of_node * nodes);
+  const LeasePace pace(consensus_.state().map().nodes.size());
+  io::Instant due = round_started_ + pace.round_interval();
   if (const uint32_t draw = SP_BUGGIFY(leader_rounds_late, host_); draw != 0 && due > now)
     due = due + std::chrono::milliseconds(draw % 200);
   if (round_started_.ns != INT64_MIN && due > now) {

@@ -8,6 +8,7 @@
 #include "cluster/map/target_rules.h"
 #include "cluster/wire/handshake.h"
 #include "consensus/beacon/leader.h"
+#include "consensus/beacon/lease_pace.h"
 #include "consensus/beacon/map_pieces.h"
 #include "platform/base/client_id.h"
 #include "platform/base/probe.h"
@@ -26,12 +27,6 @@ constexpr auto propose_again_after = 300ms;
 constexpr auto service_ping_interval = 500ms;
 constexpr auto tick_late = 250ms;  // a beacon looks at its sessions every 50 ms or so
 constexpr size_t asked_kept = 1024;
-// Between requests to the leader that say more than the last one, for each node of the cluster: so
-// that all of them together are no more than those for leases may be.
-constexpr auto news_interval = 300us;
-// Likewise between all others, where that is longer than limits::lease_round_interval. In the
-// largest cluster a lease then has 43 ms less to spare.
-constexpr auto plain_interval = 1ms;
 constexpr size_t reports_bytes_max = 800u << 10;
 constexpr size_t services_asked_max = 64;
 constexpr uint32_t commands_per_session_max = 1024;
@@ -268,17 +263,23 @@ void Sessions::message(LinkId id, const Message& message) {
 
 void Sessions::ask_soon(bool tells) {
   const io::Instant now = host_.clock.now();
-  io::Duration pause = limits::lease_round_interval;
+  io::Instant due = asked_at_ + limits::lease_round_interval;
   if (map_ != nullptr) {
-    const auto nodes = static_cast<int64_t>(map_->nodes.size());
-    pause = tells ? std::min<io::Duration>(pause, news_interval * nodes)
-                  : std::max<io::Duration>(pause, plain_interval * nodes);
+    const LeasePace pace(map_->nodes.size());
+    if (tells)
+      due = asked_at_ + pace.news_interval();
+    else if (sessions_.size() <= services_asked_max)  // else they take turns, which must be quick
+      due = pace.plain_due(now, asked_at_, round_seen_);
   }
-  const io::Instant due = asked_at_ + pause;
   if (due <= now) return ask_leases();
   if (ask_timer_.armed() && ask_due_ <= due) return;
   ask_due_ = due;
   ask_timer_.arm(due - now, [this] { ask_leases(); });
+}
+
+void Sessions::note_round(const wire::NodeLeaseGrant& grant) {
+  const io::Instant now = host_.clock.now(), sent{static_cast<int64_t>(grant.sent_ns)};
+  if (map_ != nullptr && LeasePace(map_->nodes.size()).shows_round(now - sent)) round_seen_ = now;
 }
 
 void Sessions::refuse(LinkId id, Session& session, std::string why) {
@@ -681,6 +682,7 @@ void Sessions::granted(const wire::NodeLeaseGrant& grant) {
   const auto asked = std::find_if(asked_.begin(), asked_.end(),
                                   [&](const Asked& a) { return a.sent_ns == grant.sent_ns; });
   if (asked == asked_.end()) return;
+  note_round(grant);
   const auto length = std::min<uint64_t>(
       grant.length_ns, static_cast<uint64_t>(io::Duration(limits::lease_length).count()));
   for (const auto& [service, one] : asked->services) {

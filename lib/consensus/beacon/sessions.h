@@ -135,6 +135,7 @@ class Sessions {
   void propose(ServiceId service, const map::Command& command, bool gone);
   std::vector<LinkId> asked_for() const;
   void ask_leases();
+  void note_round(const wire::NodeLeaseGrant& grant);
   void ask_soon(bool tells);  // `tells`: more is in force or settled than the leader knows
 
   io::Host& host_;
@@ -152,6 +153,7 @@ class Sessions {
       proposing_;  // ServiceUp or ServiceDown under way, or not again before
   std::deque<Asked> asked_;
   io::Instant asked_at_, ask_due_;
+  std::optional<io::Instant> round_seen_;  // of the leader, last (beacon/lease_pace.h)
   uint64_t confirmed_ = 0;
   io::Instant started_, ticked_;
   uint64_t last_ping_ = 0;

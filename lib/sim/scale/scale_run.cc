@@ -185,7 +185,15 @@ Result<io::Duration> ScaleRun::stop_writes() {
 
 Status ScaleRun::rest() {
   begin_phase();
-  cluster_.world.run_for(std::chrono::milliseconds(cluster_.shape.phase_ms));
+  figures_.lease_at_rest = io::Duration::max();
+  for (uint32_t ms = 0; ms < cluster_.shape.phase_ms; ++ms) {
+    cluster_.world.run_for(std::chrono::milliseconds(1));
+    for (const ScaleCluster::Server& server : cluster_.servers) {
+      const io::Instant now = server.host->host().clock.now();
+      const io::Duration left = std::max(server.member->lease_until(), now) - now;
+      figures_.lease_at_rest = std::min(figures_.lease_at_rest, left);
+    }
+  }
   SP_TRY(const Phase phase, end_phase());
   figures_.leader_at_rest = phase.leader;
   figures_.follower_at_rest = phase.follower;
@@ -306,6 +314,7 @@ constexpr FigureLine figure_lines[] = {
     SP_FIGURE("at rest: leading beacon, turns a second", "", 0, f.leader_turns_at_rest),
     SP_FIGURE("at rest: other beacon, % of a core", "", 2, 100 * f.follower_at_rest),
     SP_FIGURE("at rest: server, % of a core", "", 2, 100 * f.server_at_rest),
+    SP_FIGURE("at rest: least time left of a lease, ms", "", 0, in_ms(f.lease_at_rest)),
     SP_FIGURE("new volume: ms", "", 1, in_ms(f.volume_time)),
     SP_FIGURE("new volume: reports of a server", "", 2, f.reports_for_volume),
     SP_FIGURE("snapshots: taken in a second", "200", 0, f.snapshots_per_second),

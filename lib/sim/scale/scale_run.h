@@ -14,6 +14,7 @@ struct ScaleFigures {
   // Counts, and simulated times. They are the same in each run that charges no CPU time.
   uint64_t servers = 0, sets = 0, rows = 0;
   double leader_turns_at_rest = 0;  // in a second
+  io::Duration lease_at_rest{};     // the least time that the lease of any server had left
   double reports_at_rest = 0;       // by one server in a second
   double reports_for_volume = 0;    // by one server for one new volume, beyond those at rest
   double reports_for_snapshot = 0;  // likewise

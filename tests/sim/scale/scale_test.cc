@@ -53,7 +53,7 @@ TEST_CASE("the map of a client does not grow with the volumes of others") {
   CHECK_EQ(larger.client_map_bytes, of_small().client_map_bytes);
 }
 
-TEST_CASE("the turns of a leader at rest grow no faster than the servers") {
+TEST_CASE("the turns of a leader at rest grow no faster than the servers, and leases stay long") {
   sim::ScaleShape shape = small;
   shape.phase_ms = 2000;  // some work comes once a second, so a shorter count depends on its start
   shape.snapshot_rate = 5;
@@ -61,7 +61,11 @@ TEST_CASE("the turns of a leader at rest grow no faster than the servers") {
   shape.nodes = 8;
   const double turns_of_few = measure(shape).leader_turns_at_rest;
   shape.nodes *= 3;
-  CHECK(measure(shape).leader_turns_at_rest < 4 * turns_of_few);
+  const sim::ScaleFigures many = measure(shape);
+  CHECK(many.leader_turns_at_rest < 4 * turns_of_few);
+  // Of 600 ms, 150 pass until a server asks again. Its request waits for one round of 29 ms, not
+  // two.
+  CHECK(many.lease_at_rest > 408ms);
 }
 
 TEST_CASE("a run that charges no CPU time is repeatable") {

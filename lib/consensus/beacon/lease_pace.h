@@ -1,0 +1,50 @@
+// How often the leader starts a round for leases, and when a node asks for them. Pure.
+//
+// A round costs the leader two messages for each node, so a large cluster has fewer rounds. A lease
+// counts from its request, so waiting shortens it. A grant tells a node that a round has just
+// ended. The node then collects the requests of its services until shortly before the next round,
+// so that a request does not wait once in the node and once more in the leader.
+#pragma once
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+
+#include "platform/base/limits.h"
+#include "platform/io/clock.h"
+
+namespace sp::beacon {
+
+class LeasePace {
+ public:
+  explicit LeasePace(size_t nodes) : nodes_(static_cast<int64_t>(nodes)) {}
+
+  io::Duration round_interval() const { return std::max(least, for_each_node_us(1200)); }
+  // Between requests of a node that report a change for which others wait.
+  io::Duration news_interval() const { return std::min(least, for_each_node_us(300)); }
+
+  // Whether a grant that came `waited` after its request tells when a round has ended.
+  bool shows_round(io::Duration waited) const {
+    return round_interval() > least && waited <= round_interval() + margin();
+  }
+
+  // When a node sends a request without such news. It has sent the previous one at `asked`.
+  io::Instant plain_due(io::Instant now, io::Instant asked,
+                        std::optional<io::Instant> round) const {
+    if (!round || now - *round > round_known_for)
+      return asked + std::max(least, for_each_node_us(1000));
+    const int64_t rounds_passed = (now - *round + margin()) / round_interval();
+    return *round + (round_interval() * (rounds_passed + 1) - margin());
+  }
+
+ private:
+  static constexpr io::Duration least = limits::lease_round_interval;
+  static constexpr io::Duration round_known_for = limits::lease_length / 3;
+
+  // For the round itself, its grant, and the next request. On slower links a request waits twice.
+  io::Duration margin() const { return round_interval() / 4; }
+  io::Duration for_each_node_us(int64_t us) const { return std::chrono::microseconds(us * nodes_); }
+
+  int64_t nodes_;
+};
+
+}  // namespace sp::beacon
