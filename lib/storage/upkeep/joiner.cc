@@ -121,7 +121,6 @@ void Joiner::leave() {
   move_place_.reset();
   parked_.clear();
   check_.reset();
-  replaces_old_copy_ = false;
 }
 
 void Joiner::stop() {
@@ -201,24 +200,25 @@ void Joiner::ask_age() {
               });
 }
 
-// If the only complete copy fails during a refill, an old copy is better than none.
+// If the only complete copy fails during a refill, an old copy is better than none. A refill that
+// keeps failing is not waited for.
 bool Joiner::is_reserve() const {
   return primary_.row_.acting.size() == 1 &&
          std::ranges::any_of(SetWork::of(primary_).joiners_, [this](const auto& other) {
-           return other.get() != this && other->replaces_old_copy_;
+           return other.get() != this && other->replaces_old_copy_ && other->pause_ < pause_max;
          });
 }
 
 void Joiner::check_source(bool clear) {
   if (SP_PLANTED_BUG(serve_clears_copy_before_check)) return ask_begin(clear);
   const bool keeps_data = !clear && begin_request().keep;
-  if (!keeps_data && is_reserve()) {
+  replaces_old_copy_ = keeps_data || !is_reserve();
+  if (!replaces_old_copy_) {
     leave();
     step_ = Step::resting;
     next_ = primary_.context_.now() + reserve_pause;
     return;
   }
-  replaces_old_copy_ = true;
   SP_PROBE(serve_source_checked);
   primary_.context_.host.log.info(
       "set is verified before an old copy is cleared",

@@ -100,7 +100,7 @@ class Joiner {
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began
   bool is_freeing_ = false;
-  bool replaces_old_copy_ = false;              // this round has begun with a SourceCheck
+  bool replaces_old_copy_ = false;              // from its SourceCheck on, also over retries
   bool holds_place_ = false;                    // one of the server's recoveries in flight
   MovePace::Place move_place_;                  // beside that, of a move
   std::vector<std::shared_ptr<Chunk>> parked_;  // wait for the rate of moves
