@@ -13,6 +13,8 @@ for beyond in 1 2; do
   "$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set beyond=$beyond --shrink
 done
 "$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --set reprieves=16 --shrink
+# Leases are paced in another way above 16 nodes.
+"$root/${BUILD:-build}/bin/sp-sim" --seeds $((${SEEDS:-1000} / 10)) --first-seed "$first" --jobs "$(nproc)" --nodes 24 --shrink
 "$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set snapshot_rate=250
 "$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set nodes=6 --compare rows=10000
 SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hold what a model says*"
