@@ -19,7 +19,8 @@ class LeasePace {
   explicit LeasePace(size_t nodes) : nodes_(static_cast<int64_t>(nodes)) {}
 
   io::Duration round_interval() const { return std::max(least, for_each_node_us(1200)); }
-  // Between requests of a node that report a change for which others wait.
+  // Between requests of a node that report a change for which others wait. It grows with
+  // the nodes, so that the leader gets a bounded number of them in a second.
   io::Duration news_interval() const { return std::min(least, for_each_node_us(300)); }
 
   // Whether a grant that came `waited` after its request tells when a round has ended.

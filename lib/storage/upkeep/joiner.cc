@@ -224,18 +224,18 @@ void Joiner::check_source(bool clear) {
       "set is verified before an old copy is cleared",
       {{"group", primary_.set().group}, {"set", primary_.set().index}, {"disk", disk_}});
   step_ = Step::checking;
+  auto checked = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+                  clear](const Status& status) {
+    SP_JOINER_OR_RETURN(joiner);
+    if (!status.ok()) return joiner->fail(status.error().message());
+    if (joiner->source_failed()) return;
+    joiner->check_.reset();
+    joiner->step_ = Step::beginning;
+    joiner->moved_ = joiner->primary_.context_.now();
+    joiner->ask_begin(clear);
+  };
   check_ = std::make_shared<SourceCheck>(primary_.context_, primary_.disk_, primary_.set(), disk_,
-                                         [weak = primary_.weak_from_this(), disk = disk_,
-                                          round = round_, clear](const Status& status) {
-                                           SP_JOINER_OR_RETURN(joiner);
-                                           if (!status.ok())
-                                             return joiner->fail(status.error().message());
-                                           if (joiner->source_failed()) return;
-                                           joiner->check_.reset();
-                                           joiner->step_ = Step::beginning;
-                                           joiner->moved_ = joiner->primary_.context_.now();
-                                           joiner->ask_begin(clear);
-                                         });
+                                         std::move(checked));
   check_->start();
 }
 
@@ -303,6 +303,7 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   const bool too_old = own && reply->complete_to < own->complete_to;
   if (!cleared && too_old && !SP_PLANTED_BUG(serve_completes_from_any_age)) {
     SP_PROBE(serve_copy_too_old_is_cleared);
+    // A copy that never was complete is mostly a new, empty one, whose rebuild should not wait.
     const bool may_help = lacks_copies() && !reply->complete_to.is_zero();
     return may_help ? check_source(true) : take_lost(0);
   }
