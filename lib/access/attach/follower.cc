@@ -27,6 +27,7 @@ struct Follower::Entry {
   ClientId client = 0;
   uint32_t generation = 0;
   uint64_t size_bytes = 0;
+  std::string yielded_name;
   std::string path;      // empty until presented
   bool busy = false;     // an operation of the presenter is under way
   bool told = false;     // the cluster knows that it is ready
@@ -123,7 +124,7 @@ void Follower::look(DeviceId id) {
   if (now->row->leaves()) return withdraw(entry, false);
   entry.open_since.reset();
   if (!entry.told || now->row->state == map::AttachmentState::requested) tell_ready(at->second);
-  follow_changes(entry, *now->volume);
+  follow_changes(entry, *now);
 }
 
 void Follower::follow_owner(Entry& entry, const Owners::Attached& attached) {
@@ -145,24 +146,21 @@ client::VolumeOptions Follower::options_of(const map::Attachment& row) const {
           .direct_writes = writes_.direct_writes};
 }
 
-// Volumes of two members may have the same name. The second one is shown under its id.
-std::string Follower::name_for(DeviceId id, const map::Volume& volume,
-                               const std::string& id_text) const {
-  const ClusterId owner = attached(id)->owner->self.cluster;
-  const bool is_taken = std::ranges::any_of(entries_, [&](const auto& other) {
-    return other.second->owner != owner && other.first != id &&
-           other.second->item.name == volume.name;
-  });
-  return volume.name.empty() || is_taken ? id_text : volume.name;
+// As in the API, a name that two members have means the volume of the own cluster. Another one is
+// shown under its id. It does not get the name back, because users may expect its namesake there.
+std::string Follower::choose_name(Entry& entry, const Owners::Attached& attached) const {
+  const std::string& name = attached.volume->name;
+  const bool is_own = attached.owner->self.cluster == member().map().cluster.id;
+  const bool yields = !is_own && (attached.has_namesake || entry.yielded_name == name);
+  entry.yielded_name = yields ? name : "";
+  return name.empty() || yields ? entry.item.id_text : name;
 }
 
 // A new name or size of a volume that stays.
-void Follower::follow_changes(Entry& entry, const map::Volume& volume) {
-  const std::string name = volume.name == entry.item.name
-                               ? volume.name
-                               : name_for(entry.item.volume, volume, entry.item.id_text);
+void Follower::follow_changes(Entry& entry, const Owners::Attached& attached) {
+  const std::string name = choose_name(entry, attached);
   if (name != entry.item.name) return rename(entry, name);
-  follow_size(entry, volume.size_bytes);
+  follow_size(entry, attached.volume->size_bytes);
 }
 
 void Follower::rename(Entry& entry, const std::string& name) {
@@ -221,7 +219,7 @@ void Follower::open(DeviceId id, const Owners::Attached& attached) {
                 .read_only = row.rights == map::Rights::read_only,
                 .generation = row.generation_of_device(),
                 .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume)};
-  entry.item.name = name_for(id, volume, entry.item.id_text);
+  entry.item.name = choose_name(entry, attached);
   entry.item.guest = guest_view(entry.item.id_text, volume.tags, entry.item.generation);
   entry.item.guest.name = entry.item.name;
   entry.born = attached.born;
@@ -276,7 +274,7 @@ void Follower::withdraw(Entry& entry, bool force) {
                               {{"volume", withdrawn.item.name}, {"why", status.error().message()}});
           // Its users may keep it for a long time.
           if (now != nullptr && !withdrawn.fenced && withdrawn.is_made_for(*now))
-            follow_changes(withdrawn, *now->volume);
+            follow_changes(withdrawn, *now);
           return;
         }
         host_.log.info("detached", {{"volume", withdrawn.item.name}});

@@ -84,12 +84,12 @@ class Follower {
   void look_at_all();
   void look(DeviceId id);
   client::VolumeOptions options_of(const map::Attachment& row) const;
-  std::string name_for(DeviceId id, const map::Volume& volume, const std::string& id_text) const;
+  std::string choose_name(Entry& entry, const Owners::Attached& attached) const;
   void open(DeviceId id, const Owners::Attached& attached);
   void follow_owner(Entry& entry, const Owners::Attached& attached);
   void withdraw(Entry& entry, bool force);
   void decline(Entry& entry, const Error& why);
-  void follow_changes(Entry& entry, const map::Volume& volume);
+  void follow_changes(Entry& entry, const Owners::Attached& attached);
   void rename(Entry& entry, const std::string& name);
   void follow_size(Entry& entry, uint64_t size_bytes);
   void tell_ready(const std::shared_ptr<Entry>& entry);

@@ -124,9 +124,18 @@ void Owners::index_attachments() {
           "them to another host",
           {{"volume", one.volume->name}});
   }
+  if (!visits_.ties().empty()) mark_namesakes();
   forwarded_.clear();
   for (const map::Forward* const row : forwards)
     forwarded_.insert(device_of({row->born_in, row->born_as}, row->volume));
+}
+
+void Owners::mark_namesakes() {
+  std::map<std::string_view, Attached*> by_name;
+  for (auto& [device, one] : attached_) {
+    Attached& first = *by_name.try_emplace(one.volume->name, &one).first->second;
+    if (first.owner != one.owner) first.has_namesake = one.has_namesake = true;
+  }
 }
 
 void Owners::command(ClusterId owner, const map::Command& command,

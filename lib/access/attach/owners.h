@@ -22,6 +22,7 @@ class Owners {
     const map::Attachment* row = nullptr;
     const map::Volume* volume = nullptr;
     map::GlobalId born;
+    bool has_namesake = false;  // another owner has attached a volume of this name here
   };
 
   // `changed` runs after each change of a map, once the own cluster's map shows this process.
@@ -47,6 +48,7 @@ class Owners {
   bool may_visit() const { return home_.self.service.instance == 1; }
   std::vector<const Owner*> current_owners() const;
   void index_attachments();
+  void mark_namesakes();
   void note_moves(const map::GlobalId& born, uint32_t moves);
   bool is_newest(const map::GlobalId& born, uint32_t moves) const;
   DeviceId device_of(const map::GlobalId& born, VolumeId serial) const;

@@ -105,6 +105,32 @@ TEST_CASE("volumes of two members with the same name and serial are two devices"
   CHECK(rig.hosts[0].devices.empty());
 }
 
+TEST_CASE("the name of a device does not depend on which namesake was attached first") {
+  SystemRig rig(5, 3, SystemRig::setup_of(1));
+  const std::string own = rig.create(0, "disk", "", "");
+  const std::string first = rig.create(1, "disk", "", ""), second = rig.create(2, "disk", "", "");
+  const auto change = [&](const std::string& id, const char* what) {
+    SystemRig::ok(rig.reassign(0, id, what));
+    rig.pass(2s);
+  };
+  const auto name_of = [&](const std::string& id) { return rig.hosts[0].at(id).item.name; };
+  change(first, "rw");
+  CHECK_EQ(name_of(first), "disk");
+  SUBCASE("the volume of the host's own cluster gets the name") {
+    change(own, "rw");
+    CHECK_EQ(name_of(own), "disk");
+    change(own, "detach");
+  }
+  SUBCASE("of two other members, none does") {
+    change(second, "rw");
+    CHECK_EQ("~" + name_of(second), second);
+    change(second, "detach");
+  }
+  CHECK_EQ("~" + name_of(first), first);
+  SystemRig::ok(rig.post(1, "VolumeUpdate/disk", R"({"rename":"unique"})"));
+  rig.until([&] { return name_of(first) == "unique"; });
+}
+
 TEST_CASE("a member that is forgotten loses its guests and its visits") {
   SystemRig rig(3, 3);
   rig.use(1, rig.create(0, "ours"));
