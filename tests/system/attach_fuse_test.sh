@@ -55,6 +55,15 @@ umount "$work/mnt"; wipefs -qaf "$node"
 kill -USR1 $daemon; wait_for 'grep -q "^resized ok" "$work/out.log"'
 [ "$(blockdev --getsize64 "$node")" = $((512 << 20)) ]
 
+# A container opens the device under another path.
+other=$(mktemp -u /dev/attach-test.XXXXXX)
+cp -a "$node" "$other"; exec 9<"$other"; rm "$other"
+kill -TERM $daemon; wait_for 'grep -q "^detached.*open in process $$ " "$work/out.log"'
+# Before Linux 6.9, a device survives a stop only if all its requests were answered.
+kill -QUIT $daemon; wait $daemon; start 9<&-
+grep -q "all were answered" "$work/err.log" || fail "a stop during a refused detach was not orderly"
+exec 9<&-
+
 timeout 60 mkfs.ext4 -q -b 4096 "$node"; mount "$node" "$work/mnt"
 cp -r /etc "$work/mnt/copy"; sync -f "$work/mnt"; find /etc -type f -exec md5sum {} + | sort >"$work/sums"
 kill -TERM $daemon; wait_for 'grep -q "^detached.*in use: mounted on $work/mnt" "$work/out.log"'

@@ -8,7 +8,7 @@
 //   attach_tool --holder FD            see fd_store_linux.h
 // Signals of serve: TERM detaches and ends (when refused says so and goes on), INT the same by
 // force, USR1 shows the whole SIZE, USR2 lets operations wait until the next one, HUP cuts all
-// connections to its unix sockets off.
+// connections to its unix sockets off, QUIT begins a detach and at once stops in order.
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -107,7 +107,7 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
   int result = 0;
   bool held = false;
   const auto status =
-      (*host)->on_signal({SIGTERM, SIGINT, SIGUSR1, SIGUSR2, SIGHUP}, [&](int signal) {
+      (*host)->on_signal({SIGTERM, SIGINT, SIGUSR1, SIGUSR2, SIGHUP, SIGQUIT}, [&](int signal) {
         if (signal == SIGHUP) return cut_connections_off();
         if (signal == SIGUSR2) return shown->hold(held = !held);
         if (signal == SIGUSR1) {
@@ -122,6 +122,7 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
           std::fflush(stdout);
           if (detached.ok()) (*host)->stop();
         });
+        if (signal == SIGQUIT) manager.rest([&] { (*host)->stop(); });
       });
   if (!status.ok()) return fail(status.error());
   attach::AttachRequest request{"vol", 7, "", false, *way};

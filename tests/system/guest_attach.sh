@@ -56,6 +56,10 @@ for way in ${WAYS:-ublk nbd fuse}; do
   [ "$(blockdev --getsize64 "$node")" = $((64 << 20)) ] && [ "$(blockdev --getss "$node")" = 512 ] || fail "the device has another size, or other sectors"
   [ "$(cat "/sys/block/${node#/dev/}/${node#/dev/}p1/start")" = 2048 ] || fail "$way: the partition of an image is not found"
   wipefs -qaf "$node"
+  # A container opens the device under another path.
+  cp -a "$node" /dev/other; exec 9</dev/other; rm /dev/other
+  kill -TERM $daemon; wait_for 'grep -q "^detached.*open in process $$ " "$work/out.log"'
+  exec 9<&-
   # Of another cluster, with a volume of the same number: it gets a device of its own.
   "$tool" serve "$work/other-image" 64M "$way" "$work/other" >"$work/other.log" 2>&1 & other=$!
   wait_for 'grep -q ^ready "$work/other.log" || ! kill -0 $other'

@@ -170,7 +170,10 @@ void BlockService::hand_over(const std::shared_ptr<Callback<void(Status)>>& done
   const auto end = [done] {
     if (*done) done->call_once(ok_status());
   };
-  timer_.arm(rest_patience, end);
+  timer_.arm(rest_patience, [this, end] {
+    host_.log.error("requests are unanswered: users of their fuse devices will get errors", {});
+    end();
+  });
   presenter_->rest(end);
 }
 

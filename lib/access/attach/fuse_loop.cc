@@ -22,6 +22,7 @@ struct FuseLoop::Volume {
   std::string node;
   Created created;
   bool ready = false;
+  bool is_being_made = false;  // so it has no users yet
 };
 
 // Where a volume's mount is. Jobs hold a copy, since they may outlive the driver.
@@ -67,6 +68,7 @@ void FuseLoop::create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevic
   volume->spec = spec;
   volume->device = std::move(device);
   volume->created = std::move(created);
+  volume->is_being_made = true;
   const auto fd = std::make_shared<os::Fd>();
   jobs_.run(
       [place = place(spec.id), fd]() -> Status {
@@ -110,6 +112,7 @@ void FuseLoop::make_device(uint64_t id, uint32_t sector_bytes) {
 void FuseLoop::finish(uint64_t id, Result<std::string> outcome) {
   Volume& volume = *volumes_.at(id);
   volume.ready = true;
+  volume.is_being_made = false;
   volume.created.call_once(std::move(outcome));
 }
 
@@ -256,18 +259,29 @@ void FuseLoop::rest(Callback<void()> done) {
     if (--*remaining == 0) kept->call_once();
   };
   for (const auto& [id, volume] : volumes_) {
-    if (!volume->ready || volume->channel == nullptr) continue;
+    if (volume->is_being_made) continue;
     ++*remaining;
-    volume->channel->rest([this, id = id, one_less] {
-      jobs_.run(
-          [place = place(id)]() -> Status {
-            SP_TRY(const os::Fd nothing, os::open_fd("/dev/null", O_RDONLY));
-            return place.store->hold(place.rested_name, nothing);
-          },
-          [one_less](const Status&) { one_less(); });
-    });
+    rest_volume(id, one_less);
   }
   one_less();
+}
+
+// A take-over or a detach needs the channel until it ends, and the device may stay in use after it.
+void FuseLoop::rest_volume(uint64_t id, std::function<void()> done) {
+  constexpr auto look_again = std::chrono::milliseconds(20);
+  const auto found = volumes_.find(id);
+  if (found == volumes_.end()) return done();
+  if (!found->second->ready)
+    return host_.host().reactor.later(look_again,
+                                      lifetime_.guard([this, id, done] { rest_volume(id, done); }));
+  found->second->channel->rest([this, id, done]() mutable {
+    jobs_.run(
+        [place = place(id)]() -> Status {
+          SP_TRY(const os::Fd nothing, os::open_fd("/dev/null", O_RDONLY));
+          return place.store->hold(place.rested_name, nothing);
+        },
+        [done](const Status&) { done(); });
+  });
 }
 
 void FuseLoop::resized(uint64_t id, Done done) {

@@ -8,6 +8,7 @@
 // anew, unless the predecessor rested before it ended). Needs root (or CAP_SYS_ADMIN), /dev/fuse
 // and /dev/loop-control. Call protect_from_memory_pressure() once before serving.
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -15,6 +16,7 @@
 
 #include "access/attach/driver.h"
 #include "access/attach/fd_store_linux.h"
+#include "platform/base/lifetime.h"
 #include "platform/os/os_linux.h"
 
 namespace sp::attach {
@@ -49,12 +51,14 @@ class FuseLoop final : public Driver {
   void failed(uint64_t id, Error error);
   void finish(uint64_t id, Result<std::string> outcome);
   void take_down(uint64_t id, bool force, Done done);
+  void rest_volume(uint64_t id, std::function<void()> done);
   static Status clear_mount(const Place& place, bool force, bool served);
 
   io::RealHost& host_;
   std::shared_ptr<FdStore> store_;
   FuseLoopOptions options_;
   std::map<uint64_t, std::unique_ptr<Volume>> volumes_;
+  Lifetime lifetime_;
   os::BlockingJobs jobs_;  // last: its completions use the others
 };
 

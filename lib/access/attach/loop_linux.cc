@@ -49,18 +49,24 @@ std::vector<std::string> mounts_of(const std::string& numbers) {
   return found;
 }
 
-std::vector<std::string> processes_of(const std::vector<std::string>& nodes) {
+// "MAJOR:MINOR", or empty if it is no block device. It does not ask a file server, which may hang.
+std::string block_numbers_of(const std::string& path) {
+  struct statx info {};
+  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0 ||
+      !S_ISBLK(info.stx_mode))
+    return "";
+  return std::to_string(info.stx_rdev_major) + ":" + std::to_string(info.stx_rdev_minor);
+}
+
+// By the numbers of the devices, because a container has other paths for them.
+std::vector<std::string> processes_of(const std::vector<std::string>& devices) {
   std::vector<std::string> found;
   const std::string own = std::to_string(::getpid());
   for (const std::string& pid : os::list_folder("/proc")) {
     if (pid.find_first_not_of("0123456789") != std::string::npos || pid == own) continue;
     const std::string folder = "/proc/" + pid + "/fd";
     for (const std::string& fd : os::list_folder(folder)) {
-      char target[256];
-      const ssize_t count = ::readlink((folder + "/" + fd).c_str(), target, sizeof target);
-      if (count < 0) continue;
-      const std::string_view opened(target, static_cast<size_t>(count));
-      if (std::find(nodes.begin(), nodes.end(), opened) == nodes.end()) continue;
+      if (std::ranges::count(devices, block_numbers_of(folder + "/" + fd)) == 0) continue;
       const auto name = os::read_small_file("/proc/" + pid + "/comm");
       found.push_back("open in process " + pid + (name.ok() ? " (" + *name + ")" : ""));
       break;
@@ -73,19 +79,20 @@ std::vector<std::string> processes_of(const std::vector<std::string>& nodes) {
 // Of the device and of its partitions.
 std::vector<std::string> users_of(const std::string& node) {
   const std::string disk = "/sys/block/" + base_name(node);
-  std::vector<std::string> folders{disk}, nodes{node}, users;
+  std::vector<std::string> folders{disk}, devices, users;
   for (const std::string& name : os::list_folder(disk)) {
     if (!os::read_small_file(disk + "/" + name + "/partition").ok()) continue;
     folders.push_back(disk + "/" + name);
-    nodes.push_back("/dev/" + name);
   }
   for (const std::string& folder : folders) {
-    if (const auto numbers = os::read_small_file(folder + "/dev"); numbers.ok())
+    if (const auto numbers = os::read_small_file(folder + "/dev"); numbers.ok()) {
+      devices.push_back(*numbers);
       for (std::string& mount : mounts_of(*numbers)) users.push_back(std::move(mount));
+    }
     for (const std::string& holder : os::list_folder(folder + "/holders"))
       users.push_back("held by " + holder);
   }
-  for (std::string& process : processes_of(nodes)) users.push_back(std::move(process));
+  for (std::string& process : processes_of(devices)) users.push_back(std::move(process));
   return users;
 }
 
