@@ -330,8 +330,9 @@ void Ublk::take_down(uint64_t id, uint32_t number, bool force, Done done) {
         if (!status.ok()) return kept->call_once(std::move(status));
         if (const auto found = volumes_.find(id); found != volumes_.end())
           found->second->queue.reset();
-        jobs_.run([number, force] { return delete_device(number, force); },
-                  [kept](Status deleted) { kept->call_once(std::move(deleted)); });
+        os::BlockingJobs& own = deletions_.try_emplace(number, host_).first->second;
+        own.run([number, force] { return delete_device(number, force); },
+                [kept](Status deleted) { kept->call_once(std::move(deleted)); });
       });
 }
 

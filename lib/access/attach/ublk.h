@@ -39,6 +39,9 @@ class Ublk final : public Driver {
   DeviceKeys keys_;
   std::map<uint64_t, std::unique_ptr<Volume>> volumes_;
   os::BlockingJobs jobs_;
+  // By the number of the device. Before Linux 6.9 a deletion waits for the last opener, so each has
+  // its own thread.
+  std::map<uint32_t, os::BlockingJobs> deletions_;
 };
 
 // Empty when this way works on this machine, else why not.
