@@ -67,6 +67,12 @@ volume("departed", TWO[:360], tags={"(tenant)": "seller"})
 volume("departed", TWO[360:720], tags={"(tenant)": "seller"}, cluster="second")
 volume("departed", TWO[720:1380], tags={"(tenant)": "buyer"}, cluster="second")
 writes("departed", {minute: (DAY, minute - DAY) for minute in TWO[:1000]})
+# A volume that has moved here is deleted. Its snapshots then name the id that it would have had here.
+AFTER = [minute for minute in SEEN if minute >= 600]
+kept = {"kind": "snapshot", "tags": {"tenant": "former"}}
+volume("guest", range(600))
+volume("guest.1", range(600), parent="guest", **kept)
+volume("guest.1", AFTER, parent="local", **kept)
 volume("orphan", TWO, name="gone@last", kind="snapshot", parent="gone")
 
 # Counters begin anew: at a lower value, at a higher one, and with a clock that shows no change.

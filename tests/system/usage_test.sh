@@ -98,6 +98,9 @@ exits 7 sp-usage --day "$month-02" --with "$dir/second.toml"
 
 exits 0 sp-usage --day "$month-01" --json
 holds 'row(.id == "fallen").write_ops == 50 + 20 + 70 and row(.id == "swollen").stored_peak_bytes == (5 | gib) and row(.id == "midnight").write_ops == 3'
+holds 'row(.id == "guest").snapshots_gib_hours == 24'
+exits 0 sp-usage --month last --json
+holds 'row(.id == "guest").snapshots_gib_hours == 66 and all(.rows[]; .id != "local")'
 exits 0 sp-usage tag tenant --day "$month-01" --json
 holds 'row(.value == "holed") | .provisioned_gib_hours == 23 and .write_ops == 1439 - 60'
 

@@ -6,6 +6,7 @@
 #include <deque>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "tools/cli/tenant_tag.h"
 #include "tools/usage/digest.h"
@@ -86,12 +87,28 @@ class Bookkeeper {
   bool in_period() const { return day_.begin >= period_.begin; }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
 
-  Families list_families() const {
+  // A member knows the id of a volume that has moved there only while that volume exists. Then its
+  // snapshots name another parent. So a parent that exists counts first, then that of yesterday.
+  std::string parent_of(const std::string& id) const {
+    std::set<std::string> named;
+    for (const Bookkeeper& source : all_)
+      if (const auto known = source.parents_.find(id); known != source.parents_.end())
+        named.insert(known->second.begin(), known->second.end());
+    if (named.empty()) return "";
+    for (const std::string& parent : named)
+      for (const Bookkeeper& source : all_)
+        if (source.parents_.contains(parent)) return parent;
+    for (const Bookkeeper& source : all_)
+      if (const auto known = source.chosen_before_.find(id); known != source.chosen_before_.end())
+        return known->second;
+    return *named.rbegin();
+  }
+
+  Families list_families() {
     Families families;
-    for (auto [id, parent] : parents_) {
-      for (const Bookkeeper& other : all_)
-        if (const auto known = other.parents_.find(id); known != other.parents_.end())
-          parent = std::max(parent, known->second);
+    for (const auto& [id, named] : parents_) {
+      const std::string parent = parent_of(id);
+      if (!parent.empty()) chosen_.emplace(id, parent);
       families[parent.empty() ? id : parent].insert(id);
     }
     return families;
@@ -237,8 +254,10 @@ class Bookkeeper {
   const Period period_;
   Digest digest_;
   Period day_;
-  std::map<std::string, std::string> parents_;  // by the ids of that day; of a volume empty
-  std::vector<bool> told_;                      // for each minute of the period: space was told
+  // By the ids of that day: the parents that its samples name. A volume has none.
+  std::map<std::string, std::set<std::string>> parents_;
+  std::map<std::string, std::string> chosen_, chosen_before_;  // parents of this day, and the last
+  std::vector<bool> told_;  // for each minute of the period: space was told
   std::map<std::string, Carried> carried_;
   Accounts& accounts_;
 };
@@ -280,10 +299,12 @@ Status Bookkeeper::turn_to(Period day) {
                                       R"(__name__="sp_volume_counting_since_seconds")"},
                                      window()));
   parents_.clear();
+  chosen_before_ = std::exchange(chosen_, {});
   for (const auto& labels : all.elements()) {
-    auto& parent = parents_[labels["id"].text_or_empty()];
+    auto& named = parents_[labels["id"].text_or_empty()];
     if (labels["kind"].text_or_empty() == "snapshot")
-      parent = std::max(parent, labels["parent"].text_or_empty());
+      named.insert(labels["parent"].text_or_empty());
+    named.erase("");
   }
   parents_.erase("");
   return parents_.empty() ? Status() : digest_.turn_to(day_, window(), parents_.size());
