@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/bound_snapshots.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/replica_rules.h"
@@ -104,6 +105,8 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
   end_reading(draft, departure);
   drop_pass_snapshots(draft, departure.base);
   rows.insert(rows.end(), departure.volumes.begin(), departure.volumes.end());
+  for (const VolumeId bound : bound_across_members(draft.map(), {rows.begin(), rows.end()}))
+    draft.edit<Lineage>(bound).delete_at_s = 0;
   for (const VolumeId row : rows) {
     keep_export_behind(draft, row, departure.to);
     forward_attachments(draft, row, departure.to);

@@ -319,11 +319,13 @@ void DepartureWork::begin_pass(const map::Departure& now) {
 
 // A host that cannot reach the destination would hang after the move.
 void DepartureWork::when_ready_to_hold(const map::Departure& now, const Then& then) {
-  if (const Status status = api::check_in_no_plan(map(), now); !status.ok()) {
+  const map::Manifest all = manifest();
+  Status status = api::check_in_no_plan(map(), now);
+  if (status.ok()) status = api::check_not_offered(map(), all);
+  if (!status.ok()) {
     is_ready_ = false;
     return trouble(status.error());
   }
-  const map::Manifest all = manifest();
   for (const map::MovedRow& moved : all.rows) {
     if (const std::string why = map::obstacle_of(map(), moved.serial); !why.empty()) {
       is_ready_ = false;

@@ -37,6 +37,7 @@ Result<map::Departure> wished_departure(const map::Map& map, const DepartureWish
 
 Status check_may_depart(const map::Map& map, const map::Manifest& manifest) {
   SP_CHECK(check_keys_of_nodes(map));
+  SP_CHECK(check_not_offered(map, manifest));
   if (map::encode_value(manifest).size() > map::manifest_bytes_max)
     return Error(Code::refused,
                  fmt::format("{} volumes and snapshots are too many for one move; delete snapshots",

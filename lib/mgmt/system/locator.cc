@@ -362,6 +362,19 @@ void find_namesake(Core& core, const std::string& name, std::function<void(Clust
   search->start(0);
 }
 
+void ask_for_id(Core& core, ClusterId member, const std::string& name,
+                std::function<void(const Result<map::GlobalId>&)> done) {
+  Json json;
+  json.begin_object().key("names").begin_array().text(name).end_array().end_object();
+  const auto answered = [done = std::move(done)](const Result<Value>& answer) {
+    if (!answer.ok()) return done(answer.error());
+    for (const Value& one : (*answer)["answers"].elements())
+      if (const auto id = parse_global_id("~" + one["id"].text_or_empty())) return done(*id);
+    done(Error(Code::transient, "the volume has just been moved or deleted: try again"));
+  };
+  ask_peer(core, member, "has", json.take(), answered);
+}
+
 void claim_name(Core& core, const std::string& name, Claimed done) {
   try_claim(std::make_shared<Claiming>(Claiming{
       core.shared_from_this(), name, core.host.clock.now() + search_max, std::move(done)}));

@@ -32,6 +32,10 @@ void claim_name(Core& core, const std::string& name,
 // Another member that has this name of a row here, or may have it and is silent; else 0.
 void find_namesake(Core& core, const std::string& name, std::function<void(ClusterId)> done);
 
+// The id of the volume or snapshot that has this name in `member`. Code::transient: it is gone.
+void ask_for_id(Core& core, ClusterId member, const std::string& name,
+                std::function<void(const Result<map::GlobalId>&)> done);
+
 // Whether this cluster has a row with this name or id that callers can use.
 bool is_here(Core& core, const std::string& name);
 

@@ -162,6 +162,29 @@ Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
   return {};
 }
 
+Status check_not_offered(const map::Map& map, const map::Manifest& manifest) {
+  constexpr std::string_view prefix = site_tag::exported;
+  std::map<VolumeId, std::string_view> tenants;  // by image
+  for (const auto& [name, tenant] : map.tenants)
+    for (const VolumeId image : tenant.images) tenants.emplace(image, name);
+  for (const map::MovedRow& row : manifest.rows) {
+    if (!row.is_snapshot) continue;
+    if (const auto tenant = tenants.find(row.serial); tenant != tenants.end())
+      return Error(Code::refused,
+                   fmt::format("snapshot '{}' is an image of tenant '{}' in this member; take it "
+                               "out of that tenant's --images, and add it at the destination",
+                               shown_name(row), tenant->second));
+    for (const auto& [key, value] : row.tags) {
+      if (key.starts_with(prefix) && has_site(map, key.substr(prefix.size())))
+        return Error(Code::refused,
+                     fmt::format("snapshot '{}' is exported to site '{}', which looks for it in "
+                                 "this member; end that with the call SnapshotUnexport",
+                                 shown_name(row), key.substr(prefix.size())));
+    }
+  }
+  return {};
+}
+
 std::string check_request(const map::Map& map, const map::Departure& departure,
                           const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes) {
   Json json;

@@ -19,6 +19,10 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume);
 // Code::refused if a plan of disaster recovery has these volumes.
 Status check_in_no_plan(const map::Map& map, const map::Departure& departure);
 
+// Code::refused if a site or a tenant may use one of the snapshots, and would not find it after
+// the move.
+Status check_not_offered(const map::Map& map, const map::Manifest& manifest);
+
 using BytesByTemplate = std::map<std::string, uint64_t>;
 using ImageBytes = std::vector<std::pair<map::MovedImage, uint64_t>>;
 // What the copies will hold.

@@ -26,15 +26,16 @@ bool is_deletion(const Call& call) {
   return call_name(call) == "VolumeDelete" || call_name(call) == "SnapshotDelete";
 }
 
-// The entry of this cluster's trash that the path names, or null.
+// Of the entries of this cluster's trash that the path names, the one created last; or null.
 const map::Trashed* trashed_argument(const Context& context) {
+  const map::Trashed* found = nullptr;
   for (const auto& [id, row] : context.map().trash) {
     if ((row.name == context.argument(0) ||
          "~" + global_id(context.map(), id) == context.argument(0)) &&
         context.sees(id))
-      return &row;
+      found = &row;
   }
-  return nullptr;
+  return found;
 }
 
 // The volumes and snapshots that the request is about, by name or id.
@@ -47,6 +48,12 @@ std::vector<std::string> subjects_of(const Context& context, const Call& call) {
     subjects.push_back(id.starts_with('~') ? id : "~" + id);
   } else if (name == "VolumeCreate") {
     subjects.push_back(json[json["parent"].is_null() ? "baseOn" : "parent"].text_or_empty());
+  } else if (name == "VolumeBackup") {
+    subjects.push_back(json["volume"].text_or_empty());
+  } else if (name == "VolumesGroupBackup") {
+    for (const Value& item : json["volumes"].elements()) subjects.push_back(item.text_or_empty());
+  } else if (name == "SnapshotExport" || name == "SnapshotUnexport") {
+    subjects.push_back(json["snapshot"].text_or_empty());
   } else if (name == "VolumesGroupSnapshot" || is_reassign(call)) {
     for (const Value& item :
          (is_reassign(call) ? reassign_items(json) : json["volumes"]).elements())
@@ -206,12 +213,30 @@ class Route : public std::enable_shared_from_this<Route> {
   void go_to(ClusterId owner) {
     if (owner == self()) return run_here();
     if (is_reassign(call_) && !check_own_clients(*context_)) return;
-    // It may be a repeated deletion, or one out of the trash.
-    if (is_deletion(call_) && trashed_argument(*context_) != nullptr)
-      return context_->fail(
-          names::refused, fmt::format("'{}' is in the trash here, and exists in '{}': name its "
-                                      "member with --in, or use its id",
-                                      context_->argument(0), member_name(context_->map(), owner)));
+    const map::Trashed* const trashed = is_deletion(call_) ? trashed_argument(*context_) : nullptr;
+    if (trashed != nullptr) return delete_if_successor(owner, trashed->volume);
+    pass_to(owner);
+  }
+
+  // It may be a repeated deletion, or one out of the trash. Neither may reach a namesake. A volume
+  // that was created here after the deleted one would have taken the request before its move, too.
+  void delete_if_successor(ClusterId owner, VolumeId trashed) {
+    const auto place = wait_for_members(*context_);
+    if (!place) return;
+    const auto judge = [route = shared_from_this(), place, owner,
+                        trashed](const Result<map::GlobalId>& id) {
+      Context& context = *route->context_;
+      if (!id.ok()) return fail_for_member(context, id.error());
+      if (id->cluster == route->self() && id->serial > trashed) return route->pass_to(owner);
+      context.fail(names::refused,
+                   fmt::format("'{}' is in the trash here, and exists in '{}': name its member "
+                               "with --in, or use its id",
+                               context.argument(0), member_name(context.map(), owner)));
+    };
+    ask_for_id(context_->core(), owner, context_->argument(0), judge);
+  }
+
+  void pass_to(ClusterId owner) {
     pass_to_owner(
         context_, owner, path_, to_json(context_->json()),
         [route = shared_from_this()](Response response) {
