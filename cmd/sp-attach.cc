@@ -61,7 +61,8 @@ Status check(const Values& v) {
 
 int run(cli::Remote& remote, Values& v) {
   if (v.list) return cli::list_attachments(remote);
-  if (!v.libvirt.target.empty()) return v.libvirt.print(remote, v.asked.names.front(), v.read_only);
+  if (!v.libvirt.target.empty())
+    return v.libvirt.print(remote.everywhere(), v.asked.names.front(), v.read_only);
   if (const Status client = check_client(remote, v); !client.ok())
     return remote.failed(client.error());
   if (!v.serving.is_asked_for()) remote.everywhere();

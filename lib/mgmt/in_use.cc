@@ -4,8 +4,10 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/directory_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/system/peers.h"
 #include "mgmt/target_views.h"
 #include "mgmt/views.h"
 #include "platform/base/client_id.h"
@@ -24,6 +26,12 @@ std::string computer_text(const map::Map& map, NodeId id) {
                      node == map.nodes.end() ? "" : " (" + node->second.name + ")");
 }
 
+// The reader may be in another member, where the name and the client number mean something else.
+std::string arguments_for(const map::Map& map, VolumeId volume, const std::string& name) {
+  if (map::directory_members(map).size() < 2) return name;
+  return fmt::format("'~{}' --in {}", global_id(map, volume), member_name(map, map.cluster.id));
+}
+
 std::string in_use_text(const map::Map& map, const map::Attachment& row) {
   const ServiceId client = map.service_of(row.client);
   const auto volume = map.volumes.find(row.volume);
@@ -32,8 +40,9 @@ std::string in_use_text(const map::Map& map, const map::Attachment& row) {
   return fmt::format(
       "'{}' is attached at client {}, {}{}{}{}: {}sp-attach {} --detach --client {}{}", name,
       row.client, is_process ? "a process on " : "", computer_text(map, client.node),
-      row.device.empty() ? "" : ", as ", row.device, is_process ? "end it, or: " : "first: ", name,
-      row.client, is_process ? " --force" : "");
+      row.device.empty() ? "" : ", as ", row.device,
+      is_process ? "end it, or: " : "first: ", arguments_for(map, row.volume, name), row.client,
+      is_process ? " --force" : "");
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "api/findings.h"
 #include "cluster/map/remote_export_rules.h"
+#include "mgmt/system/peers.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
@@ -98,6 +99,12 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
   if (!attached.empty())
     texts.notes.push_back("attached there: " + some_of(attached, 20) +
                           "; what uses them stops with the node, or is moved before");
+  for (const auto& [key, visit] : map.visits) {
+    if (visit.client == node.id)
+      texts.notes.push_back(
+          fmt::format("volumes of member '{}' may be attached there; see sp-attach --list",
+                      member_name(map, visit.owner)));
+  }
   if (check.management_passes_on)
     texts.notes.push_back("management is active there, and passes to another node");
   if (check.management_ends)

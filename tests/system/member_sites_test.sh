@@ -151,4 +151,15 @@ wait_for '[ "$(blockdev --getsize64 "$dir/dev0/root")" -eq $((32 << 20)) ]'
 at 0 bash -c "$line" >/dev/null
 click '#member a'
 shows '!one("#member") && text("#system").includes("demo (this one)")'
+
+echo "== the page refuses a name that another member has"
+go volumes
+click '[data-offer=create]'
+shows '(one("#field-name").focus(), one("#field-template"))'
+paste_text root
+shows '(one("#field-size").focus(), true)'
+paste_text 4M
+shows 'text("dialog code").startsWith("sp-volume create") && !text("dialog").includes("Asking")'
+click '#send'
+shows 'text("#refusal").includes("exists already in")'
 echo "member_sites_test: passed"

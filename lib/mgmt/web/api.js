@@ -7,7 +7,6 @@ const lanes = { health: 2, lists: 2, curves: 1 };
 const rules = { 'Sp-Rules': 'careful', 'Sp-Forward': 'yes' };
 // The member of the system that the page shows, if that is not the cluster which serves it.
 export const member = new URLSearchParams(location.search).get('in')?.match(/^(?!\.+$)[\w.-]+$/)?.[0];
-const prefix = member ? `RemoteCommand/${member}/` : '';
 const feeds = new Map();
 let named = new Set();
 let changed = () => {};
@@ -31,6 +30,13 @@ export const session = {
   },
 };
 
+// With MultiCluster/, a new name is refused if any member of the system has it.
+function prefixOf(call) {
+  if (member) return `RemoteCommand/${member}/`;
+  const givesName = ['VolumeCreate', 'VolumeSnapshot', 'SpVolumeUndelete'].includes(call.split('/')[0]);
+  return givesName && !isOldService ? 'MultiCluster/' : '';
+}
+
 export const redraw = () => changed();
 
 // Rejects with an Error whose `name` is the API's, or 'noAnswer'.
@@ -41,7 +47,7 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
   let answer;
   try {
     const query = json && !post ? `?json=${encodeURIComponent(text)}` : '';
-    const response = await fetch(`ctrl/1.0/${prefix}${call}${query}`, {
+    const response = await fetch(`ctrl/1.0/${prefixOf(call)}${call}${query}`, {
       method: post ? 'POST' : 'GET', body: post ? text : undefined, cache: 'no-store',
       headers: { ...isOldService ? {} : rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
     });

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "api/client.h"
+#include "tools/cli/detach_check.h"
 
 namespace sp::cli {
 
@@ -69,34 +70,6 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
   return {};
 }
 
-Status Reassignment::check_detach(Remote& remote, ClientId client) const {
-  SP_TRY(const api::Value attached, remote.attachments());
-  for (const auto& name : names) {
-    std::string others, exported;
-    bool here = false;
-    for (const api::Value& row : attached.elements()) {
-      if (row["volume"].text_or_empty() != name && "~" + row["globalId"].text_or_empty() != name)
-        continue;
-      exported += row["export"].text_or_empty();
-      const bool is_own = row["ownClient"].is_null() || row["ownClient"].boolean_or_false();
-      here = here || (is_own && row["client"].integer_or_zero() == client);
-      others += (others.empty() ? "" : ", ") + row["client"].text_or_empty() +
-                (is_own ? "" : " of member ~" + row["clusterId"].text_or_empty());
-    }
-    if (!here && !exported.empty())
-      return Error(Code::refused,
-                   fmt::format("'{}' is not attached to client {}, but {}: 'sp-target unexport' or "
-                               "'sp-share delete' ends that",
-                               name, client, exported));
-    if (!here && !others.empty())
-      return Error(Code::not_found,
-                   fmt::format("'{}' is not attached to client {}, but to {}: name that with "
-                               "--client",
-                               name, client, others));
-  }
-  return {};
-}
-
 Result<api::Value> Reassignment::attach_own(Remote& remote, ClientId client,
                                             const char* rights) const {
   SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
@@ -132,7 +105,7 @@ std::string Reassignment::json(ClientId client, const char* what) const {
 
 int Reassignment::change(Remote& remote, ClientId client, const char* what) const {
   const bool detaches = std::string_view(what) == "detach";
-  const Status there = detaches ? check_detach(remote, client) : Status();
+  const Status there = detaches ? check_detach(remote, *this, client) : Status();
   if (!there.ok()) return remote.failed(there.error());
   api::Json wish;
   wish.begin_object().key("reassign").raw(json(client, what));

@@ -21,9 +21,6 @@ struct Reassignment {
   // Asks management which of the names are snapshots, and who writes to them. Not needed for what
   // is attached for writing: nobody writes to a snapshot, and the answer tells.
   Status look_up(Remote& remote, bool perhaps_snapshots, bool shared);
-  // Of those that are to be detached there: Code::not_found names the one that others have. What
-  // nobody has is as it is to be.
-  Status check_detach(Remote& remote, ClientId client) const;
   // Attaches them to this very process. What an earlier one with its number had, and was killed,
   // is given back before.
   Result<api::Value> attach_own(Remote& remote, ClientId client, const char* rights) const;

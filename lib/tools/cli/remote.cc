@@ -220,10 +220,23 @@ Remote& Remote::everywhere() {
   return *this;
 }
 
+// Several members have the name that was looked up.
+bool Remote::is_ambiguous(const Result<api::Value>& found) const {
+  return !found.ok() && found.error().code() == Code::refused && !refuses_prefix(found);
+}
+
 Status Remote::check_not_elsewhere(const std::string& name) {
   SP_TRY(const Config own, config());
   for (const char* call : {"MultiCluster/Volume/", "MultiCluster/Snapshot/"}) {
     const auto found = get(call + api::path_part(name));
+    if (is_ambiguous(found))
+      return Error(Code::exists,
+                   fmt::format("'{}' exists already in other members: choose another name", name));
+    if (!found.ok() && found.error().code() == Code::unreachable) {
+      fmt::print(stderr, "warning: another member may have the name '{}': {}\n", name,
+                 found.error().message());
+      return {};
+    }
     if (!found.ok() || found->elements().empty()) continue;
     const std::string owner = found->elements().front()["clusterId"].text_or_empty();
     if (!owner.empty() && owner != api::location_id(own.cluster_id))
@@ -237,6 +250,7 @@ Status Remote::check_not_elsewhere(const std::string& name) {
 Status Remote::turn_to_owner_of(const std::string& volume) {
   if (!member_.empty() || volume.empty()) return {};
   const auto found = get("MultiCluster/Volume/" + api::path_part(volume));
+  if (is_ambiguous(found)) return found.error();
   if (!found.ok()) {
     // The verb has its own words for the other errors.
     const Code code = found.error().code();
@@ -247,6 +261,7 @@ Status Remote::turn_to_owner_of(const std::string& volume) {
     const std::string owner = row["clusterId"].text_or_empty();
     if (!owner.empty() && owner != api::location_id(own.cluster_id)) member_ = "~" + owner;
   }
+  has_turned_by_name_ = !member_.empty();
   return {};
 }
 
@@ -264,6 +279,10 @@ Result<api::Value> Remote::attachments() {
     const bool is_of_one = !all.ok() && (all.error().code() == Code::refused ||
                                          all.error().message().starts_with("cluster '"));
     if (!is_of_one) return all;
+    if (all.error().code() != Code::refused)
+      fmt::print(stderr,
+                 "warning: the list of attachments lacks the volumes of other members: {}\n",
+                 all.error().message());
   }
   return get("SpAttachmentsList");
 }
@@ -321,7 +340,7 @@ Result<api::Value> Remote::get(const std::string& call, const std::vector<std::s
 
 Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
   SP_TRY(api::Client * client, this->client());
-  auto answer = client->post(routed(call), json);
+  auto answer = client->post(has_turned_by_name_ ? "MultiCluster/" + call : routed(call), json);
   if (refuses_prefix(answer)) answer = client->post(call, json);
   if (!answer.ok()) return without_element_number(answer.error());
   return answer;

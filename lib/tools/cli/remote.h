@@ -39,9 +39,11 @@ class Remote {
   // From now on, calls about volumes and snapshots find them in any member of the system, unless
   // --in is given. Not for a verb that uses the servers, because serials differ between members.
   Remote& everywhere();
-  // Code::exists if another member has a volume or snapshot of this name.
+  // Code::exists if another member has a volume or snapshot of this name. A member that is down
+  // causes only a warning, so that its backups can be restored.
   Status check_not_elsewhere(const std::string& name);
-  // As --in with the member that has this volume, if that is not this cluster.
+  // As --in with the member that has this volume, if that is not this cluster. Changes still
+  // find the volume by its name, so they are refused if that is ambiguous.
   Status turn_to_owner_of(const std::string& volume);
   // Ends everywhere(): from now on, only the member that has this volume or snapshot is asked.
   void turn_to_owner(const api::Value& row);
@@ -109,12 +111,14 @@ class Remote {
  private:
   Result<api::Client*> client();
   bool refuses_prefix(const Result<api::Value>& answer) const;
+  bool is_ambiguous(const Result<api::Value>& found) const;
   std::string routed(const std::string& call) const;
 
   Options& options_;
   ClusterOptions cluster_;
   std::string member_;  // empty: this cluster
   bool is_everywhere_ = false;
+  bool has_turned_by_name_ = false;
   std::chrono::milliseconds given_timeout_{-1};
   std::optional<api::Client> client_;
 };

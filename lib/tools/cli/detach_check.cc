@@ -1,0 +1,81 @@
+#include "tools/cli/detach_check.h"
+
+#include <fmt/format.h>
+
+#include <string>
+#include <vector>
+
+namespace sp::cli {
+
+namespace {
+
+struct DetachWish {
+  std::string name;
+  ClientId client = 0;
+  std::string home;  // the id of the client's cluster; empty: that of the list, as with --in
+  std::string id;    // of the volume that the name means; empty if that is not known
+};
+
+// The client of an attachment, as the user would name it.
+std::string holder_of(const api::Value& row, const std::string& home) {
+  if (home.empty()) return row["client"].text_or_empty();
+  const bool is_guest = !row["guestOf"].is_null();
+  const std::string cluster = row[is_guest ? "guestOf" : "clusterId"].text_or_empty();
+  const std::string number = row[is_guest ? "guestClient" : "client"].text_or_empty();
+  return cluster.empty() || cluster == home ? number : number + " of member ~" + cluster;
+}
+
+Status check_holders(const api::Value& attached, const DetachWish& wish) {
+  std::vector<std::string> others;
+  std::string exported, namesake;
+  for (const api::Value& row : attached.elements()) {
+    const std::string id = row["globalId"].text_or_empty();
+    if (row["volume"].text_or_empty() != wish.name && "~" + id != wish.name) continue;
+    const std::string holder = holder_of(row, wish.home);
+    const bool is_here = holder == std::to_string(wish.client);
+    if (!wish.id.empty() && id != wish.id) {
+      if (is_here) namesake = id;
+      continue;
+    }
+    if (is_here) return {};
+    exported += row["export"].text_or_empty();
+    others.push_back(holder);
+  }
+  const std::string fact = fmt::format("'{}' is not attached to client {}", wish.name, wish.client);
+  if (!namesake.empty())
+    return Error(Code::not_found, fmt::format("{}, but a volume of another member has the same "
+                                              "name and is: detach that as '~{}'",
+                                              fact, namesake));
+  if (!exported.empty())
+    return Error(Code::refused,
+                 fmt::format("{}, but {}: 'sp-target unexport' or 'sp-share delete' ends that",
+                             fact, exported));
+  if (others.empty()) return {};
+  return Error(Code::not_found, fmt::format("{}, but to {}: name that with --client", fact,
+                                            fmt::join(others, ", ")));
+}
+
+}  // namespace
+
+Status check_detach(Remote& remote, const Reassignment& asked, ClientId client) {
+  SP_TRY(const api::Value attached, remote.attachments());
+  for (const std::string& name : asked.names) {
+    DetachWish wish{name, client};
+    const char* const call = asked.snapshots.contains(name) ? "Snapshot/" : "Volume/";
+    const auto found = remote.get(call + api::path_part(name));
+    std::string owner;
+    if (found.ok() && !found->elements().empty()) {  // else the detach itself says why
+      wish.id = found->elements().front()["globalId"].text_or_empty();
+      owner = found->elements().front()["clusterId"].text_or_empty();
+    }
+    if (const auto own = remote.config(); own.ok()) wish.home = api::location_id(own->cluster_id);
+    SP_CHECK(check_holders(attached, wish));
+    if (wish.home.empty() || owner.empty() || owner == wish.home) continue;
+    // While any member is down, `attached` has only the rows of this cluster.
+    SP_TRY(const api::Value there, remote.get("RemoteCommand/~" + owner + "/SpAttachmentsList"));
+    SP_CHECK(check_holders(there, wish));
+  }
+  return {};
+}
+
+}  // namespace sp::cli
