@@ -73,13 +73,22 @@ echo "== the volumes come back"
 move_to demo
 same "$(export_field member)$(share_field member)" ""
 same "$(nfs facts kept | cut -d' ' -f1,2)" "$facts"
+at 0 sp-volume rename locked renamed >/dev/null
+at 0 sp-target unexport renamed --force >/dev/null
+at 0 sp-target export renamed --group san --all-hosts >/dev/null
+same "iscsi://10.99.0.100/$(at 0 sp-target exports --json | jq -r '.[1].name')/0" "$locked"
 move_to m1
+
+echo "== a share that nobody serves does not shrink"
+cluster 0 stop all --only nfs >/dev/null
+wait_for 'at 1 sp-attach --list --in m1 --json | jq -e "all(.volume != \"home\")"'
+refused 5 "shrinking would destroy" at 0 sp-volume resize home 320M --yes
 
 echo "== the exports end, and the member leaves"
 touch "$dir/enough"
 wait "$loader"
 ! grep -i -m 3 'verification failed\|write failed\|read failed' "$dir/load.log" || fail "qemu-io saw errors"
-at 0 sp-target unexport data locked --force >/dev/null
+at 0 sp-target unexport data renamed --force >/dev/null
 at 0 sp-share delete home home >/dev/null
 at 0 sp-volume delete data data >/dev/null
 wait_for 'at 0 sp-system leave m1'

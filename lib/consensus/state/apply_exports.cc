@@ -129,10 +129,12 @@ std::string target_name_tag(const Draft& draft, VolumeId volume) {
   return "sp-iqn." + global_id_text(draft.map(), volume);
 }
 
-void remember_target_name(Draft& draft, VolumeId volume) {
-  const Export* const row = draft.find<Export>(volume);
+void remember_target_name(Draft& draft, VolumeId key) {
+  const Export* const row = draft.find<Export>(key);
+  const RemoteExport* const remote = draft.find<RemoteExport>(key);
+  const VolumeId volume = remote != nullptr ? remote->serial : key;
   if (row == nullptr || draft.map().cluster.feature_level < level_of_kept_target_names ||
-      draft.find<RemoteExport>(volume) != nullptr)
+      draft.find<Volume>(volume) == nullptr)
     return;
   const TargetGroup* const group = draft.find<TargetGroup>(row->group);
   const std::map<std::string, std::string> tag{{target_name_tag(draft, volume), row->name}};

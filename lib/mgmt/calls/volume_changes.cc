@@ -236,12 +236,20 @@ void volume_create(const ContextPtr& context) {
   });
 }
 
-// By this member or by another one.
-bool is_served_over_nfs(const map::Map& map, VolumeId volume) {
+// Of another member, only the service tells a share from an export.
+Status check_may_shrink(const map::Map& map, VolumeId volume) {
   const auto mark = map.export_marks.find(volume);
-  return map.shares.contains(map::export_key(map, volume)) ||
-         (mark != map.export_marks.end() &&
-          protocol_at(mark->second.service) == map::Protocol::nfs);
+  const bool is_foreign = mark != map.export_marks.end() && mark->second.exporter != map.cluster.id;
+  if (is_foreign && mark->second.service == 0)
+    return Error(Code::refused,
+                 "another member may share the volume over NFS, and shrinking would destroy its "
+                 "file system: start the target services there, or end the export");
+  if (map.shares.contains(map::export_key(map, volume)) ||
+      (is_foreign && protocol_at(mark->second.service) == map::Protocol::nfs))
+    return Error(Code::refused,
+                 "the volume is shared over NFS, and shrinking would destroy its file system: copy "
+                 "the files to a smaller share");
+  return {};
 }
 
 void volume_update(const ContextPtr& context) {
@@ -276,11 +284,10 @@ void volume_update(const ContextPtr& context) {
     update.tags = fields.tags("tags");
     const bool force = read_force(fields);
     if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    if (update.size_bytes.value_or(UINT64_MAX) < volume.size_bytes &&
-        is_served_over_nfs(context->map(), volume.id))
-      return context->fail(names::refused,
-                           "the volume is shared over NFS, and shrinking would destroy its file "
-                           "system: copy the files to a smaller share");
+    if (update.size_bytes.value_or(UINT64_MAX) < volume.size_bytes) {
+      const Status status = check_may_shrink(context->map(), volume.id);
+      if (!status.ok()) return context->fail(names::refused, status.error().message());
+    }
     if (target != nullptr && target->name != bound_for) {
       // It would have the limits of one template on the disks of another.
       if (!may_set_limits(context->map(), context->caller()) && target->limits != volume.limits)
