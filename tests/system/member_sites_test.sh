@@ -70,6 +70,19 @@ same "$(send 0)" ""
 [[ $(send 1) == "resumed "* ]] || fail "the transfer has begun again"
 at 1 sp-replicate verify >/dev/null
 
+echo "== a partial transfer belongs to the member that has continued it"
+write 192
+take 1 vmid=7
+for member in 1 0; do
+  echo 7000000 >"$dir/$member/cut"
+  refused 7 "" at $member sp-replicate run
+  rm "$dir/$member/cut"
+  [ $member = 0 ] || at 0 sp-volume move root --to demo --wait >/dev/null
+done
+[[ $(send 0) == "resumed "* ]] || fail "the transfer of the new member has begun again"
+wait_for 'at 0 sp-volume move root --to m1 --wait'
+at 1 sp-replicate verify >/dev/null
+
 echo "== one plan is not stored in two members"
 plan='[plan:shop]\nsites = berlin rome\ngroup.all = tag:app=shop\n'
 printf '%b' "$plan" | at 0 sp-dr set shop - >/dev/null

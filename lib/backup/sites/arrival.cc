@@ -226,8 +226,10 @@ void Arrival::mark(Done done) {
   const Head& head = landed_.head;
   marked_ = std::max(marked_, complete_to());
   api::Json json;
+  // The snapshot may have moved to another member of the sending site since the transfer began.
   put_pairs(json.begin_object(), "tags",
-            {{replicate::token_tag, Token{head.snapshot, head.base, marked_}.text()}});
+            {{replicate::token_tag, Token{head.snapshot, head.base, marked_}.text()},
+             {api::site_tag::sender, intake_.sender}});
   home_.post("VolumeUpdate/" + home_.path_of(landed_.volume), json.end_object().take(),
              life_.guard(std::move(done)));
 }
