@@ -26,10 +26,11 @@ std::string computer_text(const map::Map& map, NodeId id) {
                      node == map.nodes.end() ? "" : " (" + node->second.name + ")");
 }
 
-// The reader may be in another member, where the name and the client number mean something else.
-std::string arguments_for(const map::Map& map, VolumeId volume, const std::string& name) {
-  if (map::directory_members(map).size() < 2) return name;
-  return fmt::format("'~{}' --in {}", global_id(map, volume), member_name(map, map.cluster.id));
+// For a command in an advice. Its reader may be in another member, where names and client numbers
+// mean something else.
+std::string member_option(const map::Map& map) {
+  if (map::directory_members(map).size() < 2) return "";
+  return " --in " + member_name(map, map.cluster.id);
 }
 
 std::string in_use_text(const map::Map& map, const map::Attachment& row) {
@@ -41,7 +42,7 @@ std::string in_use_text(const map::Map& map, const map::Attachment& row) {
       "'{}' is attached at client {}, {}{}{}{}: {}sp-attach {} --detach --client {}{}", name,
       row.client, is_process ? "a process on " : "", computer_text(map, client.node),
       row.device.empty() ? "" : ", as ", row.device,
-      is_process ? "end it, or: " : "first: ", arguments_for(map, row.volume, name), row.client,
+      is_process ? "end it, or: " : "first: ", name + member_option(map), row.client,
       is_process ? " --force" : "");
 }
 
@@ -83,9 +84,10 @@ bool refuse_exported(Context& context, VolumeId volume) {
   }
   const auto share = map.shares.find(map::export_key(map, volume));
   context.fail(context.careful() ? names::refused : names::in_use,
-               fmt::format("'{}' is {}: first: {}", name, exported_text(map, volume),
+               fmt::format("'{}' is {}: first: {}{}", name, exported_text(map, volume),
                            share == map.shares.end() ? "sp-target unexport " + name
-                                                     : "sp-share delete " + share->second.name));
+                                                     : "sp-share delete " + share->second.name,
+                           member_option(map)));
   return true;
 }
 

@@ -381,8 +381,10 @@ void DepartureWork::hand_over(const map::Departure& now, std::vector<map::Comman
   const map::Manifest all = map::manifest_of(map(), now, snapshots);
   const map::HandOver decision{id_, now.cut, snapshots, map::checksum_of(all)};
   before.emplace_back(map::PrepareArrival{id_, all});
-  tell(before, "", [this, decision](const Result<api::Value>& prepared) {
+  tell(before, "", [this, decision, all](const Result<api::Value>& prepared) {
     if (!prepared.ok()) return not_handed_over(decision.hold, prepared.error());
+    if (const Status status = api::check_not_offered(map(), all); !status.ok())
+      return not_handed_over(decision.hold, status.error());
     core_.member.command(decision,
                          step_->guard([this, hold = decision.hold](const Result<uint64_t>& index) {
                            // The map says whether the hold still holds, and what has changed.

@@ -219,7 +219,7 @@ class Route : public std::enable_shared_from_this<Route> {
   }
 
   // It may be a repeated deletion, or one out of the trash. Neither may reach a namesake. A volume
-  // that was created here after the deleted one would have taken the request before its move, too.
+  // that was created here after the deleted one counts as its successor, as if it had not moved.
   void delete_if_successor(ClusterId owner, VolumeId trashed) {
     const auto place = wait_for_members(*context_);
     if (!place) return;
@@ -227,7 +227,8 @@ class Route : public std::enable_shared_from_this<Route> {
                         trashed](const Result<map::GlobalId>& id) {
       Context& context = *route->context_;
       if (!id.ok()) return fail_for_member(context, id.error());
-      if (id->cluster == route->self() && id->serial > trashed) return route->pass_to(owner);
+      const bool is_successor = id->cluster == route->self() && id->serial > trashed;
+      if (is_successor && !context.json()["now"].boolean_or_false()) return route->pass_to(owner);
       context.fail(names::refused,
                    fmt::format("'{}' is in the trash here, and exists in '{}': name its member "
                                "with --in, or use its id",

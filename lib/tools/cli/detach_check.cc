@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,8 @@ struct DetachWish {
 // The client of an attachment, as the user would name it.
 std::string holder_of(const api::Value& row, const std::string& home) {
   if (home.empty()) return row["client"].text_or_empty();
-  const bool is_guest = !row["guestOf"].is_null();
+  // In the list of its owner, a guest has a number that a user there can name.
+  const bool is_guest = !row["guestOf"].is_null() && row["clusterId"].text_or_empty() != home;
   const std::string cluster = row[is_guest ? "guestOf" : "clusterId"].text_or_empty();
   const std::string number = row[is_guest ? "guestClient" : "client"].text_or_empty();
   return cluster.empty() || cluster == home ? number : number + " of member ~" + cluster;
@@ -51,6 +53,11 @@ Status check_holders(const api::Value& attached, const DetachWish& wish) {
                  fmt::format("{}, but {}: 'sp-target unexport' or 'sp-share delete' ends that",
                              fact, exported));
   if (others.empty()) return {};
+  if (std::ranges::any_of(others, [](const auto& one) { return one.find('~') != one.npos; }))
+    return Error(Code::not_found,
+                 fmt::format("{}, but to {}: run the command in that member, or with --in OWNER "
+                             "and the client that 'sp-attach --list --in OWNER' shows",
+                             fact, fmt::join(others, ", ")));
   return Error(Code::not_found, fmt::format("{}, but to {}: name that with --client", fact,
                                             fmt::join(others, ", ")));
 }

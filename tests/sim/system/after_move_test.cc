@@ -93,6 +93,8 @@ TEST_CASE("a name in the trash protects a namesake, but not its successor that h
   SystemRig::ok(rig.post(0, "MultiCluster/VolumeDelete/disk"));
   const std::string successor = rig.create(0, "disk");
   move_to_second(rig, successor);
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumeDelete/disk", R"({"now":true})").error,
+           "operationRefused");
   SystemRig::ok(rig.post(0, "MultiCluster/VolumeDelete/disk"));
   CHECK(rig.row_in(1, successor) == nullptr);
 
