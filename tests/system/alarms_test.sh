@@ -18,9 +18,12 @@ cp -r "$root/packaging/monitoring" "$dir/packaging/"
 cp "$root/cmd/sp-watch.sh" "$dir/cmd/"
 cp "$root/examples/local-cluster.sh" "$dir/examples/"
 root=$dir
+rules=$dir/packaging/monitoring/rules/sp.yml
+# Not of all: a second of a server's restart would be an [SC], which holds the warnings back.
+fire_after_a_second() { sed -Ei "/alert: ($1)\$/,/ for: /s/( for:) .*/\1 1s/" "$rules"; }
 if [ -z "${SHIPPED:-}" ]; then
-  # Not of all: a second of a server's restart would be an [SC], which holds the warnings back.
-  sed -Ei '/alert: (DiskDown|NodeDown|ManagementInactive|NoQuorum)$/,/ for: /s/( for:) .*/\1 1s/; s/^( +interval:) 10s/\1 1s/' "$dir/packaging/monitoring/rules/sp.yml"
+  fire_after_a_second 'DiskDown|NodeDown'
+  sed -Ei 's/^( +interval:) 10s/\1 1s/' "$rules"
   sed -Ei 's/^(  group_(wait|interval):) .*/\1 1s/' "$dir/packaging/monitoring/alertmanager.yml"
 fi
 
@@ -119,6 +122,13 @@ monitor() { sp-check monitor --vmalert "$vmalert" --alertmanager "$alertmanager"
 wait_for '[ "$(monitor)" = "OK - the cluster answers, vmalert works, Alertmanager answers" ]'
 
 # --- nobody is left who could speak for the cluster ---------------------------------------------------------
+! has_mail 'CRITICAL demo: no management service is active: nothing can be changed' ||
+  fail "a move of management raises an alarm"
+# Only now: the move of management, or an election, can take more than a second.
+if [ -z "${SHIPPED:-}" ]; then
+  fire_after_a_second 'ManagementInactive|NoQuorum'
+  curl --fail --silent --max-time 30 -o /dev/null "http://$vmalert/-/reload"
+fi
 since=$SECONDS
 cluster kill all --only mgmt
 told 'CRITICAL demo: no management service is active: nothing can be changed'
