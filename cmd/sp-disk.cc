@@ -9,6 +9,7 @@
 #include "platform/base/units.h"
 #include "tools/admin/drain_verbs.h"
 #include "tools/admin/healing_verb.h"
+#include "tools/admin/loss_preview.h"
 #include "tools/cli/remote.h"
 
 using namespace sp;
@@ -27,8 +28,7 @@ struct Values {
 };
 
 int forget(cli::Remote& remote, const Values& v) {
-  if (v.accept_loss && v.confirmation.dry_run)
-    return remote.list(v.call("DiskLosses"), cli::columns::losses);
+  if (v.accept_loss && v.confirmation.dry_run) return cli::preview_loss(remote, v.disk);
   if (v.accept_loss) {
     api::Json json;
     json.begin_object();

@@ -20,6 +20,10 @@ rm "$dir"/cluster/disks/?01
 truncate -s 192M "$dir"/cluster/disks/{101,201,301}
 cluster start all
 wait_for '[ "$(sp-disk list --format=tsv --no-header | awk "\$3 != -1" | wc -l)" -eq 3 ]'
+sp-disk forget 101 --accept-loss --dry-run --format=tsv --no-header >"$dir/going" 2>"$dir/said"
+if [ -s "$dir/going" ] || ! grep -q 'also give up disks 201, 301, .* further ranges of .*old' "$dir/said"; then
+  fail "no warning of what is lost with three disks: $(cat "$dir/going" "$dir/said")"
+fi
 sp-disk forget 101 101 >/dev/null
 sp-disk forget 201 201 >/dev/null
 status=0

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 
 #include "api/fields.h"
 #include "cluster/map/band_rules.h"
@@ -38,6 +39,40 @@ std::set<SetId> sets_lost_with(const map::Map& map, DiskId disk) {
   return sets;
 }
 
+// What is lost only if other disks, which are down too, are given up together with this one.
+struct SharedLoss {
+  std::set<SetId> sets;
+  std::set<DiskId> disks;
+};
+
+SharedLoss loss_shared_with(const map::Map& map, DiskId disk) {
+  const auto is_gone = [&](DiskId other) { return other == disk || !map.disk_serves(other); };
+  SharedLoss loss;
+  for (const auto& [id, set] : map.sets) {
+    if (set.base.size() < 2 || std::ranges::count(set.base, disk) == 0 ||
+        !std::ranges::all_of(set.base, is_gone))
+      continue;
+    loss.sets.insert(id);
+    loss.disks.insert(set.base.begin(), set.base.end());
+  }
+  const std::set<SetId> certain = sets_lost_with(map, disk);
+  for (const auto& [id, band] : map.bands) {
+    if (std::ranges::count(band.columns, disk) == 0 ||
+        std::ranges::count_if(band.columns, is_gone) <= map::parity_columns)
+      continue;
+    const uint32_t k = map::data_columns(band);
+    for (uint32_t position = 0; position < k; ++position) {
+      const SetId set = map::set_of_band(id, k, position);
+      if (!is_gone(band.columns[position]) || certain.contains(set)) continue;
+      loss.sets.insert(set);
+      std::ranges::copy_if(band.columns, std::inserter(loss.disks, loss.disks.end()), is_gone);
+    }
+  }
+  loss.disks.erase(disk);
+  loss.disks.erase(0);
+  return loss;
+}
+
 // Objects in a row are one range.
 size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume,
                 const std::set<SetId>& sets, size_t room) {
@@ -64,6 +99,14 @@ size_t put_lost(Json& json, const map::Map& map, const map::Volume& volume,
   return ranges;
 }
 
+void put_ranges(Json& json, const map::Map& map, const std::set<SetId>& sets) {
+  json.begin_array();
+  size_t ranges = 0;
+  for (const auto& [id, volume] : map.volumes)
+    ranges += put_lost(json, map, volume, sets, ranges_listed_max - ranges);
+  json.end_array();
+}
+
 void accept(const ContextPtr& context, DiskId disk, GroupId group, DiskId keep) {
   context->command_and_confirm(map::AcceptLoss{disk, group, context->time_ms(), keep});
 }
@@ -71,14 +114,19 @@ void accept(const ContextPtr& context, DiskId disk, GroupId group, DiskId keep) 
 void disk_losses(const ContextPtr& context) {
   const map::Disk* const disk = disk_argument(*context);
   if (disk == nullptr) return;
-  const map::Map& map = context->map();
   Json json;
-  json.begin_array();
-  const std::set<SetId> sets = sets_lost_with(map, disk->id);
-  size_t ranges = 0;
-  for (const auto& [id, volume] : map.volumes)
-    ranges += put_lost(json, map, volume, sets, ranges_listed_max - ranges);
-  context->reply(json.end_array().take());
+  put_ranges(json, context->map(), sets_lost_with(context->map(), disk->id));
+  context->reply(json.take());
+}
+
+void disk_shared_losses(const ContextPtr& context) {
+  const map::Disk* const disk = disk_argument(*context);
+  if (disk == nullptr) return;
+  const SharedLoss loss = loss_shared_with(context->map(), disk->id);
+  Json json;
+  json.begin_object().put_numbers("disks", loss.disks).key("ranges");
+  put_ranges(json, context->map(), loss.sets);
+  context->reply(json.end_object().take());
 }
 
 void disk_ignore(const ContextPtr& context) {
@@ -112,6 +160,9 @@ CallRows loss_calls() {
   static constexpr Call rows[] = {
       {"GET", "DiskLosses/{disk}", disk_losses,
        "List the ranges of volumes and snapshots for which this disk has the only complete copy.",
+       needs(Role::viewer)},
+      {"GET", "SpDiskSharedLosses/{disk}", disk_shared_losses,
+       "List the further ranges that are lost if other disks that are down are given up too.",
        needs(Role::viewer)},
       {"POST", "DiskIgnore/{disk}", disk_ignore,
        "Accept the loss of all data for which this disk has the only complete copy.",
