@@ -254,9 +254,14 @@ std::string Beyond::unreported(const map::Map& map, const map::DiskSet& row) con
   }
   if (lost_.contains(row.id)) {
     if (served) return name + " is served, and all of its copies are gone";
-    const bool named =
-        row.base.size() == 1 && map.disks.at(row.base[0]).failure.starts_with(lost_words);
-    return named ? "" : name + " is lost, and no disk is named for it";
+    // A disk that is lost for one set stays in the others too, because it may be brought back.
+    // So a set can wait for several disks. unreported_disk() demands that each is lost for a set
+    // of its own.
+    const auto is_named = [&map](DiskId disk) {
+      return !map.disk_serves(disk) && map.disks.at(disk).failure.starts_with(lost_words);
+    };
+    return std::ranges::all_of(row.base, is_named) ? ""
+                                                   : name + " is lost, and no disk is named for it";
   }
   if (!served || !row.activated) return name + " is not served, and a copy of it is there";
   for (const DiskId disk : row.target) {
