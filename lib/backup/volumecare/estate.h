@@ -43,6 +43,8 @@ struct Estate {
   // Of all other snapshots, and of volumes that belong to no entity: tag::saves.
   std::map<std::string, std::string> other_names;
   size_t rows = 0;  // volumes and snapshots, whosever
+  // What tag::volume_at of some snapshots has to be, by their global ids. Empty: no tag.
+  std::map<std::string, std::string> places;
   // The minimum delete delay of each site. Points of other sites stay.
   std::map<std::string, int64_t> delays_s;
 

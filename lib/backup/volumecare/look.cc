@@ -8,7 +8,7 @@
 #include <set>
 
 #include "api/fields.h"
-#include "backup/volumecare/elsewhere.h"
+#include "backup/volumecare/whereabouts.h"
 
 namespace sp::keeper {
 
@@ -53,37 +53,30 @@ class Looking : public std::enable_shared_from_this<Looking> {
   }
 
  private:
-  // Points can be in another member than their volume. Asks before a series is marked as gone, and
-  // again before it loses a point.
+  // Points can be in another member than their volume.
   void look_elsewhere() {
-    if (!is_in_system_) return done_(std::move(view_));
-    for (const auto& [id, series] : view_.estate.points) {
-      if (!id.site.empty() || !care::is_gone(view_.estate, series)) continue;
-      if (series[0].has_tag(care::tag::gone) &&
-          std::ranges::count(care::judge(view_.estate, series, view_.now), care::Why::none) == 0)
-        continue;
-      std::set<std::pair<std::string, std::string>> asked;  // several volumes can have had a name
-      for (const care::Point& point : series)
-        for (const care::Row& snapshot : point.snapshots)
-          for (const std::string& name : names_of_volume(snapshot))
-            if (asked.emplace(name, care::mark_of_snapshot(snapshot).key).second)
-              sought_.emplace_back(name, &snapshot);
-    }
-    seek_next();
+    seek_next(std::make_shared<Whereabouts>(view_.estate, view_.now, members_));
   }
 
-  // While a member does not answer, the volume counts as living.
-  void seek_next() {
-    if (sought_.empty()) return done_(std::move(view_));
-    line_.ask(find_in_system(sought_.back().first),
-              [this, self = shared_from_this()](const Result<api::Value>& answer) {
-                const care::Row& snapshot = *sought_.back().second;
-                const auto volume = volume_found(answer, snapshot);
-                if (!volume.ok() || volume->has_value())
-                  view_.estate.living.add(care::mark_of_snapshot(snapshot));
-                sought_.pop_back();
-                seek_next();
-              });
+  void seek_next(const std::shared_ptr<Whereabouts>& search) {
+    const auto self = shared_from_this();
+    if (const std::optional<Call> question = search->question()) {
+      return line_.ask(*question, [this, self, search](const Result<api::Value>& answer) {
+        search->take(answer);
+        seek_next(search);
+      });
+    }
+    if (!search->has_asked()) return finish(*search);
+    line_.ask(get("SpStatus"), [this, self, search](Result<api::Value> status) {
+      if (!status.ok()) return done_(std::move(status).error());
+      members_ = members_in(*status);
+      finish(*search);
+    });
+  }
+
+  void finish(Whereabouts& search) {
+    search.conclude(members_);
+    done_(std::move(view_));
   }
 
   Status take_config(const api::Value& bucket) {
@@ -109,7 +102,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
   Status take_status(const api::Value& status) {
     const api::Value& cluster = status["cluster"];
-    is_in_system_ = status["system"]["members"].elements().size() > 1;
+    members_ = members_in(status);
     view_.now.cluster_s = cluster["time"].integer_or_zero();
     view_.now.due_s = cluster["dueTime"].integer_or_zero();
     const std::string digits = cluster["id"].text_or_empty();
@@ -145,8 +138,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
   std::function<void(Result<View>)> done_;
   View view_;
   std::vector<care::Row> snapshots_;
-  bool is_in_system_ = false;
-  std::vector<std::pair<std::string, const care::Row*>> sought_;  // a name of a snapshot's volume
+  std::set<std::string> members_;
 };
 
 }  // namespace

@@ -188,6 +188,16 @@ bool was_just_let_go(const Estate& estate, const Series& series, size_t index, c
   return policy != nullptr && index <= policy->remotes.size();
 }
 
+void plan_places(const Estate& estate, const Series& series, Pruning& pruning) {
+  for (const Point& point : series) {
+    for (const Row& snapshot : point.snapshots) {
+      const auto place = estate.places.find(snapshot.global_id);
+      if (place != estate.places.end() && place->second != snapshot.tag(tag::volume_at))
+        pruning.marks.push_back({&snapshot, tag::volume_at, place->second});
+    }
+  }
+}
+
 void plan_marks(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
   if (!series[0].site.empty()) return;  // their sender says when they are gone
   if (is_gone(estate, series)) {
@@ -226,6 +236,7 @@ void plan_leftovers(const Estate& estate, const Series& series, const std::vecto
 
 void plan_series(const Estate& estate, const Series& series, const Now& now, Pruning& pruning) {
   pruning.points += series.size();
+  plan_places(estate, series, pruning);
   plan_marks(estate, series, now, pruning);
   const std::vector<Why> whys = judge(estate, series, now);
   if (std::find(whys.begin(), whys.end(), Why::none) == whys.end()) return;

@@ -46,7 +46,8 @@ constexpr char base[] = "sp-base.";       // and a site that needs it for the ne
 constexpr char fetched[] = "sp-fetched";  // somebody has brought it back from that site
 constexpr char hold[] = "sp-hold";        // somebody wants it to stay; the value says why
 constexpr char gone[] = "sp-gone";        // since when its entity has no volume: seconds since 1970
-constexpr char leftover[] = "sp-leftover";  // retention has deleted a newer point of its series
+constexpr char leftover[] = "sp-leftover";    // retention has deleted a newer point of its series
+constexpr char volume_at[] = "sp-volume-at";  // where its volume was found: whereabouts.h
 }  // namespace tag
 
 // Stands for the site of points that 'sp-snap receive' of version 0.1.0 has copied with their tags.

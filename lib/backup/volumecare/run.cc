@@ -17,9 +17,11 @@ bool ends_a_run(const Error& error) {
 std::vector<care::Row> marked_rows(const care::Point& point, const care::Pruning& pruning) {
   std::vector<care::Row> rows = point.snapshots;
   for (const care::Pruning::Mark& mark : pruning.marks) {
-    if (mark.snapshot != &point.snapshots.front()) continue;
-    rows.front().tags.erase(mark.key);
-    if (!mark.value.empty()) rows.front().tags[mark.key] = mark.value;
+    for (size_t i = 0; i < rows.size(); ++i) {
+      if (mark.snapshot != &point.snapshots[i]) continue;
+      rows[i].tags.erase(mark.key);
+      if (!mark.value.empty()) rows[i].tags[mark.key] = mark.value;
+    }
   }
   return rows;
 }

@@ -80,7 +80,8 @@ struct CaringBench : LateBench, keeper::Line {
       }
       Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
       if (other_members && request.path == "SpStatus")
-        answer.body.insert(answer.body.find(R"("cluster":)"), R"("system":{"members":[{},{}]},)");
+        answer.body.insert(answer.body.find(R"("cluster":)"),
+                           R"("system":{"members":)" + members + "},");
       const Value body = parse_json(answer.body).value();
       if (answer.status == 200)
         done(body["data"]);
@@ -111,6 +112,43 @@ struct CaringBench : LateBench, keeper::Line {
   std::vector<VolumeId> first_point;
   // Makes the cluster look like a member of a system, and answers for that system.
   std::function<Result<Value>(const std::string& path)> other_members;
+  std::string members = R"([{"clusterId":"own"},{"clusterId":"b"}])";
+};
+
+// Volume a is in member b, under a new id. Its recovery points have stayed.
+struct MovedBench : CaringBench {
+  MovedBench() : CaringBench(map::level_of_premises) {
+    keep_last(3);
+    const Value before = data("GET", "Volume/a").elements().at(0);
+    row = fmt::format(R"([{{"globalId":"b.b.x","clusterId":"b","creationTimestamp":1,)"
+                      R"("tags":{{"vc-id":"{}","vc-born":"{}"}}}}])",
+                      before["globalId"].text_or_empty(),
+                      before["creationTimestamp"].integer_or_zero());
+    data("POST", "VolumeDelete/a");
+    other_members = [this](const std::string& path) -> Result<Value> {
+      ++questions;
+      if (meanwhile) std::exchange(meanwhile, nullptr)();
+      if (names.contains(path.substr(path.rfind('/') + 1))) return parse_json(row);
+      return Error(Code::not_found, "no such volume");
+    };
+    run();
+  }
+  void leave() {
+    members = "[]";
+    names.clear();
+  }
+  bool counts_as_deleted() {
+    if (call("GET", "Volume/b").status == 200) data("POST", "VolumeDelete/b");
+    run();
+    return std::ranges::any_of(member.row.volumes, [](const auto& volume) {
+      return volume.second.tags.contains(care::tag::gone);
+    });
+  }
+
+  std::string row;
+  std::set<std::string> names{"a", "~b.b.x"};  // that member b knows
+  std::function<void()> meanwhile;             // before the next answer
+  size_t questions = 0;
 };
 
 }  // namespace
@@ -260,6 +298,8 @@ TEST_CASE("a machine counts as deleted only when no member of the system has a v
   CaringBench bench(map::level_of_premises);
   bench.keep_last(3);
   const Value first_a = bench.data("GET", "Volume/a");
+  bench.members = fmt::format(R"([{{"clusterId":"own"}},{{"clusterId":"{}"}}])",
+                              first_a.elements().at(0)["clusterId"].text_or_empty());
   bench.data("POST", "VolumeDelete/a");
   bench.data("POST", "VolumeCreate",
              R"({"name":"a","template":"t3","size":4096,"tags":{"cvm":"1","vc-policy":"p"}})");
@@ -279,6 +319,36 @@ TEST_CASE("a machine counts as deleted only when no member of the system has a v
   CHECK_FALSE(is_marked_when_a_is(Error(Code::unreachable, "a member does not answer")));
   CHECK_FALSE(is_marked_when_a_is(first_a));  // a newer volume has had its name
   CHECK(is_marked_when_a_is(Error(Code::not_found, "no such volume")));
+}
+
+TEST_CASE("a restored volume that is renamed in another member does not count as deleted") {
+  MovedBench bench;
+  bench.names.erase("a");
+  CHECK_FALSE(bench.counts_as_deleted());
+  bench.names.clear();
+  CHECK(bench.counts_as_deleted());
+}
+
+TEST_CASE("the volumes of a member that has left do not count as deleted") {
+  MovedBench bench;
+  SUBCASE("between two runs") { bench.leave(); }
+  SUBCASE("while a run asks for them") {
+    bench.data("POST", "VolumeDelete/b");
+    bench.meanwhile = [&bench] { bench.leave(); };
+  }
+  CHECK_FALSE(bench.counts_as_deleted());
+  CHECK_FALSE(bench.counts_as_deleted());
+}
+
+TEST_CASE("a volume that was deleted in a member stays deleted when that member leaves") {
+  MovedBench bench;
+  bench.names.clear();
+  bench.run();
+  bench.questions = 0;
+  bench.run();
+  CHECK_EQ(bench.questions, 0);
+  bench.leave();
+  CHECK(bench.counts_as_deleted());
 }
 
 }  // namespace sp::api::test
