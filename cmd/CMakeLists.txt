@@ -30,7 +30,7 @@ endforeach()
 # Servers and clients allocate some small things for each request. With tcmalloc a server takes a twentieth less CPU for a write, a tenth less for a read.
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
-  foreach(name sp-serve sp-block sp-nvmf sp-iscsi sp-bench)
+  foreach(name sp-serve sp-block sp-attach sp-nvmf sp-iscsi sp-bench)
     target_link_libraries(${name} PRIVATE ${TCMALLOC})
   endforeach()
   target_compile_definitions(sp-serve PRIVATE SP_TCMALLOC)
