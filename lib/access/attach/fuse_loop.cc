@@ -202,7 +202,7 @@ Status FuseLoop::clear_mount(const Place& place, bool force, bool served) {
   // Aborts the conversation, so that whatever waits for it gets an error. When nobody serves it,
   // taking down would wait for ever otherwise.
   if (force || !served) ::umount2(path.c_str(), MNT_FORCE);
-  if (node) SP_CHECK(remove_loop(*node, force || !served));
+  if (node) SP_CHECK(remove_loop(*node, place.file, force || !served));
   if (::umount2(path.c_str(), force ? MNT_DETACH : 0) != 0 && errno != EINVAL && errno != ENOENT) {
     if (errno != EBUSY || ::umount2(path.c_str(), MNT_DETACH) != 0)
       return os::system_error("unmount " + path, errno);

@@ -159,18 +159,19 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
   return Error(Code::transient, "every free loop device was taken by others meanwhile; try again");
 }
 
+// From sysfs, since LOOP_GET_STATUS64 asks the file system, which may have nobody to answer it now.
+static bool is_loop_over(const std::string& name, const std::string& file) {
+  const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
+  return backing.ok() && *backing == file;
+}
+
 std::optional<std::string> find_loop(const std::string& file) {
-  for (const std::string& name : os::list_folder("/sys/block")) {
-    if (!name.starts_with("loop")) continue;
-    // From sysfs, since LOOP_GET_STATUS64 asks the file system, which may have nobody to answer it
-    // now.
-    const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
-    if (backing.ok() && *backing == file) return "/dev/" + name;
-  }
+  for (const std::string& name : os::list_folder("/sys/block"))
+    if (name.starts_with("loop") && is_loop_over(name, file)) return "/dev/" + name;
   return std::nullopt;
 }
 
-Status remove_loop(const std::string& node, bool force) {
+Status remove_loop(const std::string& node, const std::string& file, bool force) {
   if (!force) SP_CHECK(check_unused(node));
   {
     SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
@@ -181,6 +182,8 @@ Status remove_loop(const std::string& node, bool force) {
   // Somebody may have opened it in between: then the kernel only promised to take it down at the
   // last close. Take that back.
   SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
+  // Or it is gone, and another program has taken its number already.
+  if (!is_loop_over(node.substr(node.rfind('/') + 1), file)) return ok_status();
   loop_info64 info{};
   if (::ioctl(loop.number(), LOOP_GET_STATUS64, &info) != 0) return ok_status();
   info.lo_flags &= ~static_cast<uint32_t>(LO_FLAGS_AUTOCLEAR);

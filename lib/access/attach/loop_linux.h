@@ -18,7 +18,7 @@ std::optional<std::string> find_loop(const std::string& file);
 
 // Takes the loop device down. In use: Code::refused with the users named and nothing changed; or
 // with `force` the device goes at its last close.
-Status remove_loop(const std::string& node, bool force);
+Status remove_loop(const std::string& node, const std::string& file, bool force);
 
 // After the size of `file` changed.
 Status resize_loop(const std::string& node, const std::string& file, uint64_t size_bytes);
