@@ -164,7 +164,11 @@ load helper
   # A file has no times but those of the service; who reads a pipe may add some.
   run grep -vE '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}\.[0-9]{3}[+-][0-9]{4} (info|warning) +sp-mgmt' "$BATS_TEST_TMPDIR/log"
   assert_output ""
-  run bash -c 'timeout 0.3 sp-mgmt 2>&1 | cat'
+  mkfifo "$BATS_TEST_TMPDIR/pipe"
+  sp-mgmt >"$BATS_TEST_TMPDIR/pipe" 2>&1 3>&- &
+  pid=$!
+  run timeout 60 head -n 1 "$BATS_TEST_TMPDIR/pipe"
+  kill -KILL "$pid" 2>/dev/null || true
   assert_output --regexp "^(info|warning) +sp-mgmt"
 }
 

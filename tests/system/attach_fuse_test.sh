@@ -29,6 +29,8 @@ start() {
 }
 trap 'fail "line $LINENO"' ERR
 
+# Another test may take the loop device as soon as it is free.
+is_set_up() { grep -qs "^$work/" "/sys/block/${node#/dev/}/loop/backing_file"; }
 detach() { kill -TERM $daemon; wait_for 'grep -q "^detached ok" "$work/out.log"'; wait $daemon; daemon=; }
 partition() { # where the first one begins, in 512 bytes whatever the sectors are
   [ "$(cat "/sys/block/${node#/dev/}/loop/partscan")" = 1 ] || fail "the kernel was not asked to look for partitions"
@@ -87,7 +89,7 @@ umount "$work/mnt"; timeout 60 e2fsck -fn "$node" >"$work/fsck.log" || fail "the
 holder=$(pgrep -n -f -- "--holder 3")
 detach
 wait_for "! kill -0 $holder 2>/dev/null"
-[ ! -e "/sys/block/${node#/dev/}/loop/backing_file" ] || fail "the loop device is still set up"
+! is_set_up || fail "the loop device is still set up"
 ! grep -q "$work" /proc/self/mountinfo || fail "a mount is left"
 [ -z "$(find "$work/run/by-name" "$work/run/by-id" "$work/run/fuse" -mindepth 1)" ] || fail "links or folders are left"
 [ ! -e "$work/run/holder.socket" ] || fail "the holder's socket is left"
@@ -97,6 +99,6 @@ start; exec 9<"$node"
 kill -INT $daemon; wait_for 'grep -q "^detached ok" "$work/out.log"'; wait $daemon; daemon=
 ! dd if=/dev/fd/9 of=/dev/null bs=4096 count=1 iflag=direct 2>/dev/null || fail "a detached device was read"
 exec 9<&-
-wait_for '[ ! -e "/sys/block/${node#/dev/}/loop/backing_file" ]'
+wait_for '! is_set_up'
 ! grep -q "$work" /proc/self/mountinfo || fail "a mount is left after a forced detach"
 echo "attach_fuse_test: ok"

@@ -15,6 +15,8 @@ sp-snap create other@2 >/dev/null
 sp-snap send other@2 --from other@1 >"$dir/difference"
 sp-snap send other@2 >"$dir/full"
 head -c 30M "$dir/full" | sp-snap receive begun 2>/dev/null && fail "half a stream is received"
+# All stop first. Otherwise the last ones can go on without the first, whose copies then do not count.
+cat "$dir"/cluster/run/serve*.pid | xargs kill -STOP
 cluster kill all --only serve
 rm "$dir"/cluster/disks/?01
 truncate -s 192M "$dir"/cluster/disks/{101,201,301}
