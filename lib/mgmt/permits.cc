@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/system_buckets.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/scope.h"
@@ -79,6 +80,11 @@ class TenantPermits {
     if (const auto* c = command.get_if<RevertAcross>()) return why_not_use(c->volume);
     if (const auto* c = command.get_if<MoveVolume>()) return why_not_use(c->volume);
     if (const auto* c = command.get_if<CancelMove>()) return why_not_use(c->volume);
+    if (const auto* c = command.get_if<BeginDeparture>()) return why_not_depart(c->row);
+    if (const auto* c = command.get_if<CancelDeparture>()) return why_not_cancel(c->id);
+    // A deletion records that another member has the name too.
+    if (const auto* c = command.get_if<ChangeShadows>(); c != nullptr && c->removed.empty())
+      return "";
     if (const auto* c = command.get_if<DeleteExport>()) return why_not_use(c->volume);
     if (const auto* c = command.get_if<PutExport>())
       return c->open.value_or(false) ? "may not export to all hosts: name the hosts"
@@ -105,6 +111,22 @@ class TenantPermits {
   std::string why_not_use(VolumeId id) const {
     if (!map_.volumes.contains(id) || is_given_to(map_, caller_, id)) return "";
     return "may only create volumes from an image";
+  }
+
+  std::string why_not_depart(const map::Departure& departure) const {
+    for (const VolumeId id : departure.volumes)
+      if (std::string why = why_not_use(id); !why.empty()) return why;
+    return why_not_change(departure.snapshot);
+  }
+
+  // A move gives way to a change of any of its volumes.
+  std::string why_not_cancel(map::MoveId id) const {
+    const auto row = map_.departures.find(id);
+    if (row == map_.departures.end()) return "";
+    const map::Departure& departure = row->second;
+    if (departure.snapshot != 0) return why_not_change(departure.snapshot);
+    const auto is_own = [this](VolumeId volume) { return why_not_use(volume).empty(); };
+    return std::ranges::any_of(departure.volumes, is_own) ? "" : "may not cancel this move";
   }
 
   std::string why_not_change(VolumeId id) const {
@@ -222,8 +244,14 @@ std::string why_not_reassign(const map::Map& map, const Caller& caller,
       return "may not take a volume from other nodes";
     clients.insert(clients.end(), change.detach.begin(), change.detach.end());
   }
-  for (const ClientId client : clients)
-    if (!may_attach_at(map, caller, client)) return fmt::format("may not use client {}", client);
+  for (const ClientId client : clients) {
+    // Only the home of a guest knows whether the tenant may use that host.
+    const ClusterId home = map::system_client(map, client).home;
+    const bool is_unchecked = home != map.cluster.id && home != caller.asker &&
+                              map.attachment(change.volume, client) == nullptr;
+    if (is_unchecked || !may_attach_at(map, caller, client))
+      return fmt::format("may not use client {}", client);
+  }
   return "";
 }
 

@@ -1,4 +1,5 @@
 // One member of a system, whose links lead to a script.
+#include "cluster/map/departure_rules.h"
 #include "mgmt/http/member_links.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/passing.h"
@@ -167,6 +168,30 @@ TEST_CASE("the call of another member is judged by the role and the tenant that 
   CHECK(bench.outcome(of_tenant) == "forbidden");
   bench.tenant("acme");
   CHECK(bench.outcome(of_tenant) == "objectDoesNotExist");
+}
+
+TEST_CASE("a tenant can acquire its volume, and delete it while it moves") {
+  SystemBench bench;
+  const std::string acme = bench.tenant("acme");
+  bench.done(acme, "POST VolumeCreate", bench.volume("v"));
+  Request acquire = bench.from_b("volumes", "POST AtOwner/VolumeAcquire/v");
+  acquire.member->tenant = "acme";
+  CHECK(bench.outcome(acquire) != "forbidden");
+  CHECK(bench.said.find("node key") != std::string::npos);
+
+  bench.agree(map::BeginDeparture{{.id = 5, .to = id_of_b, .volumes = {bench.row("v").id}}});
+  CHECK(bench.outcome(acme, "POST VolumeDelete/v") == "ok");
+}
+
+TEST_CASE("a tenant uses the hosts of another member only through that member") {
+  SystemBench bench;
+  const std::string acme = bench.tenant("acme", ",'nodes':'all'");
+  bench.done(acme, "POST VolumeCreate", bench.volume("v"));
+  bench.agree(map::AddGuests{{{id_of_b, 1}}});
+  const ClientId guest = map::number_of(bench.member.row, {id_of_b, 1});
+  CHECK(bench.outcome(acme, "POST VolumesReassign",
+                      fmt::format("[{{'volume':'v','rw':[{}]}}]", guest)) == "forbidden");
+  CHECK(bench.outcome(acme, "POST VolumesReassign", "[{'volume':'v','rw':[1]}]") == "ok");
 }
 
 TEST_CASE("a member needs its key and both memberships, and is refused once it is marked") {
