@@ -123,6 +123,31 @@ void shadow_before_deletion(const ContextPtr& context, const std::function<void(
   });
 }
 
+// A name that this member has, or had twice, means something else at the owner. True if it has
+// refused the request.
+bool refuse_own_names(Context& context, const Call& call, ClusterId owner) {
+  const map::Map& map = context.map();
+  for (const char* const key : {"toSnapshot", "parentName"}) {
+    const std::string name = context.json()[key].text_or_empty();
+    if (name.empty() || name.starts_with('~')) continue;
+    if (!map.shadows.contains(name) && !context.snapshot(name).ok()) continue;
+    context.fail(names::refused,
+                 fmt::format("'{}' means a snapshot of this member, and the volume is in '{}': "
+                             "name a snapshot of that member by its id",
+                             name, member_name(map, owner)));
+    return true;
+  }
+  for (const std::string& name : new_names_of(context, call)) {
+    if (!map.shadows.contains(name)) continue;
+    context.fail(names::refused,
+                 fmt::format("the name '{0}' has existed twice, and cannot mean a volume of '{1}' "
+                             "here: choose another, or run 'sp-system names --clear {0}'",
+                             name, member_name(map, owner)));
+    return true;
+  }
+  return false;
+}
+
 // Among the members that have the template, by their free space above the last tenth. A draw,
 // because all callers would take the emptiest at the same time.
 ClusterId draw_member(Context& context) {
@@ -213,6 +238,7 @@ class Route : public std::enable_shared_from_this<Route> {
   void go_to(ClusterId owner) {
     if (owner == self()) return run_here();
     if (is_reassign(call_) && !check_own_clients(*context_)) return;
+    if (refuse_own_names(*context_, call_, owner)) return;
     const map::Trashed* const trashed = is_deletion(call_) ? trashed_argument(*context_) : nullptr;
     if (trashed != nullptr) return delete_if_successor(owner, trashed->volume);
     pass_to(owner);

@@ -107,8 +107,27 @@ TEST_CASE("clusters join with colliding names, and a name then never means the o
   rig.ok(rig.get(0, "MultiCluster/Volume/" + second));
   rig.ok(rig.get(2, "MultiCluster/Volume/twice"));
   CHECK_EQ(rig.post(2, "MultiCluster/VolumeDelete/twice").error, "operationRefused");
+  rig.ok(rig.post(1, "MultiCluster/VolumeUpdate/twice", R"({"rename":"other"})"));
+  // Member 0 could not reach that volume by its name.
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumeUpdate/" + second, R"({"rename":"twice"})").error,
+           "operationRefused");
+  rig.ok(rig.post(1, "MultiCluster/VolumeUpdate/other", R"({"rename":"twice"})"));
   rig.ok(rig.post(0, "SpSystemNameClear/twice"));
   rig.ok(rig.get(0, "MultiCluster/Volume/twice"));
+}
+
+TEST_CASE("a volume is not reverted to another member's snapshot of the same name") {
+  SystemRig rig(9, 2, SystemRig::setup_of(1));
+  for (const size_t member : {0, 1}) {
+    rig.create(member, "image", "", "");
+    rig.ok(rig.post(member, "VolumeSnapshot/image", R"({"name":"gold"})"));
+  }
+  rig.create(1, "disk");
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumeRevert/disk", R"({"toSnapshot":"gold"})").error,
+           "operationRefused");
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumeRebase/disk", R"({"parentName":"gold"})").error,
+           "operationRefused");
+  rig.ok(rig.post(1, "MultiCluster/VolumeRevert/disk", R"({"toSnapshot":"gold"})"));
 }
 
 TEST_CASE("a deletion that is repeated at once spares the volume of another member") {
