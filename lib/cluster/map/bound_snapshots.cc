@@ -24,6 +24,15 @@ std::set<VolumeId> layers_that_stay(const Map& map, const std::set<VolumeId>& mo
   return layers;
 }
 
+// A clone that moves together with its snapshot arrives as a full copy.
+bool has_moving_clone(const Map& map, const std::set<VolumeId>& moving, VolumeId snapshot) {
+  const VolumeId family = family_of(map, snapshot), layer = layer_of(map, snapshot);
+  return std::ranges::any_of(moving, [&](VolumeId id) {
+    return family_of(map, id) != family &&
+           std::ranges::count(chain_of(map, layer_of(map, id)), layer) != 0;
+  });
+}
+
 }  // namespace
 
 std::vector<VolumeId> bound_in_trash(const Map& map, VolumeId volume) {
@@ -50,7 +59,7 @@ std::set<VolumeId> bound_across_members(const Map& map, const std::set<VolumeId>
       continue;
     if (moving.contains(id)) {
       if (!staying) staying = layers_that_stay(map, moving);
-      if (!staying->contains(lineage.layer)) continue;
+      if (!staying->contains(lineage.layer) && !has_moving_clone(map, moving, id)) continue;
     }
     bound.insert(id);
   }

@@ -27,6 +27,12 @@ TEST_CASE("a bound snapshot is not deleted while it has a clone in another membe
   bool is_kept = true;
   SUBCASE("the clone moves") { move_to_second(rig, clone); }
   SUBCASE("the snapshot moves") { move_to_second(rig, source); }
+  SUBCASE("both move, and the clone arrives as a full copy") {
+    for (const std::string& id : {source, clone})
+      SystemRig::ok(rig.post(0, "VolumeUpdate/" + id, R"({"tags":{"cvm":"7"}})"));
+    move_to_second(rig, source);
+    REQUIRE(rig.row_in(1, clone) != nullptr);
+  }
   SUBCASE("a snapshot without a clone stays bound") {
     SystemRig::ok(rig.post(0, "VolumeDelete/clone"));
     move_to_second(rig, source);
