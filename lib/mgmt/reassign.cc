@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/permits.h"
@@ -24,7 +25,7 @@ bool loses_device(const map::Reassignment& change, const map::Attachment& row) {
   };
   if (in(change.read_write)) return row.rights != map::Rights::read_write;
   if (in(change.read_only)) return row.rights != map::Rights::read_only;
-  return change.detach_all || in(change.detach);
+  return (change.detach_all && row.device != map::mover_device) || in(change.detach);
 }
 
 Attachments to_be_offered(const map::Map& map, const map::ReassignBeside& wish) {

@@ -1,6 +1,7 @@
 // Attachments, whose generations fence clients, and the key-value store.
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
@@ -96,7 +97,9 @@ void detach(Draft& draft, const Reassignment& change, bool force) {
   for (const Attachment& row : attachments_of(draft, change.volume)) {
     const bool attached_anew =
         contains(change.read_write, row.client) || contains(change.read_only, row.client);
-    if (attached_anew || !(change.detach_all || contains(change.detach, row.client))) continue;
+    // No list shows the attachment of a mover, and it ends only with the copy.
+    const bool is_among_all = change.detach_all && row.device != mover_device;
+    if (attached_anew || !(is_among_all || contains(change.detach, row.client))) continue;
     if (force && !SP_PLANTED_BUG(state_forced_detach_waits))
       draft.erase<Attachment>(Key(change.volume, row.client));
     else

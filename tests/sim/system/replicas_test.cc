@@ -131,6 +131,14 @@ TEST_CASE("a clone arrives whole, whatever happens to its image and to the repli
     SystemRig::ok(rig.post(0, "SnapshotDelete/debian"));
     begin_slowly(second, 1);
   }
+  SUBCASE("the image is detached from all hosts while it is copied") {
+    begin_slowly(first, 1);
+    SystemRig::ok(
+        rig.post(0, "VolumesReassignWait",
+                 R"({"reassign":[{"snapshot":"debian","detach":"all"}],"attachTimeout":1})"));
+    CHECK(rig.map(1).replicas.empty());
+    begin_slowly(second, 1);
+  }
   SUBCASE("the replica is deleted") {
     clones.move(first, 1);
     const VolumeId replica = rig.map(1).replicas.begin()->first;
