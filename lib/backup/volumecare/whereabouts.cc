@@ -9,8 +9,9 @@ namespace sp::keeper {
 
 namespace {
 
-// The value of the tag is "MEMBER:GLOBALID", or this word if no member had the volume.
-constexpr std::string_view no_place = "none";
+// The value of the tag is "MEMBER:GLOBALID", or one of these words. Each run still seeks a volume
+// that another member has deleted, because it may come out of that member's trash.
+constexpr std::string_view never_found = "none", deleted_there = "deleted";
 
 bool is_place(std::string_view value) { return value.find(':') != std::string_view::npos; }
 std::string member_of_place(const std::string& place) { return place.substr(0, place.find(':')); }
@@ -32,8 +33,13 @@ bool depends_on_answer(const care::Estate& estate, const care::Series& series,
 
 std::set<std::string> members_in(const api::Value& status) {
   std::set<std::string> members;
-  for (const api::Value& member : status["system"]["members"].elements())
-    members.insert(member["clusterId"].text_or_empty());
+  for (const api::Value& member : status["system"]["members"].elements()) {
+    const std::string state = member["state"].text_or_empty();
+    if (state != "joining" && state != "leaving" && state != "forgotten")
+      members.insert(member["clusterId"].text_or_empty());
+    else if (member["own"].boolean_or_false())
+      return {};
+  }
   return members;
 }
 
@@ -66,7 +72,7 @@ void Whereabouts::add(const care::Series& series, const care::Now& now,
   const bool asks_again = !members.empty() && depends_on_answer(estate_, series, now);
   for (auto& [key, volume] : volumes) {
     volume.is_sought = !members.empty() && !has_left(volume.last_place, members) &&
-                       (asks_again || volume.last_place != no_place);
+                       (asks_again || volume.last_place != never_found);
     if (volume.is_sought) {
       std::set<std::string> names;
       for (const care::Row* const snapshot : volume.snapshots)
@@ -106,13 +112,15 @@ void Whereabouts::conclude(const std::set<std::string>& members) {
   for (const Absent& volume : absent_) {
     const bool is_found = !volume.found_place.empty();
     const bool may_live = is_found || volume.is_unknown || has_left(volume.last_place, members);
+    const bool was_found = !volume.last_place.empty() && volume.last_place != never_found;
+    const std::string_view missing = was_found ? deleted_there : never_found;
     for (const care::Row* const snapshot : volume.snapshots) {
       if (may_live) estate_.living.add(care::mark_of_snapshot(*snapshot));
       // Each snapshot has the place, because retention may delete any of them.
       if (is_found)
         estate_.places[snapshot->global_id] = volume.found_place;
       else if (volume.is_sought && !may_live)
-        estate_.places[snapshot->global_id] = snapshot == volume.snapshots.front() ? no_place : "";
+        estate_.places[snapshot->global_id] = snapshot == volume.snapshots.front() ? missing : "";
     }
   }
 }

@@ -14,7 +14,7 @@
 
 namespace sp::keeper {
 
-// The ids of the members in an answer to SpStatus. Empty outside of a system.
+// The ids of the members that a lookup asks, from an answer to SpStatus. Empty outside of a system.
 std::set<std::string> members_in(const api::Value& status);
 
 class Whereabouts {
