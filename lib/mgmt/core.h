@@ -59,6 +59,7 @@ struct Core : std::enable_shared_from_this<Core> {
     std::map<VolumeId, uint64_t> positions;  // by volume
     // By template at the destination. Known only for moves that this process has begun.
     std::map<std::string, uint64_t> bytes_left;
+    std::optional<std::set<VolumeId>> needed;  // see jobs/departure_needs.h; none: not known
     std::optional<io::Instant> stuck_since;
     std::optional<io::Instant> refused_since;  // it is handed over, and cannot arrive
   };

@@ -36,10 +36,11 @@ struct Estate {
   std::map<std::string, Entity> entities;  // that have volumes
   Points points;
   std::map<std::string, std::set<SeriesId>> series_by_volume;  // by key_of()
-  VolumeSet living;                   // here, or at the site that a plan has moved them to
-  std::vector<Row> backups;           // snapshots that have yet to go to a site
-  std::set<std::string> attached;     // global ids
-  std::set<std::string> point_names;  // of all snapshots, those that a point could want
+  VolumeSet living;                       // here, or at the site that a plan has moved them to
+  std::vector<Row> backups;               // snapshots that have yet to go to a site
+  std::set<std::string> attached;         // global ids
+  std::set<std::string> needed_by_moves;  // global ids
+  std::set<std::string> point_names;      // of all snapshots, those that a point could want
   // Of all other snapshots, and of volumes that belong to no entity: tag::saves.
   std::map<std::string, std::string> other_names;
   size_t rows = 0;  // volumes and snapshots, whosever

@@ -40,8 +40,9 @@ class Looking : public std::enable_shared_from_this<Looking> {
         {get("SpStatus"), &Looking::take_status},
         {get("SnapshotsList", care::row_members()), &Looking::take_snapshots},
         {get("VolumesList", care::row_members()), &Looking::take_volumes},
-        {get("SpAttachmentsList"), &Looking::take_attachments}};
-    if (index == std::size(steps)) return look_elsewhere();
+        {get("SpAttachmentsList"), &Looking::take_attachments},
+        {get("SpVolumesMoving"), &Looking::take_moves}};  // only in a system
+    if (index == std::size(steps) - (members_.empty() ? 1 : 0)) return look_elsewhere();
     line_.ask(steps[index].first, [this, self = shared_from_this(), index,
                                    take = steps[index].second](Result<api::Value> answer) {
       if (!answer.ok() && answer.error().code() == Code::not_found) answer = api::Value();
@@ -130,6 +131,13 @@ class Looking : public std::enable_shared_from_this<Looking> {
       if (row["state"].text_or_empty() != "gone")
         view_.estate.attached.insert(row["globalId"].text_or_empty());
     view_.now.host_s = line_.wall_ms() / 1000;
+    return {};
+  }
+
+  Status take_moves(const api::Value& list) {
+    for (const api::Value& row : list.elements())
+      for (const api::Value& id : row["needs"].elements())
+        view_.estate.needed_by_moves.insert(id.text_or_empty());
     return {};
   }
 

@@ -32,6 +32,7 @@ Why pin_of(const Estate& estate, const Point& point, const Now& now) {
   for (const Row& snapshot : point.snapshots) {
     if (!bases_of(snapshot).empty() && !SP_PLANTED_BUG(care_forgets_bases)) return Why::base;
     if (estate.attached.contains(snapshot.global_id)) return Why::attached;
+    if (estate.needed_by_moves.contains(snapshot.global_id)) return Why::moving;
   }
   if (is_dated(point)) return Why::dated;
   if (point.has_tag(tag::fetched) && !has_passed(now, point.arrived_s, fetched_kept_s))

@@ -23,6 +23,7 @@ std::string_view why_text(Why why) {
     case Why::oldest: return "oldest";
     case Why::base: return "base";
     case Why::attached: return "attached";
+    case Why::moving: return "moving";
     case Why::dated: return "dated";
     case Why::fetched: return "fetched";
     case Why::delay: return "delete delay";

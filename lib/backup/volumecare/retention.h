@@ -30,6 +30,7 @@ enum class Why : uint8_t {
   fetched,
   delay,          // the minimum delete delay of its site
   no_policy,      // nothing says what is to become of it
+  moving,         // a move to another member copies it, or compares with it
   newest_intact,  // all newer ones may lack data
 };
 std::string_view why_text(Why why);

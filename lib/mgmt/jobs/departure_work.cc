@@ -52,6 +52,17 @@ std::set<GroupId> groups_of(const map::Map& map, const map::Departure& departure
   return groups;
 }
 
+// With those of the snapshots that go along, or would have. They may be in other templates.
+std::set<GroupId> groups_copied(const map::Map& map, map::Departure departure) {
+  std::set<GroupId> groups = groups_of(map, departure);
+  if (departure.snapshot != 0) return groups;
+  departure.phase = map::DeparturePhase::copying;
+  std::erase_if(departure.volumes, [&map](VolumeId id) { return !map.volumes.contains(id); });
+  for (const VolumeId id : map::snapshots_along(map, departure))
+    groups.insert(map.volumes.at(id).group);
+  return groups;
+}
+
 Status check_sources(const map::Map& map, const map::Departure& departure) {
   if (map.losses.empty()) return {};
   for (const GroupId group : groups_of(map, departure))
@@ -448,7 +459,7 @@ void DepartureWork::settle() {
 // until that is known.
 void DepartureWork::give_up(const map::Departure& now) {
   bool has_lost = false, can_read = true;
-  for (const GroupId group : groups_of(map(), now)) {
+  for (const GroupId group : groups_copied(map(), now)) {
     has_lost = has_lost || map::has_lost_since(map(), group, now.started_ms);
     can_read = can_read && map::can_read_all(map(), group);
   }
@@ -515,6 +526,9 @@ void DepartureWork::tell(const std::vector<map::Command>& commands, const std::s
                        .value_or(std::vector<uint32_t>());
     if (!arrival_ || !map::is_sound(*arrival_) || generations_.size() != arrival_->copies.size())
       return trouble(api::malformed_step());
+    auto& needed = core_.departures[id_].needed.emplace();
+    needed.insert(arrival_->targets.begin(), arrival_->targets.end());
+    needed.insert(arrival_->contents.begin(), arrival_->contents.end());
     then(answer);
   };
   api::ask_peer(core_, row()->to, "move", json.end_object().take(), step_->guard(answered));

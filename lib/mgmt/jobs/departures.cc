@@ -48,6 +48,7 @@ void Departures::look() {
   if (!core_.in_place() || map().departures.empty()) {
     works_.clear();
     gave_way_.clear();  // another service may change the copies meanwhile
+    for (auto& [id, news] : core_.departures) news.needed.reset();
     guests_.clear();
     own_.reset();
     return;

@@ -4,6 +4,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/jobs/departure_needs.h"
 #include "platform/base/planted.h"
 
 namespace sp::api {
@@ -54,6 +55,7 @@ void Expiry::look() {
   const int64_t now_s = due_ms / 1000;
   bool any = false, more = false;
   map::LayersInUse in_use;
+  std::optional<std::set<VolumeId>> needed_by_moves;
   for (const auto& [id, lineage] : map.lineages) {
     if (!lineage.frozen || lineage.delete_at_s == 0) continue;
     any = true;
@@ -61,6 +63,8 @@ void Expiry::look() {
     if (map::move_that_needs(map, id) != nullptr || map::is_exported(map, id)) continue;
     if (map::is_in_transit(map, id) || map::departure_of(map, id) != nullptr) continue;
     if (core_->updating.contains(id) || !core_->active()) continue;
+    if (!needed_by_moves) needed_by_moves = snapshots_needed_by_moves(*core_);
+    if (needed_by_moves->contains(id)) continue;
     if (core_->expiring.size() < deletions_in_flight_max)
       remove(id);
     else

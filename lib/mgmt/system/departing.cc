@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "mgmt/calls/nodes.h"
+#include "mgmt/jobs/departure_needs.h"
 #include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/system/forms.h"
@@ -184,7 +186,6 @@ void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
     return context->fail(names::refused, fmt::format("'{}' is in '{}' already",
                                                      shown_name(map, map.volumes.at(wish.volume)),
                                                      member_name(map, wish.to)));
-  if (refuse_command(*context, map::BeginDeparture{})) return;
   context->count_usage(
       [context, wish](const Usage& usage) { check_departure(context, wish, usage); });
 }
@@ -207,6 +208,7 @@ void put_departures(Json& json, Context& context) {
     if (row.phase == map::DeparturePhase::cancelled) continue;
     const auto known = context.core().departures.find(id);
     const auto news = known != context.core().departures.end() ? known->second : Core::Departing();
+    std::set<VolumeId> needed = snapshots_needed(context.core(), row);
     for (const VolumeId serial : row.volumes.empty() ? std::vector{row.snapshot} : row.volumes) {
       const map::Volume& volume = map.volumes.at(serial);
       json.begin_object()
@@ -219,7 +221,10 @@ void put_departures(Json& json, Context& context) {
       const uint64_t copied = position == news.positions.end() ? 0 : position->second;
       json.put_number("copied", row.base.empty() && row.is_open() ? copied : volume.size_bytes);
       json.put_number("startedAt", static_cast<uint64_t>(row.started_ms / 1000));
-      json.put("waitsFor", news.waits_for).put("to", member_name(map, row.to)).end_object();
+      json.put("waitsFor", news.waits_for).put("to", member_name(map, row.to));
+      json.key("needs").begin_array();
+      for (const VolumeId snapshot : std::exchange(needed, {})) json.text(global_id(map, snapshot));
+      json.end_array().end_object();
     }
   }
 }

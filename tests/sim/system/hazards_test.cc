@@ -62,6 +62,13 @@ void fill(SystemRig& rig, size_t host, const std::string& id, uint64_t from, uin
   }
 }
 
+void until_copied(SystemRig& rig, size_t snapshots) {
+  rig.until([&] {
+    const auto& arrivals = rig.map(1).arrivals;
+    return !arrivals.empty() && arrivals.begin()->second.originals.size() == snapshots;
+  });
+}
+
 // A volume that is copied, and is not handed over until go_on().
 class PausedMove {
  public:
@@ -192,6 +199,73 @@ TEST_CASE("blocks that the source has lost do not arrive with older content") {
   CHECK(rig.row_in(0, move.disk.id) != nullptr);
   REQUIRE_EQ(rig.map(1).volumes.size(), 1);
   CHECK(rig.map(1).volumes.begin()->second.tags.contains("salvaged"));
+}
+
+TEST_CASE("a cancelled move keeps its copy of a snapshot that is lost in another template") {
+  SystemRig rig(44, 2, setup_with_two_disks());
+  const std::string id = rig.create(0, "disk");
+  SystemRig::ok(rig.reassign(0, id, "rw"));
+  fill(rig, 0, id, 0, 256u << 10);
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/disk", R"({"name":"monday"})"));
+  SystemRig::ok(
+      rig.post(0, "PlacementGroupUpdate/second",
+               fmt::format(R"({{"addDisks":[{}]}})", rig.member(0).node(1).server->disks.at(1))));
+  SystemRig::ok(
+      rig.post(0, "VolumeTemplateCreate", R"({"name":"new","placeAll":"second","replication":1})"));
+  SystemRig::ok(rig.post(0, "SpVolumeMove/disk", R"({"template":"new"})"));
+  rig.until([&] { return rig.map(0).moves.empty(); });
+  SystemRig::ok(rig.move(0, id, 1, R"(,"template":"work","iops":10)"));
+  put_in_plan(rig);
+  until_it_waits_for(rig, "in the plan 'shop'");
+  kill_first_disk(rig, 0);
+  accept_loss(rig, 0);
+  SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/disk"));
+  rig.until_at_rest();
+  REQUIRE_FALSE(rig.map(1).volumes.empty());
+  for (const auto& [serial, row] : rig.map(1).volumes) CHECK(row.tags.contains("salvaged"));
+}
+
+TEST_CASE("a snapshot does not expire while a move compares the next one with it") {
+  SystemRig rig(45, 2, SystemRig::setup_of(1));
+  const std::string id = rig.create(0, "disk");
+  SystemRig::ok(rig.reassign(0, id, "rw"));
+  for (const char* json : {R"({"name":"first","deleteAfter":5})", "{}", "{}"}) {
+    fill(rig, 0, id, 0, 4u << 20);
+    SystemRig::ok(rig.post(0, "VolumeSnapshot/disk", json));
+  }
+  SystemRig::ok(rig.move(0, id, 1, R"(,"bw":262144)"));
+  until_copied(rig, 1);
+  rig.pass(100ms);
+  SUBCASE("in one management service") {}
+  SUBCASE("over a restart of the management service") {
+    rig.net.lost_steps = {"move"};
+    rig.member(0).management.end(*rig.active_service(0), SystemRig::Death::process);
+    rig.start_member(0);
+  }
+  rig.pass(8s);
+  rig.net.lost_steps.clear();
+  CHECK(rig.map(0).find_volume("first") != nullptr);
+  until_copied(rig, 2);
+  rig.pass(3s);
+  CHECK(rig.map(0).find_volume("first") == nullptr);
+  rig.until_moved(id, 1);
+}
+
+TEST_CASE("a move names only the snapshots that it copies or compares with") {
+  SystemRig rig(46, 2, SystemRig::setup_of(1));
+  const std::string id = rig.create(0, "disk");
+  SystemRig::ok(rig.reassign(0, id, "rw"));
+  std::vector<std::string> ids;
+  for (int i = 0; i < 4; ++i) {
+    fill(rig, 0, id, 0, 2u << 20);
+    ids.push_back(
+        SystemRig::ok(rig.post(0, "VolumeSnapshot/disk"))["snapshotGlobalId"].text_or_empty());
+  }
+  SystemRig::ok(rig.move(0, id, 1, R"(,"bw":262144)"));
+  until_copied(rig, 2);
+  rig.pass(1s);
+  CHECK_EQ(api::to_json(SystemRig::ok(rig.get(0, "SpVolumesMoving")).elements().at(0)["needs"]),
+           fmt::format(R"(["{}","{}"])", ids[1], ids[2]));
 }
 
 TEST_CASE("a volume that shrinks and grows after a loss has zeros behind its former end") {

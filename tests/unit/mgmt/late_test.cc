@@ -78,6 +78,10 @@ struct CaringBench : LateBench, keeper::Line {
         done(other_members(request.path));
         continue;
       }
+      if (request.path == "SpVolumesMoving") {
+        done(parse_json(moving));
+        continue;
+      }
       Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
       if (other_members && request.path == "SpStatus")
         answer.body.insert(answer.body.find(R"("cluster":)"),
@@ -113,6 +117,7 @@ struct CaringBench : LateBench, keeper::Line {
   // Makes the cluster look like a member of a system, and answers for that system.
   std::function<Result<Value>(const std::string& path)> other_members;
   std::string members = R"([{"clusterId":"own"},{"clusterId":"b"}])";
+  std::string moving = "[]";
 };
 
 // Volume a is in member b, under a new id. Its recovery points have stayed.
@@ -126,7 +131,6 @@ struct MovedBench : CaringBench {
                       before["creationTimestamp"].integer_or_zero());
     data("POST", "VolumeDelete/a");
     other_members = [this](const std::string& path) -> Result<Value> {
-      ++questions;
       if (meanwhile) std::exchange(meanwhile, nullptr)();
       if (names.contains(path.substr(path.rfind('/') + 1))) return parse_json(row);
       return Error(Code::not_found, "no such volume");
@@ -141,14 +145,15 @@ struct MovedBench : CaringBench {
     if (call("GET", "Volume/b").status == 200) data("POST", "VolumeDelete/b");
     run();
     return std::ranges::any_of(member.row.volumes, [](const auto& volume) {
-      return volume.second.tags.contains(care::tag::gone);
+      // This bench keeps a removed tag, with an empty value.
+      const auto gone = volume.second.tags.find(care::tag::gone);
+      return gone != volume.second.tags.end() && !gone->second.empty();
     });
   }
 
   std::string row;
   std::set<std::string> names{"a", "~b.b.x"};  // that member b knows
   std::function<void()> meanwhile;             // before the next answer
-  size_t questions = 0;
 };
 
 }  // namespace
@@ -332,6 +337,19 @@ TEST_CASE("a restored volume that is renamed in another member does not count as
 TEST_CASE("the volumes of a member that has left do not count as deleted") {
   MovedBench bench;
   SUBCASE("between two runs") { bench.leave(); }
+  for (const std::string state : {"joining", "leaving", "forgotten"}) {
+    SUBCASE(state.c_str()) {
+      bench.leave();
+      bench.members = R"([{"clusterId":"own"},{"clusterId":"b","state":")" + state + R"("}])";
+    }
+  }
+  SUBCASE("after the volume was deleted and undeleted") {
+    const auto names = std::exchange(bench.names, {});
+    REQUIRE(bench.counts_as_deleted());
+    bench.names = names;
+    bench.run();
+    bench.leave();
+  }
   SUBCASE("while a run asks for them") {
     bench.data("POST", "VolumeDelete/b");
     bench.meanwhile = [&bench] { bench.leave(); };
@@ -344,11 +362,37 @@ TEST_CASE("a volume that was deleted in a member stays deleted when that member 
   MovedBench bench;
   bench.names.clear();
   bench.run();
-  bench.questions = 0;
-  bench.run();
-  CHECK_EQ(bench.questions, 0);
   bench.leave();
   CHECK(bench.counts_as_deleted());
+}
+
+TEST_CASE("a deleted volume that no other member ever had is not sought in each run") {
+  CaringBench bench(map::level_of_premises);
+  bench.keep_last(3);
+  size_t questions = 0;
+  bench.other_members = [&questions](const std::string&) -> Result<Value> {
+    ++questions;
+    return Error(Code::not_found, "no such volume");
+  };
+  bench.data("POST", "VolumeDelete/a");
+  bench.run();
+  CHECK_GT(std::exchange(questions, 0), 0);
+  bench.run();
+  CHECK_EQ(questions, 0);
+}
+
+TEST_CASE("retention spares the recovery point that a move copies") {
+  CaringBench bench(map::level_of_premises);
+  bench.other_members = [](const std::string&) -> Result<Value> {
+    return Error(Code::not_found, "no such volume");
+  };
+  bench.moving =
+      fmt::format(R"([{{"needs":["{}"]}}])", global_id(bench.member.row, bench.first_point[0]));
+  bench.keep_last(1);
+  for (int run = 0; run < 3; ++run) bench.run();
+  CHECK_EQ(bench.left_of_first(), 2);
+  bench.moving = "[]";
+  CHECK_EQ(bench.run().deleted.size(), 2);
 }
 
 }  // namespace sp::api::test
