@@ -5,6 +5,13 @@
 
 namespace sp::api {
 
+void note_unknown_needs(Core& core) {
+  for (const auto& [id, departure] : core.member.map().departures) {
+    if (auto& needed = core.departures[id].needed; !needed)
+      needed = snapshots_needed(core, departure);
+  }
+}
+
 std::set<VolumeId> snapshots_needed(const Core& core, const map::Departure& departure) {
   if (!departure.is_open() || departure.reader == 0) return {};
   const map::Map& map = core.member.map();

@@ -10,7 +10,9 @@ namespace sp::api {
 
 struct Core;
 
-// Until this service has heard from the destination, a move that has begun needs all its snapshots.
+// A move that another service has begun needs all the snapshots that it has now, until this service
+// has heard from the destination. Later ones may expire.
+void note_unknown_needs(Core& core);
 std::set<VolumeId> snapshots_needed(const Core& core, const map::Departure& departure);
 std::set<VolumeId> snapshots_needed_by_moves(const Core& core);
 

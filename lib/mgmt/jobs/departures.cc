@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "access/client/guest.h"
+#include "mgmt/jobs/departure_needs.h"
 #include "mgmt/system/peers.h"
 
 namespace sp::replicate {
@@ -53,6 +54,7 @@ void Departures::look() {
     own_.reset();
     return;
   }
+  note_unknown_needs(core_);
   drop_outdated_guests();
   timer_.arm(departures_tick, [this] { look(); });
   fill_places();

@@ -241,9 +241,12 @@ TEST_CASE("a snapshot does not expire while a move compares the next one with it
     rig.net.lost_steps = {"move"};
     rig.member(0).management.end(*rig.active_service(0), SystemRig::Death::process);
     rig.start_member(0);
+    rig.pass(3s);
   }
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/disk", R"({"name":"late","deleteAfter":2})"));
   rig.pass(8s);
   rig.net.lost_steps.clear();
+  CHECK(rig.map(0).find_volume("late") == nullptr);
   CHECK(rig.map(0).find_volume("first") != nullptr);
   until_copied(rig, 2);
   rig.pass(3s);
