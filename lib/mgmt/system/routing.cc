@@ -123,17 +123,26 @@ void shadow_before_deletion(const ContextPtr& context, const std::function<void(
   });
 }
 
+// The names in the request from which a volume gets its content. An id means the same everywhere.
+std::vector<std::string> sources_named(const Context& context) {
+  std::vector<std::string> names;
+  for (const char* const key : {"toSnapshot", "parentName", "parent", "baseOn"}) {
+    std::string name = context.json()[key].text_or_empty();
+    if (!name.empty() && !name.starts_with('~')) names.push_back(std::move(name));
+  }
+  return names;
+}
+
 // A name that this member has, or had twice, means something else at the owner. True if it has
 // refused the request.
 bool refuse_own_names(Context& context, const Call& call, ClusterId owner) {
   const map::Map& map = context.map();
-  for (const char* const key : {"toSnapshot", "parentName"}) {
-    const std::string name = context.json()[key].text_or_empty();
-    if (name.empty() || name.starts_with('~')) continue;
-    if (!map.shadows.contains(name) && !context.snapshot(name).ok()) continue;
+  for (const std::string& name : sources_named(context)) {
+    if (!map.shadows.contains(name) && !context.snapshot(name).ok() && !context.volume(name).ok())
+      continue;
     context.fail(names::refused,
-                 fmt::format("'{}' means a snapshot of this member, and the volume is in '{}': "
-                             "name a snapshot of that member by its id",
+                 fmt::format("'{}' means a volume or snapshot of this member, and the request is "
+                             "for '{}': name one of that member by its id",
                              name, member_name(map, owner)));
     return true;
   }
@@ -343,6 +352,11 @@ void run_at_owner(const ContextPtr& context, const Call& call, ClusterId asker) 
   const map::Map& map = context->map();
   if (is_deletion(call) && asker != map.cluster.id && context->careful())
     context->note(fmt::format("it was in member '{}'", member_name(map, map.cluster.id)));
+  for (const std::string& name : sources_named(*context)) {
+    if (asker != map.cluster.id && map.shadows.contains(name))
+      return context->fail(names::refused,
+                           fmt::format("the name '{}' has existed twice: use the id", name));
+  }
   const auto run = [context, &call] { context->run(call); };
   if (is_reassign(call)) return translate_clients(context, call, asker, run);
   if (is_deletion(call) && asker == map.cluster.id) return shadow_before_deletion(context, run);

@@ -117,7 +117,7 @@ TEST_CASE("clusters join with colliding names, and a name then never means the o
 }
 
 TEST_CASE("a volume is not reverted to another member's snapshot of the same name") {
-  SystemRig rig(9, 2, SystemRig::setup_of(1));
+  SystemRig rig(9, 3, SystemRig::setup_of(1));
   for (const size_t member : {0, 1}) {
     rig.create(member, "image", "", "");
     rig.ok(rig.post(member, "VolumeSnapshot/image", R"({"name":"gold"})"));
@@ -126,6 +126,12 @@ TEST_CASE("a volume is not reverted to another member's snapshot of the same nam
   CHECK_EQ(rig.post(0, "MultiCluster/VolumeRevert/disk", R"({"toSnapshot":"gold"})").error,
            "operationRefused");
   CHECK_EQ(rig.post(0, "MultiCluster/VolumeRebase/disk", R"({"parentName":"gold"})").error,
+           "operationRefused");
+  for (const char* json : {R"({"cluster":"m1","name":"clone","parent":"gold"})",
+                           R"({"cluster":"m1","name":"copy","baseOn":"image"})"})
+    CHECK_EQ(rig.post(0, "MultiCluster/VolumeCreate", json).error, "operationRefused");
+  rig.until([&] { return rig.map(1).shadows.contains("gold"); });
+  CHECK_EQ(rig.post(2, "MultiCluster/VolumeRevert/disk", R"({"toSnapshot":"gold"})").error,
            "operationRefused");
   rig.ok(rig.post(1, "MultiCluster/VolumeRevert/disk", R"({"toSnapshot":"gold"})"));
 }
