@@ -143,6 +143,10 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
         fmt::format(
             "'{}' is being moved; wait for that, or cancel it ('sp-volume move NAME --cancel')",
             name)));
+  if (map::move_that_needs(context->map(), id) != nullptr)
+    return context->fail(Error(
+        Code::refused,
+        fmt::format("'{}' is needed to move or rebase a volume; see 'sp-volume moving'", name)));
   map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};
   if (on_attached == "detachForce") detach.forced.insert(id);
   reassign(context, detach, [context, id, at_once] { delete_volume(context, id, at_once); });

@@ -197,6 +197,15 @@ TEST_CASE("a careful deletion of a moving volume is refused before it detaches")
   CHECK(bench.member.row.attachment(alpha, 2) != nullptr);
 }
 
+TEST_CASE("the deletion of what a rebase needs is refused before it detaches") {
+  DriverBench bench;
+  const VolumeId alpha = bench.member.named("alpha"), beta = bench.member.named("beta");
+  bench.member.row.moves[beta] = {.volume = beta, .snapshot = alpha};
+  const auto answer = bench.call("POST", "VolumeDelete/alpha", R"({"onAttached":"detachForce"})");
+  CHECK(mentions(answer, "is needed"));
+  CHECK(bench.member.row.attachment(alpha, 2) != nullptr);
+}
+
 TEST_CASE("a client that does not run, or does not answer, detaches when it can") {
   DriverBench bench;
   SUBCASE("down") { bench.member.row.services.at({ServiceKind::client, 2, 1}).up = false; }
