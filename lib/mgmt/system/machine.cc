@@ -12,6 +12,7 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/replica_rules.h"
+#include "cluster/map/tenant_rules.h"
 #include "mgmt/system/peers.h"
 
 namespace sp::api {
@@ -125,6 +126,11 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume) {
                              "virtual machine",
                              shown_name(map, named)));
   }
+  if (map::is_work_volume(named))
+    return Error(Code::refused,
+                 fmt::format("volume '{}' belongs to an unfinished transfer or to a rehearsal of "
+                             "sp-dr in this member; finish that, or delete the volume",
+                             shown_name(map, named)));
   SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
   const std::string entity = entity_with(named.tags, global_id(map, volume), config);
   map::Departure departure{.entity = care::entity_tag(entity)};
@@ -134,7 +140,7 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume) {
   }
   for (const auto& [id, row] : map.volumes) {
     if (!row.tags.empty() && !map::is_snapshot(map, id) && is_shown(map, id) &&
-        entity_with(row.tags, "", config) == entity)
+        !map::is_work_volume(row) && entity_with(row.tags, "", config) == entity)
       departure.volumes.push_back(id);
   }
   return departure;

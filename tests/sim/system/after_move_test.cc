@@ -60,6 +60,18 @@ TEST_CASE("the calls for backups follow a volume to another member") {
   CHECK_EQ(SystemRig::ok(rig.get(1, "SnapshotsList")).elements().size(), 3);
 }
 
+TEST_CASE("a volume that a site fills, or that a rehearsal uses, stays in its member") {
+  SystemRig rig(57, 2, SystemRig::setup_of(1));
+  const std::string disk = rig.create(0, "disk", R"(,"tags":{"cvm":"1"})");
+  const std::string landing =
+      rig.create(0, "x.receiving", R"(,"tags":{"cvm":"1","sp-receive":"1"})");
+  const std::string rehearsed = rig.create(0, "rehearsed", R"(,"tags":{"sp-test":"shop"})");
+  for (const std::string& id : {landing, rehearsed})
+    CHECK_EQ(rig.move(0, id, 1, R"(,"dryRun":true)").error, "operationRefused");
+  move_to_second(rig, disk);
+  CHECK(rig.row_in(0, landing) != nullptr);
+}
+
 TEST_CASE("a snapshot stays in the member where a site or a tenant uses it") {
   SystemRig rig(53, 2, SystemRig::setup_of(1));
   const std::string id = rig.create(0, "disk");
