@@ -40,7 +40,17 @@ only_nbd() {
   timeout 100 dd if="$node" of="$work/read" bs=4k count=1 iflag=direct status=none & slow=$!
   mv "$work/run/away" "$work/run/nbd.socket"
   wait $slow || fail "nbd: a lost connection was not replaced"
+  # A device that was taken by force and is still open is not the one that a successor takes over.
+  exec 9<>"$node"; fenced=$node
+  kill -INT $daemon; wait $daemon
+  start; fresh=$node
+  [ "$fresh" != "$fenced" ] && [ "/dev/nbd$(cat "$work"/run/nbd-device.*)" = "$fresh" ] || fail "nbd: the new device is not recorded"
+  kill -9 $daemon; wait $daemon 2>/dev/null || true
+  start; [ "$node" = "$fresh" ] || fail "nbd: a fenced device was taken over"
+  ! timeout 60 dd if=/dev/zero bs=4k count=1 conv=fsync status=none >&9 2>/dev/null || fail "nbd: a fenced device writes"
+  exec 9<&-
   detach
+  ! compgen -G "$work/run/nbd-device.*" || fail "nbd: the record of a removed device is left"
 }
 
 "$tool" probe

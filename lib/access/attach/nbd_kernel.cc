@@ -1,5 +1,7 @@
 #include "access/attach/nbd_kernel.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -47,13 +49,29 @@ bool is_there(uint64_t key, uint32_t number) {
   return std::find(numbers.begin(), numbers.end(), number) != numbers.end();
 }
 
+// The file that says which of these devices is in service. Kernels from before 2025 reconnect a
+// device that was taken down by force, and its fenced users could then write again.
+std::string number_file(const std::string& socket_path, uint64_t key) {
+  return socket_path.substr(0, socket_path.rfind('/')) + "/nbd-device." + std::to_string(key);
+}
+
+// Without the file, as on a full file system or after version 0.1.0, each device is tried.
+void record_number(const std::string& file, uint32_t number) {
+  if (!os::write_small_file(file, std::to_string(number)).ok()) ::unlink(file.c_str());
+}
+
 // What cannot be connected again is taken down: nobody would ever serve it.
-Result<uint32_t> reconnect_left_behind(uint64_t key, const nbd_netlink::Device& described,
-                                       const os::Fd& socket) {
+Result<uint32_t> reconnect_left_behind(uint64_t key, const std::string& file,
+                                       const nbd_netlink::Device& described, const os::Fd& socket) {
   Status status = Error(Code::not_found,
                         "there is no NBD device for volume " + std::to_string(DeviceKeys::id(key)));
   const auto numbers = numbers_of(key);
+  const auto recorded = os::read_small_file(file);
+  const auto is_recorded = [&](uint32_t number) { return *recorded == std::to_string(number); };
+  // A version that keeps no such file may have created the device since.
+  const bool is_known = recorded.ok() && std::ranges::any_of(numbers, is_recorded);
   for (const uint32_t number : numbers) {
+    if (is_known && !is_recorded(number)) continue;
     status = nbd_netlink::reconnect(number, described, socket);
     if (status.ok()) return number;
   }
@@ -153,13 +171,15 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
         described.sector_bytes = sector_bytes;
         SP_TRY(const os::Fd socket,
                nbd_netlink::negotiate(socket_path, identity_of(key), described));
+        const std::string file = number_file(socket_path, key);
         if (anew) {
           // One that could not be taken over still holds writes, and a later start would revive it.
           for (const uint32_t old : numbers_of(key)) (void)nbd_netlink::disconnect(old);
           SP_TRY(*number, nbd_netlink::connect(described, socket));
         } else {
-          SP_TRY(*number, reconnect_left_behind(key, described, socket));
+          SP_TRY(*number, reconnect_left_behind(key, file, described, socket));
         }
+        record_number(file, *number);
         auto status = wait_for_size(*number, described.size_bytes);
         if (!status.ok() && anew) (void)disconnect_and_wait(key, *number);
         return status;
@@ -254,12 +274,13 @@ void NbdKernel::destroy(uint64_t id, bool force, Done done) {
   }
   const uint64_t key = keys_.of(id);
   jobs_.run(
-      [key, force, served]() -> Status {
+      [key, force, served, file = number_file(options_.socket, key)]() -> Status {
         for (const uint32_t number : numbers_of(key)) {
           if (served && number != *served) continue;
           if (!force) SP_CHECK(check_unused(node_of(number)));
           SP_CHECK(force ? nbd_netlink::disconnect(number) : disconnect_and_wait(key, number));
         }
+        ::unlink(file.c_str());
         return ok_status();
       },
       [this, id, key, kept](Status status) {
