@@ -3,6 +3,7 @@
 //
 //   attach_tool serve FILE SIZE WAY FOLDER [VISIBLE_SIZE [SECTOR_SIZE]]
 //       links FOLDER/by-name/vol and FOLDER/by-id/7; says "ready PATH NODE" on stdout
+//       With GENERATION=N it takes over only a device that was served with the same N.
 //   attach_tool nbd FILE SIZE SOCKET   serves the export "vol" at a unix socket
 //   attach_tool probe                  which ways work here
 //   attach_tool --holder FD            see fd_store_linux.h
@@ -99,8 +100,12 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
   driver_options.holder_command = {"/proc/self/exe", "--holder"};
   auto drivers = attach::make_drivers(**host, driver_options, *way);
   if (!drivers.ok()) return fail(drivers.error());
-  attach::AttachManager manager((*host)->host(), std::move(*drivers),
-                                {folder + "/by-name", folder + "/by-id"});
+  const char* const generation = std::getenv("GENERATION");
+  attach::AttachManager manager(
+      (*host)->host(), std::move(*drivers),
+      {.name_folder = folder + "/by-name",
+       .id_folder = folder + "/by-id",
+       .generation_folder = generation == nullptr ? "" : folder + "/generations"});
   auto device = std::make_unique<client::MemoryDevice>((*host)->host(), *memory);
   device->set_size(visible);
   auto* shown = device.get();
@@ -127,6 +132,7 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
   if (!status.ok()) return fail(status.error());
   attach::AttachRequest request{"vol", 7, "", false, *way};
   request.sector_bytes = sector_bytes;
+  if (generation != nullptr) request.generation = static_cast<uint32_t>(std::atoi(generation));
   manager.attach(request, std::move(device), [&](Result<std::string> path) {
     if (!path.ok()) {
       result = fail(path.error());

@@ -43,10 +43,10 @@ only_nbd() {
   # A device that was taken by force and is still open is not the one that a successor takes over.
   exec 9<>"$node"; fenced=$node
   kill -INT $daemon; wait $daemon
-  start; fresh=$node
+  GENERATION=2 start; fresh=$node
   [ "$fresh" != "$fenced" ] && [ "/dev/nbd$(cat "$work"/run/nbd-device.*)" = "$fresh" ] || fail "nbd: the new device is not recorded"
   kill -9 $daemon; wait $daemon 2>/dev/null || true
-  start; [ "$node" = "$fresh" ] || fail "nbd: a fenced device was taken over"
+  GENERATION=2 start; [ "$node" = "$fresh" ] || fail "nbd: a fenced device was taken over"
   ! timeout 60 dd if=/dev/zero bs=4k count=1 conv=fsync status=none >&9 2>/dev/null || fail "nbd: a fenced device writes"
   exec 9<&-
   detach
