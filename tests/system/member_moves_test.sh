@@ -96,7 +96,7 @@ move_and_kill() { # source|destination|host, service or all, phase
 }
 
 make_members "$count" --nodes "$nodes" --disks 1 --size 1G
-make_host 0 2
+make_host 0 2 --id 1025
 for volume in root data; do at 0 sp-volume create "$volume" --size 128M --template demo --tag cvm=7 >/dev/null; done
 on_host 0 sp-attach root >/dev/null
 mkfs.ext4 -q -F "$dir/host-dev0/root"
@@ -117,7 +117,7 @@ at 0 "$root/examples/join-and-move.sh" root m1 false >/dev/null
 has_moved_to 1
 same "$(ids)" "$before"
 same "$(column 1 at 0 sp-volume list --in demo)" ""
-same "$(at 0 sp-attach --list --json | jq -r '.[] | "\(.volume) \(.member) \(.clusterName) \(.client)"')" "root m1 demo 3007"
+same "$(at 0 sp-attach --list --json | jq -r '.[] | "\(.volume) \(.member) \(.clusterName) \(.client)"')" "root m1 demo 1025"
 refused 5 "detach or move them first" at 0 sp-system leave m1
 refused 1 "exists already in 'm1'" at 0 sp-volume create root --size 1M --template demo
 refused 1 "exists already in member" at 0 sp-volume import root "$dir/image" --template demo
@@ -164,4 +164,13 @@ mount -o ro "$dir/dev$other/root" "$dir/mnt"
 cmp "$dir/mnt/file" "$dir/expected"
 cmp "$dir/mnt/image" "$dir/image"
 umount "$dir/mnt"
+
+echo "== a removed host loses the volumes of other members"
+# Its number is also that of a process on node 1.
+at 1 sp-volume create away --size 4M --template demo >/dev/null
+on_host 0 sp-attach away >/dev/null
+refused 5 "other members" at 0 sp-host remove hv hv --dry-run
+at 0 sp-host remove hv hv --force >/dev/null
+wait_for '[ "$(at 1 sp-host list --json | jq "map(select(.name == \"1025@demo\")) | length")" = 0 ]'
+at 1 sp-volume delete away away >/dev/null
 echo "member_moves_test: passed, with $made moves"

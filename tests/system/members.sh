@@ -54,10 +54,10 @@ start_block() {
 kill_block() { { kill -9 "${block_pids[$1]}" && wait "${block_pids[$1]}"; } 2>/dev/null || true; }
 
 # Its devices are in $dir/host-devN.
-make_host() { # member, threads
+make_host() { # member, threads, options of sp-host add
   sed "s|^key_file.*|key_file = \"$dir/no-key\"|" "$dir/$1/sp.toml" >"$dir/host$1.toml"
   printf '\n[host]\nstate_dir = "%s"\nblock_dir = "%s"\nblock_threads = %s\n' "$dir/host$1" "$dir/host-dev$1" "$2" >>"$dir/host$1.toml"
-  at "$1" sp-host add hv | on_host "$1" sp-host join - >/dev/null
+  at "$1" sp-host add hv "${@:3}" | on_host "$1" sp-host join - >/dev/null
   start_block "$1"
 }
 

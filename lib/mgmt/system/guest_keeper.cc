@@ -62,12 +62,19 @@ bool has_visits(const map::Map& map, const map::SetVisits& wanted) {
   return count == wanted.numbers.size();
 }
 
+// The number of a removed host reads like that of a process on a node, which never ran.
+bool is_removed(const map::Map& map, ClientId client) {
+  return map::number_of(map, {map.cluster.id, client}) == 0 ||
+         (map::is_host(client) && !map.client_hosts.contains(client) &&
+          !map.services.contains(map.service_of(client)));
+}
+
 std::string keys_of_guests(const map::Map& map, const GuestNumbers& numbers) {
   Json json;
   json.begin_array();
   for (const auto& [client, number] : numbers) {
     json.begin_object().put_number("client", client);
-    json.put_boolean("removed", map::number_of(map, {map.cluster.id, client}) == 0);
+    json.put_boolean("removed", is_removed(map, client));
     const auto row = map.node_keys.find(map.service_of(client).node);
     if (row != map.node_keys.end())
       json.put("key", row->second.key).put("next", row->second.next_key);

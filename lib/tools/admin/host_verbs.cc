@@ -95,8 +95,15 @@ int remove_client_host(Remote& remote, const HostValues& values) {
           Error(Code::refused,
                 fmt::format("host {} has volumes attached; detach them first, or use --force",
                             values.host)));
+    const bool uses_others = row.ok() && (*row)["usesOtherMembers"].boolean_or_false();
+    if (uses_others && !values.force)
+      return remote.failed(
+          Error(Code::refused, fmt::format("host {} may have volumes of other members attached; "
+                                           "detach them and wait 10 minutes, or use --force",
+                                           values.host)));
     return remote.told(
-        row, fmt::format("host {} would be removed, with {} attachments", values.host, attached));
+        row, fmt::format("host {} would be removed, with {} attachments{}", values.host, attached,
+                         uses_others ? " here and all those in other members" : ""));
   }
   api::Json json;
   return remote.change(call_on_host("SpHostRemove", values),
