@@ -88,7 +88,8 @@ Result<Ledger> ledger_of(const care::Tags& pairs, const std::string& plan) {
                   .work_term = heard["workTerm"].integer_or_zero(),
                   .phase = phase_of(heard["phase"]),
                   .sum = heard["sum"].text_or_empty(),
-                  .witnesses = set_of_texts(heard["witnesses"])};
+                  .witnesses = set_of_texts(heard["witnesses"]),
+                  .is_unconfirmed = heard["unconfirmed"].boolean_or_false()};
   if (!heard["members"].is_null()) ledger.heard.members = set_of_texts(heard["members"]);
   const auto& sites = ledger.plan.sites;
   if (std::ranges::count(sites, ledger.term.site) + std::ranges::count(sites, ledger.work.here) ==
@@ -122,6 +123,7 @@ std::pair<std::string, std::string> heard_pair(const Ledger& ledger) {
   json.put("phase", phase_text(heard.phase)).put("sum", heard.sum);
   if (heard.members) put_set(json, "members", *heard.members);
   put_set(json, "witnesses", heard.witnesses);
+  if (heard.is_unconfirmed) json.put_boolean("unconfirmed", true);
   return {"heard." + ledger.plan.name, json.end_object().take()};
 }
 

@@ -47,6 +47,9 @@ struct Heard {
       members;  // the entities that it runs, or has just handed over
   // Processes of this cluster that ran then. While one of them lives the cluster has not been down.
   std::set<std::string> witnesses;
+  // The last talk was with a member of that site that lacks the plan. The rest is of an earlier
+  // one.
+  bool is_unconfirmed = false;
 };
 
 struct Ledger {

@@ -64,6 +64,7 @@ std::string words_in(const Book& book, const Members& members) {
 struct Hearing {
   Home& home;
   std::string site;
+  bool is_system;  // several clusters speak as that site, each of its own plans
   api::Value words;
   std::set<std::string> witnesses;
   Gives<Book> give;
@@ -75,7 +76,11 @@ void write_down(const std::shared_ptr<Hearing>& hearing, int tries) {
     if (!book.ok()) return hearing->give(std::move(book));
     Pairs changes;
     for (Ledger& ledger : book->ledgers) {
-      take_word(ledger, hearing->words["plans"][ledger.plan.name], hearing->witnesses);
+      const api::Value& word = hearing->words["plans"][ledger.plan.name];
+      if (word.is_null() && hearing->is_system)
+        ledger.heard.is_unconfirmed = true;
+      else
+        take_word(ledger, word, hearing->witnesses);
       for (const auto& pair : {term_pair(ledger), heard_pair(ledger)})
         if (book->pairs[pair.first] != pair.second) changes.insert(pair);
     }
@@ -92,8 +97,9 @@ void write_down(const std::shared_ptr<Hearing>& hearing, int tries) {
   });
 }
 
-void hear(Home& home, const std::string& site, const api::Value& words, const Gives<Book>& give) {
-  const auto hearing = std::make_shared<Hearing>(Hearing{home, site, words, {}, give});
+void hear(Home& home, const api::Site& site, const api::Value& words, const Gives<Book>& give) {
+  const auto hearing =
+      std::make_shared<Hearing>(Hearing{home, site.name, !site.members.empty(), words, {}, give});
   home.get("ServicesList", [hearing](const Result<api::Value>& services) {
     if (!services.ok()) return hearing->give(services.error());
     hearing->witnesses = witnesses_of(*services);
@@ -117,13 +123,13 @@ Superseded superseded_in(const Book& book, const Members& members) {
 
 void talk_of_terms(Caller& caller, Gives<Superseded> done) {
   const auto ask = [&caller, done](const Book& book, const Members& members) {
-    caller.link().ask(words_in(book, members), [&caller, members,
-                                                done](const Result<api::Value>& words) {
-      if (!words.ok()) return done(words.error());
-      hear(caller.home(), caller.site().name, *words, [members, done](const Result<Book>& after) {
-        after.ok() ? done(superseded_in(*after, members)) : done(after.error());
-      });
-    });
+    caller.link().ask(
+        words_in(book, members), [&caller, members, done](const Result<api::Value>& words) {
+          if (!words.ok()) return done(words.error());
+          hear(caller.home(), caller.site(), *words, [members, done](const Result<Book>& after) {
+            after.ok() ? done(superseded_in(*after, members)) : done(after.error());
+          });
+        });
   };
   read_book(caller.home(), caller.site().name, [&caller, ask, done](const Result<Book>& book) {
     if (!book.ok()) return done(book.error());
@@ -134,7 +140,7 @@ void talk_of_terms(Caller& caller, Gives<Superseded> done) {
   });
 }
 
-void answer_terms(Home& home, const std::string& site, const api::Value& question,
+void answer_terms(Home& home, const api::Site& site, const api::Value& question,
                   Gives<std::string> answer) {
   hear(home, site, question, [&home, answer](const Result<Book>& book) {
     if (!book.ok()) return answer(book.error());

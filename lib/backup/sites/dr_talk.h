@@ -13,7 +13,7 @@ using Superseded = std::map<std::string, std::string>;
 // Says nothing to a site with which there is no plan.
 void talk_of_terms(Caller& caller, Gives<Superseded> done);
 // `question`: what talk_of_terms() asks. Gives the answer.
-void answer_terms(Home& home, const std::string& site, const api::Value& question,
+void answer_terms(Home& home, const api::Site& site, const api::Value& question,
                   Gives<std::string> answer);
 
 }  // namespace sp::sites

@@ -122,7 +122,7 @@ void Server::welcome(const Question& question, const care::Config& config) {
 }
 
 Status Server::terms(const Question& question) {
-  answer_terms(home_, site_.name, question.json,
+  answer_terms(home_, site_, question.json,
                life_.guard([this, number = question.number](const Result<std::string>& words) {
                  reply(number, words);
                }));

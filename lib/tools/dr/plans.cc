@@ -87,7 +87,10 @@ Status check_not_replaced(Site& site, const Values& v) {
     asked = site.call_peer();
   }
   SP_CHECK(check_may_run(site));
-  if (asked.ok()) return {};
+  if (asked.ok() && !ledger.heard.is_unconfirmed) return {};
+  if (asked.ok())
+    asked = Error(Code::unreachable, fmt::format("the member of {} that answers lacks plan {}",
+                                                 ledger.peer(), site.name()));
   SP_TRY(const bool stayed_up, v.alone ? Result(true) : has_stayed_up(site));
   if (!stayed_up)
     return Error(
