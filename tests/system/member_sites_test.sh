@@ -89,6 +89,15 @@ printf '%b' "$plan" | at 0 sp-dr set shop - >/dev/null
 printf '%b' "$plan" | refused 5 "member 'demo' has a plan shop" at 1 sp-dr set shop -
 printf '%b' "$plan" | at 2 sp-dr set shop - >/dev/null
 
+echo "== a member without the plan does not speak for it"
+heard() { at 2 sp-kv list dr --json | jq -c '(.pairs // .)["heard.shop"] | fromjson | [.members, .unconfirmed]'; }
+for member in 1 2; do printf '%b' "${plan//shop/mail}" | at $member sp-dr set mail - >/dev/null; done
+send 0 >/dev/null
+same "$(heard)" '[[],null]'
+send 1 >/dev/null
+same "$(heard)" '[[],true]'
+for member in 1 2; do at $member sp-dr remove mail --yes >/dev/null; done
+
 echo "== a switch does not leave half of a machine in another member"
 for member in 0 1; do
   at $member sp-volume create half$member --size 4M --template demo --tag vmid=5 --tag app=shop --tag vc-policy=gold >/dev/null
@@ -133,6 +142,12 @@ at 0 sp-volume create image --size 4M --template demo --tag vmid=6 >/dev/null
 at 0 sp-snap create image@golden >/dev/null
 at 0 sp-snap clone image@golden thin >/dev/null
 at 0 sp-volume create other --size 4M --template demo --tag vmid=6 >/dev/null
+# The snapshot of a deleted volume goes along with its recovery point.
+for name in first second; do
+  at 0 sp-volume create $name --size 4M --template demo --tag vmid=3 --tag vc-policy=gold >/dev/null
+done
+take 0 vmid=3
+at 0 sp-volume delete second second >/dev/null
 refused 4 "the move of image, other waits until clones have left" at 0 sp-system drain demo
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
 same "$(at 0 sp-volume list --json | jq -r '.[] | select(.member == "demo") | .name' | sort | xargs)" "image other"
@@ -144,6 +159,13 @@ at 0 sp-volume --in demo create copy --size 4M --template demo >/dev/null
 at 0 sp-snap create copy@received --tag sp-from=rome >/dev/null
 at 0 sp-volume delete copy copy >/dev/null
 refused 5 "was received from site 'rome'" at 0 sp-system drain demo
+at 0 sp-snap delete copy@received --yes >/dev/null
+
+echo "== a drain stops when an answer is lost"
+at 0 sp-volume --in demo create stuck --size 4M --template demo >/dev/null
+cluster 0 stop 1 --only serve >/dev/null
+refused 6 "the move of stuck may have begun" at 0 sp-system drain demo --timeout 1s
+cluster 0 start 1 >/dev/null
 
 echo "== the page opens another member"
 start_browser

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "cluster/map/replica.h"
@@ -12,6 +13,10 @@
 namespace sp::cli {
 
 namespace {
+
+constexpr char entity_tag[] = "vc-entity";
+// Each of these has waited for the whole timeout, and so would all the others.
+constexpr int silent_failures_max = 3;
 
 class Drain {
  public:
@@ -34,9 +39,15 @@ class Drain {
       if (!handled_.contains(row["name"].text_or_empty())) items.push_back({&row, false});
     }
     // The others go along with their volumes, and replicas are deleted with their last clones.
+    std::set<std::string> machines;  // that have a volume in a recovery point, by its label
+    for (const api::Value& row : snapshots.elements())
+      if (families.contains(row["onVolume"].text_or_empty()))
+        machines.insert(row["tags"][entity_tag].text_or_empty());
+    machines.erase("");
     for (const api::Value& row : snapshots.elements())
       if (row["tags"][map::replica_tag].is_null() &&
-          !families.contains(row["onVolume"].text_or_empty()))
+          !families.contains(row["onVolume"].text_or_empty()) &&
+          !machines.contains(row["tags"][entity_tag].text_or_empty()))
         items.push_back({&row, true});
     SP_CHECK(send_clones_first(std::move(items)));
     if (handled_.empty()) fmt::print("'{}' has no volumes and no snapshots\n", values_.name);
@@ -172,12 +183,16 @@ class Drain {
                         json.end_object().take());
   }
 
+  static bool may_pass(const Error& error) {
+    return error.code() == Code::transient || error.code() == Code::unreachable;
+  }
+
   // Fails only if no further request can succeed.
   Status send(const api::Value& row, bool is_snapshot) {
     const std::string name = row["name"].text_or_empty();
     handled_.insert(name);
     std::ranges::stable_sort(destinations_, std::greater(), &Destination::free_bytes);
-    std::string why;
+    std::optional<Error> why;
     for (Destination& destination : destinations_) {
       const auto begun =
           ask(row["globalId"].text_or_empty(), is_snapshot, destination.name, values_.dry_run);
@@ -192,13 +207,21 @@ class Drain {
         }
         fmt::print("{} {} to '{}'\n", values_.dry_run ? "would do: move" : "moving", names,
                    destination.name);
+        silent_failures_ = 0;
         return {};
       }
       if (begun.error().code() == Code::not_found) return {};
       if (begun.error().code() == Code::not_authorised) return begun.error();
-      if (why.empty()) why = begun.error().message();
+      if (begun.error().code() == Code::timed_out)
+        return Error(begun.error()).with("the move of " + name + " may have begun");
+      if (!why || (may_pass(begun.error()) && !may_pass(*why))) why = begun.error();
     }
-    code_ = remote_.failed(Error(Code::refused, fmt::format("{} stays: {}", name, why)));
+    const Error stays(why && may_pass(*why) ? why->code() : Code::refused,
+                      fmt::format("{} stays: {}", name, why ? why->message() : ""));
+    if (may_pass(stays) && ++silent_failures_ == silent_failures_max)
+      return Error(stays).with("the drain stops");
+    const int code = remote_.failed(stays);
+    if (code_ == exit_done || !may_pass(stays)) code_ = code;
     return {};
   }
 
@@ -208,7 +231,7 @@ class Drain {
   std::set<std::string> handled_;
   std::set<std::string> leaving_;  // of these: they move, or wait for their clones
   std::map<std::string, std::set<std::string>> clones_;
-  int code_ = exit_done;
+  int code_ = exit_done, silent_failures_ = 0;
 };
 
 }  // namespace
