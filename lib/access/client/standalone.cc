@@ -38,6 +38,7 @@ class Session {
     member.beacons = options_.beacons;
     // No volume has a longer name, and the request would not be valid with it.
     member.part = wire::MapPart{options_.volume.substr(0, limits::name_bytes_max)};
+    start_id_ = member.self.start_id;
     member.registration.id = member.self.service;
     member.registration.start_id = member.self.start_id;
     member.registration.version = SP_VERSION;
@@ -101,6 +102,8 @@ class Session {
     if (gives_back()) return;
     const map::Volume* row = map.find_volume(options_.volume);
     if (row == nullptr) {
+      // A beacon that lags may still show a predecessor with this number, and not yet the volume.
+      if (self->second.start_id != start_id_) return;
       finish(Error(Code::not_found,
                    fmt::format("no volume '{}': see sp-volume list", options_.volume)));
       return;
@@ -208,6 +211,7 @@ class Session {
   Callback<void(Status)> attached_, detached_;
   Status outcome_;
   ClientId client_ = 0;
+  uint64_t start_id_ = 0;
   VolumeId volume_id_ = 0;
   uint32_t generation_ = 0;
   std::set<uint32_t> given_back_;  // generations

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "sim/workload/visitor.h"
 #include "stage.h"
 
 namespace sp::sim {
@@ -23,6 +24,27 @@ Management::Answer call(Cluster& cluster, Management::Call call, uint32_t tries 
   cluster.management.call(std::move(call), tries, [&](const auto& given) { answer = given; });
   REQUIRE(cluster.world.run_until([&] { return answer.has_value(); }, 120s));
   return *answer;
+}
+
+TEST_CASE("a new volume is not missing for a client whose beacon lags") {
+  Cluster cluster(1, setup_of(1));
+  REQUIRE_EQ(cluster.start(), "");
+  const auto create = [&cluster](const std::string& name) {
+    const std::string json = R"({"template":"work","size":4096,"name":")" + name + R"("})";
+    REQUIRE(call(cluster, Management::post("VolumeCreate", json)).ok());
+  };
+  Visitor visitor(cluster, 0, [&cluster](const auto& reached, io::Duration limit) {
+    return cluster.world.run_until(reached, limit);
+  });
+  create("first");
+  REQUIRE(visitor.attach("first", map::Rights::read_only).ok());
+  REQUIRE(visitor.detach().ok());
+  // The beacon of the client still shows the first process when the second one starts.
+  cluster.world.net().clog(cluster.leader()->ip, cluster.node(cluster.clients.front().node).ip,
+                           200ms);
+  create("second");
+  const Status attached = visitor.attach("second", map::Rights::read_only);
+  CHECK_EQ(attached.ok() ? "" : attached.error().message(), "");
 }
 
 TEST_CASE("a management service may be ended while its requests wait for agreement") {
