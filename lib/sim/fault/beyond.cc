@@ -142,7 +142,9 @@ std::string Beyond::give_up() {
   if (auto wrong = read_back(false, gone, false); !wrong.empty()) return wrong;
   // Written anew they are whole.
   if (auto wrong = read_back(false, gone, true); !wrong.empty()) return wrong;
-  return read_back(false, {}, false);
+  // Those of a set that lacks a disk just now were not written, and are still damaged.
+  const std::set<BlockKey> unwritten = awaited_;
+  return read_back(false, unwritten, false);
 }
 
 const map::DiskSet& Beyond::set_of(BlockKey block) const {
