@@ -94,6 +94,10 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.log_entries_kept = knobs.number(Knob::log_entries);
   setup.database = knobs[Knob::database] != 0;
   if (knobs[Knob::tuning] != 0) setup.tuning = small_tuning(options.seed);
+  // Here writes wait for each recovery. Block by block, and with the delays that are injected, it
+  // takes longer than a volume may stand still.
+  if (setup.copies > 1 && setup.min_copies == setup.copies)
+    setup.tuning.serve.recovery_blocks = serve::Tuning().recovery_blocks;
   setup.coding = knobs.number(Knob::coding);
   if (setup.coding != 0) {
     tune_coding(options.seed, setup.tuning.serve);
