@@ -50,10 +50,16 @@ Status Family::prepare() {
   const map::Template first = map().templates.begin()->second;
   for (const char* const name : family_templates) {
     // With one copy enough, they can be written whichever disks are left.
-    SP_CHECK(caller_.post("VolumeTemplateCreate",
-                          fmt::format(R"({{"name":"{}","placeAll":"{}","replication":{},)"
-                                      R"("minCopies":1,"diskSets":4}})",
-                                      name, first.place_all, first.copies)));
+    const std::string json = fmt::format(R"({{"name":"{}","placeAll":"{}","replication":{},)"
+                                         R"("minCopies":1,"diskSets":4}})",
+                                         name, first.place_all, first.copies);
+    Status made = caller_.post("VolumeTemplateCreate", json);
+    // A fault of a beacon's log waits for the next entry, which may be this first change.
+    if (!made.ok() && made.error().code() == Code::timed_out && name == family_templates.front()) {
+      SP_CHECK(caller_.wait(std::chrono::seconds(10)));
+      made = map().templates.contains(name) ? Status() : caller_.post("VolumeTemplateCreate", json);
+    }
+    SP_CHECK(made);
     SP_CHECK(make_volume(name));
   }
   for (uint32_t i = 0; i < steps_before_loss; ++i) SP_CHECK(step());
