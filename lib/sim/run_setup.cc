@@ -21,6 +21,15 @@ uint64_t older_nodes(uint64_t seed, uint32_t how) {
   return how == 0 ? 0 : how == 1 ? some : UINT64_MAX;
 }
 
+// Where all copies must act, writes wait for each recovery. Block by block, and with the delays
+// that are injected, it would take longer than a volume may stand still.
+Tuning tuning_for(const ClusterSetup& setup, uint64_t seed) {
+  Tuning tuning = small_tuning(seed);
+  if (setup.copies > 1 && setup.min_copies == setup.copies)
+    tuning.serve.recovery_blocks = serve::Tuning().recovery_blocks;
+  return tuning;
+}
+
 }  // namespace
 
 bool is_beyond(const Knobs& knobs) {
@@ -93,11 +102,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.loads_in_history = knobs[Knob::registers] != 0;
   setup.log_entries_kept = knobs.number(Knob::log_entries);
   setup.database = knobs[Knob::database] != 0;
-  if (knobs[Knob::tuning] != 0) setup.tuning = small_tuning(options.seed);
-  // Here writes wait for each recovery. Block by block, and with the delays that are injected, it
-  // takes longer than a volume may stand still.
-  if (setup.copies > 1 && setup.min_copies == setup.copies)
-    setup.tuning.serve.recovery_blocks = serve::Tuning().recovery_blocks;
+  if (knobs[Knob::tuning] != 0) setup.tuning = tuning_for(setup, options.seed);
   setup.coding = knobs.number(Knob::coding);
   if (setup.coding != 0) {
     tune_coding(options.seed, setup.tuning.serve);
