@@ -67,6 +67,9 @@ volume("departed", TWO[:360], tags={"(tenant)": "seller"})
 volume("departed", TWO[360:720], tags={"(tenant)": "seller"}, cluster="second")
 volume("departed", TWO[720:1380], tags={"(tenant)": "buyer"}, cluster="second")
 writes("departed", {minute: (DAY, minute - DAY) for minute in TWO[:1000]})
+# A volume of the second member is here for one hour, under another name and template.
+volume("back", [*TWO[:60], *TWO[120:180]], name="home", cluster="second")
+volume("back", TWO[60:120], name="away", template="visited")
 # A volume that has moved here is deleted. Its snapshots then name the id that it would have had here.
 AFTER = [minute for minute in SEEN if minute >= 600]
 kept = {"kind": "snapshot", "tags": {"tenant": "former"}}

@@ -84,6 +84,7 @@ sed 's/"test"/"second"/; s/aa"$/bb"/' "$SP_CONFIG" >"$dir/second.toml"
 exits 0 sp-usage --day "$month-02" --json --with "$dir/second.toml"
 holds '.cluster == "test, second" and .space_minutes == 1380 and .operations_minutes == 1439 and .silent_minutes == {"second/1": 1}'
 holds 'row(.id == "arrived") | .volume == "arrived" and .provisioned_gib_hours == 6 * 2 + 18 * 4 and .provisioned_peak_bytes == (4 | gib)'
+holds 'row(.id == "back") | .volume == "home" and .template == "fast" and .stored_gib_hours == 3'
 holds 'row(.id == "steady").stored_mean_bytes == (2 | gib)'
 exits 0 sp-usage tenants --day "$month-02" --json --with "$dir/second.toml"
 holds 'row(.tenant == "seller").write_ops == 719 and row(.tenant == "buyer").write_ops == 280'

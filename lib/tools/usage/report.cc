@@ -218,6 +218,7 @@ class Bookkeeper {
     const std::string* last_key = nullptr;
     const Labels* last_labels = nullptr;
     Account* account = nullptr;
+    int64_t last_as_volume = day_.begin - 1;
     for (int64_t minute = day_.begin; minute < day_.end; ++minute) {
       const Timeline::Minute& seen = own.at(minute);
       if (seen.labels == nullptr || !told_[index(minute)]) continue;
@@ -230,12 +231,15 @@ class Bookkeeper {
         last_key = &key;
         last_labels = seen.labels;
       }
-      if (!seen.labels->is_snapshot) account->named_at = std::max(account->named_at, minute);
+      if (!seen.labels->is_snapshot) last_as_volume = minute;
       const auto at = static_cast<size_t>(minute - day_.begin);
       account->add(seen.labels->is_snapshot ? in_snapshots : stored, at, seen.stored);
       if (!seen.labels->is_snapshot) account->add(provisioned, at, seen.provisioned);
       account->row.minutes_in_gaps += gaps_around(minute, carried.gaps_counted_to);
     }
+    // The volume may have been in another source in between, and have come back with these labels.
+    if (account != nullptr && last_as_volume >= day_.begin)
+      name(*account, *own.at(last_as_volume).labels, true, last_as_volume);
   }
 
   // Minutes of the gaps that touch this one, and that were not counted before.
