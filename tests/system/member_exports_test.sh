@@ -58,6 +58,7 @@ same "$(export_field member) $(export_field uuid) $(share_field member)" "m1 $uu
 refused 5 "by member 'demo'" at 0 sp-volume delete data data
 refused 5 "detach or move them first" at 0 sp-system leave m1
 [[ $(at 0 sp-system drain demo) == *"the share of home stays in 'demo'"* ]] || fail "drain does not name the share"
+same "$(at 0 sp-system drain demo --json | jq -c '[.moves, .shares]')" '[[],["home"]]'
 at 0 sp-volume resize home 640M >/dev/null
 wait_for '[ "$(nfs facts kept | cut -d" " -f4)" -gt 500000000 ]'
 

@@ -148,6 +148,9 @@ for name in first second; do
 done
 take 0 vmid=3
 at 0 sp-volume delete second second >/dev/null
+plan=$(at 0 sp-system drain demo --dry-run --json 2>/dev/null) || same $? 4
+same "$(jq -r '.moves[] | select(.names == ["thin"]) | .to' <<<"$plan")" m1
+same "$(jq -r '.dryRun, .complete, .staying[].names[]' <<<"$plan" | xargs)" "true true image other"
 refused 4 "the move of image, other waits until clones have left" at 0 sp-system drain demo
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
 same "$(at 0 sp-volume list --json | jq -r '.[] | select(.member == "demo") | .name' | sort | xargs)" "image other"

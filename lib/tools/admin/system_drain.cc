@@ -50,13 +50,33 @@ class Drain {
           !machines.contains(row["tags"][entity_tag].text_or_empty()))
         items.push_back({&row, true});
     SP_CHECK(send_clones_first(std::move(items)));
-    if (handled_.empty()) fmt::print("'{}' has no volumes and no snapshots\n", values_.name);
-    SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport"));
-    SP_CHECK(name_what_stays("SpSharesList", "share", "sp-share delete"));
+    if (handled_.empty()) say(fmt::format("'{}' has no volumes and no snapshots", values_.name));
+    SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport", exports_));
+    SP_CHECK(name_what_stays("SpSharesList", "share", "sp-share delete", shares_));
     return code_;
   }
 
+  // A drain that has stopped still tells which moves it has begun.
+  void print_json(bool is_complete) const {
+    if (!is_complete && moves_.empty()) return;
+    api::Json json;
+    json.begin_object().put_boolean("dryRun", values_.dry_run);
+    json.put_boolean("complete", is_complete);
+    put_outcomes(json.key("moves"), moves_, "to");
+    put_outcomes(json.key("staying"), staying_, "reason");
+    put_names(json.key("exports"), exports_);
+    put_names(json.key("shares"), shares_);
+    fmt::print("{}\n", json.end_object().take());
+  }
+
  private:
+  using Names = std::vector<std::string>;
+
+  struct Outcome {
+    Names names;
+    std::string text;  // where they go, or why they stay
+  };
+
   struct Destination {
     std::string name;
     int64_t free_bytes = 0;  // less what this drain has sent there
@@ -68,6 +88,25 @@ class Drain {
     std::set<std::string> clones{};    // that stand on it or on its machine, and are not of that
     std::set<std::string> together{};  // what moves with it, and itself
   };
+
+  static void put_names(api::Json& json, const Names& names) {
+    json.begin_array();
+    for (const std::string& name : names) json.text(name);
+    json.end_array();
+  }
+
+  static void put_outcomes(api::Json& json, const std::vector<Outcome>& all, const char* text_key) {
+    json.begin_array();
+    for (const Outcome& outcome : all) {
+      put_names(json.begin_object().key("names"), outcome.names);
+      json.put(text_key, outcome.text).end_object();
+    }
+    json.end_array();
+  }
+
+  void say(const std::string& line) const {
+    if (remote_.output.format != Format::json) fmt::print("{}\n", line);
+  }
 
   Status find_destinations() {
     SP_TRY(const api::Value system, remote_.get("SpSystem"));
@@ -141,10 +180,11 @@ class Drain {
     if (std::ranges::none_of(item.clones, is_leaving)) return send(*item.row, item.is_snapshot);
     handled_.insert(item.together.begin(), item.together.end());
     leaving_.insert(item.together.begin(), item.together.end());
-    const int code = remote_.failed(
-        Error(Code::transient,
-              fmt::format("the move of {} waits until clones have left: then drain again",
-                          fmt::join(item.together, ", "))));
+    const Error waits(Code::transient,
+                      fmt::format("the move of {} waits until clones have left: then drain again",
+                                  fmt::join(item.together, ", ")));
+    staying_.push_back({Names(item.together.begin(), item.together.end()), waits.message()});
+    const int code = remote_.failed(waits);
     if (code_ == exit_done) code_ = code;
     return {};
   }
@@ -163,13 +203,15 @@ class Drain {
   }
 
   // Their hosts know the portals of this member.
-  Status name_what_stays(const char* call, const char* kind, const char* command) {
+  Status name_what_stays(const char* call, const char* kind, const char* command, Names& volumes) {
     SP_TRY(const api::Value rows, remote_.get(call));
-    for (const api::Value& row : rows.elements())
-      fmt::print(
+    for (const api::Value& row : rows.elements()) {
+      volumes.push_back(row["volume"].text_or_empty());
+      say(fmt::format(
           "the {} of {} stays in '{}': before that member leaves, end it ({}) and create it in the "
-          "volume's member\n",
-          kind, row["volume"].text_or_empty(), values_.name, command);
+          "volume's member",
+          kind, volumes.back(), values_.name, command));
+    }
     return {};
   }
 
@@ -199,14 +241,15 @@ class Drain {
       if (begun.ok()) {
         constexpr int64_t copies = 3;
         destination.free_bytes -= (*begun)["bytes"].integer_or_zero() * copies;
-        std::string names = name;
+        Names names{name};
         leaving_.insert(name);
         for (const api::Value& other : (*begun)["volumes"].elements()) {
           leaving_.insert(other.text_or_empty());
-          if (handled_.insert(other.text_or_empty()).second) names += ", " + other.text_or_empty();
+          if (handled_.insert(other.text_or_empty()).second) names.push_back(other.text_or_empty());
         }
-        fmt::print("{} {} to '{}'\n", values_.dry_run ? "would do: move" : "moving", names,
-                   destination.name);
+        say(fmt::format("{} {} to '{}'", values_.dry_run ? "would do: move" : "moving",
+                        fmt::join(names, ", "), destination.name));
+        moves_.push_back({std::move(names), destination.name});
         silent_failures_ = 0;
         return {};
       }
@@ -218,6 +261,7 @@ class Drain {
     }
     const Error stays(why && may_pass(*why) ? why->code() : Code::refused,
                       fmt::format("{} stays: {}", name, why ? why->message() : ""));
+    staying_.push_back({Names{name}, stays.message()});
     if (may_pass(stays) && ++silent_failures_ == silent_failures_max)
       return Error(stays).with("the drain stops");
     const int code = remote_.failed(stays);
@@ -231,13 +275,17 @@ class Drain {
   std::set<std::string> handled_;
   std::set<std::string> leaving_;  // of these: they move, or wait for their clones
   std::map<std::string, std::set<std::string>> clones_;
+  std::vector<Outcome> moves_, staying_;
+  Names exports_, shares_;  // by their volumes
   int code_ = exit_done, silent_failures_ = 0;
 };
 
 }  // namespace
 
 int drain_member(Remote& remote, const SystemValues& values) {
-  const Result<int> code = Drain(remote, values).run();
+  Drain drain(remote, values);
+  const Result<int> code = drain.run();
+  if (remote.output.format == Format::json) drain.print_json(code.ok());
   return code.ok() ? *code : remote.failed(code.error());
 }
 
