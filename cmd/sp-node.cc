@@ -19,7 +19,7 @@ namespace {
 
 struct Values {
   std::string node, name, address, fault_set, voting, level;
-  bool no_vote = false;
+  bool no_vote = false, force = false;
   cli::Confirmation confirmation;
 
   std::string call(const char* name_of_call) const {
@@ -33,6 +33,12 @@ int add_node(cli::Remote& remote, const Values& v) {
   json.put("name", v.name).put("address", v.address).put("faultSet", v.fault_set);
   json.put_boolean("voting", !v.no_vote).end_object();
   return remote.change("SpNodeAdd", json.take(), fmt::format("node {} added", v.node));
+}
+
+int remove_node(cli::Remote& remote, const Values& v) {
+  const std::string call = v.call("SpNodeRemove"), done = fmt::format("node {} removed", v.node);
+  if (v.force && !v.confirmation.dry_run) return remote.change(call, R"({"force":true})", done);
+  return remote.destroy(v.confirmation, "SpNodesList", call, done);
 }
 
 int set_voting(cli::Remote& remote, const Values& v) {
@@ -77,12 +83,10 @@ int main(int argc, char** argv) {
   adding.check([&] { return is_number("NODE", v.node, limits::nodes_max); });
   adding.run([&] { return add_node(remote, v); });
   auto& removing = options.verb("remove", "Remove a node from the cluster permanently.");
-  removing.argument("NODE", v.node, "Number or name of the node.");
+  removing.argument("NODE", v.node, "Number or name of the node.")
+      .flag("--force", v.force, "Remove it even if it may use volumes of other members.");
   v.confirmation.add(removing, v.node);
-  removing.run([&] {
-    return remote.destroy(v.confirmation, "SpNodesList", v.call("SpNodeRemove"),
-                          fmt::format("node {} removed", v.node));
-  });
+  removing.run([&] { return remove_node(remote, v); });
   auto& voting = options.verb("voting", "Set whether a node has a vote in the quorum.");
   voting.argument("NODE", v.node, "Number or name of the node.")
       .argument("VOTING", v.voting, "yes or no.");

@@ -98,7 +98,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-node list") printf '%s\n' --help ;;
     "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote ;;
-    "sp-node remove") printf '%s\n' --dry-run --help --yes ;;
+    "sp-node remove") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-node voting") printf '%s\n' --help ;;
     "sp-node raise-level") printf '%s\n' --help ;;
     "sp-node check-stop") printf '%s\n' --help ;;

@@ -281,4 +281,14 @@ SystemClient system_client(const Map& map, ClientId number) {
   return {row->second.home, row->second.home_client};
 }
 
+bool visits_others(const Map& map, ClientId client) {
+  const auto visit = map.visits.lower_bound({client, 0});
+  return visit != map.visits.end() && visit->first.first == client;
+}
+
+bool uses_other_members(const Map& map, ClientId client) {
+  const auto is_its = [client](const auto& forward) { return forward.second.client == client; };
+  return visits_others(map, client) || std::ranges::any_of(map.forwards, is_its);
+}
+
 }  // namespace sp::map

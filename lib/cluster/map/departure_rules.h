@@ -45,4 +45,9 @@ std::string obstacle_of(const Map& map, VolumeId volume);
 ClientId number_of(const Map& map, const SystemClient& client);
 SystemClient system_client(const Map& map, ClientId number);
 
+// Whether this client of the cluster is a guest of another member (map/guest.h).
+bool visits_others(const Map& map, ClientId client);
+// Whether it may have volumes of other members attached: as a guest, or after a hand-over.
+bool uses_other_members(const Map& map, ClientId client);
+
 }  // namespace sp::map

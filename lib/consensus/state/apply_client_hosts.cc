@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/system_ties.h"
 #include "consensus/state/tenants.h"
@@ -26,13 +27,9 @@ std::string printable_host_text(const std::string& given) {
 }
 
 // Another member may still have volumes attached to a host that was removed here.
-bool visits_others(const map::Map& map, NodeId number) {
-  const auto visit = map.visits.lower_bound({number, 0});
-  return visit != map.visits.end() && visit->first.first == number;
-}
-
 bool is_free_for_host(const Draft& draft, NodeId number) {
-  return draft.find<map::ClientHost>(number) == nullptr && !visits_others(draft.map(), number) &&
+  return draft.find<map::ClientHost>(number) == nullptr &&
+         !map::visits_others(draft.map(), number) &&
          draft.find<map::Service>(service_of_client(number)) == nullptr &&
          draft.attachments_at(number).empty();
 }
@@ -92,14 +89,14 @@ Status apply_one(Draft& draft, const map::RemoveHost& command) {
                              row->name,
                              attached.size() == 1 ? id_text(draft, attached.front().volume)
                                                   : fmt::format("{} volumes", attached.size())));
-  map::DropForwards forwards;
-  for (const auto& [key, forward] : draft.map().forwards)
-    if (forward.client == host) forwards.keys.push_back(key);
-  if ((!forwards.keys.empty() || visits_others(draft.map(), host)) && !command.force)
+  if (map::uses_other_members(draft.map(), host) && !command.force)
     return Error(Code::refused,
                  fmt::format("host '{}' may have volumes of other members attached; detach them "
                              "and wait 10 minutes, or use force",
                              row->name));
+  map::DropForwards forwards;
+  for (const auto& [key, forward] : draft.map().forwards)
+    if (forward.client == host) forwards.keys.push_back(key);
   SP_CHECK(apply_one(draft, forwards));
   for (const map::Attachment& attachment : attached)
     draft.erase<map::Attachment>({attachment.volume, host});

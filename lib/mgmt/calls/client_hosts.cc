@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/wire/trust_list.h"
 #include "mgmt/calls.h"
 #include "mgmt/calls/nodes.h"
@@ -39,11 +40,7 @@ void put_client_host(Json& json, const map::Map& map, const map::ClientHost& row
   is_running ? json.put_number("beacon", row.beacon) : json.key("beacon").null();
   json.put_number("attached", attached).put("version", has_run ? found->second.version : "");
   json.put("key", key_state(key_row)).put("fingerprint", key ? key->fingerprint() : "");
-  const auto visit = map.visits.lower_bound({row.id, 0});
-  const auto is_its = [&row](const auto& forward) { return forward.second.client == row.id; };
-  json.put_boolean("usesOtherMembers",
-                   (visit != map.visits.end() && visit->first.first == row.id) ||
-                       std::ranges::any_of(map.forwards, is_its));
+  json.put_boolean("usesOtherMembers", map::uses_other_members(map, row.id));
   json.end_object();
 }
 

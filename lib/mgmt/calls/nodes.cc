@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "api/findings.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/settings.h"
 #include "platform/base/client_id.h"
@@ -116,7 +117,15 @@ void node_remove(const ContextPtr& context) {
   const map::Node* node = node_named(*context, context->argument(0));
   if (node == nullptr) return;
   Fields fields(context->json());
+  const bool force = fields.boolean("force").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  // The state does not check this, because the released format of RemoveNode has no force. Only
+  // sp-block counts: another service takes over the work of a mover or a target service.
+  if (!force && map::uses_other_members(context->map(), client_of(node->id, 1)))
+    return context->fail(names::refused,
+                         fmt::format("node {} may have volumes of other members attached; detach "
+                                     "them and wait 10 minutes, or use force",
+                                     node->id));
   context->command_and_confirm(map::RemoveNode{node->id});
 }
 

@@ -350,4 +350,16 @@ TEST_CASE("malformed cards and member lists are refused") {
   CHECK(bench.try_to_agree(late).error().code() == Code::stale);
 }
 
+TEST_CASE("a node that may have volumes of other members attached is removed only by force") {
+  StateBench bench;
+  bench.agree(state::test::put_node(5));
+  bench.agree(state::test::put_node(6));
+  bench.member.row.visits[{5, 7}] = {5, 7, 1024, "a", "k"};
+  bench.member.row.forwards[{3, 6}].client = 6;
+  CHECK_EQ(bench.error("POST", "SpNodeRemove/5"), "operationRefused");
+  CHECK(mentions(bench.call("POST", "SpNodeRemove/6"), "volumes of other members"));
+  bench.post("SpNodeRemove/5", R"({"force":true})");
+  CHECK_FALSE(bench.member.row.nodes.contains(5));
+}
+
 }  // namespace sp::api::test
