@@ -30,6 +30,19 @@ bool are_of_one_point(const Pairs& a, const Pairs& b) {
          value_in(a, care::tag::slot) == value_in(b, care::tag::slot);
 }
 
+// Whether the snapshots agree and are all there, and no other point can be taken for this one.
+bool is_exact_point(const care::Point& point, const care::Series& series) {
+  const auto agrees = [&point](const care::Row& row) {
+    return row.tag(care::tag::of) == std::to_string(point.of) &&
+           row.tag(care::tag::policy) == point.policy;
+  };
+  const auto is_twin = [&point](const care::Point& other) {
+    return &other != &point && care::is_same(other, point);
+  };
+  return point.snapshots.size() == point.of && std::ranges::all_of(point.snapshots, agrees) &&
+         std::ranges::none_of(series, is_twin);
+}
+
 }  // namespace
 
 bool Server::is_damaged_base(const std::string& identity) {
@@ -134,28 +147,28 @@ void Server::mark_refused(const Quota::Stream& refused, const Done& done) {
 Status Server::check_point(const std::vector<Naming>& all) {
   const auto of_point = [](const Naming& naming) { return is_of_point(naming.landed.head.tags); };
   if (std::none_of(all.begin(), all.end(), of_point)) return {};
+  const Pairs& first = all.front().landed.head.tags;
   std::vector<care::Row> rows;
-  for (const map::Volume* row : home_.companions(all.front().landed.head.tags, site_.name))
+  for (const map::Volume* row : home_.companions(first, site_.name))
     rows.push_back(row_of(home_.map(), *row));
   constexpr uint64_t is_new = UINT64_MAX;
   for (const Naming& naming : all) {
     const Pairs& tags = naming.landed.head.tags;
+    if (!are_of_one_point(first, tags) ||
+        value_in(first, care::tag::time) != value_in(tags, care::tag::time))
+      continue;
     rows.push_back({.serial = is_new, .tags = {tags.begin(), tags.end()}});
     rows.back().tags[care::tag::from] = site_.name;
+    rows.back().tags[care::tag::origin] = naming.landed.head.snapshot;
   }
-  for (const auto& [id, series] : care::points_of(std::move(rows))) {
-    for (const care::Point& point : series) {
-      const auto& snapshots = point.snapshots;
-      const auto fresh = std::count_if(snapshots.begin(), snapshots.end(),
-                                       [](const care::Row& row) { return row.serial == is_new; });
-      const bool agree = std::all_of(snapshots.begin(), snapshots.end(), [&](const care::Row& row) {
-        return row.tag(care::tag::of) == std::to_string(point.of) &&
-               row.tag(care::tag::policy) == point.policy;
-      });
-      if (static_cast<size_t>(fresh) == all.size() && agree && snapshots.size() == point.of)
-        return {};
-    }
-  }
+  // A member that has got both parts of a machine sends their points of one second as one.
+  size_t fitting = 0;
+  for (const auto& [id, series] : care::points_of(std::move(rows)))
+    for (const care::Point& point : series)
+      if (is_exact_point(point, series))
+        fitting +=
+            static_cast<size_t>(std::ranges::count(point.snapshots, is_new, &care::Row::serial));
+  if (fitting == all.size()) return {};
   if (SP_PLANTED_BUG(sites_names_part_of_point)) return {};
   return Error(Code::refused, "these snapshots do not make one point whole");
 }

@@ -36,6 +36,14 @@ std::string site_of(const Row& snapshot) {
   return is_copy && !SP_PLANTED_BUG(care_counts_copies) ? site_of_copies : std::string(from);
 }
 
+// Of a copy: the id of the cluster that has taken the original, which is its identity without the
+// serial and the time. Two members of a system can take points with the same tags in one second.
+std::string cluster_of_origin(const Row& snapshot) {
+  std::string_view id = snapshot.tag(tag::origin);
+  id = id.substr(0, id.rfind('.'));
+  return std::string(id.substr(0, id.rfind('.')));
+}
+
 // A second snapshot with the tags of one of the point is somebody's own, and no part of it.
 void sort_snapshots(Point& point) {
   std::vector<Row>& rows = point.snapshots;
@@ -267,7 +275,7 @@ std::vector<VolumeGroup> groups_by_volumes(const std::vector<const Point*>& poin
 }
 
 Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {
-  std::map<SeriesId, std::map<std::pair<int64_t, std::string>, Point>> found;
+  std::map<SeriesId, std::map<std::tuple<int64_t, std::string, std::string>, Point>> found;
   for (Row& row : snapshots) {
     const std::string slot(row.tag(tag::slot));
     if (slot.empty() || row.tag(tag::entity).empty() || row.tag(tag::volume).empty()) continue;
@@ -276,7 +284,7 @@ Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {
     if (!time.ok() || !of.ok()) continue;
     const SeriesId id{entity_from_tag(row.tag(tag::entity)), site_of(row)};
     const auto time_s = static_cast<int64_t>(*time);
-    Point& point = found[id][{time_s, slot}];
+    Point& point = found[id][{time_s, slot, cluster_of_origin(row)}];
     if (point.snapshots.empty())
       point = {id.site, id.entity, slot, std::string(row.tag(tag::policy)), time_s};
     point.of = std::max(point.of, static_cast<uint32_t>(*of));

@@ -151,6 +151,7 @@ struct SeriesId {
 using Series = std::vector<Point>;
 using Points = std::map<SeriesId, Series>;
 
+// Copies of snapshots that different clusters have taken are never of one point.
 // Snapshots without the tags of a point are left out. `today`: the volumes that entities have.
 using VolumesByEntity = std::map<std::string, VolumeSet>;
 Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today = {});

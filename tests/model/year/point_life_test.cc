@@ -61,8 +61,9 @@ TEST_CASE("a half received volume that somebody has renamed is not used or delet
 
 TEST_CASE("a point that the site refuses to name does not hold up newer ones") {
   TwoSites sites("vmid=1");
-  sites.create(sites.berlin, "root", of_machine);
-  sites.create(sites.potsdam, "data", of_machine);
+  const std::string as_one_volume = std::string(of_machine) + R"(,"vc-id":"twin")";
+  sites.create(sites.berlin, "root", as_one_volume);
+  sites.create(sites.potsdam, "data", as_one_volume);
   REQUIRE(sites.take_points(sites.berlin) == sites.take_points(sites.potsdam));
   REQUIRE_EQ(trouble(sites.send(sites.berlin)), "");
   REQUIRE(fails_with(sites.send(sites.potsdam), "do not make one point whole"));

@@ -120,6 +120,33 @@ TEST_CASE("a snapshot that would spoil a point, or is half of one, gets no name"
   CHECK(rig.find("berlin:more") == nullptr);
 }
 
+TEST_CASE("points that two members take in the same second both get their names") {
+  Guarded rig("accept = gold\nmembers = second.b third.b");
+  const auto part = [&rig](const char* member, const char* volume, const char* slot) {
+    Head head = rig.head(fmt::format("{}-{}", volume, slot));
+    head.snapshot = fmt::format("{}.vv.{}", member, rig.heads);
+    head.tags = rig.find(rig.point)->tags;
+    head.tags[care::tag::volume] = volume;
+    head.tags[care::tag::slot] = slot;
+    return head;
+  };
+  CHECK_EQ(rig.bring(part("second.b", "x", "p1")), "ok");
+  const auto is_received = [](const map::Volume& row) {
+    return row.tags.contains(care::tag::from);
+  };
+  CHECK_EQ(points_in(rig.map(), is_received).size(), 2);
+  // It would be taken for the point that is here.
+  CHECK_EQ(rig.bring(part("third.b", "a", "p1")), as_word(Code::refused));
+
+  // Both parts have moved to one member, which names them together.
+  const Head one = part("second.b", "x", "p2"), other = part("third.b", "y", "p2");
+  REQUIRE_EQ(rig.stream(one), "ok");
+  REQUIRE_EQ(rig.stream(other), "ok");
+  const std::string both =
+      fmt::format(R"({{"verb":"name","snapshots":["{}","{}"]}})", one.snapshot, other.snapshot);
+  CHECK_EQ(rig.say(both), "ok");
+}
+
 TEST_CASE("a sender reaches nothing that is not shared with it") {
   Guarded rig;
   const std::string secret = rig.identity("secret");
