@@ -1,6 +1,7 @@
 #include "mgmt/target_steps.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "api/fields.h"
 #include "cluster/map/remote_export_rules.h"
@@ -139,12 +140,17 @@ Result<VolumeId> export_key_named(Context& context, const std::string& name) {
   const VolumeId key = here.ok() ? map::export_key(map, (*here)->id) : 0;
   if (map.exports.contains(key) || map.shares.contains(key)) return key;
   const auto id = parse_global_id(name);
+  VolumeId meant = 0;
   for (const auto& [other, row] : map.remote_exports) {
     const bool is_meant = id ? *id == map::GlobalId{row.born_in, row.born_as}
                              : !here.ok() && !name.empty() && row.name == name;
-    if (is_meant && row.serial == 0 && !row.is_ended && holds_export(map, context.caller(), other))
-      return other;
+    if (!is_meant || row.serial != 0 || row.is_ended || !holds_export(map, context.caller(), other))
+      continue;
+    if (std::exchange(meant, other) != 0)
+      return Error(Code::refused, "several exported volumes in other members are named '" + name +
+                                      "': use the id");
   }
+  if (meant != 0) return meant;
   if (!here.ok()) return here.error();
   return key;
 }

@@ -150,7 +150,8 @@ void put_exports(Json& json, const map::Map& map, const std::vector<VolumeId>& v
     json.put("protocol", protocol ? map::name_of(*protocol) : "");
     json.put("name", nvme ? map::subsystem_name(map, row.group) : row.name);
     json.put_number("number", nvme ? row.number : 0);
-    json.put("uuid", uuid_text(map::target_uuid(map.cluster.id, volume)));
+    const map::GlobalId born = map::born_of(map, volume);
+    json.put("uuid", uuid_text(map::target_uuid(born.cluster, born.serial)));
     json.key("hosts").begin_array();
     for (const uint32_t number : row.hosts) json.text(host_names[number]);
     json.end_array().put_boolean("allHosts", row.open).put_boolean("readOnly", row.read_only);

@@ -82,7 +82,7 @@ move_to m1
 
 echo "== a share that nobody serves does not shrink"
 cluster 0 stop all --only nfs >/dev/null
-wait_for 'at 1 sp-attach --list --in m1 --json | jq -e "all(.volume != \"home\")"'
+wait_for 'at 1 sp-attach --list --in m1 --json | jq -e "any(.volume == \"home\" and .state == \"unserved\")"'
 refused 5 "shrinking would destroy" at 0 sp-volume resize home 320M --yes
 
 echo "== the exports end, and the member leaves"

@@ -63,7 +63,8 @@ void Lone::present(const Item& item, std::unique_ptr<client::BlockDevice> device
   const auto same = [&name](const auto& entry) { return entry.second.name == name; };
   if (std::ranges::any_of(group().exports, same)) name = base_name(map) + ':' + item.id_text;
   Exported& exported = group().exports[number_last_];
-  exported = {item.volume,          number_last_,   name, uuid_of(map.cluster.id, item.volume),
+  const map::GlobalId born = map::born_of(map, item.volume);
+  exported = {item.volume,          number_last_,   name, uuid_of(born.cluster, born.serial),
               device->size_bytes(), item.read_only, true};
   exported.owner = view_.self;
   exported.device = ExportedDevice::make(host_, std::move(device), {item.volume});

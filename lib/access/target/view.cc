@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "cluster/map/global_id.h"
 #include "cluster/map/host_secrets.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
@@ -108,10 +109,11 @@ View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
     const auto volume = exported_volume(map, id);
     if (group == view.groups.end() || !volume) continue;
     Exported& exported = group->second.exports[row.number];
+    const map::GlobalId born = map::born_of(map, id);
     exported = {id,
                 row.number,
                 row.name,
-                uuid_of(map.cluster.id, id),
+                uuid_of(born.cluster, born.serial),
                 size_for_hosts(volume->size_bytes),
                 row.read_only,
                 row.open};

@@ -285,6 +285,8 @@ void attachments_detailed(const ContextPtr& context) {
   };
   for (const auto& [volume, row] : map.exports) put_unserved(volume, row.read_only);
   for (const auto& [volume, row] : map.shares) put_unserved(volume, false);
+  for (const auto& [volume, mark] : map.export_marks)
+    if (!map::is_in_transit(map, volume)) put_unserved(volume, map::is_snapshot(map, volume));
   json.end_array();
   context->reply(json.take());
 }

@@ -226,9 +226,9 @@ Status read_iscsi_command(Context& context, const Value& element, Steps& steps,
   const std::string what = fmt::format("{} ({})", place, command.name);
   auto words = read_iscsi_words(command, element[command.name]);
   if (!words.ok()) return std::move(words).error().with(what);
-  if (command.decide == create_export)
-    if (const auto volume = volume_or_snapshot(context, words->volume); volume.ok())
-      exported.push_back((*volume)->id);
+  if (command.decide == create_export || command.decide == delete_target)
+    if (const auto key = export_key_named(context, words->volume); key.ok())
+      exported.push_back(*key);
   steps.list.push_back({what, [decide = command.decide, words = *words](Context& turn) {
                           return decide(turn, words);
                         }});

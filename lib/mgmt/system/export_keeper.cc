@@ -188,9 +188,10 @@ void ExportKeeper::ask_owners() {
     Round& round = rounds_.try_emplace(owner, Round{now}).first->second;
     if (round.is_asked || (now < round.ask_at && !round.is_outdated)) continue;
     round = {now, true, false};
+    // Only so many are asked or searched for at a time, and each must get its turn.
+    const auto first = static_cast<ptrdiff_t>(core_->host.random.below(asked.size()));
+    std::rotate(asked.begin(), asked.begin() + first, asked.end());
     if (asked.size() > exports_asked_max) {
-      const auto first = static_cast<ptrdiff_t>(core_->host.random.below(asked.size()));
-      std::rotate(asked.begin(), asked.begin() + first, asked.end());
       std::stable_partition(asked.begin(), asked.end(), waits_for_owner);
       asked.resize(exports_asked_max);
     }

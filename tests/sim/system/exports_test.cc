@@ -173,5 +173,80 @@ TEST_CASE("an export goes on after a rebuild of either state") {
   exporter.verify();
 }
 
+TEST_CASE("a name that two exports of moved volumes have means neither of them") {
+  SystemRig rig(27, 3);
+  Exporter exporter(rig, map::Protocol::nvmf);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  exporter.verify();
+  rig.each_turn["exporter"] = [&] { exporter.services.tend(); };  // its check knows one export
+  const std::string second = rig.create(0, "exported", "", "");
+  SystemRig::ok(rig.post(0, "SpTargetExport", R"({"volumes":["exported"],"allHosts":true})"));
+  SystemRig::ok(rig.move(0, second, 2));
+  rig.until_moved(second, 2);
+  CHECK_EQ(rig.post(0, "SpTargetUnexport", R"({"volumes":["exported"],"force":true})").error,
+           "operationRefused");
+  SystemRig::ok(
+      rig.post(0, "SpTargetUnexport", fmt::format(R"({{"volumes":["{}"],"force":true}})", second)));
+  CHECK_EQ(only_export(rig)["member"].text_or_empty(), "m1");
+}
+
+TEST_CASE("many exports of a forgotten member do not keep the last one from ending") {
+  SystemRig rig(28, 2, SystemRig::setup_of(1));
+  TargetServices services(rig.member(0), {{map::Protocol::nvmf}, 1, 1});
+  REQUIRE_EQ(services.set_up(), "");
+  rig.each_turn["services"] = [&] { services.tend(); };
+  constexpr size_t count = 17;  // more than are searched for at a time
+  for (size_t i = 1; i <= count; ++i) {
+    REQUIRE(services.add_export(map::Protocol::nvmf, fmt::format("v{}", i)).ok());
+    SystemRig::ok(rig.move(0, fmt::format("v{}", i), 1));
+  }
+  rig.until_at_rest();
+  rig.end_member(1);
+  rig.pass(6s);
+  SystemRig::ok(rig.post(0, "SpSystemForget/m1"));
+  SystemRig::ok(rig.post(0, "SpTargetUnexport", R"({"volumes":["v17"],"force":true})"));
+  CHECK(rig.within(20s, [&] { return rig.map(0).remote_exports.size() == count - 1; }));
+}
+
+TEST_CASE("the owner lists a volume as in use while no service has its export") {
+  SystemRig rig(29, 2);
+  Exporter exporter(rig, map::Protocol::nvmf);
+  SystemRig::ok(rig.move(0, exporter.id, 1));
+  rig.until_moved(exporter.id, 1);
+  exporter.verify();
+  for (NodeId node = 1; node <= 3; ++node) exporter.services.end(node, SystemRig::Death::process);
+  rig.until([&] { return rig.map(1).export_marks.begin()->second.service == 0; });
+  const api::Value list = SystemRig::ok(rig.get(1, "SpAttachmentsList"));
+  REQUIRE_EQ(list.elements().size(), 1);
+  CHECK_EQ(list.elements().front()["state"].text_or_empty(), "unserved");
+}
+
+TEST_CASE("the export of a volume that has come back is as quick as any, and keeps its UUID") {
+  SystemRig rig(30, 2);
+  Exporter exporter(rig, map::Protocol::iscsi);
+  const api::Value before = only_export(rig);
+  for (const size_t to : {1, 0}) {
+    SystemRig::ok(rig.move(0, exporter.id, to));
+    rig.until_moved(exporter.id, to);
+  }
+  exporter.goes_on();
+  exporter.verify();
+  rig.each_turn["exporter"] = [&] { exporter.services.tend(); };
+
+  const io::Instant begun = rig.world().now();
+  SystemRig::ok(
+      rig.post(0, "iSCSIConfig",
+               fmt::format(R"({{"commands":[{{"export":{{"initiator":"{}","portalGroup":"iscsi",)"
+                           R"("volumeName":"exported"}}}}]}})",
+                           before["hosts"].elements().at(0).text_or_empty())));
+  CHECK_LT(rig.world().now() - begun, 3s);
+
+  SystemRig::ok(rig.post(0, "SpTargetUnexport", R"({"volumes":["exported"],"force":true})"));
+  SystemRig::ok(
+      rig.post(0, "SpTargetExport", R"({"volumes":["exported"],"group":"iscsi","allHosts":true})"));
+  CHECK_EQ(only_export(rig)["uuid"].text_or_empty(), before["uuid"].text_or_empty());
+}
+
 }  // namespace
 }  // namespace sp::sim
