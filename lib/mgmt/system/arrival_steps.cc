@@ -84,6 +84,9 @@ Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifes
 Status check_arrival(const PeerStep& step, const map::Manifest& manifest) {
   if (std::abs(step.json["now"].integer_or_zero() - step.core->time_ms()) > clocks_apart_max_ms)
     return Error(Code::refused, "its clock differs by more than a minute; set the clocks");
+  if (step.json["encrypts"].boolean_or_false() && !step.map().cluster.encrypts_disks)
+    return Error(Code::refused,
+                 "it would store the data in clear text; run 'sp-encrypt start --all' there");
   SP_CHECK(check_keys_of_nodes(step.map()));
   SP_CHECK(
       check_moved_rows(*step.core, unpacked<map::MoveId>(step.json["move"]).value_or(0), manifest));

@@ -197,7 +197,7 @@ std::string check_request(const map::Map& map, const map::Departure& departure,
   json.begin_object().put("move", packed(departure.id)).put("manifest", packed(manifest));
   json.key("now").number(now_ms).put("care", care_text_of(map)).key("templates").begin_array();
   for (const VolumeId id : departure.volumes) json.text(map.volumes.at(id).template_name);
-  json.end_array();
+  json.end_array().put_boolean("encrypts", map.cluster.encrypts_disks);
   if (bytes != nullptr) json.put("bytes", packed(bytes->all)).put("images", packed(bytes->images));
   return json.end_object().take();
 }

@@ -1,4 +1,5 @@
 // Moves between members, step by step.
+#include "platform/crypto/keys.h"
 #include "sim/fault/rebirth.h"
 #include "system_rig.h"
 
@@ -326,6 +327,22 @@ TEST_CASE("a volume in doubt is not served again when its destination is forgott
   CHECK_EQ(kept.elements().size(), 2);
   for (const api::Value& row : kept.elements())
     CHECK_EQ(row["tags"]["salvaged"].text_or_empty(), "doubtful");
+}
+
+TEST_CASE("a move from a member that encrypts its disks to one that does not is refused") {
+  SystemRig rig(11, 2, SystemRig::setup_of(1));
+  const std::string id = rig.create(0, "secret");
+  const auto encrypt = [&rig](size_t i) {
+    const crypto::KeyPair key(crypto::Key{std::byte{7}});
+    SystemRig::ok(rig.post(i, "SpRecoveryKeySet",
+                           fmt::format(R"({{"publicKey":"{}"}})", key.public_key().text())));
+    SystemRig::ok(rig.post(i, "SpEncryptionSet", R"({"all":true,"paused":true})"));
+  };
+  encrypt(0);
+  const SystemRig::Answer refused = rig.move(0, id, 1, R"(,"dryRun":true)");
+  CHECK_MESSAGE(refused.text.find("sp-encrypt start --all") != std::string::npos, refused.text);
+  encrypt(1);
+  SystemRig::ok(rig.move(0, id, 1, R"(,"dryRun":true)"));
 }
 
 TEST_CASE("a source that is rebuilt from a state before the move does not keep the volume") {
