@@ -41,6 +41,9 @@ at 0 sp-volume delete web web --now >/dev/null
 refused 5 "seen in another member too" at 2 sp-volume rebase web
 refused 5 "seen in another member too" at 2 sp-volume move web --template demo
 
+echo "== a creation in any member can be repeated"
+for _ in 1 2; do at 0 sp-volume create spread --size 4M --template demo --in any --exist-ok; done
+
 echo "== a member is down"
 at 2 sp-volume create hidden --size 4M --template demo >/dev/null
 at 1 sp-attach single >/dev/null
@@ -48,8 +51,9 @@ create 0 lent 4M >/dev/null
 at 2 sp-attach lent >/dev/null
 cluster 2 kill all >/dev/null
 refused 3 "but to 1 of member" at 0 sp-attach single --detach --force --client 1
-says "lacks the volumes of other members" at 0 sp-attach --list
-guest=$(at 0 sp-attach --list --json 2>/dev/null | jq '.[0].client')
+refused 7 "lacks the volumes of other members" at 0 sp-attach --list
+refused 5 "detach it first" at 0 sp-volume delete single --dry-run
+guest=$(at 0 sp-attach --list --in demo --json | jq '.[0].client')
 says "lent detached" at 0 sp-attach lent --detach --force --client "$guest"
 says "another member may have" at 0 sp-volume import hidden "$dir/image" --template demo
 echo "namesakes_test: passed"

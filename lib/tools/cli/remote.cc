@@ -152,6 +152,7 @@ Status check_same(const api::Value& asked, const api::Value& there) {
   for (const auto& [key, value] : asked.members()) {
     const api::Value& same = there[key].is_null() ? there[key + "Name"] : there[key];
     const std::string wanted = value.text_or_empty(), is = same.text_or_empty();
+    if (key == "cluster" && wanted == "any") continue;
     if (!wanted.empty() && !wanted.starts_with('~') && !same.is_null() && wanted != is)
       return Error(Code::exists,
                    fmt::format("it exists already, and {} is '{}', not '{}'", key, is, wanted));
@@ -273,18 +274,22 @@ void Remote::turn_to_owner(const api::Value& row) {
   is_everywhere_ = false;
 }
 
-Result<api::Value> Remote::attachments() {
+Result<api::Value> Remote::attachments(Status* lack) {
   if (is_everywhere_ && member_.empty()) {
     auto all = get("MultiCluster/SpAttachmentsList");
     const bool is_of_one = !all.ok() && (all.error().code() == Code::refused ||
                                          all.error().message().starts_with("cluster '"));
     if (!is_of_one) return all;
-    if (all.error().code() != Code::refused)
-      fmt::print(stderr,
-                 "warning: the list of attachments lacks the volumes of other members: {}\n",
-                 all.error().message());
+    if (all.error().code() != Code::refused && lack != nullptr) *lack = all.error();
   }
   return get("SpAttachmentsList");
+}
+
+Result<api::Value> Remote::attachments_of_owner(const api::Value& row) {
+  Status lack;
+  auto all = attachments(&lack);
+  if (lack.ok()) return all;
+  return get("RemoteCommand/~" + row["clusterId"].text_or_empty() + "/SpAttachmentsList");
 }
 
 std::string Remote::routed(const std::string& call) const {
@@ -527,7 +532,8 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
   if (!there.ok()) return failed(there.error());
   const auto found = objects_in(*there);
   const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();
-  const auto attached = id.empty() ? Result<api::Value>(api::Value()) : attachments();
+  const auto attached =
+      id.empty() ? Result<api::Value>(api::Value()) : attachments_of_owner(*found.front());
   if (!attached.ok()) return failed(attached.error());
   for (const api::Value& row : attached->elements()) {
     if (row["globalId"].text_or_empty() != id || row["state"].text_or_empty() == "gone") continue;

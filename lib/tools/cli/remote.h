@@ -47,8 +47,9 @@ class Remote {
   Status turn_to_owner_of(const std::string& volume);
   // Ends everywhere(): from now on, only the member that has this volume or snapshot is asked.
   void turn_to_owner(const api::Value& row);
-  // SpAttachmentsList. After everywhere() that of all members, if they all answer.
-  Result<api::Value> attachments();
+  // SpAttachmentsList. After everywhere() that of all members, if they all answer. Otherwise that
+  // of this cluster, and `lack` says why.
+  Result<api::Value> attachments(Status* lack = nullptr);
   const std::string& member() const { return member_; }  // of --in, or empty
   // Goes on through the socket of this node's management service, if there is one and the GET
   // `probe` finds no active service at the addresses of sp.toml.
@@ -112,6 +113,8 @@ class Remote {
   Result<api::Client*> client();
   bool refuses_prefix(const Result<api::Value>& answer) const;
   bool is_ambiguous(const Result<api::Value>& found) const;
+  // Has at least those of this volume or snapshot, also while a third member is down.
+  Result<api::Value> attachments_of_owner(const api::Value& row);
   std::string routed(const std::string& call) const;
 
   Options& options_;

@@ -16,7 +16,8 @@ std::string socket_of(const NodeConfig& node, const api::Value& row) {
 }  // namespace
 
 int list_attachments(cli::Remote& remote) {
-  auto data = remote.everywhere().attachments();
+  Status lack;
+  auto data = remote.everywhere().attachments(&lack);
   if (!data.ok()) return remote.failed(data.error());
   const auto config = remote.config();
   const auto node = config.ok() ? remote.own(*config) : config.error();
@@ -34,7 +35,13 @@ int list_attachments(cli::Remote& remote) {
     }
   const std::string with_members =
       std::string(cli::columns::attachments) + ", member IN, clusterName CLIENT_OF";
-  return remote.print(*data, is_of_system ? with_members.c_str() : cli::columns::attachments);
+  const int code =
+      remote.print(*data, is_of_system ? with_members.c_str() : cli::columns::attachments);
+  if (lack.ok()) return code;
+  return remote.failed(Error(Code::unreachable,
+                             "the list lacks the volumes of other members, which "
+                             "--in shows: " +
+                                 lack.error().message()));
 }
 
 }  // namespace sp::cli
