@@ -266,7 +266,10 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   const map::Template& row = at == map.templates.end() ? nothing : at->second;
   put_limits(json, volume.limits);
   json.put("clusterId", location_id(map.cluster.id));
-  if (map.cluster.name.size() <= 64) json.put("clusterName", map.cluster.name);
+  const auto own = map.system_members.find(map.cluster.id);
+  const bool is_member = own != map.system_members.end() && own->second.is_listed();
+  const std::string& cluster = is_member ? own->second.name : map.cluster.name;
+  if (cluster.size() <= 64) json.put("clusterName", cluster);
   json.put_number("creationTimestamp",
                   static_cast<uint64_t>(std::max<int64_t>(volume.created_ms, 0)) / 1000);
   json.put("globalId", global_id(map, volume.id)).put("name", shown_name(map, volume));

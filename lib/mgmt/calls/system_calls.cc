@@ -69,7 +69,11 @@ Status check_all_answer(Context& context) {
 void reply_changed(const ContextPtr& context, const std::string& name, bool is_recorded) {
   Json json;
   json.begin_object().put_boolean("ok", true).put("name", name);
-  context->reply(json.put_boolean("recorded", is_recorded).end_object().take());
+  json.put_boolean("recorded", is_recorded).key("waitsFor").begin_array();
+  const map::Map& map = context->map();
+  for (const auto* peer : map::peers_of(map.system_members, map.cluster.id))
+    if (peer->name != name && is_silent(context->core(), peer->id)) json.text(peer->name);
+  context->reply(json.end_array().end_object().take());
 }
 
 void system_show(const ContextPtr& context) {

@@ -63,7 +63,8 @@ class Search : public std::enable_shared_from_this<Search> {
     is_guess_ ? ask_members({likely}) : read_directory();
   }
 
-  bool is_claim = false;
+  bool spares_partner = false;  // the other one of two members is asked only if it is listed
+  bool wants_all_owners = false;
 
  private:
   struct Reading {
@@ -114,7 +115,7 @@ class Search : public std::enable_shared_from_this<Search> {
     for (const auto& [owner, index] : listed) outcome_.listed.insert(owner);
     if (id_) listed.try_emplace(id_->cluster, 0);
     // Each of two members creates names while the other is silent, and lists them later.
-    if (members_.size() == 2 && !is_claim)
+    if (members_.size() == 2 && !spares_partner)
       for (const ClusterId member : members_) listed.try_emplace(member, 0);
     std::set<ClusterId> next;
     for (const auto& [owner, index] : listed) {
@@ -148,6 +149,8 @@ class Search : public std::enable_shared_from_this<Search> {
   void take_presence(ClusterId member, const Result<Value>& answer) {
     if (!done_) return;
     --open_;
+    // Without the directory, any member may be the owner of an id.
+    if (!answer.ok() && id_ && broadcasts_ > 0) outcome_.listed.insert(member);
     if (answer.ok())
       note_presence(member, *answer);
     else
@@ -155,7 +158,7 @@ class Search : public std::enable_shared_from_this<Search> {
                              ? answer.error()
                              : Error(Code::transient, answer.error().message());
     // An id has one owner. A name may have several, and is not given to the quickest.
-    if (open_ > 0 && (!id_ || outcome_.owners.empty())) return;
+    if (open_ > 0 && (!id_ || wants_all_owners || outcome_.owners.empty())) return;
     if (!outcome_.owners.empty()) return end();
     // The member that had it last time may be silent, though the name is elsewhere now.
     if (std::exchange(is_guess_, false)) outcome_.trouble.reset();
@@ -284,6 +287,11 @@ void judge_claim(const std::shared_ptr<Claiming>& claiming, Outcome outcome) {
   core.after(search_pause * (gives_way ? 4 : 1), [claiming] { try_claim(claiming); });
 }
 
+bool is_any_silent(const Core& core) {
+  return std::ranges::any_of(map::directory_members(core.member.map()),
+                             [&core](ClusterId id) { return is_silent(core, id); });
+}
+
 void try_claim(const std::shared_ptr<Claiming>& claiming) {
   Core& core = *claiming->core;
   claiming->claim = core.publisher->claim(claiming->name);
@@ -297,7 +305,8 @@ void try_claim(const std::shared_ptr<Claiming>& claiming) {
                       claiming->name)));
     const auto found = [claiming](Outcome outcome) { judge_claim(claiming, std::move(outcome)); };
     const auto search = std::make_shared<Search>(*claiming->core, Sought{claiming->name}, found);
-    search->is_claim = true;
+    // A member that has just come back has not yet got the names that its partner has created.
+    search->spares_partner = is_any_silent(*claiming->core);
     search->start(0);
   });
 }
@@ -345,7 +354,9 @@ void locate(Core& core, const Sought& sought, std::function<void(Result<ClusterI
   const map::Volume* const row = find_any_row(map, core.names, name);
   const bool is_shadowed =
       row == nullptr && map.shadows.contains(name) && !SP_PLANTED_BUG(lookup_ignores_shadow);
-  if (is_here(core, name) || is_shadowed || map::directory_members(map).empty())
+  // Only an id finds a row of the trash.
+  const bool is_trashed = row != nullptr && map::is_in_trash(map, row->id);
+  if (is_here(core, name) || is_trashed || is_shadowed || map::directory_members(map).empty())
     return core.after({}, [done = std::move(done), self = map.cluster.id] { done(self); });
   locate_until(core, sought, core.host.clock.now() + search_max, done);
 }
@@ -358,7 +369,7 @@ void find_namesake(Core& core, const std::string& name, std::function<void(Clust
     done(outcome.owners.empty() ? 0 : *outcome.owners.begin());
   };
   const auto search = std::make_shared<Search>(core, Sought{name}, found);
-  search->is_claim = true;
+  search->spares_partner = search->wants_all_owners = true;
   search->start(0);
 }
 

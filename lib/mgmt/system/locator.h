@@ -29,7 +29,7 @@ void locate(Core& core, const Sought& sought, std::function<void(Result<ClusterI
 void claim_name(Core& core, const std::string& name,
                 std::function<void(Result<std::shared_ptr<void>>)> done);
 
-// Another member that has this name of a row here, or may have it and is silent; else 0.
+// Another member that has this name or id of a row here, or may have it and is silent; else 0.
 void find_namesake(Core& core, const std::string& name, std::function<void(ClusterId)> done);
 
 // The id of the volume or snapshot that has this name in `member`. Code::transient: it is gone.

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/bound_snapshots.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/permits.h"
@@ -75,8 +76,11 @@ std::set<std::string> new_names_of(Context& context, const Call& call) {
   if (name == "VolumeCreate" || name == "VolumeSnapshot" || name == "SpVolumeUndelete" ||
       name.ends_with("FromRemote"))
     names.insert(json["name"].text_or_empty());
-  if (name == "SpVolumeUndelete" && json["name"].is_null())
-    if (const map::Trashed* const row = trashed_argument(context)) names.insert(row->name);
+  if (const auto* const row = name == "SpVolumeUndelete" ? trashed_argument(context) : nullptr) {
+    if (json["name"].is_null()) names.insert(row->name);
+    for (const VolumeId id : map::bound_in_trash(context.map(), row->volume))
+      names.insert(context.map().trash.at(id).name);
+  }
   if (name == "VolumeUpdate" || name == "SnapshotUpdate")
     names.insert(json["rename"].text_or_empty());
   if (name == "VolumesGroupSnapshot")
@@ -209,6 +213,7 @@ class Route : public std::enable_shared_from_this<Route> {
 
   void look_up() {
     owners_.assign(subjects_.size(), self());
+    missing_.reset();
     const auto here = [this](const std::string& name) { return is_here(context_->core(), name); };
     if (std::ranges::all_of(subjects_, here)) return found();
     place_ = wait_for_members(*context_);
@@ -225,7 +230,10 @@ class Route : public std::enable_shared_from_this<Route> {
            [route = shared_from_this(), index](const Result<ClusterId>& owner) {
              if (!owner.ok() && owner.error().code() != Code::not_found)
                return fail_for_member(*route->context_, owner.error());
-             if (owner.ok()) route->owners_[index] = *owner;
+             if (owner.ok())
+               route->owners_[index] = *owner;
+             else
+               route->missing_ = owner.error();
              route->look_up(index + 1);
            });
   }
@@ -235,7 +243,9 @@ class Route : public std::enable_shared_from_this<Route> {
     if (refusal_ && owners == refused_by_) return context_->end_elsewhere(*refusal_);
     refused_by_ = owners;
     if (owners.size() <= 1) return go_to(owners.empty() ? self() : *owners.begin());
-    if (!is_reassign(call_) || context_->careful())
+    const bool needs_one_member = !is_reassign(call_) || context_->careful();
+    if (needs_one_member && missing_) return context_->fail(*missing_);
+    if (needs_one_member)
       return context_->fail(names::refused,
                             fmt::format("these volumes are in several members, such as '{}' and "
                                         "'{}': make a request for each member",
@@ -336,6 +346,7 @@ class Route : public std::enable_shared_from_this<Route> {
   std::vector<ClusterId> owners_;  // of the subjects
   std::shared_ptr<void> place_;
   int routes_ = 0;
+  std::optional<Error> missing_;     // a subject that no member has
   std::optional<Response> refusal_;  // of the last owners, which may be wrong by now
   std::set<ClusterId> refused_by_;
 };

@@ -39,6 +39,11 @@ int tell_change(const Remote& remote, const Result<api::Value>& data, bool dry_r
                 const char* would, const char* done) {
   if (!data.ok()) return remote.failed(data.error());
   const std::string name = (*data)["name"].text_or_empty();
+  for (const api::Value& silent : (*data)["waitsFor"].elements())
+    fmt::print(stderr,
+               "warning: '{}' does not answer. From this change until it answers or is forgotten, "
+               "new names, and the names of volumes in other members, need --in\n",
+               silent.text_or_empty());
   if (dry_run) return remote.told(data, fmt::format("would do: {} '{}'", would, name));
   if (!(*data)["recorded"].boolean_or_false())
     fmt::print(stderr,

@@ -37,6 +37,10 @@ TEST_CASE("a name and an id are found from every member, and only with the prefi
                     R"({"volumes":[{"volume":"web1"},{"volume":"web2"}]})")
                .error,
            "operationRefused");
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumesGroupSnapshot",
+                    R"({"volumes":[{"volume":"web2"},{"volume":"typo"}]})")
+               .error,
+           "objectDoesNotExist");
   for (const char* name : {"web1", "web2", "clone"})
     rig.ok(rig.post(1, std::string("MultiCluster/VolumeDelete/") + name));
   rig.ok(rig.post(1, "MultiCluster/SnapshotDelete/image"));
@@ -204,6 +208,70 @@ TEST_CASE("new volumes are spread over the members that have the template") {
   for (int i = 0; i < 20; ++i) rig.create(2, fmt::format("v{}", i), R"(,"cluster":"any")");
   CHECK_GT(rig.map(0).volumes.size(), 2);
   CHECK_GT(rig.map(1).volumes.size(), 2);
+}
+
+TEST_CASE("one of two members that has just come back does not create a name of the other") {
+  SystemRig rig(1, 2, SystemRig::setup_of(1));
+  rig.end_member(1);
+  rig.pass(6s);
+  rig.create(0, "meanwhile");
+  rig.net.lost_steps = {"share"};
+  rig.start_member(1);
+  rig.until([&] { return rig.get(1, "RemoteCommand/simulated/VolumesList").ok(); });
+  CHECK_EQ(rig.post(1, "MultiCluster/VolumeCreate", creation_of("meanwhile")).error,
+           "objectExists");
+}
+
+TEST_CASE("forgetting a member names the others that are silent, because new names wait for them") {
+  SystemRig rig(1, 4, SystemRig::setup_of(1));
+  rig.end_member(2);
+  rig.end_member(3);
+  rig.pass(6s);
+  CHECK_EQ(api::to_json(rig.ok(rig.post(0, "SpSystemForget/m3"))["waitsFor"]), R"(["m2"])");
+  CHECK_EQ(rig.post(0, "MultiCluster/VolumeCreate", creation_of("new")).error,
+           "clusterUnreachable");
+  rig.start_member(2);
+  rig.until([&] { return rig.post(0, "MultiCluster/VolumeCreate", creation_of("new")).ok(); });
+}
+
+TEST_CASE("a volume has the name that its member has in the system") {
+  SystemRig rig(1, 2, SystemRig::setup_of(1), false);
+  rig.join(1, "renamed");
+  rig.create(1, "theirs");
+  CHECK_EQ(rig.ok(rig.get(0, "MultiCluster/Volume/theirs"))
+               .elements()
+               .at(0)["clusterName"]
+               .text_or_empty(),
+           "renamed");
+}
+
+ClusterSetup setup_with_trash() {
+  ClusterSetup setup = SystemRig::setup_of(1);
+  setup.keep_deleted = 1h;
+  return setup;
+}
+
+TEST_CASE("a bound snapshot does not come out of the trash under a name of another member") {
+  SystemRig rig(1, 3, setup_with_trash());
+  rig.create(0, "vm");
+  rig.ok(rig.post(0, "VolumeSnapshot/vm", R"({"name":"gold","bind":true})"));
+  rig.ok(rig.post(0, "VolumeDelete/vm"));
+  rig.until([&] { return rig.map(0).find_volume("gold") == nullptr; });
+  rig.create(1, "gold");
+  CHECK_EQ(rig.post(0, "MultiCluster/SpVolumeUndelete/vm").error, "objectExists");
+  rig.ok(rig.post(1, "VolumeUpdate/gold", R"({"rename":"other"})"));
+  rig.ok(rig.post(0, "MultiCluster/SpVolumeUndelete/vm"));
+  CHECK(rig.map(0).find_volume("gold") != nullptr);
+}
+
+TEST_CASE("the own trash is emptied by id while the only other member is down") {
+  SystemRig rig(1, 2, setup_with_trash());
+  const std::string id = rig.create(0, "old");
+  rig.ok(rig.post(0, "VolumeDelete/old"));
+  rig.end_member(1);
+  rig.pass(6s);
+  rig.ok(rig.post(0, "MultiCluster/VolumeDelete/" + id, R"({"now":true})"));
+  CHECK(rig.map(0).trash.empty());
 }
 
 }  // namespace

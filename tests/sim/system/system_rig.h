@@ -90,10 +90,11 @@ class SystemRig {
   }
   static std::string name(size_t i) { return i == 0 ? "simulated" : fmt::format("m{}", i); }
 
-  void join(size_t i) {
+  void join(size_t i, const std::string& as = "") {
     const std::string card = api::to_json(ok(get(i, "SpSystemCard")));
     const api::Value added =
-        ok(post(0, "SpSystemAdd", fmt::format(R"({{"card":{},"as":"{}"}})", card, name(i))));
+        ok(post(0, "SpSystemAdd",
+                fmt::format(R"({{"card":{},"as":"{}"}})", card, as.empty() ? name(i) : as)));
     ok(post(i, "SpSystemJoin",
             fmt::format(R"({{"invitation":{}}})", api::to_json(added["invitation"]))));
     until([&] { return map::directory_members(map(0)).size() == i + 1; });
