@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cluster/map/departure.h"
+#include "cluster/map/era.h"
 #include "cluster/map/manifest.h"
 
 namespace sp::map {
@@ -42,6 +43,9 @@ struct Arrival {
   // One element for each image that this cluster has (map/replica.h): its serial at the source, and
   // the snapshot here. That snapshot does not belong to the arrival.
   std::vector<VolumeId> images{}, bases{};
+  // The newest state of the source in which a copy was begun. A source that was restored from a
+  // backup has not been there, and gives the same serials to other content.
+  Mark source_state{};
 };
 
 template <class V, class R>
@@ -60,6 +64,10 @@ void fields(V& v, R& row) {
   v("ended_index", row.ended_index);
   v("images", row.images);
   v("bases", row.bases);
+  v("source_incarnation", row.source_state.incarnation);
+  v("source_era", row.source_state.era);
+  v.hex("source_era_id", row.source_state.era_id);
+  v("source_index", row.source_state.index);
 }
 
 // Also lists the clients as guests. It may be repeated.
@@ -83,6 +91,7 @@ struct BeginCopy {
   ClientId mover = 0;  // its number at the source
   Limits pace;
   std::vector<Item> items;
+  Mark source_state{};
 };
 // The copies are equal to their targets. Stale if one was attached again since.
 struct EndCopy {

@@ -271,6 +271,19 @@ Result<MemberList> added(const MemberList& list, ClusterId self, const ShownList
   return next;
 }
 
+std::optional<MemberList> with_restored(const MemberList& list, const MemberCard& card) {
+  const auto found = list.find(card.id);
+  if (found == list.end()) return std::nullopt;
+  const SystemMember& row = found->second;
+  const bool is_its_card = card.membership == 0 ? share_a_key(card.contact, row.contact)
+                                                : card.membership == row.membership;
+  if (!is_its_card || !row.stays() || row.state != MemberState::active) return std::nullopt;
+  MemberList next = with_contact(list, card.id, card.contact);
+  uint64_t& version = next.at(card.id).contact.version;
+  version = std::max(version, card.contact.version);
+  return next;
+}
+
 Result<MemberList> joined(const MemberList& list, const MemberCard& own,
                           const MemberList& invitation) {
   const auto row = invitation.find(own.id);
@@ -281,7 +294,7 @@ Result<MemberList> joined(const MemberList& list, const MemberCard& own,
                  "the output of 'sp-system card' to 'sp-system add' again");
   const SystemMember* const before = row_with_membership(list, own.id, row->second.membership);
   if (before != nullptr && before->stays()) return list;
-  if (before != nullptr || row->second.state != MemberState::joining)
+  if (before != nullptr)
     return Error(Code::refused,
                  "this cluster has used the invitation before. Give the output of 'sp-system card' "
                  "to 'sp-system add' again");

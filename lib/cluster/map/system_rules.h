@@ -73,6 +73,10 @@ MemberList founded(const MemberList& list, const MemberCard& own, uint64_t membe
 // Code::exists: the id or the name is taken. Code::transient: a member is behind. Code::refused.
 Result<MemberList> added(const MemberList& list, ClusterId self, const ShownLists& shown,
                          const MemberCard& card, uint64_t membership);
+// For a member that does not answer. Its state may have gone back in time, to an older contact or
+// to before it joined. So the card counts whatever its version, and the result is also an
+// invitation. Nothing if the card is not from an active member.
+std::optional<MemberList> with_restored(const MemberList& list, const MemberCard& card);
 // Code::refused: `own` is in another system, or the invitation is used up or for another cluster.
 Result<MemberList> joined(const MemberList& list, const MemberCard& own,
                           const MemberList& invitation);

@@ -294,6 +294,8 @@ Status apply_one(Draft& draft, const FindImages& command) {
 Status apply_one(Draft& draft, const BeginCopy& command) {
   SP_TRY(Arrival* const arrival, expected_arrival(draft, command.id));
   SP_TRY(const ClientId mover, admit_client(draft, {arrival->from, command.mover}));
+  if (command.source_state.index > arrival->source_state.index)
+    arrival->source_state = command.source_state;
   for (const BeginCopy::Item& item : command.items) {
     SP_CHECK(begin_copy_of(draft, *arrival, item));
     const VolumeId copy = arrival->copies[position_in(arrival->families, item.family)];

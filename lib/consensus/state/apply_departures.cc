@@ -164,6 +164,9 @@ Status retire_row(Draft& draft, VolumeId id, ClusterId owner) {
 
 Status apply_one(Draft& draft, const RetireOutdated& command) {
   SP_CHECK(check_other_member(draft, command.owner));
+  if (command.serial_last > draft.map().cluster.volume_last && command.serial_last < hole_bit)
+    draft.edit_cluster().volume_last = command.serial_last;
+  bool has_skipped = false;
   for (const auto& [id, moves] : command.items) {
     const Volume* const row = draft.find<Volume>(id);
     if (row == nullptr || row->moves >= moves || row->transit != 0) continue;
@@ -181,6 +184,10 @@ Status apply_one(Draft& draft, const RetireOutdated& command) {
     if (move == nullptr) move = move_that_needs(draft.map(), id);
     if (move != nullptr && !apply_one(draft, CancelMove{move->volume}).ok()) continue;
     if (draft.find<Volume>(id) == nullptr) continue;
+    // The row gets a new id. Members that have not answered yet may have later serials.
+    constexpr VolumeId serials_skipped = 1u << 16;
+    if (!std::exchange(has_skipped, true) && draft.map().cluster.volume_last < hole_bit / 2)
+      draft.edit_cluster().volume_last += serials_skipped;
     SP_CHECK(retire_row(draft, id, command.owner));
   }
   return {};

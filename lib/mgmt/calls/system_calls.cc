@@ -91,6 +91,12 @@ Result<map::MemberList> list_with(Context& context, const map::MemberCard& card)
   SP_TRY(const map::MemberCard own, usable_card(context));
   if (card.id == own.id && card.contact.keys == own.contact.keys)
     return Error(Code::invalid, "this is the card of this cluster: give that of the new member");
+  if (is_silent(context.core(), card.id)) {
+    if (auto next = map::with_restored(context.map().system_members, card)) {
+      SP_CHECK(map::check_list(*next));
+      return std::move(*next);
+    }
+  }
   const auto membership = [&] { return context.host().random.number() | 1; };
   const map::MemberList list = map::founded(context.map().system_members, own, membership());
   auto next = map::added(list, own.id, context.core().system->shown(), card, membership());

@@ -63,6 +63,11 @@ std::set<GroupId> groups_copied(const map::Map& map, map::Departure departure) {
   return groups;
 }
 
+// The source was restored from a backup, and the copy has writes that exist nowhere else.
+bool has_lost_writes(const map::Map& map, const map::Arrival& arrival) {
+  return map::kinship(map, arrival.source_state) != map::Kinship::past;
+}
+
 Status check_sources(const map::Map& map, const map::Departure& departure) {
   if (map.losses.empty()) return {};
   for (const GroupId group : groups_of(map, departure))
@@ -134,6 +139,8 @@ void DepartureWork::step(const map::Departure& now) {
   // The destination has given the move up, after a rebuild of its state or a loss of data.
   if (arrival_->phase != map::ArrivalPhase::expected)
     return say(map::CancelDeparture{id_}, [this] { step_over(); });
+  if (has_lost_writes(map(), *arrival_))
+    return tell({map::EndArrival{id_, map().cluster.id, true}}, [this] { step_over(); });
   if (const Status current = check_sources(map(), now); !current.ok())
     return trouble(current.error());
   auto destination = links_(now.to);
@@ -225,7 +232,8 @@ void DepartureWork::begin_copies(const map::Departure& now, const std::vector<Co
          find_images()},
         [this] { step_over(); });
   const bool is_held = now.phase == map::DeparturePhase::held;
-  map::BeginCopy begin{id_, source_->client(), is_held ? map::Limits() : now.pace};
+  map::BeginCopy begin{
+      id_, source_->client(), is_held ? map::Limits() : now.pace, {}, map::mark_of(map())};
   map::ReadForDeparture read{id_, source_->client()};
   bool lacks_attachment = false;
   for (const CopyStep& step : steps) {
@@ -458,7 +466,8 @@ void DepartureWork::settle() {
 // The copy at the destination may have blocks that exist nowhere else. Volumes in doubt cannot wait
 // until that is known.
 void DepartureWork::give_up(const map::Departure& now) {
-  bool has_lost = false, can_read = true;
+  if (!arrival_ && !now.is_in_doubt) return tell({}, [this] { step_over(); });
+  bool has_lost = arrival_ && has_lost_writes(map(), *arrival_), can_read = true;
   for (const GroupId group : groups_copied(map(), now)) {
     has_lost = has_lost || map::has_lost_since(map(), group, now.started_ms);
     can_read = can_read && map::can_read_all(map(), group);

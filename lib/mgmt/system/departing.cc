@@ -12,6 +12,7 @@
 #include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/system/forms.h"
+#include "mgmt/system/locator.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
@@ -132,12 +133,10 @@ void check_departure(const ContextPtr& context, const DepartureWish& wish, const
   const auto place = wait_for_members(*context);
   if (!place) return;
   const auto plan = std::make_shared<const PlannedDeparture>(std::move(planned).value());
-  ask_peer(context->core(), wish.to, "check", plan->question,
-           [context, wish, plan, place](const Result<Value>& answer) {
-             if (!answer.ok()) return fail_for_member(*context, answer.error());
-             wish.is_dry_run ? reply_departure(context, *plan)
-                             : propose_departure(context, wish, plan);
-           });
+  confirm_departure(context->core(), *plan, [context, wish, plan, place](const Status& status) {
+    if (!status.ok()) return fail_for_member(*context, status.error());
+    wish.is_dry_run ? reply_departure(context, *plan) : propose_departure(context, wish, plan);
+  });
 }
 
 std::string_view departure_phase_text(const map::Departure& row) {
@@ -165,6 +164,23 @@ Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& w
   add_bytes_under_way(core, wish.to, bytes.all);
   plan.question = check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes);
   return plan;
+}
+
+void confirm_departure(Core& core, const PlannedDeparture& plan,
+                       const std::function<void(const Status&)>& done) {
+  const VolumeId volume = plan.row.volumes.empty() ? plan.row.snapshot : plan.row.volumes.front();
+  const std::string id = "~" + global_id(core.member.map(), volume);
+  // An outdated row that moves on would seem as new as the real one (system/outdated.h).
+  const auto judge = [&core, id, done](ClusterId other) {
+    if (other == 0) return done({});
+    done(Error(Code::transient,
+               fmt::format("'{}' may be the owner of {}: try again when it has answered",
+                           member_name(core.member.map(), other), id)));
+  };
+  ask_peer(core, plan.row.to, "check", plan.question,
+           [kept = core.shared_from_this(), id, done, judge](const Result<Value>& answer) {
+             answer.ok() ? find_namesake(*kept, id, judge) : done(answer.error());
+           });
 }
 
 void begin_departure(const ContextPtr& context, const DepartureWish& wish) {

@@ -30,6 +30,10 @@ struct PlannedDeparture {
 Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage);
 
+// Asks the destination, and makes sure that no other member owns the volume.
+void confirm_departure(Core& core, const PlannedDeparture& plan,
+                       const std::function<void(const Status&)>& done);
+
 // Answers the request when the move has begun. A move that cannot succeed changes nothing.
 void begin_departure(const ContextPtr& context, const DepartureWish& wish);
 

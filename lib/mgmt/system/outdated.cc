@@ -55,7 +55,11 @@ bool OutdatedRows::look() {
     is_left = true;
     if (!walk.is_asked && core_->active()) ask(peer->id);
   }
-  return is_left;
+  if (is_left || repeated_in_ == map().cluster.incarnation || walks_.size() < 2) return is_left;
+  // A volume may have gone from a member that answered late to one that had answered before.
+  repeated_in_ = map().cluster.incarnation;
+  for (auto& [member, walk] : walks_) walk.clean_in = 0;
+  return true;
 }
 
 void OutdatedRows::ask(ClusterId member) {
@@ -75,6 +79,10 @@ void OutdatedRows::take_page(ClusterId member, const Value& page) {
   Walk& walk = walks_[member];
   for (const auto& [born, facts] : *rows) {
     const auto [created_ms, moves] = facts;
+    if (born.first == map().cluster.id && born.second > map().cluster.volume_last) {
+      retire.serial_last = std::max(retire.serial_last, born.second);
+      walk.has_found = true;
+    }
     const map::Volume* const row =
         find_any_row(map(), core_->names, "~" + global_id(born.first, born.second));
     if (row == nullptr || row->created_ms != created_ms || row->moves >= moves || row->transit != 0)
@@ -83,7 +91,7 @@ void OutdatedRows::take_page(ClusterId member, const Value& page) {
     const map::Departure* const departure = map::departure_of(map(), row->id);
     if (departure == nullptr || !departure->is_in_doubt) retire.items.push_back({row->id, moves});
   }
-  if (!retire.items.empty()) {
+  if (!retire.items.empty() || retire.serial_last != 0) {
     core_->host.log.warning(
         "volumes of the rebuilt state have moved to another member since",
         {{"member", member_name(map(), member)}, {"count", retire.items.size()}});

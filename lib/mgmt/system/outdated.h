@@ -3,8 +3,9 @@
 //
 // Each member lists the rows that have ever moved, with the number of their moves. A row here that
 // has the same global id and fewer moves is outdated (map::RetireOutdated). Each management
-// service goes through each member's list until it finds none. It does so also without a rebuild,
-// because the files of all nodes may have been restored from a backup.
+// service goes through each member's list until it finds none, and then through all once more. It
+// does so also without a rebuild, because the files of all nodes may have been restored from a
+// backup. The lists also show which serials such a state must not give out again.
 // Thread rule: the reactor's.
 #pragma once
 #include <map>
@@ -38,6 +39,7 @@ class OutdatedRows {
   std::shared_ptr<Core> core_;
   io::Timer timer_;
   std::map<ClusterId, Walk> walks_;
+  uint32_t repeated_in_ = 0;  // the incarnation in which all were asked for the second time
   Lifetime lifetime_;
 };
 

@@ -4,7 +4,6 @@
 #include "cluster/map/departure_rules.h"
 #include "mgmt/system/departing.h"
 #include "mgmt/system/machine.h"
-#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -76,8 +75,8 @@ void Puller::pull(VolumeId volume, ClusterId to, const Usage& usage) {
   map::Departure row = planned->row;
   row.id = core_->host.random.number() | 1;
   const auto bytes = std::make_shared<const BytesByTemplate>(planned->own_bytes);
-  const auto checked = [this, volume, row, bytes](const Result<Value>& answer) {
-    if (!answer.ok()) return refused(volume, answer.error());
+  const auto checked = [this, volume, row, bytes](const Status& status) {
+    if (!status.ok()) return refused(volume, status.error());
     if (!core_->active()) return;
     core_->member.command(
         map::BeginDeparture{row},
@@ -86,7 +85,7 @@ void Puller::pull(VolumeId volume, ClusterId to, const Usage& usage) {
           core_->departures[id].bytes_left = *bytes;
         }));
   };
-  ask_peer(*core_, to, "check", planned->question, lifetime_.guard(checked));
+  confirm_departure(*core_, *planned, lifetime_.guard(checked));
 }
 
 void Puller::refused(VolumeId volume, const Error& why) {

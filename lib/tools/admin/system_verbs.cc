@@ -2,10 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdio>
 #include <cstring>
 
+#include "cluster/map/global_id.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/text_file.h"
 
@@ -52,6 +55,17 @@ int tell_change(const Remote& remote, const Result<api::Value>& data, bool dry_r
   return remote.told(data, fmt::format("{} '{}'", done, name));
 }
 
+// Its state may be from before it joined.
+bool is_unreachable_member(const api::Value& system, const api::Value& card) {
+  const std::string hex = card["id"].text_or_empty();
+  ClusterId id = 0;
+  std::from_chars(hex.data(), hex.data() + hex.size(), id, 16);
+  return std::ranges::any_of(system["members"].elements(), [id](const api::Value& member) {
+    return member["clusterId"].text_or_empty() == map::location_text(id) &&
+           member["state"].text_or_empty() == "unreachable";
+  });
+}
+
 }  // namespace
 
 int list_members(Remote& remote) {
@@ -88,9 +102,10 @@ int add_member(Remote& remote, const SystemValues& values) {
   const auto system = remote.get("SpSystem");
   if (!system.ok()) return remote.failed(system.error());
   // A member that is unreachable because its keys have changed may be the recorder itself.
-  const bool is_renewal =
-      (*api::parse_json(*card))["membership"].text_or_empty() != std::string(16, '0');
-  if (!is_renewal) remote.set_member((*system)["recorder"].text_or_empty());
+  const api::Value fields = *api::parse_json(*card);
+  const bool is_renewal = fields["membership"].text_or_empty() != std::string(16, '0');
+  if (!is_renewal && !is_unreachable_member(*system, fields))
+    remote.set_member((*system)["recorder"].text_or_empty());
   api::Json json;
   json.begin_object().key("card").raw(*card).put_boolean("dryRun", values.dry_run);
   if (!values.as.empty()) json.put("as", values.as);

@@ -139,9 +139,9 @@ constexpr PinnedCommand pinned_commands[] = {
     {"HandOver", 185, 9, 30, 0x43df6ce4c7a04b95},
     {"EndDeparture", 186, 9, 11, 0x7c4c88b1783a3f9e},
     {"DropForwards", 187, 9, 12, 0x9b816d34dda40438},
-    {"RetireOutdated", 188, 9, 22, 0x9ba3f4cb049f8e2d},
+    {"RetireOutdated", 188, 9, 26, 0x237ac2a7d12807c8},
     {"ExpectArrival", 190, 9, 32, 0x5d117cadfdf839be},
-    {"BeginCopy", 191, 9, 57, 0x1063460fddc1a2fa},
+    {"BeginCopy", 191, 9, 81, 0xa22cbec5dea99d6e},
     {"EndCopy", 192, 9, 34, 0x084f4dbe1b7a8eb2},
     {"PrepareArrival", 193, 9, 167, 0x591ab1aa45233365},
     {"Arrive", 194, 9, 171, 0x907ab60a9030d3d3},
@@ -167,7 +167,7 @@ constexpr PinnedMap pinned_maps[] = {
     {6, 657, 0x54d5746c6a340924, 0xebdc0c36554e3a6b},
     {7, 657, 0x8331cd219857f06b, 0x84076ad81fb66a8d},
     {8, 1218, 0xe8add399c73f6253, 0x6ef4050f383dbe1f},
-    {9, 2112, 0x7d0ceb19fa9fb6da, 0xd58b7d3158069f98},
+    {9, 2136, 0x3b3b962994a06fb2, 0x5e70e279533515dc},
 };
 
 }  // namespace
@@ -219,7 +219,7 @@ TEST_CASE("the fields of networks keep their bytes") {
   node.other_addresses = ",fd00::1";
   CHECK_EQ(feature_level_of(PutNode{node}), 9);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0x9d426be984cfdcee);
+  CHECK_EQ(crc64(bytes), 0xd2dcd4c8a46c4b7d);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.drained_networks, 2);
@@ -232,7 +232,7 @@ TEST_CASE("a loss of coded data keeps its bytes") {
   map.cluster.feature_level = 9;
   map.losses[{1, 0}] = {.set = {1, 0}, .accepted_ms = 2, .last_coded = 3};
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0x5f7e95b5970b5f2e);
+  CHECK_EQ(crc64(bytes), 0x3cd74e8231976215);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->losses.at({1, 0}).last_coded, 3);

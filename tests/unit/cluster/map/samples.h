@@ -55,8 +55,8 @@ inline Map full_map() {
   map.visits[{1, 7}] = {1, 7, 1024, "a", "k"};
   map.departures[5] = departure_sample();
   map.forwards[{3, 1}] = {3, 1, 7, 8, 9, 10, true, false, 11, "d"};
-  map.arrivals[6] = {6,   7,   ArrivalPhase::expected, {1}, {2}, {3}, {4}, {5}, {6}, true, 8,
-                     {9}, {10}};
+  map.arrivals[6] = {6,   7,    ArrivalPhase::expected, {1}, {2}, {3}, {4}, {5}, {6}, true, 8,
+                     {9}, {10}, {11, 12, 13, 14}};
   map.directory[{9, 7}] = {9, 7, 10};
   map.directory_shares[7] = {7, 1, 2, 3, 4};
   map.shadows["n"] = {"n", 7};
@@ -233,9 +233,9 @@ inline std::vector<Command> member_samples() {
           HandOver{5, 1, {2}, 3},
           EndDeparture{5, true},
           DropForwards{{{1, 2}}},
-          RetireOutdated{7, {{1, 2}}},
+          RetireOutdated{7, {{1, 2}}, 3},
           ExpectArrival{5, 7, {{7, 1}}},
-          BeginCopy{5, 1, {2, 3}, {{4, 5, 6, 7, "t"}}},
+          BeginCopy{5, 1, {2, 3}, {{4, 5, 6, 7, "t"}}, {8, 9, 10, 11}},
           EndCopy{5, {{1, 2, 3, 4}}},
           PrepareArrival{5, manifest},
           Arrive{5, manifest, 1},
