@@ -111,6 +111,10 @@ void Follower::look(DeviceId id) {
   auto at = entries_.find(id);
   // Also while it is busy, because making a device may read the volume.
   if (at != entries_.end() && now != nullptr) follow_owner(*at->second, *now);
+  // That read would never end if its owner is gone.
+  if (at != entries_.end() && at->second->path.empty() &&
+      (now == nullptr ? !owners_.forwarded().contains(id) : !at->second->is_made_for(*now)))
+    volumes_->give_up(id);
   if (leaving_.count(id) != 0 || (at != entries_.end() && at->second->busy)) return;
   if (at == entries_.end()) {
     if (now == nullptr) return;

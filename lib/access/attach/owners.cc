@@ -102,6 +102,8 @@ void Owners::index_attachments() {
       const auto volume = map.volumes.find(row.volume);
       if (volume == map.volumes.end() || volume->second.transit != 0) continue;
       rows.push_back({owner, &row, &volume->second, map::born_of(map, row.volume)});
+      if (map::is_snapshot(map, row.volume) && volume->second.tags.contains("salvaged"))
+        moves_seen_.erase(rows.back().born);
       note_moves(rows.back().born, volume->second.moves);
     }
     for (const auto& [key, row] : map.forwards) {

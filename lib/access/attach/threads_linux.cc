@@ -219,6 +219,13 @@ void Threads::follow(const Owner& owner, DeviceId device, const client::VolumeOp
   send_map(lane, owner, &no_changes, device);
 }
 
+void Threads::give_up(DeviceId device) {
+  if (served_.contains(device))
+    lane_of(device).worker->post([device](Worker::Parts& parts) { parts.volumes.give_up(device); });
+  else
+    opened_.erase(device);
+}
+
 Threads::Lane& Threads::lane_of(DeviceId volume) {
   Lane* least_busy = lanes_.front().get();
   for (const auto& lane : lanes_) {

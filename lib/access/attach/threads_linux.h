@@ -33,6 +33,7 @@ class Threads final : public Volumes {
                                             const client::VolumeOptions& options,
                                             Callback<void()> fenced) override;
   void follow(const Owner& owner, DeviceId device, const client::VolumeOptions& options) override;
+  void give_up(DeviceId device) override;
   void map_changed(const Owner& owner, const std::vector<map::Change>& changes) override;
   void forget(ClusterId owner) override;
   member::Report report(const Owner& owner) override;

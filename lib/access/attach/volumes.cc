@@ -72,6 +72,10 @@ void LocalVolumes::follow(const Owner& owner, DeviceId device,
   found->second.volume->follow(*owner.view, servers_of(owner), options);
 }
 
+void LocalVolumes::give_up(DeviceId device) {
+  if (client::Volume* const volume = find(device)) volume->give_up();
+}
+
 client::Volume* LocalVolumes::find(DeviceId device) const {
   const auto found = open_->find(device);
   return found == open_->end() ? nullptr : found->second.volume;

@@ -29,6 +29,7 @@ class Volumes {
   // The volume of the device has moved to this owner.
   virtual void follow(const Owner& owner, DeviceId device,
                       const client::VolumeOptions& options) = 0;
+  virtual void give_up(DeviceId device) = 0;  // as client::Volume does
   // `changes` is empty if the whole map is new.
   virtual void map_changed(const Owner& owner, const std::vector<map::Change>& changes) = 0;
   virtual void forget(ClusterId owner) = 0;  // no device has its volume there
@@ -46,6 +47,7 @@ class LocalVolumes final : public Volumes {
                                             const client::VolumeOptions& options,
                                             Callback<void()> fenced) override;
   void follow(const Owner& owner, DeviceId device, const client::VolumeOptions& options) override;
+  void give_up(DeviceId device) override;
   void map_changed(const Owner& owner, const std::vector<map::Change>& changes) override;
   void forget(ClusterId owner) override { links_.erase(owner); }
   member::Report report(const Owner& owner) override;

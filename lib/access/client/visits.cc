@@ -60,10 +60,13 @@ void Visits::drop_ended(const map::Map& home, const std::set<ClusterId>& in_use)
     } else if (!tie.unlisted_since) {
       tie.unlisted_since = now;
     }
-    // With a lease, the owner still counts this client as its guest.
+    // While it gives leases, the owner counts this client as its guest. They have gaps, because a
+    // guest asks for them less often than they run out.
+    const bool is_used = in_use.contains(cluster);
+    const io::Duration gap = is_used ? limits::beacon_silent_after : io::Duration::zero();
     const bool is_unlisted =
-        tie.unlisted_since && now >= tie.member->lease_until() &&
-        (is_listed || !in_use.contains(cluster) || now - *tie.unlisted_since > unlisted_visit_kept);
+        tie.unlisted_since && now >= tie.member->lease_until() + gap &&
+        (is_listed || !is_used || now - *tie.unlisted_since > unlisted_visit_kept);
     if (is_listed && tie.is_current && visit->second.trust != tie.visit.trust) {
       tie.visit.trust = visit->second.trust;
       renew_guest_trust(tie.owner.key, tie.visit);
@@ -72,7 +75,7 @@ void Visits::drop_ended(const map::Map& home, const std::set<ClusterId>& in_use)
         is_listed && !tie.is_current &&
         (visit->second.trust != tie.visit.trust || visit->second.beacons != tie.visit.beacons);
     tie.has_ended = tie.has_ended || is_unlisted || has_old_contact;
-    if (!tie.has_ended || in_use.contains(cluster) || tie.commands > 0) {
+    if (!tie.has_ended || is_used || tie.commands > 0) {
       ++at;
       continue;
     }

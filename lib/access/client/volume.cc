@@ -70,6 +70,7 @@ VolumeImpl::VolumeImpl(io::Host& host, const member::View& member, std::shared_p
   oldest_open_ = next_number_;
   servers_->follow_addresses(member_->map());
   follow_moves();
+  (void)volume();  // its size stays known when a move takes the row away
 }
 
 const VolumeImpl::VolumeRow& VolumeImpl::volume() const {

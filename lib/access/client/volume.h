@@ -77,6 +77,8 @@ class Volume : public BlockDevice, public Inventory {
                       const VolumeOptions& options) = 0;
   // The owner gives the attachment back: that it is gone is nothing to warn of then.
   virtual void detaching() = 0;
+  // The attachment is gone, although the last map of its cluster still shows it.
+  virtual void give_up() = 0;
   virtual VolumeCounters counters() const = 0;
   // Who lets the oldest request wait: server, set, epoch and the last answer. Empty: none is open.
   virtual std::string waits_for() const = 0;

@@ -20,6 +20,7 @@ void VolumeHandle::list(uint32_t object, VolumeId since, ObjectList& into, Done 
   engine_->list(object, since, into, std::move(done));
 }
 void VolumeHandle::detaching() { engine_->detaching(); }
+void VolumeHandle::give_up() { engine_->give_up(); }
 void VolumeHandle::on_fenced(Callback<void()> fenced) { engine_->on_fenced(std::move(fenced)); }
 
 void VolumeHandle::read(uint64_t offset, MutableBytes into, Done done) {

@@ -40,6 +40,7 @@ class VolumeHandle final : public Volume {
   void add_requests(wire::RequestNews& news) const;
   std::string waits_for() const override;
   void on_fenced(Callback<void()> fenced) override;
+  void give_up() override;
 
  private:
   struct Call {

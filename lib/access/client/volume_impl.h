@@ -54,6 +54,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     row.client = client_, row.volume = options_.volume;
   }
   void on_fenced(Callback<void()> fenced) override;
+  void give_up() override;
   void open(const VolumeHandle&handle), close(const VolumeHandle&handle);  // no completion then
   void held_since(io::Instant asked) { held_since_ = asked; }              // of the next operation
   uint64_t operations_open() const { return operations_open_; }

@@ -186,6 +186,7 @@ void VolumeImpl::follow(const member::View& member, std::shared_ptr<Servers> ser
   client_ = client_of(servers_->self().service.node, servers_->self().service.instance);
   servers_->follow_addresses(member.map());
   volume_.map_index = ~uint64_t{0};
+  (void)volume();
   root_ = 0;
   newer_rows_.clear();
   grants_.clear();
@@ -207,9 +208,10 @@ void VolumeImpl::check_attachment() {
   if (map.forwards.contains({options_.volume, client_}) && !SP_PLANTED_BUG(client_ignores_forward))
     return;
   const map::Attachment* row = map.attachment(options_.volume, client_);
-  if (row == nullptr || row->generation != options_.generation)
-    fence("the volume is not attached here any more");
+  if (row == nullptr || row->generation != options_.generation) give_up();
 }
+
+void VolumeImpl::give_up() { fence("the volume is not attached here any more"); }
 
 void VolumeImpl::fence(const std::string& why) {
   if (fenced_) return;

@@ -95,9 +95,11 @@ class BlockHost : public attach::Presenter {
   void present(const Item& item, std::unique_ptr<client::BlockDevice> device,
                Presented done) override {
     REQUIRE(devices.emplace(item.volume, Device{item, std::move(device)}).second);
-    process.post([kept = std::make_shared<Presented>(std::move(done))] {
-      kept->call_once(std::string("/dev/disk"));
-    });
+    const auto kept = std::make_shared<Presented>(std::move(done));
+    if (!reads_first) return appear(kept);
+    const Buffer into = Buffer::zeroed(limits::block_bytes);
+    devices.at(item.volume)
+        .device->read(0, into.mutable_bytes(), [this, into, kept](const Status&) { appear(kept); });
   }
   void withdraw(const Item& item, bool force, Done done) override {
     const bool is_open = devices.at(item.volume).work != nullptr;
@@ -116,9 +118,13 @@ class BlockHost : public attach::Presenter {
   const NodeId client;
   io::SimHost& process;
   std::map<attach::DeviceId, Device> devices;
-  int taken_away = 0;  // devices that were in use
+  int taken_away = 0;        // devices that were in use
+  bool reads_first = false;  // as the real drivers do to find the size of sectors
 
  private:
+  void appear(const std::shared_ptr<Presented>& done) {
+    process.post([done] { done->call_once(std::string("/dev/disk")); });
+  }
   void later(Done done, Status status) {
     auto both = std::make_shared<std::pair<Done, Status>>(std::move(done), std::move(status));
     process.post([both] { both->first.call_once(both->second); });

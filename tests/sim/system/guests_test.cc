@@ -145,5 +145,70 @@ TEST_CASE("a member that is forgotten loses its guests and its visits") {
   rig.ok(rig.get(2, "MultiCluster/Volume/ours"));
 }
 
+TEST_CASE("a device that waits for its first read goes when its owner is forgotten") {
+  SystemRig rig(11, 2, SystemRig::setup_of(1));
+  const std::string id = rig.create(1, "disk");
+  rig.ok(rig.reassign(0, id, "rw"));
+  rig.hosts[0].kill();
+  rig.member(1).end_server(rig.member(1).node(1), SystemRig::Death::process);
+  rig.hosts[0].reads_first = true;
+  rig.hosts[0].start();
+  rig.until([&] { return rig.hosts[0].find(id) != nullptr; });
+  rig.end_member(1);
+  rig.pass(7s);
+  rig.ok(rig.post(0, "SpSystemForget/m1"));
+  CHECK(rig.within(60s, [&] { return rig.hosts[0].devices.empty(); }));
+}
+
+TEST_CASE("a guest keeps its devices while only its home has lost the visit") {
+  SystemRig rig(12, 2, SystemRig::setup_of(1));
+  const auto disk = rig.use(1, rig.create(0, "disk"));
+  rig.net.lost_steps = {"guests"};
+  rig.pass(3s);
+  rig.active_service(1)->service->member().command(
+      map::SetVisits{.owner = rig.member(0).cluster_id}, [](const Result<uint64_t>&) {});
+  rig.pass(40s);
+  REQUIRE(rig.map(1).visits.empty());
+  REQUIRE_EQ(rig.hosts[1].taken_away, 0);
+  rig.goes_on(disk);
+}
+
+// The management services still reach each other.
+void cut_from_beacons(SystemRig& rig, size_t host, size_t member) {
+  constexpr uint16_t beacon_port = 4100;
+  const std::string ip = rig.member(host).node(rig.hosts[host].client).ip;
+  for (const Cluster::Node& node : rig.member(member).nodes) {
+    rig.world().net().set_port(ip, node.ip, beacon_port, false);
+    rig.world().net().reset_connections(ip, node.ip);
+  }
+}
+
+TEST_CASE("an unused device keeps its size while its host has not found the new owner") {
+  SystemRig rig(13, 2);
+  const std::string id = rig.create(0, "disk");
+  rig.ok(rig.reassign(0, id, "rw"));
+  rig.ok(rig.move(0, id, 1));
+  rig.until([&] { return rig.is_in_phase(0, map::DeparturePhase::held); });
+  cut_from_beacons(rig, 0, 1);
+  rig.until([&] { return rig.map(0).departures.empty(); });
+  rig.pass(1s);
+  CHECK_EQ(rig.hosts[0].at(id).device->size_bytes(), rig.row_in(1, id)->size_bytes);
+}
+
+TEST_CASE("a salvaged volume can be attached to its former host while another owner is silent") {
+  SystemRig rig(14, 3);
+  rig.ok(rig.reassign(0, rig.create(2, "unrelated"), "rw"));
+  const auto disk = rig.use(0, rig.create(0, "disk"));
+  cut_from_beacons(rig, 0, 2);
+  rig.ok(rig.move(0, disk.id, 1));
+  rig.until([&] { return rig.is_in_phase(0, map::DeparturePhase::handed_over); });
+  rig.end_member(1);
+  rig.pass(7s);
+  rig.ok(rig.post(0, "SpSystemForget/m1"));
+  rig.until([&] { return rig.hosts[0].taken_away == 1; });
+  rig.ok(rig.reassign(0, disk.id, "ro", "", "snapshot"));
+  CHECK(rig.hosts[0].find(disk.id) != nullptr);
+}
+
 }  // namespace
 }  // namespace sp::sim
