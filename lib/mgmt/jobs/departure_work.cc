@@ -65,7 +65,8 @@ std::set<GroupId> groups_copied(const map::Map& map, map::Departure departure) {
 
 // The source was restored from a backup, and the copy has writes that exist nowhere else.
 bool has_lost_writes(const map::Map& map, const map::Arrival& arrival) {
-  return map::kinship(map, arrival.source_state) != map::Kinship::past;
+  return map::kinship(map, arrival.source_state) != map::Kinship::past &&
+         !SP_PLANTED_BUG(departure_ignores_restore);
 }
 
 Status check_sources(const map::Map& map, const map::Departure& departure) {

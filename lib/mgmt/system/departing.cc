@@ -16,6 +16,7 @@
 #include "mgmt/system/machine.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
+#include "platform/base/planted.h"
 
 namespace sp::api {
 
@@ -172,7 +173,7 @@ void confirm_departure(Core& core, const PlannedDeparture& plan,
   const std::string id = "~" + global_id(core.member.map(), volume);
   // An outdated row that moves on would seem as new as the real one (system/outdated.h).
   const auto judge = [&core, id, done](ClusterId other) {
-    if (other == 0) return done({});
+    if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) return done({});
     done(Error(Code::transient,
                fmt::format("'{}' may be the owner of {}: try again when it has answered",
                            member_name(core.member.map(), other), id)));
