@@ -317,7 +317,7 @@ Status apply_one(Draft& draft, const EndCopy& command) {
         std::ranges::count(attachments_of(draft, copy), item.generation, &Attachment::generation) ==
             0)
       return Error(Code::stale, "another management service has taken the copy");
-    detach_mover(draft, copy);
+    if (!SP_PLANTED_BUG(arrival_leaves_mover_attached)) detach_mover(draft, copy);
     arrival->contents[at] = item.target;
     if (item.snapshot_bytes != 0) SP_CHECK(keep_target(draft, *arrival, copy, item));
   }

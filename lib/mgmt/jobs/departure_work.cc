@@ -479,8 +479,12 @@ void DepartureWork::give_up(const map::Departure& now) {
 
 // To ask is not enough, because an Arrive may be on its way.
 void DepartureWork::revoke(bool keeps_data) {
-  tell({map::EndArrival{id_, map().cluster.id, keeps_data}}, [this] {
-    if (arrival_->phase == map::ArrivalPhase::expected) return trouble(api::malformed_step());
+  std::vector<map::Command> commands{map::EndArrival{id_, map().cluster.id, keeps_data}};
+  if (SP_PLANTED_BUG(departure_asks_without_revoking)) commands.clear();
+  tell(commands, [this] {
+    if (arrival_->phase == map::ArrivalPhase::expected &&
+        !SP_PLANTED_BUG(departure_asks_without_revoking))
+      return trouble(api::malformed_step());
     if (arrival_->phase == map::ArrivalPhase::arrived && row()->is_open()) return end_doubt();
     say(map::EndDeparture{id_, arrival_->phase == map::ArrivalPhase::arrived},
         [this] { step_over(); });

@@ -17,6 +17,7 @@
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
+#include "platform/base/planted.h"
 
 namespace sp::api {
 
@@ -169,6 +170,12 @@ class MoveStep : public std::enable_shared_from_this<MoveStep> {
       return step_.core->after(cut_poll, [self = shared_from_this()] { self->next(); });
     if (done_ == commands_.size()) return step_.json["keys"].is_null() ? reply(false) : settle();
     const map::Command& command = commands_[done_++];
+    if (SP_PLANTED_BUG(arrival_after_timeout) && command.is<map::PrepareArrival>()) {
+      const map::Arrive arrive{id_, command.get_if<map::PrepareArrival>()->manifest};
+      step_.core->after(std::chrono::seconds(10), [core = step_.core, arrive] {
+        core->member.command(arrive, [](const Result<uint64_t>&) {});
+      });
+    }
     step_.propose(command, [self = shared_from_this(), fences = command.is<map::BeginCopy>()](
                                uint64_t index) { fences ? self->confirm(index) : self->next(); });
   }

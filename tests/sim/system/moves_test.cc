@@ -299,6 +299,9 @@ TEST_CASE("a rebuilt source serves nothing until the destination has answered") 
   CHECK_EQ(rig.hosts[0].at(disk.id).work->completed(), 0);
 
   rig.start_member(1);
+  rig.until([&] { return rig.map(0).departures.empty(); });
+  // Else an Arrive that is still on its way would create a second owner.
+  REQUIRE(rig.map(1).arrivals.begin()->second.phase != map::ArrivalPhase::expected);
   rig.until_moved(disk.id, owner);
   CHECK(rig.map(1 - owner).volumes.empty());
   rig.goes_on(disk);

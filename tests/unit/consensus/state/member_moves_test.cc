@@ -87,6 +87,7 @@ TEST_CASE("an earlier mover cannot change a copy that a later one has made") {
   world.refused(map::Arrive{the_move, manifest_with(2)}, Code::not_found, "not complete");
   world.refused(map::Arrive{the_move, manifest_with(3)}, Code::not_found, "not complete");
   world.done(world.end_copy(3));
+  CHECK(world.map().attachments.empty());
   world.refused(MemberWorld::begin_copy(2, 0), Code::stale, "newer already");
   world.refused(MemberWorld::begin_copy(3, 2), Code::stale, "newer already");
 
