@@ -201,7 +201,7 @@ class MoveStep : public std::enable_shared_from_this<MoveStep> {
     const uint64_t index = arrival() != nullptr ? arrival()->ended_index : 0;
     step_.core->publisher->when_listed(std::move(*keys), [self = shared_from_this(),
                                                           index](bool is_listed) {
-      if (!is_listed) return self->reply(false);
+      if (!is_listed && !SP_PLANTED_BUG(departure_ends_unlisted)) return self->reply(false);
       ask_state_copies(*self->step_.core, index, [self](bool is_kept) { self->reply(is_kept); });
     });
   }

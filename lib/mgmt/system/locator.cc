@@ -85,6 +85,7 @@ class Search : public std::enable_shared_from_this<Search> {
     if (registrars.empty()) return core_->after({}, [self = shared_from_this()] { self->end(); });
     const auto reading =
         std::make_shared<Reading>(Reading{registrars.size(), map::read_quorum(registrars.size())});
+    if (SP_PLANTED_BUG(lookup_trusts_one_registrar)) reading->needed = 1;
     const std::string json =
         fmt::format(R"({{"key":"{}","epoch":"{}"}})", hex_text(key), hex_text(epoch_));
     for (const ClusterId registrar : registrars) {
@@ -162,6 +163,7 @@ class Search : public std::enable_shared_from_this<Search> {
     if (!outcome_.owners.empty()) return end();
     // The member that had it last time may be silent, though the name is elsewhere now.
     if (std::exchange(is_guess_, false)) outcome_.trouble.reset();
+    if (SP_PLANTED_BUG(lookup_ends_at_denial) && readings_ > 0) return end();
     outcome_.is_moving || outcome_.trouble ? end() : read_directory();
   }
 
@@ -176,7 +178,8 @@ class Search : public std::enable_shared_from_this<Search> {
       outcome_.is_moving = true;
       const ClusterId to = read_hex(answers.front()["to"]).value_or(0);
       if (is_member(to) && !asked_.contains(to)) ask_members({to});
-    } else if (state.empty() || read_hex(answer["epoch"]) != epoch_) {
+    } else if (state.empty() || (read_hex(answer["epoch"]) != epoch_ &&
+                                 !SP_PLANTED_BUG(lookup_takes_denial_of_other_epoch))) {
       outcome_.trouble = Error(Code::transient, "the members of the system are changing");
     } else {
       denied_at_[member] = static_cast<uint64_t>(answer["index"].integer_or_zero());
@@ -272,6 +275,7 @@ void judge_claim(const std::shared_ptr<Claiming>& claiming, Outcome outcome) {
   const ClusterId self = core.member.map().cluster.id;
   outcome.owners.erase(self);
   outcome.claimants.erase(self);
+  if (SP_PLANTED_BUG(claim_passes_silent_owner)) outcome.trouble.reset();
   if (!outcome.owners.empty())
     return claiming->done(Error(
         Code::exists, fmt::format("'{}' exists already in {}; choose another name", claiming->name,

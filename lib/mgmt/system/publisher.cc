@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/peers.h"
@@ -106,7 +107,8 @@ void Publisher::start_over() {
   if (members_.empty()) return;
   for (const ClusterId member : members_) registrars_[member].ask_at = core_->host.clock.now();
   for (const auto& [id, row] : map().volumes) note_row(id);
-  for (const std::string& name : claims_) want(map::directory_key(name), 1);
+  if (!SP_PLANTED_BUG(claim_of_earlier_epoch_counts))
+    for (const std::string& name : claims_) want(map::directory_key(name), 1);
   for (const auto& [key, row] : map().directory) note_entry(row.key);
 }
 
@@ -115,6 +117,7 @@ void Publisher::note_row(VolumeId id) {
   if (const auto row = map().volumes.find(id); row != map().volumes.end()) {
     if (!row->second.name.empty()) now[0] = map::directory_key(row->second.name);
     if (row->second.moves > 0) now[1] = map::directory_key("~" + global_id(map(), id));
+    if (SP_PLANTED_BUG(directory_omits_departed) && map::has_departed(map(), row->second)) now = {};
   }
   const RowKeys before = std::exchange(row_keys_[id], now);
   if (now == RowKeys{}) row_keys_.erase(id);
@@ -211,6 +214,7 @@ void Publisher::end_waits() {
         answering += !is_silent(*core_, id);
       }
       if (ids.empty() || listing >= map::write_quorum(ids.size()) ||
+          (SP_PLANTED_BUG(claim_trusts_one_registrar) && listing > 0) ||
           SP_PLANTED_BUG(claim_reads_before_listing))
         return true;
       is_possible = is_possible && answering >= map::write_quorum(ids.size());

@@ -457,7 +457,8 @@ class Work {
     for (auto& [id, row] : map_.departures) row.is_in_doubt = row.is_open();
     for (auto& [id, row] : map_.arrivals)
       row.is_in_doubt = row.phase == map::ArrivalPhase::expected;
-    for (auto& [owner, share] : map_.directory_shares) share.epoch = 0;
+    if (!SP_PLANTED_BUG(directory_rebuilt_votes))
+      for (auto& [owner, share] : map_.directory_shares) share.epoch = 0;
     if (map_.system_members.size() > 1)
       remark("system",
              "volumes that have moved since this state are listed here until their owners have "
