@@ -28,7 +28,8 @@ bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
   const map::Map& map = member_->map();
   const std::vector<DiskId>& acting = to.row->acting;
   if (!changes(piece.operation->kind) || piece.discards ||
-      piece.block_count > limits::direct_blocks_max || piece.attempts > 0)
+      piece.block_count > limits::direct_blocks_max ||
+      (piece.attempts > 0 && !SP_PLANTED_BUG(client_retries_directly)))
     return false;
   if (map.cluster.feature_level < wire::level_of_direct_writes || acting.size() < 2 ||
       acting.size() > direct_copies_max)

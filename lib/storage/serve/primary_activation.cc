@@ -40,6 +40,9 @@ void Primary::drive() {
     if (!equal) return;
     phase_ = Phase::asking;
     activation_next_ = {};
+    if (SP_PLANTED_BUG(inherited_before_activation) && !undecided_.empty() &&
+        is_early(undecided_.back()->prepare.record.version))
+      order_inherited();
   }
   if (phase_ == Phase::asking && !activation_asked_ && now >= activation_next_ &&
       !waits_for_state())

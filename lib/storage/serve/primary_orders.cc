@@ -94,7 +94,8 @@ void Primary::keep_inherited_only(std::map<Version, Write*>& records) {
 
 // Inherited content is at the end of undecided_, and every acting copy has it by now.
 void Primary::order_inherited() {
-  if (!may_decide() && !SP_PLANTED_BUG(inherited_below_min_copies)) {
+  if (!may_decide() && !SP_PLANTED_BUG(inherited_below_min_copies) &&
+      !SP_PLANTED_BUG(inherited_before_activation)) {
     SP_PROBE(serve_inherited_content_waits);
     return;
   }

@@ -318,6 +318,7 @@ void Primary::pump(Copy& copy) {
       undecided_.begin(), undecided_.end(), copy.sent_to,
       [](Version v, const Write* write) { return v < write->prepare.record.version; });
   std::vector<wire::Order> orders;
+  Write* late_end = nullptr;
   const auto send_list = [&] {
     if (!orders.empty()) send_orders(copy, place, std::exchange(orders, {}));
   };
@@ -335,11 +336,16 @@ void Primary::pump(Copy& copy) {
     } else if (needs != 0) {
       if (!SP_PLANTED_BUG(order_told_late)) send_list();
       if (!write.loaded && !load(write)) break;
-      send(copy, place, write);
+      if (SP_PLANTED_BUG(end_told_last) && late_end == nullptr &&
+          ended_grant(write.prepare.record) != 0)
+        late_end = &write;
+      else
+        send(copy, place, write);
     }
     copy.sent_to = write.prepare.record.version;
   }
   send_list();
+  if (late_end != nullptr) send(copy, place, *late_end);
 }
 
 // Fetches the content of a record that this leadership has inherited, from any copy that holds it.

@@ -334,6 +334,9 @@ void State::decide(SetId id, Version up_to) {
     state.deferred_decide = std::max(state.deferred_decide, up_to);
     return;
   }
+  if (SP_PLANTED_BUG(early_below_next_epoch) && up_to.epoch() > state.decided.epoch() &&
+      state.has_early())
+    show_up_to(state, state.undecided.back().record.version);
   if (up_to > state.decided) {
     state.decided = up_to;
     state.decide_pending = true;

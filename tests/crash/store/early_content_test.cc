@@ -204,6 +204,18 @@ TEST_CASE("nothing passes an order whose content is missing, until that content 
   CHECK(outcome(Kind::forward, 5) == Code::no_space);
 }
 
+TEST_CASE("a decision of a later epoch shows no early content") {
+  FakeMedium medium = StoreRig::formatted(small_layout());
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put_set({early_set, 1, false, {}}).ok());
+  const EarlyCall call{EarlyCall::Kind::content, early_version(1, 1), {}};
+  REQUIRE(rig.blocking([&](auto done) { give_call(*rig.store, call, std::move(done)); }).ok());
+  rig.store->decide(early_set, Version(2, 1));
+  REQUIRE_EQ(rig.store->undecided(early_set).size(), 1);
+  CHECK(rig.read(early_object, block_of_early(call.early)).version.is_zero());
+}
+
 TEST_CASE("an order does not get slots that its own round has given away") {
   using Kind = EarlyCall::Kind;
   const Version early = early_version(1, 1);

@@ -72,6 +72,17 @@ TEST_CASE_FIXTURE(DirectRig,
   CHECK_EQ(content(block), 3);
 }
 
+TEST_CASE_FIXTURE(DirectRig, "direct: a write that is sent again goes only to the primary") {
+  // The content comes after its order, but within the client's patience. So the grant stays open.
+  world.net().clog(client_ip(), servers[second].ip, milliseconds(45));
+  const Request& request = begin_write(2);
+  REQUIRE_EQ(sum(&serve::Counters::direct_writes_forwarded), 1);
+  hide_orders_from({second, third});
+  finish(request);
+  world.run_for(milliseconds(20));
+  CHECK_EQ(early_on(second) + early_on(third), 0);
+}
+
 TEST_CASE_FIXTURE(DirectRig, "direct: the writes behind missing content are sent again only once") {
   constexpr uint64_t count = 100, large = limits::direct_blocks_max + 1;
   const std::vector<std::byte> data(large * limits::block_bytes, std::byte{1});
@@ -158,6 +169,23 @@ TEST_CASE_FIXTURE(DirectRig, "direct: a lone copy gives no order, since the old 
   start_server(servers[primary]);
   finish(later);
   CHECK_EQ(content(block), 3);
+}
+
+// Until then the old primary is in base, and may return with its own order.
+TEST_CASE_FIXTURE(DirectRig, "direct: a new primary gives no order before its epoch is activated") {
+  hide_orders_from({second, third});
+  write_directly(2);
+  end_server(servers[primary], Death::power);
+  const auto leads = [&] {
+    return servers[second].member->map().sets.at(set()).acting.size() == 2;
+  };
+  REQUIRE(world.run_until(leads, seconds(10)));
+  control.set_reachable(servers[second].id, false);
+  world.run_for(milliseconds(200));
+  REQUIRE_FALSE(control.map().sets.at(set()).activated);
+  CHECK_EQ(early_on(second) + early_on(third), 2);
+  control.set_reachable(servers[second].id, true);
+  CHECK_EQ(content(block), 2);
 }
 
 TEST_CASE("direct: a lone copy gives inherited content to a new disk before that is promoted") {

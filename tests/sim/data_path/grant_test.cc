@@ -27,6 +27,35 @@ TEST_CASE_FIXTURE(DirectRig, "grant: an end that one copy has counts for the oth
   CHECK_EQ(*read(block, 1), 3);
 }
 
+TEST_CASE("grant: over a new connection, too, a copy gets the end before a later write") {
+  ClusterOptions options = DirectRig::direct();
+  options.store.round_blocks_max = 1;
+  DirectRig rig(options);
+  const auto has_later_write = [&](size_t server) {
+    return std::ranges::any_of(rig.undecided_on(server), [](const store::WriteRecord& record) {
+      return record.block_count > limits::direct_blocks_max;
+    });
+  };
+  rig.strand_write(2);
+  rig.hide_orders_from({DirectRig::second});
+  rig.fence();
+  const DirectRig::Request& request = rig.begin_write(3, 1, limits::direct_blocks_max + 1);
+  REQUIRE(rig.world.run_until([&] { return has_later_write(DirectRig::third); }, seconds(10)));
+  REQUIRE_EQ(rig.early_on(DirectRig::second), 1);
+
+  rig.world.net().reset_connections(rig.servers[DirectRig::primary].ip,
+                                    rig.servers[DirectRig::second].ip);
+  rig.world.net().heal();
+  bool overtaken = false;
+  const auto has_ended = [&] {
+    overtaken |= rig.early_on(DirectRig::second) == 1 && has_later_write(DirectRig::second);
+    return request.outcome.has_value();
+  };
+  REQUIRE(rig.world.run_until(has_ended, seconds(10)));
+  CHECK_FALSE(overtaken);
+  CHECK_EQ(rig.sum(&serve::Counters::evictions), 0);
+}
+
 TEST_CASE_FIXTURE(DirectRig, "grant: the volume is not read while copies may lack the end") {
   strand_write(2);
   hide_orders_from({second, third});
