@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 8540)
+set(port 8200)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -67,6 +67,7 @@ set_tests_properties(system_web PROPERTIES TIMEOUT 900)
 sp_system(web_manage web_manage_test meanwhile roles tenant https)
 sp_system(system system_test)
 sp_system(member_moves member_moves_test)
+sp_system(member_drivers member_drivers_test)
 sp_system(namesakes namesakes_test)
 sp_system(member_sites member_sites_test)
 sp_system(member_exports member_exports_test)
