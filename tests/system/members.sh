@@ -1,7 +1,15 @@
 # shellcheck shell=bash
 # members.sh, to be sourced: clusters of real processes that end with the script. Member 0 is named "demo", and member N is "mN". Needs root and a FUSE device.
 # `at N COMMAND...` runs a command on a node of a member, and `on_host N COMMAND...` on its host, which is no node.
-# OLD=FOLDER: the members with an odd number are made by the programs in that folder, and then upgraded.
+# OLD=FOLDER: the members with an odd number are made by the programs of an earlier release, and then upgraded. FOLDER has them, or has them in bin.
+old_programs=${OLD:+$(realpath -m "$OLD")}
+if [ -n "$old_programs" ]; then
+  [ ! -d "$old_programs/bin" ] || old_programs=$old_programs/bin
+  # PATH would supply a new program in the place of a missing one.
+  for program in sp-{beacon,serve,mgmt,block,disk-init,status,disk,placement,template}; do
+    [ -x "$old_programs/$program" ] || { echo "OLD: there is no $program in $old_programs" >&2 && exit 2; }
+  done
+fi
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
 export PATH=$build/bin:$PATH
@@ -24,24 +32,31 @@ cluster() { "$root/examples/local-cluster.sh" "${@:2}" --dir "$dir/$1" --port-ba
 at() { SP_CONFIG=$dir/$1/sp.toml SP_NODE=1 "${@:2}"; }
 on_host() { env -u SP_NODE SP_CONFIG="$dir/host$1.toml" "${@:2}"; }
 
-upgrade_member() {
+make_old_member() { # member, options of local-cluster.sh
+  local level newest_level
+  newest_level=$(sed -nE 's/.*feature_level_newest = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
+  PATH=$old_programs:$PATH cluster "$1" up "${@:2}"
+  level=$({ at "$1" sp-status --json || true; } | jq .cluster.featureLevel)
+  [ "$level" -lt "$newest_level" ] || fail "the programs of OLD know level $level already: name those of an earlier release"
   cluster "$1" stop all
   cluster "$1" start all
-  wait_for "at $1 sp-node raise-level 9"
+  wait_for "at $1 sp-node raise-level $newest_level"
 }
 
 make_members() { # count, options of local-cluster.sh
-  local i pid starting=()
+  local i pid starting=() has_failed=''
   members=$1
   for ((i = 0; i < members; ++i)); do
-    if [ -n "${OLD:-}" ] && ((i % 2 == 1)); then
-      (PATH=$OLD:$PATH cluster "$i" up "${@:2}" && upgrade_member "$i") >/dev/null &
+    if [ -n "$old_programs" ] && ((i % 2 == 1)); then
+      make_old_member "$i" "${@:2}" >/dev/null &
     else
       cluster "$i" up "${@:2}" >/dev/null &
     fi
     starting+=($!)
   done
-  for pid in "${starting[@]}"; do wait "$pid"; done
+  # A member that is still starting would outlive the cleanup.
+  for pid in "${starting[@]}"; do wait "$pid" || has_failed=yes; done
+  [ -z "$has_failed" ] || fail "a member has not started"
   for ((i = 0; i < members; ++i)); do wait_for "at $i sp-node keys --json | jq -e 'all(.state == \"enrolled\")'"; done
 }
 
