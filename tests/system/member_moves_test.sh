@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # member_moves_test.sh [all]: a mounted file system moves between the members of a system while it is written to, and processes are killed during the moves.
-# With `all`, there are four members of three nodes and 100 moves, and each kind of process and each member is killed in each phase.
+# With `all`, there are four members of three nodes, 20 snapshots and 100 moves, and each kind of process and each member is killed in each phase.
+# The test then fails if a kill misses its phase ten times.
 # Needs root and a FUSE device.
 # shellcheck disable=SC1091,SC2016,SC2154 # what members.sh sets and evaluates
 set -euo pipefail
 . "$(dirname "$0")/members.sh"
-count=2 nodes=1 moves=0
+count=2 nodes=1 moves=0 snapshots=1 may_miss=yes
 kills=(source:mgmt:finishing destination:all:switching host:block:switching)
 if [ "${1:-}" = all ]; then
-  count=4 nodes=3 moves=100
+  count=4 nodes=3 moves=100 snapshots=20 may_miss=''
   kills=({{source,destination}:{beacon,serve,mgmt,all},host:block}:{copying,finishing,switching})
 fi
 
@@ -18,6 +19,7 @@ leave() {
   timeout 10 umount -l "$dir/mnt" 2>/dev/null
 }
 ids() { { at 0 sp-volume list --json && at 0 sp-snap list --json; } | jq -r '.[] | "\(.name)=\(.globalId)"' | sort | xargs; }
+sums() { for step in $(seq "$snapshots"); do at "$owner" sp-volume export "root@step$step" | cksum || return; done; }
 places() { at 0 sp-volume list --json | jq -r '.[] | select(.tags.cvm == "7") | .member' | xargs; }
 
 write_always() {
@@ -104,8 +106,11 @@ mkdir "$dir/mnt"
 mount "$dir/host-dev0/root" "$dir/mnt"
 head -c 1M /dev/urandom >"$dir/image"
 dd if="$dir/image" of="$dir/mnt/image" conv=fsync status=none
-at 0 sp-snap create root@before >/dev/null
-at 0 sp-volume export root@before "$dir/before"
+for step in $(seq "$snapshots"); do
+  dd if=/dev/urandom of="$dir/mnt/step" bs=64K count=1 conv=fsync status=none
+  at 0 sp-snap create "root@step$step" >/dev/null
+done
+sums >"$dir/sums"
 : >"$dir/expected"
 write_always &
 writer=$!
@@ -128,7 +133,7 @@ echo "== refusals change nothing"
 refused 5 "no template 'fast'" at 0 sp-volume move root --to demo --template fast
 refused 5 "in 'm1' already" at 0 sp-volume move root --to m1
 refused 2 "no active member 'x'" at 0 sp-volume move root --to x
-[[ $(at 0 sp-volume move data --to demo --dry-run) == "would do: move root, data with 1 snapshots"* ]] || fail "the dry run does not name the machine"
+[[ $(at 0 sp-volume move data --to demo --dry-run) == "would do: move root, data with $snapshots snapshots"* ]] || fail "the dry run does not name the machine"
 same "$(at 0 sp-volume moving --json)" "[]"
 
 echo "== processes are killed"
@@ -136,6 +141,7 @@ for kill in "${kills[@]}"; do
   IFS=: read -r side service phase <<<"$kill"
   is_killed=''
   for _ in $(seq 10); do [ -n "$is_killed" ] || move_and_kill "$side" "$service" "$phase"; done
+  [ -n "$is_killed$may_miss" ] || fail "the kill of $side $service has missed the phase $phase ten times"
   echo "$side $service, while $phase: killed: ${is_killed:-no, the phase was too short}"
 done
 while [ "$made" -lt "$moves" ]; do
@@ -156,7 +162,7 @@ writer=''
 umount "$dir/mnt"
 on_host 0 sp-attach root --detach >/dev/null
 same "$(ids)" "$before"
-at "$owner" sp-volume export root@before | cmp - "$dir/before"
+sums | diff "$dir/sums" - || fail "a snapshot has changed"
 other=$(((owner + 1) % count))
 at "$other" sp-attach root >/dev/null
 e2fsck -fn "$dir/dev$other/root" >"$dir/fsck.log" 2>&1 || fail "the file system is damaged"
