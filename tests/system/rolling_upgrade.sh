@@ -4,7 +4,9 @@
 # sp-placement, sp-template, sp-volume and sp-snap.
 #
 # The old programs make a cluster of four nodes, with copies and stripes. One node after the other gets the new programs, then the old ones again, then the
-# new ones. Until then the client is an old one, and the disks keep their format. At last the feature level is raised, and the servers raise their disks.
+# new ones. Until then the disks keep their format. At last the feature level is raised, and the servers raise their disks.
+# A node has direct_writes while it has the new programs. The client is an old one until node 1 gets them for the second time, so a new client with that
+# setting meets old servers, and still runs when the level is raised.
 # Then the nodes get a second network, which takes over from the first one.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
@@ -24,6 +26,12 @@ replace() { # node, folder of programs
   local server
   looks=2400 wait_for "sp-node check-stop $1 >/dev/null 2>&1"
   cluster stop "$1"
+  # All nodes have one sp.toml, and an old program does not start while any node has the key.
+  if [ "$2" = "$new_programs" ]; then
+    sed -i "/^\[node\.$1\]$/a direct_writes = true" "$SP_CONFIG"
+  else
+    sed -i '/^direct_writes = /d' "$SP_CONFIG"
+  fi
   with "$2" cluster start "$1"
   healthy
   server=$(cat "$dir/cluster/run/serve$1.pid")
@@ -32,10 +40,14 @@ replace() { # node, folder of programs
   [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "disks have changed their format at level $old_level"
 }
 
-replace_all() { # folder of programs, what they are called
+replace_all() { # folder of programs, what they are called, "with-client" if the client of node 1 is replaced too
   local node
   for node in 1 2 3 4; do
     replace "$node" "$1"
+    if [ "$node" = 1 ] && [ "${3:-}" = with-client ]; then
+      stop_load
+      start_load
+    fi
     # A change of the agreed state, whoever leads and whoever manages.
     sp-snap create "plain@step$((++steps_done))" >/dev/null
     sp-snap delete "plain@step$steps_done" --yes >/dev/null
@@ -65,11 +77,8 @@ old_level=$(level) old_minor=$(minors "${disks[@]}") steps_done=0
 replace_all "$new_programs" new
 replace_all "$old_programs" old
 ! sp-node raise-level "$newest_level" >/dev/null 2>&1 || fail "the level was raised over old nodes"
-replace_all "$new_programs" new
+replace_all "$new_programs" new with-client
 
-stop_load
-start_load
-# The old client counts until the cluster has noticed its end.
 wait_for 'sp-node raise-level "$newest_level" >"$dir/raise.log" 2>&1'
 looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
 load_goes_on
