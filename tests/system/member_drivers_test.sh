@@ -226,4 +226,14 @@ holds "any(.clusters[]; .name == \"m1\" and .clusterId == \"${cluster_ids[1]}\")
 for disk in "$volume" "$second"; do change "MultiCluster/VolumeDelete/$disk" '{"onAttached":"detachForce"}'; done
 holds 'length == 0' MultiCluster/VolumesList
 holds 'length == 0' MultiCluster/AttachmentsList
+
+echo "== Cinder: a volume of the other member is cloned into another volume type"
+# os-brick sends SnapshotUpdate without MultiCluster/, unlike its other calls about volumes and snapshots.
+volume=os--volume-5 snapshot=os--clone--none--snapshot-6
+via=1 change MultiCluster/VolumeCreate "{\"name\":\"$volume\",\"size\":$size,\"template\":\"demo\"}"
+change MultiCluster/VolumeSnapshot/$volume "{\"name\":\"$snapshot\"}"
+change SnapshotUpdate/$snapshot '{"template":"other"}'
+change MultiCluster/VolumeCreate "{\"name\":\"os--volume-6\",\"size\":$size,\"parent\":\"$snapshot\"}"
+change SnapshotUpdate/$snapshot '{"tags":{"transient":"1.0"}}'
+wait_for "(holds '.[0].templateName == \"other\"' MultiCluster/Volume/os--volume-6)"
 echo "member_drivers_test: passed"
