@@ -196,7 +196,8 @@ const Call* find_call(Context& context, std::string_view path,
 
 void run_call(const ContextPtr& context, const Call& call, const Prefixes& prefixes,
               std::string_view path, bool is_own_part) {
-  const bool is_across = (prefixes.multi_cluster && !prefixes.all_clusters) || prefixes.at_owner;
+  const bool is_across = (prefixes.multi_cluster && !prefixes.all_clusters) || prefixes.at_owner ||
+                         (!is_own_part && updates_new_snapshot(*context, call));
   // The token of a node is valid only in its own cluster.
   if (!is_across || call.without_quorum || !context->core().options.access.links ||
       context->caller().role == Role::host)

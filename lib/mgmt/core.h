@@ -53,6 +53,8 @@ struct Core : std::enable_shared_from_this<Core> {
   std::map<ClusterId, uint32_t> passed_to;
   Publisher* publisher = nullptr;           // until `closed`
   std::map<std::string, ClusterId> owners;  // where names were found last (system/locator.h)
+  // When drivers have asked for snapshots with these names in other members (system/routing.h).
+  std::map<std::string, io::Instant> snapshots_elsewhere;
   // What the mover says about a departure, for people.
   struct Departing {
     std::string waits_for;

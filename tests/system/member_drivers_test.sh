@@ -236,4 +236,6 @@ change SnapshotUpdate/$snapshot '{"template":"other"}'
 change MultiCluster/VolumeCreate "{\"name\":\"os--volume-6\",\"size\":$size,\"parent\":\"$snapshot\"}"
 change SnapshotUpdate/$snapshot '{"tags":{"transient":"1.0"}}'
 wait_for "(holds '.[0].templateName == \"other\"' MultiCluster/Volume/os--volume-6)"
+via=1 change MultiCluster/VolumeSnapshot/$volume '{"name":"theirs"}'
+fails_with objectDoesNotExist theirs SnapshotUpdate/theirs '{"tags":{"a":"b"}}'
 echo "member_drivers_test: passed"

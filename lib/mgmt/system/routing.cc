@@ -161,6 +161,18 @@ bool refuse_own_names(Context& context, const Call& call, ClusterId owner) {
   return false;
 }
 
+constexpr auto new_snapshots_known_for = std::chrono::minutes(10);
+constexpr size_t new_snapshots_max = 4096;
+
+void note_new_snapshot(Context& context) {
+  auto& known = context.core().snapshots_elsewhere;
+  const io::Instant now = context.host().clock.now();
+  std::erase_if(known,
+                [now](const auto& one) { return now - one.second > new_snapshots_known_for; });
+  const std::string name = context.json()["name"].text_or_empty();
+  if (!name.empty() && known.size() < new_snapshots_max) known[name] = now;
+}
+
 // Among the members that have the template, by their free space above the last tenth. A draw,
 // because all callers would take the emptiest at the same time.
 ClusterId draw_member(Context& context) {
@@ -286,6 +298,9 @@ class Route : public std::enable_shared_from_this<Route> {
     pass_to_owner(
         context_, owner, path_, to_json(context_->json()),
         [route = shared_from_this()](Response response) {
+          if (response.status == 200 && call_name(route->call_) == "VolumeSnapshot" &&
+              !route->context_->careful())
+            note_new_snapshot(*route->context_);
           const std::string error = error_name_in(response);
           const bool may_have_moved = error == names::does_not_exist || error == names::try_again;
           if (!may_have_moved || route->subjects_.empty() || ++route->routes_ == routes_max)
@@ -356,6 +371,15 @@ class Route : public std::enable_shared_from_this<Route> {
 void route_call(const ContextPtr& context, const Call& call, std::string_view path) {
   if (is_system_list(call)) return gather_list(context, path);
   std::make_shared<Route>(context, call, path)->start();
+}
+
+bool updates_new_snapshot(Context& context, const Call& call) {
+  if (call_name(call) != "SnapshotUpdate" || context.careful() || context.request().member)
+    return false;
+  const auto& known = context.core().snapshots_elsewhere;
+  const auto found = known.find(context.argument(0));
+  return found != known.end() &&
+         context.host().clock.now() - found->second <= new_snapshots_known_for;
 }
 
 void run_at_owner(const ContextPtr& context, const Call& call, ClusterId asker) {

@@ -14,6 +14,9 @@ namespace sp::api {
 
 // `path` is that of the call, without prefixes. The caller may make the call.
 void route_call(const ContextPtr& context, const Call& call, std::string_view path);
+// Cinder takes a snapshot with the prefix, and then updates it without. Whether this request, which
+// has no prefix, is such an update of a snapshot in another member.
+bool updates_new_snapshot(Context& context, const Call& call);
 // At the owner. `asker` is the member whose numbers the clients of the request have.
 void run_at_owner(const ContextPtr& context, const Call& call, ClusterId asker);
 
