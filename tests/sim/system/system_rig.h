@@ -50,18 +50,9 @@ class SystemRig {
   SystemRig(uint64_t seed, size_t count, const ClusterSetup& setup = setup_of(3),
             bool joined = true) {
     for (size_t i = 0; i < count; ++i) {
-      Cluster& cluster = *clusters_.emplace_back(
+      Cluster& cluster = start_cluster(
           i == 0 ? std::make_unique<Cluster>(seed, setup)
                  : std::make_unique<Cluster>(member(0), static_cast<uint32_t>(i), setup));
-      // Spoiling touches all of each receive buffer, and many nodes have very many connections.
-      spoil_freed_buffers(setup.clients_on_storage);
-      net.clusters.push_back(&cluster);
-      cluster.management.make_links = [this](Management::Process& process) {
-        return std::make_shared<SimLinks>(net, *process.host);
-      };
-      cluster.management.set_patient(false);
-      REQUIRE_EQ(cluster.start(), "");
-      until([&] { return map(i).node_keys.size() == setup.storage_nodes; });
       // Else each member would be simulated in full while all later ones start.
       for (Cluster::Node& node : cluster.nodes)
         if (!node.server) cluster.end_node(node, Death::process);
@@ -80,7 +71,16 @@ class SystemRig {
     while (!clusters_.empty()) clusters_.pop_back();
   }
 
-  size_t size() const { return clusters_.size(); }
+  // One more cluster, of one node. It has no host, does not join, and does not count in size().
+  // Returns its place, for member() and for requests.
+  size_t add_spare() {
+    const size_t place = clusters_.size();
+    ++spares_;
+    start_cluster(std::make_unique<Cluster>(member(0), static_cast<uint32_t>(place), setup_of(1)));
+    return place;
+  }
+
+  size_t size() const { return clusters_.size() - spares_; }
   Cluster& member(size_t i) { return *clusters_.at(i); }
   io::SimWorld& world() { return member(0).world; }
   const map::Map& map(size_t i) {
@@ -273,6 +273,20 @@ class SystemRig {
   std::deque<BlockHost> hosts;                             // one in each member
 
  private:
+  Cluster& start_cluster(std::unique_ptr<Cluster> created) {
+    Cluster& cluster = *clusters_.emplace_back(std::move(created));
+    // Spoiling touches all of each receive buffer, and many nodes have very many connections.
+    spoil_freed_buffers(cluster.setup.clients_on_storage);
+    net.clusters.push_back(&cluster);
+    cluster.management.make_links = [this](Management::Process& process) {
+      return std::make_shared<SimLinks>(net, *process.host);
+    };
+    cluster.management.set_patient(false);
+    REQUIRE_EQ(cluster.start(), "");
+    until([&] { return map(cluster.place).node_keys.size() == cluster.setup.storage_nodes; });
+    return cluster;
+  }
+
   // Servers of two clusters must never both be ready to answer a client for one volume.
   void check_one_owner() {
     std::map<map::GlobalId, size_t> serving;
@@ -289,6 +303,7 @@ class SystemRig {
   }
 
   std::vector<std::unique_ptr<Cluster>> clusters_;
+  size_t spares_ = 0;  // the last of the clusters
   VolumeId books_ = 0;
 };
 
