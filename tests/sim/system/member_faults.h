@@ -35,11 +35,14 @@ class MemberFaults {
   // The next few seconds of the plans of these members.
   void start(const std::set<size_t>& members) {
     REQUIRE_LT(parts_, parts_max);
-    for (const size_t i : members) members_[i].start(part * parts_, part * (parts_ + 1));
+    for (const size_t i : members) {
+      rig_.member(i).replaces_disks = false;  // heal() has turned it on
+      members_[i].start(part * parts_, part * (parts_ + 1));
+    }
     ++parts_;
   }
 
-  // Returns when each member has all its copies again.
+  // Returns when each member has all its copies again. start() may follow.
   void heal() {
     for (ClusterFaults& faults : members_) faults.heal();
     for (size_t i = 0; i < members_.size(); ++i) {
