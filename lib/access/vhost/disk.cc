@@ -90,6 +90,7 @@ void Disk::memory_changed() {
 void Disk::kick(uint32_t queue) {
   line_up(queue);
   serve();
+  end_turn_later();
 }
 
 void Disk::set_polled(bool polled) {
@@ -112,6 +113,7 @@ void Disk::poll() {
     if (runs(queue) && queues_[queue].ring->has_requests()) line_up(queue);
   }
   serve();
+  end_turn_later();
 }
 
 void Disk::line_up(uint32_t queue) {

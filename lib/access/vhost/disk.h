@@ -35,8 +35,8 @@ void format_marks(MutableBytes zeroed, const Tenure& tenure);
 
 class Disk {
  public:
-  // Few enough that a deep queue leaves in several sends, so the servers can start early.
-  static constexpr uint32_t requests_per_turn = 16;
+  // The requests of a turn share their sends, which cost more than the requests themselves.
+  static constexpr uint32_t requests_per_turn = 32;
   static constexpr uint64_t weight_per_turn = requests_per_turn * request_weight_min;
 
   struct Events {

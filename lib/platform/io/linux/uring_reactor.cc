@@ -341,7 +341,10 @@ void UringReactor::run_posted() {
     for (auto& work : running_) work.call_once();
     running_.clear();
   };
-  for (int round = 0; round < posted_rounds_max && !posted_.empty(); ++round) run(posted_);
+  for (int round = 0; round < posted_rounds_max && !posted_.empty(); ++round) {
+    run(posted_);
+    dispatch_ready();
+  }
   run(last_);
 }
 
@@ -357,6 +360,8 @@ void UringReactor::turn(int64_t until_ns) {
     reap_pollers();
     dispatch_ready();
   }
+  // What has ended without the kernel is answered in this turn too, here and after posted work.
+  dispatch_ready();
   fire_timers();
   run_posted();
 }

@@ -162,7 +162,7 @@ TEST_CASE("what the guest changes after the back end has read it has no effect")
   CHECK(rig.stored(0, 4096) == filled(4096, 5));
 }
 
-TEST_CASE("a guest gets 16 requests in a turn and 32 MiB at a time") {
+TEST_CASE("a guest gets 32 requests in a turn and 32 MiB at a time") {
   Rig rig({256, 256 << 10});
   rig.start();
   rig.run();
@@ -171,7 +171,7 @@ TEST_CASE("a guest gets 16 requests in a turn and 32 MiB at a time") {
   SUBCASE("small requests") {
     for (int i = 0; i < 256; ++i) rig.guest.read(0, MutableBytes(into).first(4096), rig.count());
     rig.disk->kick(0);
-    CHECK(rig.device.operations_waiting() == 16);
+    CHECK(rig.device.operations_waiting() == 32);
   }
   SUBCASE("large requests") {
     for (int i = 0; i < 256; ++i) rig.guest.read(0, into, rig.count());
@@ -181,6 +181,22 @@ TEST_CASE("a guest gets 16 requests in a turn and 32 MiB at a time") {
   rig.device.hold(false);
   rig.run();
   CHECK(rig.succeeded == 256);
+}
+
+TEST_CASE("a turn does not count the requests of the turn before") {
+  Rig rig({256, 4096});
+  rig.start();
+  rig.run();
+  rig.device.hold(true);
+  auto into = filled(4096, 0);
+  for (const size_t waiting : {20, 40}) {
+    for (int i = 0; i < 20; ++i) rig.guest.read(0, into, rig.count());
+    rig.disk->kick(0);
+    CHECK(rig.device.operations_waiting() == waiting);
+    rig.run();
+  }
+  rig.device.hold(false);
+  rig.run();
 }
 
 TEST_CASE("a polled guest does not kick and no request is missed when the polling ends") {
