@@ -521,6 +521,7 @@ void BeaconMember::on_map(Bytes bytes, uint64_t index) {
   told_past_ = false;
   map_ = std::move(*map);
   map_.index = told_index_ = index;
+  write_places_.note(map_, options_.self.service);
   has_new_addresses_ = true;
   look_for_removal();
   watch_fencing({true, true});
@@ -554,6 +555,7 @@ void BeaconMember::on_delta(Bytes bytes, uint64_t from_index, uint64_t index) {
     return drop_connection("a change of the map does not decode");
   }
   map_.index = index;
+  write_places_.note(map_, options_.self.service, changes);
   count_changes(changes.size());
   if (!changes.empty()) told_index_ = index;
   look_for_removal();

@@ -8,6 +8,7 @@
 #include "cluster/member/awaited.h"
 #include "cluster/member/key_keeper.h"
 #include "cluster/member/member.h"
+#include "cluster/member/rebuilt_state.h"
 #include "cluster/wire/networks.h"
 
 namespace sp::member {
@@ -152,6 +153,7 @@ class BeaconMember final : public Member {
 
   std::optional<KeyKeeper> keys_;  // only a host that is no node has one
   io::Instant reported_, served_;  // the newest request for a lease, and the newest lease
+  WritePlaces write_places_;
 };
 
 }  // namespace sp::member

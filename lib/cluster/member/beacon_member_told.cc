@@ -69,7 +69,8 @@ bool BeaconMember::follows_other_past(const map::Map& other) {
   const bool was_refused = id_of_incarnation(other) == refused_incarnation_ ||
                            SP_PLANTED_BUG(member_refuses_rebuilt_state);
   const RebuiltState verdict =
-      was_refused ? RebuiltState::refuse : judge_rebuilt_state(map_, other, options_.self.service);
+      was_refused ? RebuiltState::refuse
+                  : judge_rebuilt_state(map_, other, options_.self.service, write_places_);
   if (verdict == RebuiltState::follow) {
     host_.log.warning("the agreed state was rebuilt without its last changes; this service goes on",
                       {{"index", map_.index}});

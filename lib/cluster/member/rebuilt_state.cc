@@ -1,9 +1,12 @@
 #include "cluster/member/rebuilt_state.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "cluster/map/field_codec.h"
 #include "cluster/map/rebuilds.h"
 #include "cluster/map/rows.h"
+#include "platform/base/client_id.h"
 
 namespace sp::member {
 
@@ -40,14 +43,57 @@ bool keeps_place_of_writes(const map::Map& own, const map::Map& rebuilt,
 
 }  // namespace
 
-RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other,
-                                 const ServiceId& self) {
+void WritePlaces::note(const map::Map& map, const ServiceId& self) {
+  const auto before = std::exchange(places_, {});
+  for (const auto& [key, row] : map.attachments) {
+    if (map.service_of(row.client) != self) continue;
+    if (const auto known = before.find(key.first); known != before.end()) places_.insert(*known);
+    note_volume(map, key);
+  }
+}
+
+void WritePlaces::note(const map::Map& map, const ServiceId& self,
+                       const std::vector<map::Change>& changes) {
+  if (self.kind != ServiceKind::client) return;
+  const ClientId client = client_of(self.node, self.instance);
+  for (const map::Change& change : changes) {
+    if (change.table == map::Table::attachment) {
+      const auto key = map::decode_value<map::AttachmentKey>(change.key);
+      if (key && key->second == client) note_volume(map, *key);
+    } else if (change.table == map::Table::volume || change.table == map::Table::lineage) {
+      if (const auto id = map::decode_value<VolumeId>(change.key)) note_volume(map, {*id, client});
+    }
+  }
+}
+
+void WritePlaces::note_volume(const map::Map& map, const map::AttachmentKey& key) {
+  const VolumeId id = key.first;
+  const auto row = map.volumes.find(id);
+  if (row == map.volumes.end() || !map.attachments.contains(key)) {
+    places_.erase(id);
+    return;
+  }
+  const Place place{
+      {row->second.size_bytes, row->second.group, row->second.root, map::layer_of(map, id)},
+      map.index};
+  Place& known = places_.try_emplace(id, place).first->second;
+  if (known.facts != place.facts) known = place;
+}
+
+bool WritePlaces::is_known_at(VolumeId volume, uint64_t index) const {
+  const auto found = places_.find(volume);
+  return found != places_.end() && found->second.since <= index;
+}
+
+RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self,
+                                 const WritePlaces& places) {
   if (self.kind == ServiceKind::server || !was_rebuilt_shortly_before(own, other) ||
       !has_passed_all_numbers(own.cluster, other.cluster))
     return RebuiltState::refuse;
+  const uint64_t found = map::era_after(other, own.cluster.incarnation)->second.index;
   for (const auto& [key, row] : own.attachments) {
     if (row.rights == map::Rights::read_write && own.service_of(row.client) == self &&
-        !keeps_place_of_writes(own, other, key))
+        !places.is_known_at(key.first, found) && !keeps_place_of_writes(own, other, key))
       return RebuiltState::refuse;
   }
   const bool has_served =

@@ -1,6 +1,10 @@
 // Whether a service that has run on through a rebuild of the agreed state (sp-state(8)) may follow
 // the rebuilt state, although that lacks the last changes which the service has seen.
 #pragma once
+#include <map>
+#include <tuple>
+#include <vector>
+
 #include "cluster/map/map.h"
 
 namespace sp::member {
@@ -13,12 +17,32 @@ enum class RebuiltState : uint8_t {
   refuse,
 };
 
+// For each volume that a client has attached, the index of the map from which it knows the place
+// and the size that the volume has now. A rebuilt state with that index has them too. If it shows
+// others, they were changed after the rebuild, while the service was not connected yet.
+class WritePlaces {
+ public:
+  void note(const map::Map& map, const ServiceId& self);  // the whole map is new
+  void note(const map::Map& map, const ServiceId& self, const std::vector<map::Change>& changes);
+  bool is_known_at(VolumeId volume, uint64_t index) const;
+
+ private:
+  struct Place {
+    std::tuple<uint64_t, GroupId, VolumeId, VolumeId> facts;
+    uint64_t since = 0;
+  };
+  void note_volume(const map::Map& map, const map::AttachmentKey& key);
+
+  std::map<VolumeId, Place> places_;
+};
+
 // `own`: the last map of the service. `other`: a map that does not have `own` in its past. Both may
 // be a client's part. It is refused unless
 //  - it was rebuilt from a state a few changes before `own`, so that no number is used twice;
 //  - the service is no server, whose disks may have acted on the lost changes; and
 //  - each volume that the service goes on writing still has the place where its writes went.
-RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self);
+RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self,
+                                 const WritePlaces& places = {});
 
 // Tells apart two rebuilds that have the same incarnation. 0: the map has no eras.
 uint64_t id_of_incarnation(const map::Map& map);
