@@ -195,8 +195,18 @@ void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
     if (wish.is_dry_run) return context->reply_ok();
     const map::MoveId cancelled = stays && running != nullptr ? running->id : 0;
     return detach_others(context, wish, [context, cancelled] {
-      cancelled == 0 ? context->reply_ok()
-                     : context->command_and_confirm(map::CancelDeparture{cancelled});
+      if (cancelled == 0) return context->reply_ok();
+      context->command_or(
+          map::CancelDeparture{cancelled},
+          [context](uint64_t index) {
+            context->confirm(index, [context] { context->reply_ok(); });
+          },
+          [context](const Error& error) {
+            // A driver would take objectDoesNotExist for a deleted volume.
+            if (error.code() != Code::not_found) return false;
+            context->fail_command(Error(Code::transient, "its move has just ended: try again"));
+            return true;
+          });
     });
   }
   if (stays)
