@@ -36,6 +36,19 @@ Owners::Owners(io::Host& host, member::Options home, Volumes& volumes,
 
 void Owners::map_changed(const Owner& owner, const std::vector<map::Change>& changes) {
   volumes_.map_changed(owner, changes);
+  // A source that is rebuilt may have lost a hand-over. It then has the attachment in the place of
+  // the forward, with the old count of moves.
+  if (changes.empty()) {
+    const map::Map& map = owner.view->map();
+    for (const auto& [key, row] : map.attachments) {
+      const auto volume = map.volumes.find(row.volume);
+      if (row.client != owner.client() || volume == map.volumes.end()) continue;
+      const map::GlobalId born = map::born_of(map, row.volume);
+      if (forwarded_.contains(device_of(born, row.volume)) &&
+          is_newest(born, volume->second.moves + 1))
+        moves_seen_.erase(born);
+    }
+  }
   if (!knows_home()) return;
   if (may_visit()) visits_.follow(home().map());
   index_attachments();

@@ -464,6 +464,7 @@ void VolumeImpl::wake() {
 
 void VolumeImpl::map_changed() {
   servers_->map_changed(member_->map());
+  (void)volume();
   follow_moves();
   check_attachment();
   if (closed_ || fenced_) return;

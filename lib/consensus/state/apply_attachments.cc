@@ -41,6 +41,9 @@ Status check_owner_stays(const Draft& draft, const Reassignment& change, bool fo
 Status check_reassignment(const Draft& draft, const Reassignment& change, bool force) {
   if (draft.find<Volume>(change.volume) == nullptr)
     return Error(Code::not_found, who(draft, change.volume) + " does not exist");
+  if (is_in_doubt(draft.map(), change.volume))
+    return Error(Code::transient, who(draft, change.volume) +
+                                      " may have moved, and the other member has not answered yet");
   if (is_snapshot(draft.map(), change.volume)) {
     if (!change.read_write.empty())
       return Error(Code::refused,

@@ -1,4 +1,5 @@
 // Volumes. What a snapshot and a volume have in common is here too; the rest: apply_snapshots.cc.
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -102,6 +103,9 @@ Status apply_one(Draft& draft, const UpdateVolume& command) {
             " is a snapshot, whose size does not change, nor its limits below feature level 8");
   Volume& row = draft.edit<Volume>(command.volume);
   const std::string who = volume_text(draft, row);
+  if (is_in_doubt(draft.map(), row.id))
+    return Error(Code::transient,
+                 who + " may have moved, and the other member has not answered yet");
   if (command.rename && *command.rename != row.name) {
     const bool snapshot = is_snapshot(draft.map(), row.id);
     const bool unnamed = command.rename->empty() && serves_clouds(draft);

@@ -504,7 +504,8 @@ void DepartureWork::end_doubt() {
       return trouble(api::malformed_step());
     map::HandOver again{id_};
     for (size_t i = 0; i < answers.size(); ++i) {
-      if (answers[i]["state"].text_or_empty() != "none" || snapshots[i] == row()->snapshot)
+      if (answers[i]["state"].text_or_empty() != "none" ||
+          answers[i]["deleted"].boolean_or_false() || snapshots[i] == row()->snapshot)
         again.snapshots.push_back(snapshots[i]);
     }
     say(again, [this] { step_over(); });

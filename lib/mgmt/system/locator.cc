@@ -28,6 +28,7 @@ void put_presence(Json& json, Core& core, const std::string& name, const Caller&
   json.begin_object();
   if (row == nullptr || map::is_in_trash(map, row->id) || !is_seen_by(map, caller, row->id)) {
     json.put("state", core.publisher->is_claimed(name) ? "claimed" : "none");
+    if (row != nullptr && is_seen_by(map, caller, row->id)) json.put_boolean("deleted", true);
   } else {
     json.put("state", row->transit == 0 ? "here" : "moving").put("id", global_id(map, row->id));
     if (map.shadows.contains(name)) json.put_boolean("twice", true);

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/system_rules.h"
@@ -77,6 +79,13 @@ void OutdatedRows::take_page(ClusterId member, const Value& page) {
   if (!rows) return;
   map::RetireOutdated retire{member};
   Walk& walk = walks_[member];
+  // The end of the doubt hands these over, or leaves them here.
+  std::set<VolumeId> in_doubt;
+  for (const auto& [id, departure] : map().departures) {
+    if (!departure.is_in_doubt || !departure.is_open()) continue;
+    in_doubt.insert(departure.volumes.begin(), departure.volumes.end());
+    for (const VolumeId along : map::snapshots_along(map(), departure)) in_doubt.insert(along);
+  }
   for (const auto& [born, facts] : *rows) {
     const auto [created_ms, moves] = facts;
     if (born.first == map().cluster.id && born.second > map().cluster.volume_last) {
@@ -88,8 +97,7 @@ void OutdatedRows::take_page(ClusterId member, const Value& page) {
     if (row == nullptr || row->created_ms != created_ms || row->moves >= moves || row->transit != 0)
       continue;
     walk.has_found = true;
-    const map::Departure* const departure = map::departure_of(map(), row->id);
-    if (departure == nullptr || !departure->is_in_doubt) retire.items.push_back({row->id, moves});
+    if (!in_doubt.contains(row->id)) retire.items.push_back({row->id, moves});
   }
   if (!retire.items.empty() || retire.serial_last != 0) {
     core_->host.log.warning(
