@@ -120,9 +120,21 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
   const auto& nodes = consensus_.state().map().nodes;
   if (nodes.empty()) return std::nullopt;  // a new cluster: keep_nodes has yet to add them
   // A change counts at once, and another voter may have failed since a leave was agreed: until that
-  // one is back, the node that leaves votes on. A leader only hands over.
-  const auto may_leave = [this](const raft::Member& member) {
-    return !member.voter || member.node == options_.self || no_quorum_without(member.node).empty();
+  // one is back, the node that leaves votes on. A leader only hands over. A voter that is cut off
+  // seems to answer for another second, so a voter counts only if it has stored the agreed leave.
+  const auto is_current = [&](const raft::Member& voter) {
+    if (voter.node == options_.self) return true;
+    return answers(voter) && raft.progress().at(voter.node).match >= raft.commit_index();
+  };
+  const auto may_leave = [&](const raft::Member& member) {
+    if (!member.voter || member.node == options_.self) return true;
+    uint32_t left = 0, current = 0;
+    for (const raft::Member& other : raft.config().members) {
+      if (!other.voter || other.node == member.node) continue;
+      ++left;
+      current += is_current(other) ? 1 : 0;
+    }
+    return 2 * current > left || SP_PLANTED_BUG(leader_lets_voters_leave);
   };
   for (const raft::Member& member : raft.config().members) {
     if (nodes.count(member.node) == 0 && may_leave(member))

@@ -120,6 +120,14 @@ TEST_CASE("a voter does not leave the group to one whose beacon has just ended")
     REQUIRE_EQ(cluster.view(leader).voters, 3);
     cluster.kill(ends);
   }
+  SUBCASE("behind a cut that the leader has not noticed yet") {
+    cluster.world.net().partition({ip_of(ends)});
+    cluster.kill(ends, io::SimHost::Death::silent);
+    REQUIRE(cluster.command(mgmt, leave).ok());
+    cluster.world.run_for(500ms);
+    CHECK_EQ(cluster.view(leader).voters, 3);
+    cluster.world.net().heal();
+  }
   cluster.world.run_for(3s);
   // It comes back without its log: were it one of two that vote, nobody would ever lead again.
   cluster.world.disks().wipe("log" + std::to_string(ends));
