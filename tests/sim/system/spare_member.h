@@ -140,8 +140,11 @@ class SpareMember {
     if (is_unknown || may_succeed_later(answer) || answer.error == "tryAgain" ||
         answer.error == "clusterUnreachable")
       return;
-    // A cluster that has left knows no members.
-    if (may_have_ended_ && !is_lost_ && answer.error == "objectDoesNotExist") return;
+    // The command with the unknown outcome has taken effect. finish() checks that in each member.
+    if (may_have_ended_ && answer.error == "objectDoesNotExist") {
+      step_ = Step::over;
+      return;
+    }
     const bool is_early = answer.text.find("has answered in the last") != std::string::npos;
     if (step_ == Step::end && is_lost_ && !is_forced_ && is_early) return;
     if (step_ == Step::look_up && std::ranges::count(names_(), name_) == 0) return;
