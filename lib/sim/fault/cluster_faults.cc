@@ -389,6 +389,13 @@ void ClusterFaults::heal() {
   disarm_all();
   copies_.end();
   for (auto& node : cluster_.nodes) cluster_.set_clock(node, 0);
+  // An idle beacon may not have met the error of trouble_log() yet.
+  for (const auto& node : cluster_.nodes) {
+    const std::string log = cluster_.path_prefix + "/log" + std::to_string(node.id);
+    if (!cluster_.world.disks().exists(log)) continue;
+    for (const auto kind : {io::SimDisks::Kind::write, io::SimDisks::Kind::flush})
+      cluster_.world.disks().fail_next(log, kind, 0);
+  }
   cluster_.world.net().heal();
   cluster_.world.net().set_options(cluster_.setup.world.net);
   // All of them: a medium takes its options along when it is swapped.
