@@ -70,6 +70,7 @@ void Leader::end() {
   layers_.reset();
   untold_.clear();
   members_changed_ = put_nodes_at_ = handed_over_ = {INT64_MIN};
+  leave_index_ = 0;
   clock_.end_of_leading();
 }
 

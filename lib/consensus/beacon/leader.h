@@ -211,7 +211,8 @@ class Leader {
   std::map<SetId, std::set<Holder>> untold_;  // earlier ones, copies in an epoch not activated
   std::map<SetId, std::vector<Dropped>> dropped_;
   io::Instant members_changed_{INT64_MIN}, handed_over_{INT64_MIN}, put_nodes_at_{INT64_MIN};
-  ClusterClock clock_;  // goes on from one leadership to the next
+  uint64_t leave_index_ = 0;  // of the log, when a voter was first seen to leave; 0: none leaves
+  ClusterClock clock_;        // goes on from one leadership to the next
 };
 
 // The longest that a lease can last on our clock, counted from the arrival of the request for it.

@@ -1,4 +1,6 @@
 // Nodes and members: who is silent, who is new, who may vote.
+#include <algorithm>
+
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -101,8 +103,17 @@ void Leader::keep_members() {
   const raft::Raft& raft = consensus_.raft();
   if (raft.log().config_index() > raft.commit_index() && !SP_PLANTED_BUG(raft_two_changes_at_once))
     return;
+  const auto& nodes = consensus_.state().map().nodes;
+  const auto leaves = [&nodes](const raft::Member& member) {
+    return member.voter && (!nodes.contains(member.node) || !nodes.at(member.node).voting);
+  };
+  if (std::ranges::none_of(raft.config().members, leaves))
+    leave_index_ = 0;
+  else if (leave_index_ == 0)
+    leave_index_ = raft.commit_index();
   const auto change = wanted_change();
   if (!change) return;
+  leave_index_ = 0;
   members_changed_ = now;
   if (change->node == options_.self) {
     hand_over();
@@ -124,7 +135,7 @@ std::optional<raft::MemberChange> Leader::wanted_change() const {
   // seems to answer for another second, so a voter counts only if it has stored the agreed leave.
   const auto is_current = [&](const raft::Member& voter) {
     if (voter.node == options_.self) return true;
-    return answers(voter) && raft.progress().at(voter.node).match >= raft.commit_index();
+    return answers(voter) && raft.progress().at(voter.node).match >= leave_index_;
   };
   const auto may_leave = [&](const raft::Member& member) {
     if (!member.voter || member.node == options_.self) return true;
