@@ -91,9 +91,15 @@ RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, con
       !has_passed_all_numbers(own.cluster, other.cluster))
     return RebuiltState::refuse;
   const uint64_t found = map::era_after(other, own.cluster.incarnation)->second.index;
+  // Only the size can have changed and come back while the service was not connected.
+  const auto was_in_found_state = [&](VolumeId id) {
+    const auto was = own.volumes.find(id), is = other.volumes.find(id);
+    return places.is_known_at(id, found) && was != own.volumes.end() && is != other.volumes.end() &&
+           is->second.size_bytes >= was->second.size_bytes;
+  };
   for (const auto& [key, row] : own.attachments) {
     if (row.rights == map::Rights::read_write && own.service_of(row.client) == self &&
-        !places.is_known_at(key.first, found) && !keeps_place_of_writes(own, other, key))
+        !was_in_found_state(key.first) && !keeps_place_of_writes(own, other, key))
       return RebuiltState::refuse;
   }
   const bool has_served =

@@ -82,6 +82,27 @@ TEST_CASE("a writer refuses a rebuilt state that does not know where its writes 
   }
 }
 
+TEST_CASE("a writer follows what was changed after the rebuild, unless its volume is smaller") {
+  AfterRebuild after;
+  WritePlaces places;
+  map::Map earlier = after.own;
+  earlier.index = index_found;
+  places.note(earlier, after.self);
+  const auto verdict = [&] {
+    places.note(after.own, after.self);
+    return judge_rebuilt_state(after.own, after.rebuilt, after.self, places);
+  };
+  after.rebuilt.lineages[attached_volume] = {attached_volume, 1000};
+  CHECK(verdict() == RebuiltState::follow);
+  SUBCASE("the writer may have missed a shrinking and a growth") {
+    after.rebuilt.volumes[attached_volume].size_bytes /= 2;
+  }
+  SUBCASE("the rebuild has lost a snapshot") {
+    after.own.lineages[attached_volume] = {attached_volume, 8};
+  }
+  CHECK(verdict() == RebuiltState::refuse);
+}
+
 TEST_CASE("a client waits until a disk has accepted the rebuilt state") {
   AfterRebuild after;
   after.rebuilt.sets.begin()->second.activated = false;
