@@ -117,14 +117,14 @@ void Owners::index_attachments() {
       rows.push_back({owner, &row, &volume->second, map::born_of(map, row.volume)});
       if (map::is_snapshot(map, row.volume) && volume->second.tags.contains("salvaged"))
         moves_seen_.erase(rows.back().born);
-      note_moves(rows.back().born, volume->second.moves);
     }
     for (const auto& [key, row] : map.forwards) {
-      if (row.client != owner->client()) continue;
-      forwards.push_back(&row);
-      note_moves({row.born_in, row.born_as}, row.moves);
+      if (row.client == owner->client()) forwards.push_back(&row);
     }
   }
+  for (const Attached& one : rows) note_moves(one.born, one.volume->moves);
+  for (const map::Forward* const row : forwards)
+    note_moves({row->born_in, row->born_as}, row->moves);
   const std::map<DeviceId, Attached> before = std::exchange(attached_, {});
   for (const Attached& one : rows) {
     if (!is_newest(one.born, one.volume->moves)) continue;
