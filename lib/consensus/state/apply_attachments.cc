@@ -38,12 +38,24 @@ Status check_owner_stays(const Draft& draft, const Reassignment& change, bool fo
   return harmless ? Status() : check_not_exported(draft, who(draft, change.volume), change.volume);
 }
 
+// Attachments that do not follow a move may end: they exist only here.
+Status check_not_in_doubt(const Draft& draft, const Reassignment& change) {
+  if (!is_in_doubt(draft.map(), change.volume)) return {};
+  const auto stays_here = [&](ClientId client) {
+    const Attachment* const row = draft.find<Attachment>(Key(change.volume, client));
+    return row != nullptr && !follows_move(draft.map(), *row);
+  };
+  if (change.read_write.empty() && change.read_only.empty() && !change.detach_all &&
+      std::ranges::all_of(change.detach, stays_here))
+    return {};
+  return Error(Code::transient, who(draft, change.volume) +
+                                    " may have moved, and the other member has not answered yet");
+}
+
 Status check_reassignment(const Draft& draft, const Reassignment& change, bool force) {
   if (draft.find<Volume>(change.volume) == nullptr)
     return Error(Code::not_found, who(draft, change.volume) + " does not exist");
-  if (is_in_doubt(draft.map(), change.volume))
-    return Error(Code::transient, who(draft, change.volume) +
-                                      " may have moved, and the other member has not answered yet");
+  SP_CHECK(check_not_in_doubt(draft, change));
   if (is_snapshot(draft.map(), change.volume)) {
     if (!change.read_write.empty())
       return Error(Code::refused,
@@ -298,6 +310,7 @@ Status apply_one(Draft& draft, const ReassignBeside& command) {
 Status apply_one(Draft& draft, const OfferDetach& command) {
   for (const Reassignment& change : command.volumes) {
     SP_CHECK(check_owner_stays(draft, change, false));
+    SP_CHECK(check_not_in_doubt(draft, change));
     for (const ClientId client : change.detach) {
       const Key key(change.volume, client);
       if (draft.find<Attachment>(key) != nullptr)

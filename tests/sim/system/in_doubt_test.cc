@@ -26,6 +26,17 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
     CAPTURE(path);
     CHECK_EQ(rig.ask(0, Management::post(path, json)).error, "tryAgain");
   }
+  // Without force, the host would first be asked to give its device up.
+  const ClientId client = rig.map(0).attachments.begin()->second.client;
+  const VolumeId serial = rig.row_in(0, disk.id)->id;
+  std::optional<Code> refusal;
+  rig.active_service(0)->service->member().command(
+      map::OfferDetach{{{.volume = serial, .detach = {client}}}},
+      [&](const Result<uint64_t>& index) {
+        refusal = index.ok() ? Code::io : index.error().code();
+      });
+  rig.until([&] { return refusal.has_value(); });
+  CHECK(refusal == Code::transient);
   rig.net.lost_steps.clear();
   rig.until_at_rest();
   rig.goes_on(disk);
