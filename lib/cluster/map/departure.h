@@ -57,8 +57,8 @@ struct Departure {
   VolumeId cut = 0;            // while settling or held; it also names the hold
   uint32_t hold_ms = 0;        // not 0: the pass is the last one, if it ends in this time
   // The state was rebuilt, and may have lost the hand-over. Nothing is read or written until the
-  // destination has said that the volumes have arrived, or that they never will. After the
-  // hand-over, the state may have lost that their data was freed.
+  // destination has said that the volumes have arrived, or that they never will. A row that is
+  // handed over while in doubt keeps this mark, because its data may have been freed already.
   bool is_in_doubt = false;
   VolumeId image = 0;  // that the reader has attached (map/replica.h); other moves may read it too
 
