@@ -110,7 +110,18 @@ Buffer Buffer::copy_of(Bytes bytes) {
   return buffer;
 }
 
+struct Buffer::Borrowed : Head {
+  std::shared_ptr<void> loan;
+};
+
+Buffer Buffer::borrow(Bytes memory, std::shared_ptr<void> loan) {
+  SP_ASSERT_OP(memory.size(), <=, limits::buffer_bytes_max);
+  auto* const start = const_cast<std::byte*>(memory.data());
+  return Buffer(new Borrowed{{start, memory.size(), 0, 1}, std::move(loan)});
+}
+
 void Buffer::give_back(Head* head) noexcept {
+  if (head->capacity == 0) return delete static_cast<Borrowed*>(head);
   if (spoils_freed) std::memset(head->memory, 0xdb, head->size);
   auto* const block = static_cast<Pool::Block*>(head);
   const size_t index = class_of(block->capacity);
