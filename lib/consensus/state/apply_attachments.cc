@@ -39,7 +39,7 @@ Status check_owner_stays(const Draft& draft, const Reassignment& change, bool fo
 }
 
 // Attachments that do not follow a move may end: they exist only here.
-Status check_not_in_doubt(const Draft& draft, const Reassignment& change) {
+Status check_change_in_doubt(const Draft& draft, const Reassignment& change) {
   if (!is_in_doubt(draft.map(), change.volume)) return {};
   const auto stays_here = [&](ClientId client) {
     const Attachment* const row = draft.find<Attachment>(Key(change.volume, client));
@@ -48,14 +48,13 @@ Status check_not_in_doubt(const Draft& draft, const Reassignment& change) {
   if (change.read_write.empty() && change.read_only.empty() && !change.detach_all &&
       std::ranges::all_of(change.detach, stays_here))
     return {};
-  return Error(Code::transient, who(draft, change.volume) +
-                                    " may have moved, and the other member has not answered yet");
+  return check_not_in_doubt(draft, who(draft, change.volume), change.volume);
 }
 
 Status check_reassignment(const Draft& draft, const Reassignment& change, bool force) {
   if (draft.find<Volume>(change.volume) == nullptr)
     return Error(Code::not_found, who(draft, change.volume) + " does not exist");
-  SP_CHECK(check_not_in_doubt(draft, change));
+  SP_CHECK(check_change_in_doubt(draft, change));
   if (is_snapshot(draft.map(), change.volume)) {
     if (!change.read_write.empty())
       return Error(Code::refused,
@@ -310,7 +309,7 @@ Status apply_one(Draft& draft, const ReassignBeside& command) {
 Status apply_one(Draft& draft, const OfferDetach& command) {
   for (const Reassignment& change : command.volumes) {
     SP_CHECK(check_owner_stays(draft, change, false));
-    SP_CHECK(check_not_in_doubt(draft, change));
+    SP_CHECK(check_change_in_doubt(draft, change));
     for (const ClientId client : change.detach) {
       const Key key(change.volume, client);
       if (draft.find<Attachment>(key) != nullptr)

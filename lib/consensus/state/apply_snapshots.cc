@@ -55,9 +55,7 @@ Status open_for(Draft& draft, const OpenCut::Item& item, int64_t created_ms, Vol
     return Error(Code::refused, of + " does not change; there is no need for another one of it");
   if (!volumes.insert(source.id).second)
     return Error(Code::invalid, of + " is named twice; name it once");
-  if (is_in_doubt(draft.map(), source.id))
-    return Error(Code::transient,
-                 of + " may have moved, and the other member has not answered yet");
+  SP_CHECK(check_not_in_doubt(draft, of, source.id));
   SP_CHECK(check_not_in_cut(draft, of, source.id));
   SP_CHECK(check_not_trimmed(draft, of, source.id));
   if (const Move* const move = move_that_needs(draft.map(), source.id))

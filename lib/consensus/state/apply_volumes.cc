@@ -103,9 +103,7 @@ Status apply_one(Draft& draft, const UpdateVolume& command) {
             " is a snapshot, whose size does not change, nor its limits below feature level 8");
   Volume& row = draft.edit<Volume>(command.volume);
   const std::string who = volume_text(draft, row);
-  if (is_in_doubt(draft.map(), row.id))
-    return Error(Code::transient,
-                 who + " may have moved, and the other member has not answered yet");
+  SP_CHECK(check_not_in_doubt(draft, who, row.id));
   if (command.rename && *command.rename != row.name) {
     const bool snapshot = is_snapshot(draft.map(), row.id);
     const bool unnamed = command.rename->empty() && serves_clouds(draft);

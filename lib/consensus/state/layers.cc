@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/merges.h"
 #include "platform/base/assert.h"
 #include "platform/base/planted.h"
@@ -95,6 +96,11 @@ Status check_not_in_cut(const Draft& draft, const std::string& who, VolumeId vol
   return Error(Code::transient,
                who + (snapshot ? " is still being taken; try again soon"
                                : ": a snapshot of it is being taken; try again soon"));
+}
+
+Status check_not_in_doubt(const Draft& draft, const std::string& who, VolumeId volume) {
+  if (!is_in_doubt(draft.map(), volume)) return {};
+  return Error(Code::transient, who + " may have moved, and the other member has not answered yet");
 }
 
 Status begin_trim(Draft& draft, const std::string& who, VolumeId volume) {

@@ -29,5 +29,6 @@ Status begin_trim(Draft& draft, const std::string& who, VolumeId volume);
 size_t end_trims(Draft& draft, const std::vector<VolumeId>& trims);
 Status check_not_in_cut(const Draft& draft, const std::string& who, VolumeId volume);
 Status check_not_trimmed(const Draft& draft, const std::string& who, VolumeId volume);
+Status check_not_in_doubt(const Draft& draft, const std::string& who, VolumeId volume);
 
 }  // namespace sp::state
