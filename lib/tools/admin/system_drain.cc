@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 
+#include "backup/volumecare/point.h"
 #include "cluster/map/replica.h"
 #include "tools/cli/exit_code.h"
 
@@ -14,7 +15,6 @@ namespace sp::cli {
 
 namespace {
 
-constexpr char entity_tag[] = "vc-entity";
 // Each of these has waited for the whole timeout, and so would all the others.
 constexpr int silent_failures_max = 3;
 
@@ -42,12 +42,12 @@ class Drain {
     std::set<std::string> machines;  // that have a volume in a recovery point, by its label
     for (const api::Value& row : snapshots.elements())
       if (families.contains(row["onVolume"].text_or_empty()))
-        machines.insert(row["tags"][entity_tag].text_or_empty());
+        machines.insert(row["tags"][care::tag::entity].text_or_empty());
     machines.erase("");
     for (const api::Value& row : snapshots.elements())
       if (row["tags"][map::replica_tag].is_null() &&
           !families.contains(row["onVolume"].text_or_empty()) &&
-          !machines.contains(row["tags"][entity_tag].text_or_empty()))
+          !machines.contains(row["tags"][care::tag::entity].text_or_empty()))
         items.push_back({&row, true});
     SP_CHECK(send_clones_first(std::move(items)));
     if (handled_.empty()) say(fmt::format("'{}' has no volumes and no snapshots", values_.name));
