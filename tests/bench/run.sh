@@ -226,6 +226,9 @@ if [ "$(id -u)" -eq 0 ]; then
   section "Sockets for virtual machines" "\`vhost_bench.sh\`: \`sp-bench\` is the guest, so no figure has the cost of a guest's exits."
   "$root/tests/bench/vhost_bench.sh"
   echo
+  section "Polling and threads of sp-block" "\`threads_bench.sh\`: \`sp-bench\` is the guest, and the disks are in memory."
+  "$root/tests/bench/threads_bench.sh"
+  echo
   section "Direct writes" "\`direct_write_bench.sh\`: three servers on loopback, with disks in memory."
   "$root/tests/bench/direct_write_bench.sh"
   echo
