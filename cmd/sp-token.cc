@@ -16,7 +16,7 @@ void add_settings(cli::Options& verb, cli::TokenValues& v) {
             "the restriction.");
   verb.choice("--plain-http", {"yes", "no"}, v.plain_http,
               "Accept the token without TLS (default no).");
-  verb.choice("--rules", {"default", "careful", "driver"}, v.rules,
+  verb.choice("--rules", {"default", "careful", "driver", "multi-cluster"}, v.rules,
               "The rules for the requests of this token; see sp-api(7).");
   verb.text("--volumes", "LIST", v.volumes,
             "The volumes that a token of the role host may attach, or 'none' (default).");

@@ -334,7 +334,9 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   const Admission admission = admission_by_map(*core, asked);
   context->caller_ = admission.caller;
   if (!admission.error.empty()) return context->fail(admission.error, admission.why);
-  if (admission.rules == driver_rules && asked.by_default) context->request_.careful = false;
+  const bool is_multi_cluster = admission.rules == multi_cluster_rules;
+  if ((is_multi_cluster || admission.rules == driver_rules) && asked.by_default)
+    context->request_.careful = false;
   if (crowded)
     return context->fail(names::busy, fmt::format("{} requests are in progress: try again",
                                                   limits::api_requests_in_flight_max));
@@ -342,7 +344,8 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   if (!path.starts_with(path_prefix))
     return context->fail(names::no_such_call, fmt::format("calls are found under {}", path_prefix));
   path.remove_prefix(path_prefix.size());
-  const Prefixes prefixes(path, asked.member || is_own_part);
+  Prefixes prefixes(path, asked.member || is_own_part);
+  if (is_multi_cluster && !asked.careful && !is_own_part) prefixes.multi_cluster = true;
 
   const Call* const found = find_call(*context, path, context->arguments_);
   if (found == nullptr) return;

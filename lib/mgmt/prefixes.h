@@ -11,6 +11,9 @@
 
 namespace sp::api {
 
+// Token::rules: the driver rules, with MultiCluster/ implied. Some drivers cannot send it.
+inline constexpr char multi_cluster_rules[] = "multi-cluster";
+
 struct Prefixes {
   std::optional<std::string_view> cluster;  // of RemoteCommand: a name, or ~ID
   bool multi_cluster = false, at_owner = false, all_clusters = false;

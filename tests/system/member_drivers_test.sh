@@ -18,6 +18,7 @@ ask() { # call, body
     -) body=(-X POST) ;;
     *) body=(-d "$2") ;;
   esac
+  [ -z "${rules:-}" ] || body+=(-H "Sp-Rules: $rules")
   for _ in $(seq 100); do
     answer=$(curl -sS --noproxy '*' --max-time 60 -H "Authorization: Storpool v1:${tokens[member]}" "${body[@]}" \
       "http://127.0.0.1:$((port + 100 * member + 1))/ctrl/1.0/$1")
@@ -71,11 +72,14 @@ for member in 0 1; do
 done
 
 echo "== CSI: a pod goes to a node of the other member, and back"
-# The controller asks member 0, and names the cluster of the node by its SP_CLUSTER_ID.
-on_node() { echo "RemoteCommand/~${cluster_ids[$1]}/MultiCluster/VolumesReassignWait"; }
+# The controller asks member 0, and names the cluster of the node by its SP_CLUSTER_ID. It cannot send MultiCluster/.
+set_rules() { for member in 0 1; do at $member sp-token update cloud --rules "$1" >/dev/null; done; }
+on_node() { echo "RemoteCommand/~${cluster_ids[$1]}/VolumesReassignWait"; }
 publish() { echo "{\"reassign\":[{\"volume\":\"$volume\",\"rw\":[${1:-1}],\"detach\":\"all\",\"force\":false}]}"; }
 unpublish() { echo "{\"reassign\":[{\"volume\":\"$volume\",\"detach\":[1],\"force\":false}]}"; }
-volume="~$(data .globalId MultiCluster/VolumeCreate "{\"template\":\"demo\",\"size\":$size,\"tags\":{\"csi_name\":\"pvc-1\"}}")"
+volume="~$(data .globalId VolumeCreate "{\"template\":\"demo\",\"size\":$size,\"tags\":{\"csi_name\":\"pvc-1\"}}")"
+fails_with objectDoesNotExist '' "$(on_node 1)" "$(publish)"
+set_rules multi-cluster
 change "$(on_node 0)" "$(publish)"
 put 0 "$volume" first
 exec 7<"$(device 0 "$volume")"
@@ -90,20 +94,34 @@ put 1 "$volume" second
 change "$(on_node 1)" "$(publish)"
 change "$(on_node 0)" "$(unpublish)"
 has 1 "$volume" second
-holds '.tags.csi_name == "pvc-1"' "MultiCluster/VolumeGetInfo/$volume"
-change "MultiCluster/VolumeUpdate/$volume" "{\"size\":$((2 * size))}"
+holds '.tags.csi_name == "pvc-1"' "VolumeGetInfo/$volume"
+change "VolumeUpdate/$volume" "{\"size\":$((2 * size))}"
 grows_to 1 "$volume" $((2 * size))
-fails_with busy '' "MultiCluster/VolumeDelete/$volume" -
+fails_with busy '' "VolumeDelete/$volume" -
 change "$(on_node 1)" "$(unpublish)"
 # The driver compares the whole text.
 for member in 0 1; do fails_with invalidParam '"descr":"No such client registered"' "$(on_node $member)" "$(publish 9)"; done
 change "$(on_node 0)" "$(publish)"
 has 0 "$volume" second
 change "$(on_node 0)" "$(unpublish)"
-change "MultiCluster/VolumeDelete/$volume" -
-fails_with objectDoesNotExist '' "MultiCluster/VolumeDelete/$volume" -
-fails_with objectDoesNotExist '' "MultiCluster/VolumeGetInfo/$volume"
+change "VolumeDelete/$volume" -
+fails_with objectDoesNotExist '' "VolumeDelete/$volume" -
+fails_with objectDoesNotExist '' "VolumeGetInfo/$volume"
 fails_with objectDoesNotExist '' "$(on_node 1)" "$(unpublish)"
+
+echo "== Cinder with spopenstack: no call has a prefix, and os-brick looks for its own number among the attachments"
+volume=os--volume-0
+change VolumeCreate "{\"name\":\"$volume\",\"size\":$size,\"template\":\"demo\"}"
+change VolumesReassign "[{\"volume\":\"$volume\",\"rw\":[1]}]"
+holds 'map(.client) == [1]' AttachmentsList
+via=1 holds 'map(.client) == [4095]' AttachmentsList
+via=1 holds 'map(.client) == [1]' MultiCluster/AttachmentsList
+via=1 holds "map(.name) == [\"$volume\"]" VolumesList
+via=1 holds '.clusters | map(.response.data | length) == [0, 1]' AllClusters/VolumesList
+via=1 rules=careful holds 'length == 0' VolumesList
+via=1 change VolumesReassign "[{\"volume\":\"$volume\",\"detach\":\"all\"}]"
+via=1 change VolumeDelete/$volume -
+set_rules default
 
 echo "== Cinder and os-brick: a virtual machine migrates, and its volume follows"
 # Cinder asks member 0. os-brick asks the member of its host, and has the client number as a string.

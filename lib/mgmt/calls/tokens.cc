@@ -8,6 +8,7 @@
 #include "mgmt/calls.h"
 #include "mgmt/calls/tenants.h"
 #include "mgmt/gate.h"
+#include "mgmt/prefixes.h"
 #include "mgmt/scope.h"
 #include "mgmt/target_steps.h"
 
@@ -119,7 +120,8 @@ map::UpdateToken read_token_settings(Fields& fields, Context& context) {
   if (fields.has("networks")) update.networks = read_token_networks(fields);
   if (fields.has("volumes")) update.volumes = read_token_volumes(fields, context);
   update.allows_plain_http = fields.boolean("plainHttp");
-  const std::string rules = fields.choice("rules", {"default", careful_rules, driver_rules});
+  const std::string rules =
+      fields.choice("rules", {"default", careful_rules, driver_rules, multi_cluster_rules});
   if (!rules.empty()) update.rules = rules == "default" ? "" : rules;
   return update;
 }

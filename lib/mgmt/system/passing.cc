@@ -209,7 +209,7 @@ void pass_to_all(const ContextPtr& context, std::string_view call) {
   Request own = context->request();
   own.path = std::string(path_prefix) + std::string(call);
   own.by_default = false;
-  CallRunner::run(context->core().shared_from_this(), std::move(own), into(0));
+  CallRunner::run(context->core().shared_from_this(), std::move(own), into(0), true);
 }
 
 }  // namespace sp::api

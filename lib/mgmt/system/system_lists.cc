@@ -10,6 +10,7 @@
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/routing.h"
+#include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 
 namespace sp::api {
@@ -42,6 +43,13 @@ void name_member_in(Value& row, const map::Map& map, ClusterId member) {
     set_in_row(members, "ownClient",
                Value(row["clusterId"].text_or_empty() == location_id(map.cluster.id)));
   set_in_row(members, "member", Value(member_name(map, member)));
+}
+
+// A driver that has sent no prefix takes each number for that of one of its own clients. It would
+// leave out an attach, because the client with the same number in another member has the volume.
+void hide_foreign_client(Value& row) {
+  if (!row["ownClient"].is_null() && !row["ownClient"].boolean_or_false())
+    set_in_row(*row.object(), "client", Value(int64_t{servers_client}));
 }
 
 class SystemList : public std::enable_shared_from_this<SystemList> {
@@ -123,6 +131,7 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
   // A list is an array of rows, or an object of rows by name. A name may be in several members.
   void reply() {
     const bool is_array = parts_.begin()->second.body["data"].array() != nullptr;
+    const bool has_prefix = context_->request().path != fmt::format("{}{}", path_prefix, path_);
     Json json;
     json.begin_object().put_number("generation", context_->map().index).key("data");
     is_array ? json.begin_array() : json.begin_object();
@@ -131,6 +140,7 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
       if (is_array && data.array() != nullptr) {
         for (Value& row : *data.array()) {
           name_member_in(row, context_->map(), id);
+          if (!has_prefix) hide_foreign_client(row);
           json.raw(to_json(row));
         }
       } else if (!is_array && data.object() != nullptr) {
