@@ -19,7 +19,7 @@ ask() { # call, body
     *) body=(-d "$2") ;;
   esac
   [ -z "${rules:-}" ] || body+=(-H "Sp-Rules: $rules")
-  for _ in $(seq 100); do
+  for _ in $(seq "${tries:-100}"); do
     answer=$(curl -sS --noproxy '*' --max-time 60 -H "Authorization: Storpool v1:${tokens[member]}" "${body[@]}" \
       "http://127.0.0.1:$((port + 100 * member + 1))/ctrl/1.0/$1")
     [[ $answer == *'"transient":true'* ]] || break
@@ -256,4 +256,17 @@ change SnapshotUpdate/$snapshot '{"tags":{"transient":"1.0"}}'
 wait_for "(holds '.[0].templateName == \"other\"' MultiCluster/Volume/os--volume-6)"
 via=1 change MultiCluster/VolumeSnapshot/$volume '{"name":"theirs"}'
 fails_with objectDoesNotExist theirs SnapshotUpdate/theirs '{"tags":{"a":"b"}}'
+
+echo "== twelve virtual machines start at once in the other member, and no call is repeated"
+cluster 1 stop 1 --only block
+calls=()
+for number in $(seq 12); do
+  change VolumeCreate "{\"name\":\"crowd-$number\",\"size\":$size,\"template\":\"demo\"}"
+  tries=1 via=1 ask MultiCluster/VolumesReassignWait "[{\"volume\":\"crowd-$number\",\"rw\":[1]}]" >"$dir/answer$number" &
+  calls+=($!)
+done
+wait_for "grep -q . '$dir'/answer* || (holds 'length == 12' AttachmentsList)"
+cluster 1 start 1
+wait "${calls[@]}"
+same "$(jq -r '.error.name // .data.ok' "$dir"/answer* | sort -u | xargs)" true
 echo "member_drivers_test: passed"

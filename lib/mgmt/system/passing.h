@@ -11,7 +11,9 @@
 
 namespace sp::api {
 
-constexpr uint32_t passed_per_member_max = 8, passed_max = 32;
+// A cloud starts many virtual machines at once, and CloudStack repeats no call. A member that hangs
+// must still leave places for the others.
+constexpr uint32_t passed_per_member_max = 24, passed_max = 32;
 
 // `call`: the path without its prefixes.
 void pass_to_member(const ContextPtr& context, const map::SystemMember& member,

@@ -279,7 +279,7 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
     return member_says();
   };
   std::map<std::string, uint32_t> errors;
-  for (int i = 0; i < 20; ++i) {
+  for (int i = 0; i < 40; ++i) {
     const char* const line =
         i == 0 ? "POST RemoteCommand/c/VolumeDelete/v" : "GET RemoteCommand/c/VolumesList";
     bench.api->handle(bench.request_of(bench.first, line), [&errors](const Response& response) {
@@ -287,7 +287,7 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
     });
   }
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
-  CHECK(errors == decltype(errors){{"tooManyRequests", 20 - passed_per_member_max}});
+  CHECK(errors == decltype(errors){{"tooManyRequests", 40 - passed_per_member_max}});
   bench.pass(5500ms);
   CHECK(errors["timeout"] == 1);
   CHECK(errors["clusterUnreachable"] == passed_per_member_max - 1);
