@@ -194,6 +194,18 @@ const Call* find_call(Context& context, std::string_view path,
   return nullptr;
 }
 
+// os-brick encodes its body once more each time that it repeats a request, up to five times. It
+// would fail at each transient error, and calls across members have more causes for those.
+Value without_repeated_encoding(Value json) {
+  constexpr int encodings_max = 5;
+  for (int i = 0; i < encodings_max && json.text() != nullptr; ++i) {
+    auto inner = parse_json(*json.text());
+    if (!inner.ok()) break;
+    json = std::move(inner).value();
+  }
+  return json;
+}
+
 void run_call(const ContextPtr& context, const Call& call, const Prefixes& prefixes,
               std::string_view path, bool is_own_part) {
   const bool is_across = (prefixes.multi_cluster && !prefixes.all_clusters) || prefixes.at_owner ||
@@ -379,6 +391,8 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   }
   // Only here, so that a service that is not active still passes on the requests of such a token.
   if (admission.rules == careful_rules) context->request_.careful = true;
+  if (prefixes.multi_cluster && !asked.careful && !map::directory_members(context->map()).empty())
+    context->json_ = without_repeated_encoding(std::move(context->json_));
   if (is_for_all) return pass_to_all(context, path);
   if (other != nullptr)
     return pass_to_member(context, *other,

@@ -257,6 +257,15 @@ wait_for "(holds '.[0].templateName == \"other\"' MultiCluster/Volume/os--volume
 via=1 change MultiCluster/VolumeSnapshot/$volume '{"name":"theirs"}'
 fails_with objectDoesNotExist theirs SnapshotUpdate/theirs '{"tags":{"a":"b"}}'
 
+echo "== os-brick encodes the body once more each time that it repeats a call"
+encoded() { jq -n --arg body "$1" '$body'; }
+request=$(encoded '{"tags":{"tries":"6"}}')
+fails_with invalidParam '' VolumeCreate "$(encoded "{\"size\":$size,\"template\":\"demo\"}")"
+for _ in 1 2 3 4; do request=$(encoded "$request"); done
+change MultiCluster/VolumeUpdate/$volume "$request"
+holds '.[0].tags.tries == "6"' MultiCluster/Volume/$volume
+fails_with invalidParam '' MultiCluster/VolumeUpdate/$volume "$(encoded "$request")"
+
 echo "== twelve virtual machines start at once in the other member, and no call is repeated"
 cluster 1 stop 1 --only block
 calls=()
