@@ -67,9 +67,18 @@ std::string declined_text(const map::Map& map, const Attachments& offered) {
   return "";
 }
 
-void agree(const ContextPtr& context, const map::Command& command, std::function<void()> then) {
-  context->command(command, [context, then = std::move(then)](uint64_t index) {
-    context->confirm(index, then);
+void agree(const ContextPtr& context, const map::Command& command, std::function<void()> then,
+           std::function<bool(const Error&)> copes = nullptr) {
+  context->command_or(
+      command, [context, then = std::move(then)](uint64_t index) { context->confirm(index, then); },
+      std::move(copes));
+}
+
+// The offer changes nothing that a repeated request would change twice.
+void agree_after_offer(const ContextPtr& context, const map::ReassignBeside& wish,
+                       std::function<void()> then) {
+  agree(context, wish, std::move(then), [context, wish](const Error& error) {
+    return error.code() == Code::transient && refuse_moved(*context, wish);
   });
 }
 
@@ -78,6 +87,20 @@ bool is_one_command(const Context& context) {
 }
 
 }  // namespace
+
+bool has_moved_away(const map::Map& map, const map::ReassignBeside& wish) {
+  return std::ranges::any_of(wish.volumes, [&](const map::Reassignment& item) {
+    return map::is_in_transit(map, item.volume);
+  });
+}
+
+bool refuse_moved(Context& context, const map::ReassignBeside& wish) {
+  if (context.careful() || context.caller().asker == 0 || !has_moved_away(context.map(), wish))
+    return false;
+  context.fail(names::try_again,
+               "the volume has moved to another member meanwhile: repeat the request");
+  return true;
+}
 
 bool refuse_wish(Context& context, const map::ReassignBeside& wish) {
   if (refuse_reassignment(context, wish)) return true;
@@ -114,7 +137,7 @@ void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
                   [raw, offered, wish, then](bool) {
                     const std::string open = declined_text(raw->map(), *offered);
                     if (!open.empty()) return raw->fail(names::in_use, open);
-                    agree(raw->shared_from_this(), wish, then);
+                    agree_after_offer(raw->shared_from_this(), wish, then);
                   });
   });
 }

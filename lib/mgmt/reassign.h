@@ -19,4 +19,9 @@ bool refuse_wish(Context& context, const map::ReassignBeside& wish);
 void reassign(const ContextPtr& context, const map::ReassignBeside& wish,
               std::function<void()> then);
 
+bool has_moved_away(const map::Map& map, const map::ReassignBeside& wish);
+// If a volume has left in the middle of a driver's request with MultiCluster/: answers tryAgain,
+// and returns true. Drivers give up at timeout, and such a request may be made twice.
+bool refuse_moved(Context& context, const map::ReassignBeside& wish);
+
 }  // namespace sp::api

@@ -266,7 +266,7 @@ change MultiCluster/VolumeUpdate/$volume "$request"
 holds '.[0].tags.tries == "6"' MultiCluster/Volume/$volume
 fails_with invalidParam '' MultiCluster/VolumeUpdate/$volume "$(encoded "$request")"
 
-echo "== twelve virtual machines start at once in the other member, and no call is repeated"
+echo "== twelve virtual machines start at once in the other member, and their calls are not repeated"
 cluster 1 stop 1 --only block
 calls=()
 for number in $(seq 12); do
@@ -275,6 +275,12 @@ for number in $(seq 12); do
   calls+=($!)
 done
 wait_for "grep -q . '$dir'/answer* || (holds 'length == 12' AttachmentsList)"
+# Two of the volumes move under their calls. One is of the member that was asked.
+via=1 ask MultiCluster/VolumesReassignWait "[{\"volume\":\"$volume\",\"rw\":[1]}]" >"$dir/answer0" &
+calls+=($!)
+wait_for "(via=1 holds 'length == 1' AttachmentsList)"
+acquire crowd-1 1
+acquire $volume 0
 cluster 1 start 1
 wait "${calls[@]}"
 same "$(jq -r '.error.name // .data.ok' "$dir"/answer* | sort -u | xargs)" true

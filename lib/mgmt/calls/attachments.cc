@@ -193,12 +193,6 @@ std::string unsettled_text(const map::Map& map, const Plan& asked) {
   return "not all attachments are as asked";
 }
 
-bool has_moved_away(const map::Map& map, const Plan& asked) {
-  return std::ranges::any_of(asked.volumes, [&](const map::Reassignment& item) {
-    return map::is_in_transit(map, item.volume);
-  });
-}
-
 using Generations = std::map<std::pair<VolumeId, ClientId>, uint32_t>;
 
 Generations being_detached(const map::Map& map, const Plan& asked) {
@@ -311,6 +305,7 @@ void volumes_reassign_wait(const ContextPtr& context) {
                     if (!over)
                       return raw->fail(names::timeout, unsettled_text(raw->map(), *asked) +
                                                            "; the request stays in force");
+                    if (refuse_moved(*raw, *asked)) return;
                     if (has_moved_away(raw->map(), *asked))
                       return raw->fail(names::timeout,
                                        "the volume has moved to another member meanwhile; the "
