@@ -164,12 +164,17 @@ bool Parents::is_held(VolumeId volume) const {
   return viewer_ == nullptr || is_held_by(map_, *viewer_, volume);
 }
 
+// Of several snapshots with one layer, the newest counts.
+void Parents::note_snapshot(const map::Lineage& lineage) {
+  if (!lineage.frozen || !is_shown(map_, lineage.volume) || !is_seen(lineage.volume)) return;
+  const auto row = map_.volumes.find(lineage.volume);
+  if (row == map_.volumes.end()) return;
+  const map::Volume*& known = snapshots_[lineage.layer];
+  if (known == nullptr || known->id < lineage.volume) known = &row->second;
+}
+
 Parents::Parents(const map::Map& map, const Caller* viewer) : map_(map), viewer_(viewer) {
-  for (const auto& [id, lineage] : map.lineages) {
-    const auto volume = map.volumes.find(id);
-    if (lineage.frozen && is_shown(map, id) && volume != map.volumes.end() && is_seen(id))
-      snapshots_[lineage.layer] = &volume->second;
-  }
+  for (const auto& [id, lineage] : map.lineages) note_snapshot(lineage);
 }
 
 namespace {
@@ -192,6 +197,27 @@ uint64_t highest_parent_layer(const map::Map& map, VolumeId volume) {
 
 std::string rebase_tag(const map::Map& map, VolumeId snapshot) {
   return rebase_tag_prefix + global_id(map, snapshot);
+}
+
+// A snapshot gets its id just before the layer above it does. So the search for the holders of a
+// layer goes down from the id of its child, and then around. It is longer only below a clone.
+Parents::Parents(const map::Map& map, const Caller* viewer, VolumeId volume)
+    : map_(map), viewer_(viewer) {
+  const uint64_t highest = highest_parent_layer(map, volume);
+  const std::vector<VolumeId> chain = map::chain_of(map, map::layer_of(map, volume));
+  for (size_t i = 1; i < chain.size() && snapshots_.empty(); ++i) {
+    const auto layer = map.layers.find(chain[i]);
+    if (layer == map.layers.end() || chain[i] > highest) continue;
+    uint32_t missing = layer->second.holders;
+    auto at = map.lineages.lower_bound(chain[i - 1]);
+    const auto first = map.lineages.begin();
+    for (size_t left = map.lineages.size(); left > 0 && missing > 0; --left) {
+      at = std::prev(at == first ? map.lineages.end() : at);
+      if (at->second.layer != chain[i]) continue;
+      --missing;
+      note_snapshot(at->second);
+    }
+  }
 }
 
 std::string Parents::of(VolumeId volume) const {

@@ -74,12 +74,16 @@ class Parents {
  public:
   // `viewer`: who is told; null: somebody who sees everything. It outlives this object.
   explicit Parents(const map::Map& map, const Caller* viewer = nullptr);
+  // of() then knows only this volume or snapshot. This does not go through all snapshots.
+  Parents(const map::Map& map, const Caller* viewer, VolumeId volume);
   bool is_seen(VolumeId volume) const;
   bool is_held(VolumeId volume) const;  // both as in mgmt/scope.h
   // The nearest one that there is, by the name that clients use; empty: none.
   std::string of(VolumeId volume) const;
 
  private:
+  void note_snapshot(const map::Lineage& lineage);
+
   const map::Map& map_;
   const Caller* viewer_;
   std::map<VolumeId, const map::Volume*> snapshots_;  // by layer

@@ -52,7 +52,7 @@ void snapshot_rebase(const ContextPtr& context) {
                                        "snapshots below it, or none",
                                        shown_name(map, **snapshot), parent));
   }
-  if (Parents(map).of(id) == parent) return context->reply_ok();
+  if (Parents(map, nullptr, id).of(id) == parent) return context->reply_ok();
   context->command(
       map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}},
       [context](uint64_t) { context->reply_ok(); });

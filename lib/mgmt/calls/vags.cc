@@ -31,7 +31,7 @@ Result<const map::AllocationGroup*> wanted_vag(Context& context, const map::Volu
   SP_CHECK(fields.finish());
   const std::string id = context.json()["vagId"].text_or_empty();
   if (id != "parent") return find_vag(map, id);
-  if (!Parents(map).of(volume.id).empty()) return &map.groups.at(volume.group);
+  if (!Parents(map, nullptr, volume.id).of(volume.id).empty()) return &map.groups.at(volume.group);
   return Error(Code::invalid, fmt::format("vagId: '{}' has no parent", shown_name(map, volume)));
 }
 

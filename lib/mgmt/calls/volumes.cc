@@ -67,7 +67,8 @@ void reply_one(const ContextPtr& context, Find find) {
   if (volume == nullptr) return;
   Json json;
   json.begin_array().begin_object();
-  put_volume(json, context->map(), Parents(context->map(), &context->caller()), *volume);
+  put_volume(json, context->map(), Parents(context->map(), &context->caller(), volume->id),
+             *volume);
   json.end_object().end_array();
   context->reply(json.take());
 }
@@ -160,7 +161,7 @@ void describe(const ContextPtr& context, Find find) {
   }
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context->caller()), *volume);
+  put_volume(json, map, Parents(map, &context->caller(), volume->id), *volume);
   json.key("objects").begin_array();
   for (uint64_t i = 0; i < objects; ++i) {
     const auto set = map.sets.find(map::set_of(map, *volume, static_cast<uint32_t>(i)));
@@ -198,7 +199,7 @@ void get_info(const ContextPtr& context, Find find) {
   });
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context->caller()), *volume);
+  put_volume(json, map, Parents(map, &context->caller(), volume->id), *volume);
   json.put_number("disksCount", by_disk.size());
   json.key("objectsPerChain").begin_array();
   for (const auto& [disks, objects] : acting) put_chain(json, disks, objects);

@@ -32,6 +32,7 @@ Status FakeMember::open_cut(const map::OpenCut& command) {
     of.volume = item.volume;
     if (of.layer == 0) of.layer = item.volume;
     row.layers.try_emplace(of.layer, map::Layer{.id = of.layer, .writer = item.volume});
+    ++row.layers.at(of.layer).holders;
     of.cut = cut.id;
     row.lineages[id] = {id, of.layer, true, item.volume, cut.id, item.delete_at_s};
   }
@@ -87,7 +88,7 @@ Status FakeMember::apply_of_snapshots(const map::Command& command) {
     const bool taken = cuts == Cuts::taken;
     const VolumeId layer = map::layer_of(row, id);
     row.lineages[id] = {id, layer, taken, taken ? id : 0, 0, freeze->delete_at_s};
-    row.layers.try_emplace(layer, map::Layer{.id = layer, .writer = id});
+    row.layers.try_emplace(layer, map::Layer{.id = layer, .writer = id}).first->second.holders = 1;
   } else if (const auto* revert = command.get_if<map::RevertVolume>()) {
     row.volumes.at(revert->volume).size_bytes = row.volumes.at(revert->snapshot).size_bytes;
   } else if (const auto* move = command.get_if<map::MoveVolume>()) {

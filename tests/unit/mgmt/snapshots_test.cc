@@ -6,6 +6,7 @@
 
 #include "checks.h"
 #include "mgmt/snapshot_names.h"
+#include "mgmt/views.h"
 
 using namespace sp;
 using namespace sp::api;
@@ -442,4 +443,31 @@ TEST_CASE("a volume that is frozen is found among snapshots, with its name") {
   bench.member.cuts = FakeMember::Cuts::given_up;
   CHECK_EQ(bench.error("POST", "VolumeFreeze/beta"), "tryAgain");
   CHECK_EQ(bench.data("GET", "Volume/beta").elements().size(), 1);
+}
+
+TEST_CASE("snapshots: the parent of one row is the one that a list shows") {
+  map::Map map;
+  const auto add = [&map](VolumeId id, const char* name, VolumeId layer, bool frozen) {
+    map.volumes[id] = {.id = id, .name = name};
+    map.lineages[id] = {.volume = id, .layer = layer, .frozen = frozen};
+    ++map.layers[layer].holders;
+  };
+  add(1, "base", 1, true);
+  add(2, "clone", 6, false);
+  add(3, "older", 2, true);
+  add(7, "above a ghost", 7, false);
+  add(8, "of base", 8, false);
+  add(9, "newer", 2, true);  // its id is higher than that of the layer above it
+  for (const auto& [layer, parent] : {std::pair(2, 1), {4, 2}, {6, 2}, {7, 4}, {8, 1}})
+    map.layers[layer].parent = parent;
+  const auto parent_of = [&map](VolumeId id) {
+    for (const auto& [each, row] : map.volumes)
+      CHECK_EQ(Parents(map, nullptr, each).of(each), Parents(map).of(each));
+    return Parents(map, nullptr, id).of(id);
+  };
+  CHECK_EQ(parent_of(2), "newer");
+  map.trash[9] = {};
+  CHECK_EQ(parent_of(7), "older");
+  map.trash[3] = {};
+  CHECK_EQ(parent_of(7), "base");
 }
