@@ -5,6 +5,7 @@
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/row_walk.h"
 #include "cluster/map/sector_rules.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
@@ -91,19 +92,19 @@ class PointsAlong {
 std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure) {
   std::vector<VolumeId> snapshots;
   PointsAlong points(map, departure);
-  for (const auto& [id, lineage] : map.lineages) {
-    if (!lineage.frozen || lineage.cut != 0) continue;
-    const Volume& row = map.volumes.at(id);
-    const bool is_of_point = row.tags.contains("vc-entity");
+  const std::string entity_tag = "vc-entity";
+  walk_rows(map, [&](const Volume& row, const Lineage& lineage) {
+    if (!lineage.frozen || lineage.cut != 0) return;
+    const bool is_of_point = row.tags.contains(entity_tag);
     if ((!is_of_point && !moves_volume(departure, lineage.source)) || row.transit != 0 ||
-        is_in_trash(map, id) || departure_of(map, id) != nullptr)
-      continue;
+        is_in_trash(map, row.id) || departure_of(map, row.id) != nullptr)
+      return;
     // What was received or copied is no point of a virtual machine here.
     if (!is_of_point)
-      snapshots.push_back(id);
+      snapshots.push_back(row.id);
     else if (!row.tags.contains("sp-from") && !row.tags.contains("sp-origin"))
       points.add(row);
-  }
+  });
   points.append_to(snapshots);
   std::ranges::sort(snapshots);
   return snapshots;
@@ -198,8 +199,8 @@ std::vector<VolumeId> snapshots_along(const Map& map, const Departure& departure
   if (departure.snapshot != 0) return {departure.snapshot};
   if (departure.is_open()) return snapshots_to_go(map, departure);
   std::vector<VolumeId> snapshots;
-  for (const auto& [id, lineage] : map.lineages) {
-    if (lineage.frozen && lineage.cut == 0 && map.volumes.at(id).transit == departure.id &&
+  for (const auto& [id, row] : map.volumes) {
+    if (row.transit == departure.id && is_snapshot(map, id) && !in_open_cut(map, id) &&
         std::ranges::count(departure.pass, id) == 0)
       snapshots.push_back(id);
   }

@@ -6,7 +6,7 @@
 
 #include "api/acknowledged.h"
 #include "api/fields.h"
-#include "cluster/map/departure_rules.h"
+#include "cluster/map/row_walk.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/drive_states.h"
@@ -115,12 +115,11 @@ void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& fin
 
 void put_volumes(Json& json, const map::Map& map) {
   uint64_t snapshots = 0, size = 0;
-  for (const auto& [id, volume] : map.volumes) {
-    if (map::is_in_trash(map, id) || map::is_in_transit(map, id)) continue;
-    const bool snapshot = map::is_snapshot(map, id);
-    snapshots += snapshot;
-    if (!snapshot) size += volume.size_bytes;
-  }
+  map::walk_rows(map, [&](const map::Volume& row, const map::Lineage& lineage) {
+    if (row.transit != 0 || map::is_in_trash(map, row.id)) return;
+    snapshots += lineage.frozen;
+    if (!lineage.frozen) size += row.size_bytes;
+  });
   json.key("volumes")
       .begin_object()
       .put_number("all", map.volumes.size() - map.trash.size() - snapshots)
