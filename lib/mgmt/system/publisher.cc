@@ -99,7 +99,9 @@ void Publisher::follow(const std::vector<map::Change>& changes) {
 void Publisher::start_over() {
   ++round_;
   epoch_ = map::directory_epoch(map());
-  members_ = map::directory_members(map());
+  if (auto members = map::directory_members(map()); members != members_)
+    former_members_ = std::exchange(members_, std::move(members));
+  shifts_.clear();
   row_keys_.clear();
   wanted_.clear();
   registrars_.clear();
@@ -109,7 +111,9 @@ void Publisher::start_over() {
   for (const auto& [id, row] : map().volumes) note_row(id);
   if (!SP_PLANTED_BUG(claim_of_earlier_epoch_counts))
     for (const std::string& name : claims_) want(map::directory_key(name), 1);
-  for (const auto& [key, row] : map().directory) note_entry(row.key);
+  std::optional<map::DirectoryKey> last;
+  for (const auto& [key, row] : map().directory)
+    if (std::exchange(last, row.key) == row.key) shared_.insert(shared_.end(), row.key);
 }
 
 void Publisher::note_row(VolumeId id) {
@@ -137,11 +141,9 @@ void Publisher::note_entry(map::DirectoryKey key) {
 
 void Publisher::want(map::DirectoryKey key, int count) {
   if (members_.empty()) return;
-  const int before = wanted_[key], after = before + count;
-  if (after == 0)
-    wanted_.erase(key);
-  else
-    wanted_[key] = after;
+  const auto entry = wanted_.try_emplace(key).first;
+  const int before = entry->second, after = entry->second += count;
+  if (after == 0) wanted_.erase(entry);
   if ((before == 0) == (after == 0)) return;
   for (const ClusterId id : map::registrars_of(members_, key)) {
     Registrar& registrar = registrars_.at(id);
@@ -262,6 +264,7 @@ void Publisher::take_share(ClusterId id, const Value& answer) {
   if (share.index > map().index) return reset_if_restored(id, share);
   const std::string* const listed = answer["keys"].text();
   if (share.checksum != registrar.checksum && listed == nullptr) {
+    if (apply_shift(id, share)) return;
     // Only the answer to the periodic question has "shared". So no answer starts a loop.
     if (!answer["shared"].is_null()) ask(id, R"({"list":true})", &Publisher::take_share);
     return;
@@ -275,6 +278,32 @@ void Publisher::take_share(ClusterId id, const Value& answer) {
     if (std::ranges::count(map::registrars_of(members_, key), id) != 0 &&
         registrar.dirty.erase(key) == 0)
       registrar.dirty.insert(key);
+  }
+}
+
+// False if the registrar differs in other keys too. Each shift is tried once.
+bool Publisher::apply_shift(ClusterId id, const map::DirectoryShare& share) {
+  if (shifts_.empty()) find_shifts();
+  const Shift shift = std::exchange(shifts_[id], {});
+  Registrar& registrar = registrars_.at(id);
+  if (share.checksum + shift.checksum != registrar.checksum) return false;
+  registrar.revision = share.revision;
+  registrar.dirty.insert(shift.keys.begin(), shift.keys.end());
+  return true;
+}
+
+void Publisher::find_shifts() {
+  for (const auto& [key, count] : wanted_) {
+    const std::vector<ClusterId> before = map::registrars_of(former_members_, key);
+    const std::vector<ClusterId> now = map::registrars_of(members_, key);
+    const auto note = [this, moved = key](ClusterId id, uint64_t checksum) {
+      shifts_[id].checksum += checksum;
+      shifts_[id].keys.push_back(moved);
+    };
+    for (const ClusterId id : now)
+      if (std::ranges::count(before, id) == 0) note(id, map::checksum_of_key(key));
+    for (const ClusterId id : before)
+      if (std::ranges::count(now, id) == 0) note(id, 0 - map::checksum_of_key(key));
   }
 }
 

@@ -3,7 +3,8 @@
 // The keys are the names of all rows, the ids of rows that have moved, and the names that calls
 // have *claimed* and are about to use. For each registrar the Publisher knows which keys may differ
 // there, and sends these in batches. After any doubt it compares checksums, and then lists. So the
-// directory can always be built again from the rows.
+// directory can always be built again from the rows. A list takes a pass through all keys at both
+// ends. It is not needed if the last change of members explains the difference of the checksums.
 //
 // A registrar also names the keys that another member has too. If that member really has the name,
 // the Publisher records a shadow. Only the active service sends anything.
@@ -59,6 +60,11 @@ class Publisher {
     std::function<void(bool)> done;
     io::Instant until;
   };
+  // The keys that a registrar has gained or lost by the last change of members.
+  struct Shift {
+    uint64_t checksum = 0;  // what they add to its checksum
+    std::vector<map::DirectoryKey> keys;
+  };
   using RowKeys = std::array<map::DirectoryKey, 2>;  // 0: none
 
   const map::Map& map() const { return core_->member.map(); }
@@ -71,6 +77,8 @@ class Publisher {
   void end_waits();
   void ask(ClusterId id, std::string json, void (Publisher::*then)(ClusterId, const Value&));
   void take_share(ClusterId id, const Value& share);
+  bool apply_shift(ClusterId id, const map::DirectoryShare& share);
+  void find_shifts();
   void reset_if_restored(ClusterId id, const map::DirectoryShare& share);
   void share_reset(ClusterId id, const Value& share);
   void send_batch(ClusterId id, Registrar& registrar);
@@ -82,7 +90,8 @@ class Publisher {
   uint64_t epoch_ = 0, round_ = 0;  // answers of an earlier round are dropped
   bool was_active_ = false;
   uint64_t transit_index_ = 0;
-  std::vector<ClusterId> members_;
+  std::vector<ClusterId> members_, former_members_;
+  std::map<ClusterId, Shift> shifts_;  // by registrar; empty until a round needs them
   std::map<VolumeId, RowKeys> row_keys_;
   std::map<map::DirectoryKey, int> wanted_;  // by so many rows and claims
   std::multiset<std::string, std::less<>> claims_;
