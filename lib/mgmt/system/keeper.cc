@@ -103,17 +103,19 @@ Request SystemKeeper::request_for(const map::SystemMember& to, std::string metho
 }
 
 void SystemKeeper::put_list(Json& json, ClusterId to) const {
-  const uint64_t checksum = map::checksum_of(list());
-  json.put("checksum", hex_text(checksum));
+  json.put("checksum", hex_text(checksum_));
   const auto theirs = shown_.find(to);
-  if (theirs == shown_.end() || theirs->second != checksum) json.key("list").raw(list_json(list()));
+  if (theirs == shown_.end() || theirs->second != checksum_)
+    json.key("list").raw(list_json(list()));
 }
 
 void SystemKeeper::take_list(ClusterId from, const Value& news, std::function<void()> then) {
   const auto checksum = read_hex(news["checksum"]);
   if (!checksum) return then();
-  shown_[from] = *checksum;
-  soon_.arm(io::Duration::zero(), [this] { look(); });
+  // Most news changes nothing, and a look takes time for each member.
+  if (std::exchange(shown_[from], *checksum) != *checksum || *checksum != checksum_)
+    soon_.arm(io::Duration::zero(), [this] { look(); });
+  if (news["list"].is_null()) return then();
   const auto theirs = read_list(news["list"]);
   if (!theirs.ok()) return then();
   propose(map::merged(list(), self(), *theirs), std::move(then));
@@ -162,6 +164,7 @@ void SystemKeeper::answer_news(const ContextPtr& context) {
       peer != peers_.end() && courier_.is_unreachable(sender)) {
     if (sender.state == map::MemberState::joining) courier_.expect(sender);
     peer->second.ask_at = core_->host.clock.now();
+    soon_.arm(io::Duration::zero(), [this] { look(); });
   }
   const map::MemberLink link{claim.cluster, claim.membership, claim.own_membership};
   take_list(link.from, context->json(), [this, context, link] {
