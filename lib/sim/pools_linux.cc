@@ -3,6 +3,7 @@
 // the general allocator took an eighth of all time. Memory comes from one reserved range, in spans
 // of one size class each, so that a piece tells its class by its address; what is larger, and what
 // was taken when the range was full, is malloc's. Not with sanitizers, which bring their own.
+#include <malloc.h>
 #include <sys/mman.h>
 
 #include <algorithm>
@@ -11,6 +12,8 @@
 #include <cstdint>
 #include <cstdlib>
 #include <new>
+
+#include "sim/pools.h"
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define SP_OWN_MEMORY 0
@@ -129,5 +132,21 @@ void operator delete(void* memory, size_t size) noexcept {
   if (size > pooled_max || !is_pooled(memory)) return std::free(memory);
   give_back(class_of(size), memory);
 }
+
+size_t sp::sim::heap_bytes_in_use() {
+  const auto large = mallinfo2();
+  size_t bytes = large.uordblks + large.hblkhd + spans_taken.load() * span_bytes;
+  for (size_t index = 0; index < class_count; ++index) {
+    const List& list = lists[index];
+    bytes -= static_cast<size_t>(list.end - list.rest);
+    for (const Free* piece = list.first; piece != nullptr; piece = piece->next)
+      bytes -= bytes_of(index);
+  }
+  return bytes;
+}
+
+#else
+
+size_t sp::sim::heap_bytes_in_use() { return 0; }
 
 #endif

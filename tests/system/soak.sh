@@ -24,7 +24,7 @@ SP_CRASH_WHOLE=1 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a cluste
 SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a volume is forced from host to host*"
 SP_TEST_HOSTS=1100 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="many hosts use one cluster*"
 SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) SP_TEST_MEMBERS=64 "$root/${BUILD:-build}/tests/sim_system"
-SP_TEST_MEMBERS=64 SP_TEST_ROWS=98500 "$root/${BUILD:-build}/tests/sim_system" --test-case="a large system*"
+SP_TEST_MEMBERS=64 SP_TEST_ROWS=98500 SP_TEST_LOOKUPS=1000000 SP_TEST_MOVES=1000 "$root/${BUILD:-build}/tests/sim_system" --test-case="a large system*"
 SP_TEST_MEMBERS=64 SP_TEST_NODES=63 "$root/${BUILD:-build}/tests/sim_system" --test-case="a system of many nodes*"
 SP_BANDS_DEEP=1 "$root/${BUILD:-build}/tests/model_bands"
 SP_BAND_WALKS=20000 "$root/${BUILD:-build}/tests/unit_state" --test-case="coding: after any commands*"
