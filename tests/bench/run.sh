@@ -239,7 +239,7 @@ if [ "$(id -u)" -eq 0 ]; then
   echo
   section "Members of a system" "\`members_bench.sh\`: two clusters of three nodes on loopback, with disks in memory."
   printf '| case | median (least to most) |\n|---|---|\n'
-  "$root/tests/bench/members_bench.sh"
+  MOVES=30 TURNS=30 ROUNDS=5 "$root/tests/bench/members_bench.sh"
 fi
 
 # Only a run that has come to its end changes the page.
