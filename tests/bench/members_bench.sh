@@ -69,19 +69,21 @@ part_pause() {
   row "writes a second around a move" "$(spread <"$dir/rates")"
 }
 
-# The CPU is that of the host's sp-block and of the servers, for each request.
+# The CPU is that of the host's sp-block and of the servers.
 turn_at() { # member of the host, options of fio
   local pids before
   mapfile -t pids < <(cat "$dir"/0/run/serve*.pid && echo "${block_pids[$1]}")
   before=$(cpu_of "${pids[@]}")
   fio --name=load --direct=1 --ioengine=libaio --time_based --runtime=250ms --bs=4k --filename="$dir/host-dev$1/disk" \
     --output-format=json --output="$dir/load.json" "${@:2}" >/dev/null
-  figure "{iops: (.read.iops + .write.iops), cpu: ($(($(cpu_of "${pids[@]}") - before)) / (.read.total_ios + .write.total_ios))}"
+  figure "{iops: (.read.iops + .write.iops), requests: (.read.total_ios + .write.total_ios), cpu: $(($(cpu_of "${pids[@]}") - before))}"
 }
+
+of_turns() { jq "def ratio(f): map(f) | (.[1] + .[2]) / (.[0] + .[3]); $1" "$dir/turns" | spread; }
 
 # Both hosts have the same volume at once, so that a turn is short and the machine changes little during it.
 compare_hosts() { # pattern of fio
-  local depth what
+  local depth
   make_pair 64
   for member in 0 1; do
     on_host "$member" sp-attach disk --shared >/dev/null
@@ -91,10 +93,8 @@ compare_hosts() { # pattern of fio
     for _ in $(seq "${TURNS:-6}"); do
       for member in 0 1 1 0; do turn_at "$member" --rw="$1" --iodepth="$depth"; done | jq -s .
     done >"$dir/turns"
-    for what in IOPS CPU; do
-      row "$what of a guest to that of an own host: $1, 4k, depth $depth" \
-        "$(jq "map(.${what,,}) | (.[1] + .[2]) / (.[0] + .[3])" "$dir/turns" | spread)"
-    done
+    row "IOPS of a guest to those of an own host: $1, 4k, depth $depth" "$(of_turns 'ratio(.iops)')"
+    row "CPU for each request of a guest to that of an own host: $1, 4k, depth $depth" "$(of_turns 'ratio(.cpu) / ratio(.requests)')"
   done
 }
 part_reads() { compare_hosts randread; }
