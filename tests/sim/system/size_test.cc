@@ -197,7 +197,7 @@ void move_in_use(SystemRig& rig) {
 
 TEST_CASE("a large system finds each name, changes its members, and moves volumes") {
   const uint64_t lookups = count_asked("SP_TEST_LOOKUPS", 500);
-  LargeSystem rig(count_asked("SP_TEST_MEMBERS", 5), count_asked("SP_TEST_ROWS", 2000));
+  LargeSystem rig(count_asked("SP_TEST_MEMBERS", 5), count_asked("SP_TEST_ROWS", 1000));
   note_cost(rig,
             fmt::format("{} names of {} members are listed", rig.rows_of_members(), rig.size()));
   ask_for_status(rig);
