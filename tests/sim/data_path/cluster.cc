@@ -175,14 +175,16 @@ void DataCluster::end_server(ServerProcess& process, io::SimHost::Death death) {
   if (death != io::SimHost::Death::silent) control.process_ended(process.id, process.start_id);
 }
 
-void DataCluster::start_client(ClientProcess& process) {
+void DataCluster::start_client(ClientProcess& process, uint32_t generation) {
   if (process.up) return;
   if (!process.host->alive()) process.host->restart();
   process.up = true;
   process.start_id = ++last_start_id_;
-  const uint32_t generation = control.attach(
-      process.volume_id, process.id,
-      process.reader ? map::Rights::read_only : map::Rights::read_write, process.shares);
+  const bool is_new = generation == 0;
+  if (is_new)
+    generation = control.attach(process.volume_id, process.id,
+                                process.reader ? map::Rights::read_only : map::Rights::read_write,
+                                process.shares);
   member::Options options_of_member;
   options_of_member.key = cluster_key();
   options_of_member.self = {control.map().cluster.id, 1, service_of_client(process.id),
@@ -207,9 +209,11 @@ void DataCluster::start_client(ClientProcess& process) {
   work.volume = process.volume_id;
   if (process.reader) {
     work.reads = 1;
-  } else {
+  } else if (is_new) {
     if (process.session != 0) process.earlier_sessions.push_back(process.session);
     process.session = work.session = ++last_session_;
+  } else {
+    work.session = process.session;
   }
   process.work =
       std::make_unique<Workload>(process.host->host(), *process.volume, history, last_stamp, work);

@@ -79,8 +79,9 @@ class DataCluster {
   void start_server(ServerProcess& process);
   void end_server(ServerProcess& process, io::SimHost::Death death);
   void format_disk(ServerProcess& process, size_t index);  // as new, under the same id
-  void start_client(ClientProcess& process);               // takes the volume with a new
-                                              // generation; works when that is confirmed
+  // Takes the volume with a new generation, unless it is given the one that it has. Works when that
+  // is confirmed.
+  void start_client(ClientProcess& process, uint32_t generation = 0);
   void end_client(ClientProcess& process, io::SimHost::Death death);
 
   bool settled() const;  // every set has all of its copies, active
