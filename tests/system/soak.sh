@@ -19,6 +19,7 @@ done
 "$root/${BUILD:-build}/bin/sp-sim" --scale --set phase_ms=500 --set nodes=6 --compare rows=10000
 SP_SEQUENCES=10000 "$root/${BUILD:-build}/tests/sim_data_path" --test-case="*hold what a model says*"
 SP_FIRST_YEAR=$first SP_YEARS=${SEEDS:-1000} "$root/${BUILD:-build}/tests/model_year"
+SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} * 20)) "$root/${BUILD:-build}/tests/model_direct"
 SP_CRASH_WHOLE=1 "$root/${BUILD:-build}/tests/crash_store"
 SP_CRASH_WHOLE=1 "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a cluster that loses power while*"
 SP_TEST_FIRST_SEED=$first SP_TEST_SEEDS=$((${SEEDS:-1000} / 10)) "$root/${BUILD:-build}/tests/sim_cluster" --test-case="a volume is forced from host to host*"
