@@ -18,6 +18,12 @@ void ServerImpl::take_early(uint64_t link, const wire::DirectWrite& request,
   const serve::VolumeFacts& volume = context_.volume(write.object.volume);
   if (disk == nullptr || !volume.exists || volume.striping.set_of(write.object.index) != write.set)
     return reply(wire::DataStatus::not_ready);
+  // A fence is confirmed without a primary that has lost its lease, so the grant may still be open.
+  // It is not confirmed without a server that has a lease.
+  const auto* const holder = volume.attachment(write.attachment.client);
+  if (holder == nullptr || holder->generation != write.attachment.generation ||
+      !context_.serves(request.copy))
+    return reply(wire::DataStatus::not_ready);
   if (context_.room_on(*disk).free < write.block_count) return reply(wire::DataStatus::no_space);
   const Bytes data = message.data ? message.data.bytes() : Bytes();
   if (!serve::check_content(false, write.first_block, write.block_count, write.crcs, data)

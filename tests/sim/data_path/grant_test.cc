@@ -1,6 +1,7 @@
 // When grants end. Most tests leave content on the copies that the primary has never seen, and then
 // let a new primary look for it.
 #include "direct_rig.h"
+#include "platform/base/client_id.h"
 
 namespace sp::sim {
 namespace {
@@ -14,6 +15,24 @@ TEST_CASE_FIXTURE(DirectRig, "grant: a fenced client's write does not appear und
   CHECK_EQ(*read(block, 1), old_stamp);
   world.run_for(milliseconds(300));
   kill({primary});
+  CHECK_EQ(*read(block, 1), old_stamp);
+}
+
+// The fence is confirmed when the primary's lease is over. Nobody has ended the grant by then.
+TEST_CASE_FIXTURE(DirectRig, "grant: a fence holds although the primary never heard of it") {
+  SUBCASE("the copy has heard of it") {}
+  SUBCASE("the copy has lost its lease, too") { control.set_reachable(servers[third].id, false); }
+  control.set_reachable(servers[primary].id, false);
+  control.set_reachable(service_of_client(clients[0].id), false);
+  hide_orders_from({second, third});
+  world.net().set_link(servers[second].ip, servers[third].ip, false);  // delays the next epoch
+  fence();
+  begin_write(2);
+  CHECK_EQ(early_on(third), 0);
+  control.set_reachable(servers[third].id, true);
+  kill({primary});
+  world.net().heal();
+  REQUIRE(write(block + 1, 3, 1).ok());
   CHECK_EQ(*read(block, 1), old_stamp);
 }
 
