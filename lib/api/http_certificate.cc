@@ -11,6 +11,8 @@
 
 #include <algorithm>
 #include <ctime>
+#include <mutex>
+#include <set>
 #include <sstream>
 
 #include "cluster/wire/key_store.h"
@@ -144,6 +146,25 @@ std::string vouched_text(const X509& certificate, NodeId node, Purpose purpose) 
          encoded_key(certificate);
 }
 
+// As crypto::verify(). Each request shows the same voucher again, and checking its signature would
+// cost more than the rest of the request. Whether the key is still trusted is not remembered.
+bool is_signed_by(const crypto::Key& key, const std::string& text,
+                  const crypto::Signature& signature) {
+  constexpr size_t remembered_max = 1024;
+  static std::mutex mutex;
+  static std::set<std::string> verified;
+  std::string all = to_hex(key) + to_hex(signature) + text;
+  {
+    const std::lock_guard lock(mutex);
+    if (verified.contains(all)) return true;
+  }
+  if (!crypto::verify(key, as_bytes(text), signature)) return false;
+  const std::lock_guard lock(mutex);
+  if (verified.size() >= remembered_max) verified.clear();
+  verified.insert(std::move(all));
+  return true;
+}
+
 Owned<BIO> bio_reading(const std::string& text) {
   return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_vfree};
 }
@@ -242,7 +263,7 @@ std::optional<NodeId> vouching_node(const X509& certificate, Purpose purpose,
     crypto::Key key;
     crypto::Signature signature;
     if (from_hex(key_text, key) && from_hex(signature_text, signature) &&
-        trust.has_key(node, key) && crypto::verify(key, as_bytes(vouched), signature))
+        trust.has_key(node, key) && is_signed_by(key, vouched, signature))
       return node;
   }
   return std::nullopt;

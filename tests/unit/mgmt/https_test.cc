@@ -81,6 +81,18 @@ TEST_CASE("a certificate counts only for its node and its purpose") {
   CHECK(vouched(1, {seed_number(1)}, Purpose::scraper, Purpose::api) == 0);
 }
 
+TEST_CASE("a certificate that has counted once is judged again by its purpose and the list") {
+  const Identity identity = node_identity(1, {seed_number(1)}, Purpose::api, {});
+  const auto& certificate = *identity.chain.front();
+  wire::TrustList list = three_trusted_nodes(true);
+  for (int i = 0; i < 2; ++i) {
+    CHECK(vouching_node(certificate, Purpose::api, list) == 1);
+    CHECK_FALSE(vouching_node(certificate, Purpose::metrics, list));
+  }
+  list.nodes[1].keys = list.nodes[2].keys;
+  CHECK_FALSE(vouching_node(certificate, Purpose::api, list));
+}
+
 TEST_CASE("a certificate is refused with the wrong key, or when its chain is cut short") {
   const Identity one = node_identity(1, {seed_number(1)}, Purpose::api, {});
   const Identity other = node_identity(2, {seed_number(2)}, Purpose::api, {});
