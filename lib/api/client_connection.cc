@@ -1,6 +1,7 @@
 #include "api/client_connection.h"
 
 #include <httplib.h>
+#include <netinet/tcp.h>
 
 #include <climits>
 
@@ -11,8 +12,9 @@ namespace {
 using namespace std::chrono_literals;
 using Outcome = HttpAnswer::Outcome;
 
-// Counted from the start of a request. A server closes a connection that was idle for a second.
-constexpr auto reusable_for = 250ms;
+// Counted from the start of a request. A server closes a connection that was idle for a second, or
+// for five if the client has shown a certificate.
+constexpr auto reusable_for = 250ms, reusable_periodically_for = 3500ms;
 
 bool await_event(int socket, short event, std::chrono::milliseconds patience) {
   pollfd polled{socket, event, 0};
@@ -116,10 +118,16 @@ HttpAnswer ClientConnection::ask(const io::Address& address, const HttpQuestion&
   httplib::Response response;
   httplib::Error error = httplib::Error::Success;
   const auto begun = std::chrono::steady_clock::now();
-  reusable_until_ = {};
+  asked_at_.reset();
+  if (channel_.is_encrypted()) {
+    // A network that has failed under an idle connection must cost no more time than a new one.
+    const auto limit_ms =
+        static_cast<unsigned>(question.is_periodic ? question.connect_within.count() : 0);
+    ::setsockopt(socket_.number(), IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+  }
   if (!client.process_request(stream, request, response, !channel_.is_encrypted(), error))
     return {Outcome::lost};
-  if (response.get_header_value("Connection") != "close") reusable_until_ = begun + reusable_for;
+  if (response.get_header_value("Connection") != "close") asked_at_ = begun;
   return {Outcome::answered, response.status, std::move(response.body)};
 }
 
@@ -128,8 +136,9 @@ void ClientConnection::interrupt() {
   ::shutdown(socket_.number(), SHUT_RDWR);
 }
 
-bool ClientConnection::is_reusable() const {
-  return std::chrono::steady_clock::now() < reusable_until_ &&
+bool ClientConnection::is_reusable(const HttpQuestion& question) const {
+  const auto limit = question.is_periodic ? reusable_periodically_for : reusable_for;
+  return asked_at_ && std::chrono::steady_clock::now() < *asked_at_ + limit &&
          !await_event(socket_.number(), POLLIN, 0ms);
 }
 

@@ -25,13 +25,14 @@ class ClientConnection {
   void interrupt();
 
   // The peer has not closed it, and is not about to.
-  bool is_reusable() const;
+  bool is_reusable(const HttpQuestion& question) const;
   const Channel& channel() const { return channel_; }
 
  private:
   const os::Fd socket_;
   Channel channel_;
-  std::chrono::steady_clock::time_point reusable_until_{};
+  // The start of the last request. Empty: the connection takes no further one.
+  std::optional<std::chrono::steady_clock::time_point> asked_at_;
   std::atomic<bool> is_interrupted_ = false;
 };
 

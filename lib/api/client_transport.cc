@@ -37,10 +37,11 @@ std::string HttpAnswer::failure() const {
   SP_UNREACHABLE();
 }
 
-std::shared_ptr<ClientConnection> Transport::take_idle(const io::Address& address) {
+std::shared_ptr<ClientConnection> Transport::take_idle(const io::Address& address,
+                                                       const HttpQuestion& question) {
   const std::lock_guard lock(mutex_);
   auto connection = std::exchange(idle_[address.text()], nullptr);
-  return connection && connection->is_reusable() ? connection : nullptr;
+  return connection && connection->is_reusable(question) ? connection : nullptr;
 }
 
 void Transport::keep_idle(const io::Address& address,
@@ -76,7 +77,8 @@ HttpAnswer HttpCall::connect() {
 }
 
 HttpAnswer HttpCall::connect_tls() {
-  const auto idle = question_.wants_authority ? nullptr : transport_->take_idle(address_);
+  const auto idle =
+      question_.wants_authority ? nullptr : transport_->take_idle(address_, question_);
   if (idle && use(idle)) return {};
   if (HttpAnswer connected = connect(); !connected.ok()) return connected;
   const auto own = transport_->keyring_->identity();
@@ -115,7 +117,10 @@ HttpAnswer HttpCall::ask_by_tls() {
   HttpAnswer answer = connection->ask(address_, question_);
   answer.node = *node;
   if (question_.wants_authority) answer.authority = pem_of(*connection->channel().peer_authority());
-  if (use(nullptr) && connection->is_reusable()) transport_->keep_idle(address_, connection);
+  // Periodic requests would keep a connection for ever whose certificate the peer trusts no more.
+  const bool is_refused = question_.is_periodic && answer.status != 200;
+  if (use(nullptr) && !is_refused && connection->is_reusable(question_))
+    transport_->keep_idle(address_, connection);
   return answer;
 }
 

@@ -35,6 +35,10 @@ struct HttpQuestion {
   bool wants_authority = false;
   // A token of sp-token(8) does not fall back to clear text if the trust list has keys.
   bool guards_token = true;
+  // For a request that may be lost, and is repeated every few seconds. It saves a handshake by
+  // using a connection that was idle for longer. The peer's kernel must confirm it in
+  // `connect_within`.
+  bool is_periodic = false;
 };
 
 struct HttpAnswer {
@@ -72,7 +76,8 @@ class Transport {
  private:
   friend class HttpCall;
   // An encrypted connection is used again for a moment, which saves a handshake.
-  std::shared_ptr<ClientConnection> take_idle(const io::Address& address);
+  std::shared_ptr<ClientConnection> take_idle(const io::Address& address,
+                                              const HttpQuestion& question);
   void keep_idle(const io::Address& address, std::shared_ptr<ClientConnection> connection);
 
   const std::shared_ptr<Keyring> keyring_;

@@ -18,7 +18,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr auto idle_max = 1000ms;    // between requests
+// Between requests. A client with a certificate may be another member, which asks every 2 seconds.
+constexpr auto idle_max = 1000ms, idle_with_certificate_max = 5000ms;
 constexpr auto head_max = 10'000ms;  // from a connection, or the first byte of a head, to its end
 constexpr auto pause_after_error = 50ms;
 
@@ -172,7 +173,8 @@ void HttpLobby::take_back() {
   for (auto& visitor : returned) {
     const bool leaving = visitor->state == HttpVisitor::State::leaving;
     visitor->since = Clock::now();
-    visitor->deadline = visitor->since + (leaving ? leaving_max_ : idle_max);
+    const auto idle = visitor->channel.peer_certificate() ? idle_with_certificate_max : idle_max;
+    visitor->deadline = visitor->since + (leaving ? leaving_max_ : idle);
     visitor->searched = 0;
     if (!leaving) visitor->state = HttpVisitor::State::idle;
     waiting_.push_back(std::move(visitor));

@@ -32,6 +32,7 @@ HttpQuestion http_question_of(const MemberQuestion& asked) {
                       {rules_header, request.careful ? careful_rules : driver_rules},
                       {forward_header, "no"}};
   if (!request.source.empty()) question.headers[passed_on_header] = request.source;
+  question.is_periodic = asked.is_brief;
   if (!asked.is_brief) question.silence_max = member_answers_within;
   return question;
 }
