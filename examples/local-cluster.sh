@@ -92,7 +92,7 @@ all_nodes() { sed -nE 's/^\[node\.([0-9]+)\]$/\1/p' "$SP_CONFIG"; }
 has_disks() { grep -q "^\[node\.$1\.server\.1\]$" "$SP_CONFIG"; }
 disk_path() { if [ -n "$memory" ]; then echo "$in_memory-$1"; else echo "$dir/disks/$1"; fi; }
 # A zombie does not run, though its parent may be slow to notice.
-runs() { [ -r "/proc/$1/status" ] && ! grep -q '^State:.Z' "/proc/$1/status" 2>/dev/null; }
+runs() { grep -qs '^State:.[^ZX]' "/proc/$1/status"; }
 alive() { [ -f "$run/$1.pid" ] && runs "$(cat "$run/$1.pid")"; }
 
 # Processes of which a whole argument is this path. It is read from a pipe, so that grep is none of them.
