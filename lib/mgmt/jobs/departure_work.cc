@@ -12,6 +12,7 @@
 #include "cluster/map/replica_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/jobs/outdated_source.h"
+#include "mgmt/system/forms.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
 #include "platform/base/planted.h"
@@ -74,6 +75,21 @@ Status check_sources(const map::Map& map, const map::Departure& departure) {
   for (const GroupId group : groups_of(map, departure))
     SP_CHECK(check_source_is_current(map, group, departure.started_ms));
   return {};
+}
+
+// sp-system(7) lists the steps. Those before the hand-over repeat for as long as a move waits.
+void log_departure_step(api::Core& core, map::MoveId id, int step, std::string_view event) {
+  const map::Map& map = core.member.map();
+  const auto found = map.departures.find(id);
+  if (found == map.departures.end()) return;
+  const map::Departure& row = found->second;
+  const auto first = map.volumes.find(row.volumes.empty() ? row.snapshot : row.volumes.front());
+  const Log::Fields fields{
+      {"step", step},
+      {"move", api::hex_text(id)},
+      {"to", api::member_name(map, row.to)},
+      {"volume", first == map.volumes.end() ? "" : api::shown_name(map, first->second)}};
+  row.is_open() ? core.host.log.debug(event, fields) : core.host.log.info(event, fields);
 }
 
 }  // namespace
@@ -287,10 +303,13 @@ void DepartureWork::open_copies() {
           // In a turn of its own, because both destroy the copy that is calling.
           core_.host.reactor.post(step_->guard([this, outcome = std::make_shared<Status>(status)] {
             if (!outcome->ok()) return trouble(outcome->error());
+            log_departure_step(core_, id_, 2, "a move has copied a snapshot");
             if (--copies_open_ == 0) end_copies();
           }));
         });
   }
+  if (row()->phase == map::DeparturePhase::held)
+    log_departure_step(core_, id_, 4, "a move holds the writes, and copies its last pass");
 }
 
 void DepartureWork::end_copies() {
@@ -352,6 +371,7 @@ void DepartureWork::when_ready_to_hold(const map::Departure& now, const Then& th
       return trouble(Error(Code::refused, fmt::format("'{}' {}", api::shown_name(moved), why)));
     }
   }
+  log_departure_step(core_, id_, 3, "a move checks that the hosts and the disks are ready");
   check(now, false, [this, all, then](const api::Value& answer) {
     const auto& up = answer["up"].elements();
     for (size_t i = 0; i < all.attachments.size(); ++i) {
@@ -405,6 +425,7 @@ void DepartureWork::hand_over(const map::Departure& now, std::vector<map::Comman
     if (!prepared.ok()) return not_handed_over(decision.hold, prepared.error());
     if (const Status status = api::check_not_offered(map(), all); !status.ok())
       return not_handed_over(decision.hold, status.error());
+    log_departure_step(core_, id_, 6, "a move proposes its hand-over");
     core_.member.command(decision,
                          step_->guard([this, hold = decision.hold](const Result<uint64_t>& index) {
                            // The map says whether the hold still holds, and what has changed.
@@ -429,6 +450,7 @@ void DepartureWork::not_handed_over(VolumeId hold, const Error& why) {
 void DepartureWork::announce() {
   busy_ = true;
   if (!is_confirmed_ && !SP_PLANTED_BUG(departure_arrives_unconfirmed)) {
+    log_departure_step(core_, id_, 7, "a move is handed over, and waits for the servers");
     return core_.member.confirm(map().index, limits::api_confirm_timeout,
                                 step_->guard([this](const Status& status) {
                                   is_confirmed_ = status.ok();
@@ -460,6 +482,7 @@ void DepartureWork::settle() {
       return wait(
           "it has arrived; its old data are freed when the directory and the disks know that",
           2 * departure_pause_min);
+    log_departure_step(core_, id_, 9, "a move frees its old data");
     say(map::EndDeparture{id_, true}, [this] { step_over(); });
   });
 }

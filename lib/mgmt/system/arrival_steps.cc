@@ -14,6 +14,7 @@
 #include "mgmt/calls/nodes.h"
 #include "mgmt/forecast.h"
 #include "mgmt/in_use.h"
+#include "mgmt/system/forms.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
@@ -176,14 +177,29 @@ class MoveStep : public std::enable_shared_from_this<MoveStep> {
         core->member.command(arrive, [](const Result<uint64_t>&) {});
       });
     }
-    step_.propose(command, [self = shared_from_this(), fences = command.is<map::BeginCopy>()](
-                               uint64_t index) { fences ? self->confirm(index) : self->next(); });
+    step_.propose(command, [self = shared_from_this(),
+                            fences = command.is<map::BeginCopy>()](uint64_t index) {
+      self->log_agreed(self->commands_[self->done_ - 1]);
+      fences ? self->confirm(index) : self->next();
+    });
   }
 
  private:
   const map::Arrival* arrival() const {
     const auto row = step_.map().arrivals.find(id_);
     return row == step_.map().arrivals.end() ? nullptr : &row->second;
+  }
+
+  // sp-system(7) lists the steps.
+  void log_agreed(const map::Command& command) const {
+    Log& log = step_.core->host.log;
+    const std::string move = hex_text(id_), from = member_name(step_.map(), step_.from);
+    if (command.is<map::ExpectArrival>())
+      log.debug("a move is expected", {{"step", 1}, {"move", move}, {"from", from}});
+    if (command.is<map::PrepareArrival>())
+      log.debug("a move is prepared", {{"step", 5}, {"move", move}, {"from", from}});
+    if (command.is<map::Arrive>())
+      log.info("a move has arrived", {{"step", 8}, {"move", move}, {"from", from}});
   }
 
   void confirm(uint64_t index) {

@@ -235,7 +235,11 @@ void GuestKeeper::ask_about_forwards() {
         if (!answer->elements()[i].boolean_or_false())
           over.keys.emplace_back(rows[i].first.volume, rows[i].first.client);
       }
-      if (!over.keys.empty()) propose(over);
+      if (over.keys.empty()) return;
+      core_->host.log.debug(
+          "hosts have followed a move",
+          {{"step", 10}, {"to", member_name(map(), to)}, {"attachments", over.keys.size()}});
+      propose(over);
     };
     ask_peer(*core_, owner, "forwards", json, lifetime_.guard(answered));
   }
