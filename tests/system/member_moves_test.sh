@@ -1,17 +1,35 @@
 #!/usr/bin/env bash
-# member_moves_test.sh [all]: a mounted file system moves between the members of a system while it is written to, and processes are killed during the moves.
-# With `all`, there are four members of three nodes, 20 snapshots and 100 moves, and each kind of process and each member is killed in each phase.
-# The test then fails if a kill misses its phase ten times.
+# member_moves_test.sh [all] [KILL...]: a mounted file system moves between the members of a system while it is written to, and processes are killed at the
+# steps of the moves, which sp-system(7) numbers. The management service that logs a step kills them before it goes on (kill_at_line.cc).
+# KILL is SIDE:SERVICE:STEP, or a pattern such as 'source:*:[67]'. SIDE:SERVICE is {source,destination}:{beacon,serve,mgmt,all} or host:block.
+# There are two members of NODES (1) nodes. With `all`, there are four members of three nodes, and 20 snapshots. Without a KILL, it makes all 90 kills and 100 moves.
 # Needs root and a FUSE device.
 # shellcheck disable=SC1091,SC2016,SC2154 # what members.sh sets and evaluates
 set -euo pipefail
 . "$(dirname "$0")/members.sh"
-count=2 nodes=1 moves=0 snapshots=1 may_miss=yes
-kills=(source:mgmt:finishing destination:all:switching host:block:switching)
+count=2 nodes=${NODES:-1} moves=0 snapshots=1 patterns=(source:mgmt:4 destination:all:8 host:block:7)
 if [ "${1:-}" = all ]; then
-  count=4 nodes=3 moves=100 snapshots=20 may_miss=''
-  kills=({{source,destination}:{beacon,serve,mgmt,all},host:block}:{copying,finishing,switching})
+  shift
+  count=4 nodes=3 snapshots=20 patterns=('*')
+  [ $# -gt 0 ] || moves=100
 fi
+[ $# -eq 0 ] || patterns=("$@")
+kills=()
+for pattern in "${patterns[@]}"; do
+  chosen=${#kills[@]}
+  for kill in {{source,destination}:{beacon,serve,mgmt,all},host:block}:{1..10}; do
+    # shellcheck disable=SC2053 # a pattern
+    [[ $kill != $pattern ]] || kills+=("$kill")
+  done
+  [ "${#kills[@]}" -gt "$chosen" ] || fail "'$pattern' names no kill"
+done
+
+killing=$build/tests/system/libkill_at_line.so
+[ -e "$killing" ] || fail "$killing is not built"
+mkdir "$dir/bin"
+printf '#!/usr/bin/env bash\nLD_PRELOAD=%q SP_KILL_ORDER=%q exec %q --verbose "$@"\n' "$killing" "$dir/order" "$build/bin/sp-mgmt" >"$dir/bin/sp-mgmt"
+chmod +x "$dir/bin/sp-mgmt"
+PATH=$dir/bin:$PATH
 
 owner=0 made=0 writer=''
 leave() {
@@ -28,6 +46,23 @@ write_always() {
     sleep 0.03
   done
 }
+start_writer() {
+  rm -f "$dir/enough"
+  write_always &
+  writer=$!
+}
+stop_writer() {
+  touch "$dir/enough"
+  wait "$writer" || fail "a write has failed"
+  writer=''
+}
+# The file starts again when it is large, because each move copies it.
+check_writes() {
+  stop_writer
+  dd if="$dir/mnt/file" iflag=direct bs=1M status=none | cmp - "$dir/expected" || fail "a write is lost"
+  [ "$(stat -c %s "$dir/expected")" -lt 2000000 ] || truncate -s 0 "$dir/expected" "$dir/mnt/file"
+  start_writer
+}
 writes_go_on() {
   # shellcheck disable=SC2034 # wait_for evaluates its argument
   size=$(stat -c %s "$dir/expected")
@@ -40,38 +75,21 @@ has_moved_to() {
   writes_go_on
 }
 
-# The phases last milliseconds, so one process starts the move, polls and kills. Exit code 3: it has missed the phase.
-kill_in_phase() { # destination, phase, process ids...
-  python3 - "$dir/$owner" "$(at "$owner" sp-status --json | jq .cluster.activeMgmt)" $((port + 100 * owner + 1)) "$@" <<'PYTHON'
-import http.client, json, os, signal, sys, time
-folder, node, port, to, phase, *pids = sys.argv[1:]
-headers = {"Authorization": "Storpool v1:" + open(folder + "/token").read().strip(), "Sp-Forward": "yes"}
-service = http.client.HTTPConnection("127.0.0." + node, int(port), timeout=60)
-def call(method, path, body=None):
-    while True:
-        service.request(method, "/ctrl/1.0/" + path, body, headers)
-        answer = json.load(service.getresponse())
-        if not answer.get("error", {}).get("transient"):
-            return answer["data"]
-        service.close()
-        time.sleep(0.1)
-call("POST", "SpVolumeMove/root", json.dumps({"to": to}))
-while moves := call("GET", "SpVolumesMoving"):
-    if moves[0]["phase"] == phase:
-        for pid in pids:
-            os.kill(int(pid), signal.SIGKILL)
-        sys.exit(0)
-sys.exit(3)
-PYTHON
+# Rows of moves are hidden from the commands, so this reads the beacon's copy of the state.
+nothing_is_left() {
+  local i
+  for ((i = 0; i < count; ++i)); do
+    [ "$(sqlite3 -readonly "$dir/$i/state1/state.db" "SELECT count(*), (SELECT count(*) FROM departures) + (SELECT count(*) FROM forwards) +
+      (SELECT count(*) FROM arrivals WHERE phase = 'expected') + (SELECT count(*) FROM volumes WHERE transit != 0) FROM volumes")" = "$((i == owner ? 2 + snapshots : 0))|0" ] || return
+  done
 }
 
 leader_of() {
   grep -H ': leading term=' "$dir/$1"/log/beacon*.log | sed -E 's/.*beacon([0-9]+)\.log.*term=([0-9]+).*/\2 \1/' | sort -n | tail -n 1 | cut -d' ' -f2
 }
 
-# Sets `is_killed` if it has met the phase.
-move_and_kill() { # source|destination|host, service or all, phase
-  local to=$(((owner + 1) % count)) victim=$owner pids code=0
+move_and_kill() { # source|destination|host, service or all, step
+  local to=$(((owner + 1) % count)) victim=$owner pids mover
   [ "$1" != destination ] || victim=$to
   case $2 in
     block) pids=("${block_pids[0]}") ;;
@@ -79,22 +97,25 @@ move_and_kill() { # source|destination|host, service or all, phase
     beacon) pids=("$(cat "$dir/$victim/run/beacon$(leader_of "$victim").pid")") ;;
     *) pids=("$(cat "$dir/$victim/run/$2$(at "$victim" sp-status --json | jq .cluster.activeMgmt).pid")") ;;
   esac
-  kill_in_phase "$(name_of "$to")" "$3" "${pids[@]}" || code=$?
-  [[ $code = [03] ]] || fail "the move could not be started or watched"
-  if [ "$code" = 0 ]; then
-    is_killed=yes
-    if [ "$1" = host ]; then
-      kill_block 0
-      start_block 0
-    else
-      # A process that waits for its disk outlives the signal, and would not be started again.
-      wait_for "! ps -o stat= -p '${pids[*]}' | grep -qv Z"
-      sleep 1
-      cluster "$victim" start all >/dev/null
-    fi
+  [ "$(ps -o stat= -p "${pids[*]}" | grep -cv Z)" = "${#pids[@]}" ] || fail "a process has ended by itself"
+  printf '%s\n' " step=$3 " "${pids[*]}" >"$dir/next-order"
+  mv "$dir/next-order" "$dir/order"
+  # The kill may come before its answer, so only the place of the volumes counts.
+  at "$owner" sp-volume move root --to "$(name_of "$to")" >"$dir/move.log" 2>&1 &
+  mover=$!
+  # A thread that waits for its disk outlives the signal, and keeps the files of its process.
+  wait_for "[ ! -e '$dir/order' ] && [ -z \"\$(ps -L -o stat= -p '${pids[*]}' | grep -v Z)\" ]"
+  if [ "$1" = host ]; then
+    kill_block 0
+    start_block 0
+  else
+    cluster "$victim" start all >/dev/null
   fi
+  wait "$mover" || true
   has_moved_to "$to"
   wait_for "at $victim sp-status --wait healthy --timeout 1s"
+  wait_for nothing_is_left
+  check_writes
 }
 
 make_members "$count" --nodes "$nodes" --disks 1 --size 1G
@@ -112,8 +133,7 @@ for step in $(seq "$snapshots"); do
 done
 sums >"$dir/sums"
 : >"$dir/expected"
-write_always &
-writer=$!
+start_writer
 
 echo "== from two clusters to a moved machine"
 before=$(ids)
@@ -137,12 +157,14 @@ refused 2 "no active member 'x'" at 0 sp-volume move root --to x
 same "$(at 0 sp-volume moving --json)" "[]"
 
 echo "== processes are killed"
+# Step 10 of the move before must not meet the first order.
+wait_for nothing_is_left
 for kill in "${kills[@]}"; do
-  IFS=: read -r side service phase <<<"$kill"
-  is_killed=''
-  for _ in $(seq 10); do [ -n "$is_killed" ] || move_and_kill "$side" "$service" "$phase"; done
-  [ -n "$is_killed$may_miss" ] || fail "the kill of $side $service has missed the phase $phase ten times"
-  echo "$side $service, while $phase: killed: ${is_killed:-no, the phase was too short}"
+  IFS=: read -r side service step <<<"$kill"
+  begun=$SECONDS
+  echo -n "$kill "
+  move_and_kill "$side" "$service" "$step"
+  echo "passed in $((SECONDS - begun)) s"
 done
 while [ "$made" -lt "$moves" ]; do
   to=$(((owner + 1 + RANDOM % (count - 1)) % count))
@@ -156,9 +178,7 @@ at 0 sp-system drain "$(name_of "$owner")" --to "$(name_of "$to")"
 has_moved_to "$to"
 
 echo "== all data is there"
-touch "$dir/enough"
-wait "$writer" || fail "a write has failed"
-writer=''
+stop_writer
 umount "$dir/mnt"
 on_host 0 sp-attach root --detach >/dev/null
 same "$(ids)" "$before"
@@ -179,4 +199,4 @@ refused 5 "other members" at 0 sp-host remove hv hv --dry-run
 at 0 sp-host remove hv hv --force >/dev/null
 wait_for '[ "$(at 1 sp-host list --json | jq "map(select(.name == \"1025@demo\")) | length")" = 0 ]'
 at 1 sp-volume delete away away >/dev/null
-echo "member_moves_test: passed, with $made moves"
+echo "member_moves_test: passed, with $made moves and ${#kills[@]} kills"
