@@ -44,6 +44,7 @@ DIRECT_WRITES=1 "$here/partition_test.sh" "${FAULTS:-60}" || [ $? -eq 77 ]
 [ "$(id -u)" -ne 0 ] || "$here/wrecks_test.sh" all
 [ "$(id -u)" -ne 0 ] || "$here/database_test.sh" "${SNAPSHOTS:-60}"
 [ "$(id -u)" -ne 0 ] || "$here/member_moves_test.sh" all
+[ "$(id -u)" -ne 0 ] || "$here/member_restore_test.sh"
 [ "$(id -u)" -ne 0 ] || "$here/install_test.sh"
 [ "$(id -u)" -ne 0 ] || "$here/target_units_test.sh"
 [ "$(id -u)" -ne 0 ] || { "$root/packaging/deps.sh" frr; "$here/routed_test.sh" frr; }

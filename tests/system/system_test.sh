@@ -121,6 +121,7 @@ refused 7 "cluster 'c' is unreachable" timeout 3 env SP_CONFIG="$dir/a/sp.toml" 
 refused 4 MEMBER-UNREACHABLE a sp-status
 same "$(api AllClusters/VolumesList | jq -r '.data.clusters[].error.name // empty')" clusterUnreachable
 refused 7 'only while all answer' a sp-system leave b
+refused 0 "warning: 'c' does not answer" a sp-system forget b --force --dry-run
 kill -CONT "$stopped"
 stopped=''
 for which in a b c; do wait_for '[ "$(members "$which")" = "b active c active demo active" ]'; done
