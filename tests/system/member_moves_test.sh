@@ -34,7 +34,8 @@ PATH=$dir/bin:$PATH
 owner=0 made=0 writer=''
 leave() {
   [ -z "$writer" ] || kill "$writer" 2>/dev/null
-  timeout 10 umount -l "$dir/mnt" 2>/dev/null
+  # While the device hangs, so does umount, until the cleanup has released the device.
+  umount -l "$dir/mnt" 2>/dev/null &
 }
 ids() { { at 0 sp-volume list --json && at 0 sp-snap list --json; } | jq -r '.[] | "\(.name)=\(.globalId)"' | sort | xargs; }
 sums() { for step in $(seq "$snapshots"); do at "$owner" sp-volume export "root@step$step" | cksum || return; done; }
