@@ -46,7 +46,8 @@ bool VolumeImpl::prepare_lent(Piece& piece) {
     operation.from_buffer = std::move(copy);
     return true;
   }
-  // An earlier try was answered, or its connection has ended. It cannot pass a later write.
+  // An earlier try was answered, or its connection has ended. It cannot pass a later write, and
+  // the primary makes a later read wait for its decision.
   piece.state = PieceState::sent;
   ++piece.attempts;
   host_.reactor.post([self = shared_from_this(), id = piece.id] {

@@ -185,6 +185,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   using Blocks = std::map<VolumeId, uint32_t>;
   bool add_alone(ObjectId object, Blocks& alone, uint32_t& looks);
   // primary_requests.cc
+  void abandon(Write& write);
   void serve(ClientRequest request);
   bool refuse_bad(ClientRequest& request);
   bool refuse_content(ClientRequest& request);
@@ -207,6 +208,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   std::deque<Write*> undecided_;  // ascending by version
   Pool<Write> writes_;
   Version decided_to_;
+  Version abandoned_to_;  // the newest write whose client has stopped waiting for its decision
   uint64_t sequence_ = 0;
   Operations operations_;
   std::shared_ptr<Fences> fences_;

@@ -75,7 +75,7 @@ bool Primary::writes_open_below(const Stand& stand, const wire::ReadRequest& r) 
 // Nobody writes to a snapshot, so nobody is fenced from it.
 bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
   if (volume.is_switched) return false;
-  const bool perhaps_decided = !may_decide() || inherits();
+  const bool perhaps_decided = !may_decide() || inherits() || abandoned_to_ > decided_to_;
   const bool unsure =
       fenced_records_ || (perhaps_decided && !SP_PLANTED_BUG(serve_reads_beside_undecided));
   if (unsure && writes_open_below(volume.stand, r)) {

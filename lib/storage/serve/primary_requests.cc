@@ -147,8 +147,15 @@ void Primary::expire_parked() {
     if (write->link == 0 || now - write->since < context_.tuning.request_parked_max) continue;
     // It stays ordered; the client's retry finds it.
     reply_write(write->link, write->request, DataStatus::not_ready, waits_for());
-    write->forget_client();
+    abandon(*write);
   }
+}
+
+// The client may be unable to send the write again, because it has died or has lost lent memory.
+// The next user of the volume must not see the block change after a read, so reads wait for it.
+void Primary::abandon(Write& write) {
+  abandoned_to_ = std::max(abandoned_to_, write.prepare.record.version);
+  write.forget_client();
 }
 
 void Primary::link_closed(uint64_t link) {
@@ -158,7 +165,7 @@ void Primary::link_closed(uint64_t link) {
   }
   parked_ = std::move(kept);
   for (Write* write : undecided_) {
-    if (write->link == link) write->forget_client();
+    if (write->link == link) abandon(*write);
   }
   end_grants([link](VolumeId, const Grant& grant) {
     return grant.link == link && !SP_PLANTED_BUG(others_beside_grant);

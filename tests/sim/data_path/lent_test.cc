@@ -142,6 +142,22 @@ TEST_CASE("lent: what stands in the place of lost memory is never written") {
   CHECK(rig.write(0, 4).ok());
 }
 
+TEST_CASE("lent: a write that has failed does not appear after the next read") {
+  LentRig rig;
+  REQUIRE(rig.write_lent(2).ok());
+  rig.world.net().hold_connections(rig.servers[0].ip, rig.servers[1].ip, milliseconds(700));
+  rig.fill(3);
+  rig.begin();
+  rig.world.run_for(milliseconds(20));
+  rig.is_gone = true;
+  rig.world.net().reset_connections(rig.servers[0].ip, rig.clients[0].host->ip());
+  REQUIRE_FALSE(rig.end().ok());
+  const uint64_t first_read = rig.content(0);
+  rig.world.run_for(seconds(2));
+  CHECK(rig.holds(3));
+  CHECK_EQ(first_read, 3);
+}
+
 TEST_CASE("lent: a write with a run of zeros is copied, so that the run is discarded") {
   LentRig rig;
   REQUIRE(rig.write_lent(2).ok());
