@@ -48,8 +48,8 @@ struct Core : std::enable_shared_from_this<Core> {
   std::map<uint64_t, std::shared_ptr<void>> fetches;
   uint64_t fetches_begun = 0;
   SystemKeeper* system = nullptr;  // until `closed`
-  // Requests that wait for other members (system/passing.h): all, and by member.
-  uint32_t passed = 0;
+  // Requests that wait for other members (system/passing.h): all, of tenants, and by member.
+  uint32_t passed = 0, passed_of_tenants = 0;
   std::map<ClusterId, uint32_t> passed_to;
   Publisher* publisher = nullptr;           // until `closed`
   std::map<std::string, ClusterId> owners;  // where names were found last (system/locator.h)

@@ -16,7 +16,7 @@ Response passing_error(std::string_view name, const std::string& description) {
   return {kind.http_status, error_body(kind, description)};
 }
 
-// Tenants together get half of each limit.
+// Tenants together get half of the limit.
 bool is_share_used(const Context& context, uint32_t used, uint32_t limit) {
   return used >= (context.caller().is_confined() ? limit / 2 : limit);
 }
@@ -75,14 +75,21 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
 // False: the request has failed.
 bool take_place(Context& context) {
   Core& core = context.core();
-  if (is_share_used(context, core.passed, passed_max)) {
+  const bool is_tenant = context.caller().is_confined();
+  if (core.passed >= passed_max || (is_tenant && core.passed_of_tenants >= passed_max / 2)) {
     context.fail(names::busy, fmt::format("{} requests wait for other clusters already: try again",
                                           core.passed));
     return false;
   }
   if (!context.may_wait()) return false;
   ++core.passed;
+  core.passed_of_tenants += is_tenant;
   return true;
+}
+
+void leave_place(Core& core, bool is_tenant) {
+  --core.passed;
+  core.passed_of_tenants -= is_tenant;
 }
 
 bool begin_passing(Context& context) {
@@ -131,14 +138,16 @@ void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
                     std::string_view call) {
   if (!begin_passing(*context)) return;
   ask_member(context, member, call, context->request().json, [context](Response response) {
-    --context->core().passed;
+    leave_place(context->core(), context->caller().is_confined());
     context->end_elsewhere(std::move(response));
   });
 }
 
 std::shared_ptr<void> wait_for_members(Context& context) {
   if (!take_place(context)) return nullptr;
-  return {&context, [core = context.core().shared_from_this()](void*) { --core->passed; }};
+  return {&context,
+          [core = context.core().shared_from_this(),
+           is_tenant = context.caller().is_confined()](void*) { leave_place(*core, is_tenant); }};
 }
 
 void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call, std::string json,
@@ -171,7 +180,7 @@ void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view 
   if (!begin_passing(*context)) return;
   if (context->request().json.empty()) json.clear();
   ask_owner(context, owner, call, std::move(json), [context, done](Response response) {
-    --context->core().passed;
+    leave_place(context->core(), context->caller().is_confined());
     done(std::move(response));
   });
 }
@@ -200,7 +209,7 @@ void pass_to_all(const ContextPtr& context, std::string_view call) {
     return [context, all, index](Response response) {
       all->parts[index].response = std::move(response);
       if (--all->open > 0) return;
-      --context->core().passed;
+      leave_place(context->core(), context->caller().is_confined());
       context->end_elsewhere({200, all->json(context->map().index)});
     };
   };

@@ -273,6 +273,7 @@ TEST_CASE("when a network fails, a request to a member waits only once for that 
 
 TEST_CASE("a member that hangs holds few requests, for five seconds, and harms no other") {
   SystemBench bench;
+  const std::string acme = bench.tenant("acme");
   bool hangs = true;
   bench.links->script = [&](const MemberQuestion& question) -> std::optional<MemberAnswer> {
     if (hangs && question.cluster == id_of_c) return std::nullopt;
@@ -287,6 +288,7 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
     });
   }
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/b/VolumesList") == "ok");
+  CHECK(bench.outcome(acme, "GET RemoteCommand/b/VolumesList") == "ok");
   CHECK(errors == decltype(errors){{"tooManyRequests", 40 - passed_per_member_max}});
   bench.pass(5500ms);
   CHECK(errors["timeout"] == 1);
