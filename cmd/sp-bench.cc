@@ -16,7 +16,7 @@ struct Values {
   std::string pattern = "random", vhost;
   std::optional<uint64_t> block, depth, jobs, reads, from, range, operations;
   std::chrono::milliseconds time{10000}, ramp{1000};
-  bool no_verify = false, scatter = false, yes = false;
+  bool no_verify = false, yes = false;
   std::string direct_writes;
 };
 
@@ -27,7 +27,6 @@ Status check(Values& v) {
     return Error(Code::invalid, "--vhost excludes VOLUME and --force");
   if (!v.vhost.empty() && !v.direct_writes.empty())
     return Error(Code::invalid, "--vhost excludes --direct-writes: the socket's server decides");
-  if (v.scatter && v.vhost.empty()) return Error(Code::invalid, "--scatter requires --vhost");
   if (!v.direct_writes.empty()) v.run.direct_writes = v.direct_writes == "on";
   bench::LoadOptions& load = v.run.load;
   load.sequential = v.pattern == "sequential";
@@ -61,7 +60,6 @@ int main(int argc, char** argv) {
   service.add(options);
   options.optional_argument("VOLUME", v.run.volume, "Name or ~ID of the volume.");
   options.text("--vhost", "PATH", v.vhost, "Benchmark this vhost-user-blk socket, not a volume.");
-  options.flag("--scatter", v.scatter, "With --vhost: write from memory that is not contiguous.");
   options.choice("--pattern", {"random", "sequential"}, v.pattern,
                  "Access pattern: random (default) or sequential.");
   options.size("--block", v.block, "Size of each operation, a multiple of 4K (default 4K).");
@@ -90,7 +88,7 @@ int main(int argc, char** argv) {
     service.once = true;
     if (!v.vhost.empty()) {
       return cli::run_daemon("sp-bench", service, [&](cli::Daemon& daemon) {
-        return bench::start_vhost_run(daemon, v.vhost, v.scatter, v.run, output);
+        return bench::start_vhost_run(daemon, v.vhost, v.run, output);
       });
     }
     const auto config = cluster.load();

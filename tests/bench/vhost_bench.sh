@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # vhost_bench.sh: what a vhost-user socket of sp-block adds to the client library, and how it compares with qemu-storage-daemon over our NBD. sp-bench
 # makes the load in all three cases. Three servers on loopback have one disk in memory each. Prints Markdown. Needs root.
-# SECONDS_EACH=2: of each turn. REPEATS=3: turns of each way; the tables have their medians. ONLY=lent: only the table of lent writes.
+# SECONDS_EACH=2: of each turn. REPEATS=3: turns of each way; the tables have their medians.
 # shellcheck disable=SC1091,SC2154 # what three_servers.sh has
 set -euo pipefail
 . "$(dirname "$0")/three_servers.sh"
@@ -47,23 +47,6 @@ row() { # name, percent of reads, depth, block
     for way in library socket peer; do grep "^$way" "$work/turns" | cut -d' ' -f$field | median; done
   done | xargs | awk -v name="$1" '{
     printf "| %s | %.0f, %.0f, %.0f | %.0f, %.0f, %.0f | %.1f, %.1f, %.1f | %.2f | %.2f |\n", name, $1, $2, $3, $4, $5, $6, $7, $8, $9, $8 / $7, $8 / $9 }'
-}
-
-# Prints sp-block's CPU in us for each write of 1 MiB. It copies the data of a guest with --scatter.
-large_write_cpu() { # options of sp-bench...
-  local before out
-  before=$(cpu_ns "$(block_pid)")
-  out=$(sp-bench --vhost "$work/v/socket" --yes --format=tsv --ramp 0s --time "${seconds}s" --reads 0 --depth 8 --block 1m "$@")
-  awk -F'\t' -v ns=$(($(cpu_ns "$(block_pid)") - before)) '$1 == "write" { print ns / 1000 / $2 }' <<<"$out"
-}
-
-lent_table() {
-  local field
-  for _ in $(seq "$repeats"); do echo "$(large_write_cpu) $(large_write_cpu --scatter)"; done >"$work/turns"
-  echo "| CPU us of sp-block | lent | copied | lent beside copied |"
-  echo "|---|---|---|---|"
-  for field in 1 2; do cut -d' ' -f$field "$work/turns" | median; done | xargs |
-    awk '{ printf "| 1 MiB write, depth 8 | %.0f | %.0f | %.2f |\n", $1, $2, $1 / $2 }'
 }
 
 # strace slows the process down, and that makes its batches larger.
@@ -117,10 +100,6 @@ for volume in library socket peer; do
   sp-bench $volume --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 512 >/dev/null
 done
 sp-attach socket >/dev/null
-if [ "${ONLY:-}" = lent ]; then
-  lent_table
-  exit
-fi
 sp-attach peer --socket "$work/nbd" 2>"$work/nbd.log" &
 await grep -qs attached "$work/nbd.log"
 qemu-storage-daemon --blockdev "driver=nbd,node-name=disk,server.type=unix,server.path=$work/nbd,export=peer" \
@@ -136,8 +115,6 @@ row "4 KiB read, depth 1" 100 1 4k
 row "4 KiB read, depth 32" 100 32 4k
 row "4 KiB write, depth 1" 0 1 4k
 row "4 KiB write, depth 32" 0 32 4k
-echo
-lent_table
 echo
 echo "| sp-block | |"
 echo "|---|---|"

@@ -35,7 +35,6 @@ create_boot_files() {
 mount -t devtmpfs dev /dev
 mount -t proc proc /proc
 mount -t sysfs sys /sys
-echo madvise >/sys/kernel/mm/transparent_hugepage/enabled
 for module in /modules/*; do insmod "$module"; done
 stty -echo -onlcr
 cd /sys/block/vda

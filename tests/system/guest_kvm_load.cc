@@ -6,7 +6,6 @@
 //   verified ...   after SIGTERM, all sectors agree with the ledgers
 #include <fcntl.h>
 #include <sched.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,7 +15,6 @@
 #include <cinttypes>
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
 #include <deque>
 #include <random>
 #include <span>
@@ -31,7 +29,6 @@ constexpr size_t thread_count = 8;
 constexpr size_t queue_count = 2;
 constexpr size_t part_sectors = 4095;  // odd, so that neighbours share a block of 4096 bytes
 constexpr size_t request_sectors_max = 2400;
-constexpr size_t block_sectors = 8, huge_page_bytes = 2 << 20;
 constexpr useconds_t pause_us_max = 40'000;
 
 std::atomic<bool> is_stopping;
@@ -52,7 +49,8 @@ class Worker {
     CPU_SET(index_ % queue_count, &cpus);  // each CPU has its own queue
     if (sched_setaffinity(0, sizeof cpus, &cpus) != 0) fault("cannot choose a CPU");
     while (!is_stopping) {
-      const auto [first, count] = draw_range();
+      const size_t count = draw_sector_count();
+      const size_t first = random_() % (part_sectors - count + 1);
       // A write must not hide the loss of an earlier one.
       read(first, count);
       if (random_() % 4 != 0) write(first, count);
@@ -77,26 +75,6 @@ class Worker {
     const size_t percent = random_() % 100;
     if (percent == 0) return request_sectors_max - random_() % 350;
     return 1 + random_() % (percent < 10 ? 256 : 16);
-  }
-
-  // Some requests are of 128 to 256 KiB of whole blocks. sp-block lends such a write.
-  std::pair<size_t, size_t> draw_range() {
-    if (random_() % 20 != 0) {
-      const size_t count = draw_sector_count();
-      return {random_() % (part_sectors - count + 1), count};
-    }
-    const size_t count = (32 + random_() % 33) * block_sectors;
-    const size_t near = block_sectors + random_() % (part_sectors - count - block_sectors);
-    return {near - on_device(near) % block_sectors, count};
-  }
-
-  // A huge page is contiguous in the guest's memory, which a lent write needs.
-  static std::span<Sector> contiguous_sectors() {
-    static_assert(request_sectors_max * sizeof(Sector) <= huge_page_bytes);
-    void* const page = std::aligned_alloc(huge_page_bytes, huge_page_bytes);
-    if (page == nullptr) fault("no memory");
-    madvise(page, huge_page_bytes, MADV_HUGEPAGE);
-    return {static_cast<Sector*>(page), request_sectors_max};
   }
 
   uint64_t on_device(size_t sector) const { return index_ * part_sectors + sector; }
@@ -148,7 +126,7 @@ class Worker {
   }
 
   alignas(4096) std::array<Sector, part_sectors + 1> incoming_{};
-  std::span<Sector> outgoing_ = contiguous_sectors();
+  std::array<Sector, request_sectors_max> outgoing_{};
   std::array<uint32_t, part_sectors> ledger_{};
   std::vector<Read> reads_;
   size_t incoming_used_ = 0;

@@ -35,10 +35,6 @@ class SharedDevice final : public client::BlockDevice {
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
     bytes_.write_buffer(offset, from, std::move(done));
   }
-  // Of whole blocks only. Unaligned sees that the Buffer is borrowed, and lends it on.
-  void write_lent(uint64_t offset, const Buffer& from, Done done) override {
-    bytes_.write_buffer(offset, from, std::move(done));
-  }
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
     bytes_.write_zeroes(offset, size, std::move(done));
   }

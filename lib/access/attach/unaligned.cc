@@ -96,7 +96,6 @@ void Unaligned::read_buffer(uint64_t offset, size_t size, Buffer& into, Done don
 
 void Unaligned::write_buffer(uint64_t offset, const Buffer& from, Done done) {
   Operation* operation = make(Kind::write, offset, from.size(), std::move(done));
-  SP_ASSERT(!operation->partial || !from.is_borrowed());
   operation->from = from.data();
   operation->from_buffer = from;
   enqueue(operation);
@@ -169,8 +168,6 @@ void Unaligned::start_middle(Operation* operation, uint64_t begin, uint64_t end)
   const auto done = [this, operation](Status status) { part_done(operation, std::move(status)); };
   if (operation->into_buffer != nullptr)
     return device_.read_buffer(begin, size, *operation->into_buffer, done);
-  if (operation->from_buffer.is_borrowed())
-    return device_.write_lent(begin, operation->from_buffer, done);
   if (operation->from_buffer.size() == size)
     return device_.write_buffer(begin, operation->from_buffer, done);
   switch (operation->kind) {

@@ -32,9 +32,6 @@ class LocalVolumes::Handle final : public client::BlockDevice {
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
     volume_->write_buffer(offset, from, std::move(done));
   }
-  void write_lent(uint64_t offset, const Buffer& from, Done done) override {
-    volume_->write_lent(offset, from, std::move(done));
-  }
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
     volume_->write_zeroes(offset, size, std::move(done));
   }

@@ -48,11 +48,6 @@ class BlockDevice {
   virtual void write_buffer(uint64_t offset, const Buffer& from, Done done) {
     write(offset, from.bytes(), std::move(done));
   }
-  // As write, but the device may send from the memory of `from`, which is borrowed (buffer.h), and
-  // may change meanwhile. Copies of `from` may live longer than the operation.
-  virtual void write_lent(uint64_t offset, const Buffer& from, Done done) {
-    write(offset, from.bytes(), std::move(done));
-  }
   virtual void write_zeroes(uint64_t offset, uint64_t size,
                             Done done) = 0;  // reads as zeros after; may free the space
   virtual void discard(uint64_t offset, uint64_t size, Done done) = 0;  // reads as zeros after

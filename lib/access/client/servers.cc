@@ -5,7 +5,6 @@
 #include "access/client/volume.h"
 #include "cluster/wire/garbled.h"
 #include "cluster/wire/handshake.h"
-#include "cluster/wire/lent_write.h"
 #include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
 #include "platform/base/probe.h"
@@ -134,10 +133,8 @@ void Servers::pump(Link& link) {
 }
 
 void Servers::send(Link& link, Waiting request) {
-  const uint8_t protocol = request.message.data.is_borrowed()
-                               ? wire::protocol_of_lent_writes
-                               : wire::protocol_of(request.message.type);
-  if (protocol > link.connection->protocol()) return refuse(link, std::move(request));
+  if (wire::protocol_of(request.message.type) > link.connection->protocol())
+    return refuse(link, std::move(request));
   if (link.free_slots.empty()) {
     link.free_slots.push_back(static_cast<uint32_t>(link.slots.size()));
     link.slots.emplace_back();

@@ -4,7 +4,6 @@
 
 #include "access/client/volume_handle.h"
 #include "access/client/volume_impl.h"
-#include "cluster/wire/lent_write.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -170,16 +169,6 @@ std::optional<Error> VolumeImpl::refusal(Kind kind, uint64_t offset, uint64_t si
   return std::nullopt;
 }
 
-// It is too large for a direct write, and start() would neither split it nor discard a part.
-bool VolumeImpl::is_one_large_piece(uint64_t offset, const Buffer& from) {
-  const size_t size = from.size();
-  bool zeros = false;
-  return size % limits::block_bytes == 0 &&
-         size / limits::block_bytes > limits::direct_blocks_max && size <= limits::io_bytes_max &&
-         offset % limits::object_bytes + size <= limits::object_bytes &&
-         leading_run(from.bytes(), zeros) == size && !zeros;
-}
-
 void VolumeImpl::start(Operation&& asked, uint64_t size) {
   const auto operation = std::make_shared<Operation>(std::move(asked));
   const Kind kind = operation->kind;
@@ -191,8 +180,7 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
   operation->error = refusal(kind, offset, size);
   ++operations_open_;
   if (operation->error || size == 0) return end_later(operation);
-  const bool is_lent = operation->from_buffer.is_borrowed();  // it stays one piece
-  const uint32_t draw = is_lent ? 0 : SP_BUGGIFY(client_pieces_small, host_);
+  const uint32_t draw = SP_BUGGIFY(client_pieces_small, host_);
   const uint64_t small = (1 + draw % 8) * uint64_t{limits::block_bytes};
   for (uint64_t at = 0; at < size;) {
     const uint64_t position = offset + at;
@@ -200,8 +188,7 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
     uint64_t length = std::min(size - at, limits::object_bytes - in_object);
     Piece piece;
     piece.discards = kind == Kind::discard;
-    if (kind == Kind::write && !is_lent)
-      length = leading_run(from.subspan(at, length), piece.discards);
+    if (kind == Kind::write) length = leading_run(from.subspan(at, length), piece.discards);
     if (!piece.discards) length = std::min<uint64_t>(length, limits::io_bytes_max);
     if (draw != 0) length = std::min(length, small);
     piece.operation = operation;
@@ -326,7 +313,6 @@ bool VolumeImpl::route(const Piece& piece, Route& route) const {
 }
 
 void VolumeImpl::send(Piece& piece) {
-  if (piece.operation->from_buffer.is_borrowed() && !prepare_lent(piece)) return;
   Route to;
   if (!route(piece, to)) return rest(piece, false, "no server leads the set");
   if (piece.number == 0 && changes(piece.operation->kind)) number_anew(piece);
@@ -362,25 +348,22 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
     return message;
   }
   message.type = wire::MessageType::write;
-  const wire::WriteRequest body = make_write(piece, route);
-  message.body = piece.data.is_borrowed() ? wire::encode_lent(body) : encode(body);
+  message.body = encode(make_write(piece, route));
   message.data = piece.data;
   return message;
 }
 
-void VolumeImpl::take_data(Piece& piece) {
-  const Operation& operation = *piece.operation;
-  const size_t size = size_t{piece.block_count} * limits::block_bytes;
-  piece.data = operation.from_buffer.size() == size
-                   ? operation.from_buffer
-                   : Buffer::copy_of(operation.from.subspan(piece.at, size));
-  for (size_t i = 0; i < piece.block_count; ++i)
-    piece.crcs.push_back(
-        crc64(piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes)));
-}
-
 wire::WriteRequest VolumeImpl::make_write(Piece& piece, const Route& route) {
-  if (!piece.discards && !piece.data) take_data(piece);
+  const Operation& operation = *piece.operation;
+  if (!piece.discards && !piece.data) {
+    const size_t size = size_t{piece.block_count} * limits::block_bytes;
+    piece.data = operation.from_buffer.size() == size
+                     ? operation.from_buffer
+                     : Buffer::copy_of(operation.from.subspan(piece.at, size));
+    for (size_t i = 0; i < piece.block_count; ++i)
+      piece.crcs.push_back(
+          crc64(piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes)));
+  }
   wire::WriteRequest body;
   body.set = route.set;
   body.epoch = route.epoch;

@@ -41,9 +41,6 @@ void VolumeHandle::write_buffer(uint64_t offset, const Buffer& from, Done done) 
   if (limits_ == map::Limits{}) return engine_->write_buffer(offset, from, std::move(done));
   write(offset, from.bytes(), std::move(done));
 }
-void VolumeHandle::write_lent(uint64_t offset, const Buffer& from, Done done) {
-  take({Call::Kind::write, offset, from.size(), {}, {}, std::move(done), {}, from});
-}
 void VolumeHandle::write_zeroes(uint64_t offset, uint64_t size, Done done) {
   discard(offset, size, std::move(done));
 }
@@ -61,9 +58,7 @@ void VolumeHandle::take(Call call) {
 void VolumeHandle::begin(Call call) {
   switch (call.kind) {
     case Call::Kind::read: return engine_->read(call.offset, call.into, std::move(call.done));
-    case Call::Kind::write:
-      if (call.lent) return engine_->write_lent(call.offset, call.lent, std::move(call.done));
-      return engine_->write(call.offset, call.from, std::move(call.done));
+    case Call::Kind::write: return engine_->write(call.offset, call.from, std::move(call.done));
     case Call::Kind::write_stored:
       return engine_->write_stored(call.offset, call.from, std::move(call.done));
     case Call::Kind::discard: engine_->discard(call.offset, call.size, std::move(call.done));

@@ -26,7 +26,6 @@ class VolumeHandle final : public Volume {
   void write_stored(uint64_t offset, Bytes from, Done done) override;
   void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
-  void write_lent(uint64_t offset, const Buffer& from, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;
@@ -51,7 +50,6 @@ class VolumeHandle final : public Volume {
     Bytes from;
     Done done;
     io::Instant since;
-    Buffer lent;  // of a write, in place of `from`
     uint64_t bytes() const { return kind == Kind::discard ? 0 : size; }
   };
   void take(Call call);

@@ -6,7 +6,7 @@
 // earlier open one is held until that is answered (open_writes.h). A piece is routed by the newest
 // row of its set that is known, from the map or from a refusal. It holds a copy of its data, made
 // when it is first sent, over which the checksums are made, so that a caller who changes its memory
-// meanwhile harms only itself. Only the first try of a lent write has no copy (volume_lent.cc).
+// meanwhile harms only itself.
 #pragma once
 #include <deque>
 #include <map>
@@ -37,7 +37,6 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void write_stored(uint64_t offset, Bytes from, Done done) override;
   void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
-  void write_lent(uint64_t offset, const Buffer& from, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;
@@ -143,8 +142,6 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   uint64_t oldest_open_of(const Piece& piece, SetId set) const;
   Piece* oldest_of(SetId set);
   wire::Message make_request(Piece& piece, const Route& route);
-  static void take_data(Piece& piece);
-  static bool is_one_large_piece(uint64_t offset, const Buffer& from);
   wire::WriteRequest make_write(Piece& piece, const Route& route);
   wire::Message make_question(const Piece& piece, const Route& route) const;
   void ask(uint32_t object, Operation question);
@@ -158,9 +155,6 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void settle_direct(Piece& piece);
   void look_at_direct();
   HeldGrant* grant_at(SetId set, uint32_t epoch);  // null: that epoch is over
-  // volume_lent.cc
-  bool prepare_lent(Piece& piece);
-  void lent_refused(Piece& piece, const std::string& why);
   // volume_room.cc
   void wait_for_room(Piece& piece, const std::string& why);
   void found_room(), try_roomless();
@@ -223,7 +217,6 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   io::Timer timer_;
   std::map<SetId, HeldGrant> grants_;
   io::Timer direct_timer_{host_.reactor};
-  io::Instant lends_from_{INT64_MIN};  // until then, lent writes are copied
   bool detaching_ = false;
   VolumeCounters counters_;
   Meter* meter_ = nullptr;  // while it is open

@@ -17,8 +17,6 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
   if (found == pieces_.end()) return;
   Piece& piece = found->second;
   if (!message.ok()) {
-    if (message.error().code() == Code::refused && piece.data.is_borrowed())
-      return lent_refused(piece, message.error().message());
     if (message.error().code() == Code::refused)
       return finish(piece, std::move(message).error());  // by no server of that version
     SP_PROBE(client_loses_connection_with_requests_open);
@@ -82,7 +80,6 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
 
 // As long as the content is right here, the network is to blame, and an error would not help.
 void VolumeImpl::write_garbled(Piece& piece, const std::string& why) {
-  if (piece.data.is_borrowed()) return lent_refused(piece, why);
   for (size_t i = 0; i < piece.crcs.size(); ++i) {
     const Bytes block = piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes);
     if (crc64(block) != piece.crcs[i])

@@ -139,7 +139,6 @@ void Disk::serve() {
 bool Disk::serve_one(uint32_t queue) {
   if (spare_.empty()) {
     spare_.push_back(std::make_shared<Request>(
-        lender_,
         lifetime_.guard([this, token = options_.token](Request& ended) { finish(ended); })));
   }
   if (!queues_[queue].ring->take(spare_.back()->chain)) return false;

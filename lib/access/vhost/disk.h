@@ -5,8 +5,7 @@
 // the thread or the memory from other volumes.
 //
 // Destroying a Disk is like the end of the process: the guest's memory is not touched again, and
-// open requests keep their marks. Only a send of lent pages goes on, unless the owner unmaps them.
-// Thread rule: one reactor. Events must not destroy the Disk.
+// open requests keep their marks. Thread rule: one reactor. Events must not destroy the Disk.
 #pragma once
 #include <deque>
 #include <memory>
@@ -81,7 +80,6 @@ class Disk {
 
   io::Reactor& reactor_;
   GuestMemory& memory_;
-  const std::shared_ptr<GuestMemory> lender_{std::make_shared<char>(), &memory_};  // for loans
   MutableBytes marks_;
   DiskOptions options_;
   Events events_;

@@ -9,11 +9,11 @@ namespace {
 
 // The memory holds the three parts of the ring, a SlotHead for each slot, and the data of each.
 struct SlotHead {
-  Descriptor chain[4];
+  Descriptor chain[3];
   RequestHeader header;
   SectorRange range;
   Answer answer = static_cast<Answer>(0xff);
-  uint8_t padding[31] = {};
+  uint8_t padding[47] = {};
 };
 static_assert(sizeof(SlotHead) == 128);
 
@@ -86,12 +86,6 @@ void GuestDisk::submit(Call call) {
   link(place + offsetof(SlotHead, header), sizeof head.header, Descriptor::has_next);
   if (call.type == RequestType::read) {
     link(data, call.size, Descriptor::has_next | Descriptor::writable);
-  } else if (call.type == RequestType::write && shape_.scatters) {
-    const uint64_t half = call.size / 2;
-    std::memcpy(at(data + half), call.from.data(), half);
-    std::memcpy(at(data), call.from.data() + half, half);
-    link(data + half, half, Descriptor::has_next);
-    link(data, half, Descriptor::has_next);
   } else if (call.type == RequestType::write) {
     std::memcpy(at(data), call.from.data(), call.size);
     link(data, call.size, Descriptor::has_next);

@@ -14,7 +14,6 @@ namespace sp::vhost {
 struct GuestShape {
   uint32_t slots = 32;            // requests in the ring, up to ring_entries_max; more of them wait
   uint32_t slot_bytes = 1 << 20;  // the largest read or write, a multiple of 4096
-  bool scatters = false;          // the two halves of a write are not adjacent in memory
 
   RingLayout layout() const;
   uint64_t memory_bytes() const;

@@ -21,15 +21,6 @@ std::byte* GuestMemory::find(uint64_t address, uint64_t size) const {
   return part.size() == size ? part.data() : nullptr;
 }
 
-std::shared_ptr<void> GuestMemory::keep(uint64_t address, uint64_t size) const {
-  for (const Region& region : regions_) {
-    const uint64_t offset = address - region.address;
-    if (offset < region.bytes.size())
-      return size <= region.bytes.size() - offset ? region.keeper.lock() : nullptr;
-  }
-  return nullptr;
-}
-
 bool GuestMemory::contains(uint64_t address, uint64_t size) const {
   while (size > 0) {
     const uint64_t part = first_part(address, size).size();
@@ -124,21 +115,6 @@ bool Segments::write(GuestMemory& memory, Bytes from) {
     from = from.subspan(part.size);
   }
   return true;
-}
-
-std::optional<uint64_t> Segments::adjacent(uint64_t size) const {
-  uint64_t found = 0;
-  for (const Segment& part : std::span(segments_).subspan(first_)) {
-    const uint64_t address = segments_[first_].address;
-    if (part.address != address + found) break;
-    found += part.size;
-    if (found >= size) return address;
-  }
-  return std::nullopt;
-}
-
-void Segments::skip(uint64_t size) {
-  while (size > 0) size -= take(size).size;
 }
 
 uint64_t Segments::take_last_byte() {

@@ -4,8 +4,6 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
-#include <memory>
-#include <optional>
 #include <vector>
 
 #include "platform/base/bytes.h"
@@ -20,8 +18,6 @@ class GuestMemory {
   struct Region {
     uint64_t address = 0;  // address + size does not overflow
     MutableBytes bytes;
-    // While it is held, `bytes` can be read without a fault. Empty: the region is never lent.
-    std::weak_ptr<void> keeper;
   };
   // Where regions overlap, the first one counts.
   void set_regions(std::vector<Region> regions) { regions_ = std::move(regions); }
@@ -29,8 +25,6 @@ class GuestMemory {
 
   // Null unless the whole range lies in one region.
   std::byte* find(uint64_t address, uint64_t size) const;
-  // The keeper of the region that has the whole range, or null.
-  std::shared_ptr<void> keep(uint64_t address, uint64_t size) const;
   // These may span regions. False: a part of the range is outside of the memory.
   bool contains(uint64_t address, uint64_t size) const;
   bool read(uint64_t address, MutableBytes into);
@@ -65,9 +59,6 @@ class Segments {
   // False: too few bytes are left, or as of GuestMemory.
   bool read(GuestMemory& memory, MutableBytes into);
   bool write(GuestMemory& memory, Bytes from);
-  // The address of the next `size` bytes, if they are adjacent in the guest's memory.
-  std::optional<uint64_t> adjacent(uint64_t size) const;
-  void skip(uint64_t size);  // so many must be left
   // Removes the last byte, which must exist, and returns its address.
   uint64_t take_last_byte();
 

@@ -23,26 +23,10 @@ uint64_t page_bytes_of(const os::Fd& file) {
   return static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
-bool cannot_shrink(const os::Fd& file) {
-  const int seals = ::fcntl(file.number(), F_GET_SEALS);
-  return seals > 0 && (seals & F_SEAL_SHRINK) != 0;
-}
-
-bool replace_by_zeros(MutableBytes pages, int protection) {
-  return ::mmap(pages.data(), pages.size(), protection,
-                MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1, 0) != MAP_FAILED;
-}
-
 }  // namespace
 
-Mapping::Mapping(MutableBytes pages, MutableBytes bytes, bool is_lendable,
-                 std::atomic<bool>& is_lost)
-    : pages_(pages),
-      bytes_(bytes),
-      addresses_(pages.data(), [size = pages.size()](void* at) { ::munmap(at, size); }),
-      is_lendable_(is_lendable),
-      is_lost_(is_lost),
-      next_(std::exchange(first_mapping, this)) {
+Mapping::Mapping(MutableBytes pages, MutableBytes bytes, std::atomic<bool>& is_lost)
+    : pages_(pages), bytes_(bytes), is_lost_(is_lost), next_(std::exchange(first_mapping, this)) {
   struct sigaction action {};
   action.sa_sigaction = on_bus_error;
   action.sa_flags = SA_SIGINFO;
@@ -53,8 +37,7 @@ Mapping::~Mapping() {
   Mapping** link = &first_mapping;
   while (*link != this) link = &(*link)->next_;
   *link = next_;
-  // If this fails, a send goes on from the file, and the checksums guard its content.
-  if (is_lent()) replace_by_zeros(pages_, PROT_READ);
+  ::munmap(pages_.data(), pages_.size());
 }
 
 void Mapping::on_bus_error(int signal, siginfo_t* information, void* /*context*/) {
@@ -63,7 +46,9 @@ void Mapping::on_bus_error(int signal, siginfo_t* information, void* /*context*/
     const MutableBytes pages = mapping->pages_;
     if (address - reinterpret_cast<uintptr_t>(pages.data()) >= pages.size()) continue;
     mapping->is_lost_ = true;
-    if (replace_by_zeros(pages, PROT_READ | PROT_WRITE)) return;
+    if (::mmap(pages.data(), pages.size(), PROT_READ | PROT_WRITE,
+               MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1, 0) != MAP_FAILED)
+      return;
   }
   std::signal(signal, SIG_DFL);
   std::raise(signal);
@@ -71,7 +56,6 @@ void Mapping::on_bus_error(int signal, siginfo_t* information, void* /*context*/
 
 Result<std::unique_ptr<Mapping>> Mapping::create(const os::Fd& file, FileRange range,
                                                  std::atomic<bool>& is_lost) {
-  const bool is_sealed = cannot_shrink(file);  // first: only then does the size stay
   struct stat status {};
   if (::fstat(file.number(), &status) != 0) return os::system_error("examine shared memory", errno);
   uint64_t file_bytes = file_bytes_max;  // a DAX device does not tell its size
@@ -89,9 +73,7 @@ Result<std::unique_ptr<Mapping>> Mapping::create(const os::Fd& file, FileRange r
   ::munlock(at, size);
   ::madvise(at, size, MADV_DONTDUMP);
   const MutableBytes pages(static_cast<std::byte*>(at), size);
-  const bool is_lendable = is_sealed && page == static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
-  return std::unique_ptr<Mapping>(
-      new Mapping(pages, pages.subspan(skipped, range.size), is_lendable, is_lost));
+  return std::unique_ptr<Mapping>(new Mapping(pages, pages.subspan(skipped, range.size), is_lost));
 }
 
 Result<os::Fd> create_memory_file(const char* name, uint64_t size_bytes) {

@@ -2,9 +2,7 @@
 //
 // That process can shrink the file, and huge pages can run out. An access then raises SIGBUS, which
 // would end all volumes of this process. So a handler replaces the mapping by zeros and sets a
-// flag. A send from such pages would fail instead, and end a connection that other volumes use. So
-// only a file that cannot lose its pages is lent.
-// Thread rule: one thread creates, accesses and destroys a Mapping.
+// flag. Thread rule: one thread creates, accesses and destroys a Mapping.
 #pragma once
 #include <atomic>
 #include <csignal>
@@ -27,18 +25,12 @@ class Mapping {
   Mapping& operator=(const Mapping&) = delete;
 
   MutableBytes bytes() const { return bytes_; }
-  // While it is held, bytes() can be read. They are zeros once the Mapping is destroyed.
-  // Empty: the file can shrink, or has huge pages.
-  std::weak_ptr<void> keeper() const { return is_lendable_ ? addresses_ : nullptr; }
-  bool is_lent() const { return addresses_.use_count() > 1; }
 
  private:
-  Mapping(MutableBytes pages, MutableBytes bytes, bool is_lendable, std::atomic<bool>& is_lost);
+  Mapping(MutableBytes pages, MutableBytes bytes, std::atomic<bool>& is_lost);
   static void on_bus_error(int signal, siginfo_t* information, void* context);
 
   MutableBytes pages_, bytes_;
-  std::shared_ptr<void> addresses_;  // its last holder unmaps `pages_`
-  bool is_lendable_;
   std::atomic<bool>& is_lost_;
   Mapping* next_;  // of this thread
 };

@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "platform/base/limits.h"
-#include "platform/base/loan.h"
-#include "platform/base/planted.h"
 
 namespace sp::vhost {
 
@@ -26,35 +24,6 @@ template <class T>
 bool read_struct(Segments& from, GuestMemory& memory, T& into) {
   return from.read(memory, std::as_writable_bytes(std::span(&into, 1)));
 }
-
-class GuestLoan final : public Loan {
- public:
-  GuestLoan(std::weak_ptr<GuestMemory> memory, uint64_t address, Bytes pages,
-            std::shared_ptr<void> keeper)
-      : memory_(std::move(memory)), address_(address), pages_(pages), keeper_(std::move(keeper)) {}
-  ~GuestLoan() override {
-    if (returned) returned.call_once(Status());
-  }
-
-  // No later region can be at the place of `pages_`, because the keeper holds that place.
-  bool is_intact() const override {
-    const auto memory = memory_.lock();
-    return memory && !memory->is_lost && memory->find(address_, pages_.size()) == pages_.data();
-  }
-  Buffer copy() const override {
-    const auto memory = memory_.lock();
-    Buffer content = Buffer::allocate(pages_.size());
-    return memory && memory->read(address_, content.mutable_bytes()) ? content : Buffer();
-  }
-
-  client::BlockDevice::Done returned;
-
- private:
-  std::weak_ptr<GuestMemory> memory_;
-  uint64_t address_;
-  Bytes pages_;
-  std::shared_ptr<void> keeper_;
-};
 
 }  // namespace
 
@@ -115,35 +84,16 @@ Answer Request::write(GuestMemory& memory, client::BlockDevice& device, uint64_t
   if (!chain.readable.are_in(memory)) return Answer::error;
   weight_ = std::max(weight_, size);
   const uint64_t begin = sector * sector_bytes, end = begin + size;
-  for (uint64_t at = begin; at < end; at += piece_bytes(at, end)) {
-    if (write_lent(memory, device, at, piece_bytes(at, end))) continue;
-    const Buffer& piece = pieces_.emplace_back(Buffer::allocate(piece_bytes(at, end)));
-    if (!chain.readable.read(memory, piece.mutable_bytes())) return Answer::error;
-    device.write_buffer(at, piece, operation());
+  for (uint64_t at = begin; at < end; at += pieces_.back().size()) {
+    pieces_.push_back(Buffer::allocate(piece_bytes(at, end)));
+    if (!chain.readable.read(memory, pieces_.back().mutable_bytes())) return Answer::error;
+  }
+  uint64_t offset = begin;
+  for (const Buffer& piece : pieces_) {
+    device.write_buffer(offset, piece, operation());
+    offset += piece.size();
   }
   return Answer::ok;
-}
-
-// False: the next `size` bytes must be copied.
-bool Request::write_lent(GuestMemory& memory, client::BlockDevice& device, uint64_t offset,
-                         uint64_t size) {
-  if (size < lent_bytes_min || (offset | size) % limits::block_bytes != 0) return false;
-  const std::optional<uint64_t> address = chain.readable.adjacent(size);
-  std::shared_ptr<void> keeper = address ? memory.keep(*address, size) : nullptr;
-  if (!keeper) return false;
-  chain.readable.skip(size);
-  const Bytes pages(memory.find(*address, size), size);
-  auto loan = std::make_unique<GuestLoan>(lender_, *address, pages, std::move(keeper));
-  if (!SP_PLANTED_BUG(vhost_answered_while_lent)) loan->returned = operation();
-  const Buffer lent = lend(pages, std::move(loan));
-  ++operations_;
-  // A device that keeps no copy of the Buffer may use its memory until the completion.
-  device.write_lent(offset, lent,
-                    [self = shared_from_this(), held = lent](const Status& status) mutable {
-                      held = {};
-                      self->operation_ended(status);
-                    });
-  return true;
 }
 
 Answer Request::clear(GuestMemory& memory, client::BlockDevice& device, RequestType type) {
@@ -165,12 +115,10 @@ Answer Request::clear(GuestMemory& memory, client::BlockDevice& device, RequestT
 
 client::BlockDevice::Done Request::operation() {
   ++operations_;
-  return [self = shared_from_this()](const Status& status) { self->operation_ended(status); };
-}
-
-void Request::operation_ended(const Status& status) {
-  if (!status.ok()) answer_ = Answer::error;
-  if (--operations_ == 0) ended_(*this);
+  return [self = shared_from_this()](const Status& status) {
+    if (!status.ok()) self->answer_ = Answer::error;
+    if (--self->operations_ == 0) self->ended_(*self);
+  };
 }
 
 uint32_t Request::finish(GuestMemory& memory) {

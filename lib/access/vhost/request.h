@@ -1,11 +1,9 @@
 // Request: one request of a guest, from its chain of buffers to its status.
 //
 // Data is copied once between the guest and our buffers. The volume computes and verifies checksums
-// on those buffers, so a guest that changes a page cannot make a disk look damaged.
-//
-// Only a large write from adjacent pages is lent to the device (base/loan.h). The request then ends
-// when the device has also dropped the loan. Operations may outlive the guest's memory.
-// Thread rule: one reactor.
+// on those buffers, so a guest that changes a page cannot make a disk look damaged. The device
+// never sees the guest's memory, and its operations may outlive that memory. Thread rule: one
+// reactor.
 #pragma once
 #include <memory>
 #include <string>
@@ -20,15 +18,10 @@ namespace sp::vhost {
 constexpr uint64_t open_weight_max = transfer_bytes_max;
 constexpr uint64_t request_weight_min = open_weight_max / 1024;
 
-// A lent write takes a send of its own. Below this size, that would use up much of the gain.
-constexpr uint64_t lent_bytes_min = 128u << 10;
-
 class Request : public std::enable_shared_from_this<Request> {
  public:
   // `ended` runs in a later turn for each start() that returned true.
-  // Once `lender` has expired, the content of all loans is lost.
-  Request(std::weak_ptr<GuestMemory> lender, Callback<void(Request&)> ended)
-      : lender_(std::move(lender)), ended_(std::move(ended)) {}
+  explicit Request(Callback<void(Request&)> ended) : ended_(std::move(ended)) {}
 
   // Checks `chain`, and starts its operations. False: the answer is known already.
   // Without a device, the answer is an error.
@@ -45,11 +38,8 @@ class Request : public std::enable_shared_from_this<Request> {
   Answer read(client::BlockDevice& device, uint64_t sector);
   Answer write(GuestMemory& memory, client::BlockDevice& device, uint64_t sector);
   Answer clear(GuestMemory& memory, client::BlockDevice& device, RequestType type);
-  bool write_lent(GuestMemory& memory, client::BlockDevice& device, uint64_t offset, uint64_t size);
   client::BlockDevice::Done operation();
-  void operation_ended(const Status& status);
 
-  std::weak_ptr<GuestMemory> lender_;
   Callback<void(Request&)> ended_;
   uint64_t status_address_ = 0, weight_ = 0;
   Answer answer_ = Answer::ok;

@@ -154,8 +154,6 @@ void Session::check_connection() {
 void Session::end(const Error& why) {
   has_ended_ = true;
   drop_disk();
-  setup_.regions.clear();  // a send of lent pages goes on with zeros
-  memory_changed();
   watch_.reset();
   check_.cancel();
   unmap_.cancel();
@@ -176,16 +174,6 @@ void Session::drop_disk() {
   disk_.reset();
 }
 
-// Sends of lent pages go on from the old mapping, which has only zeros then.
-Status Session::take_loans_back() {
-  Status status;
-  for (Setup::Region& region : setup_.regions) {
-    if (status.ok() && region.memory.mapping->is_lent()) status = map(region.memory);
-  }
-  memory_changed();
-  return status;
-}
-
 // A new Disk without a device finds the open requests by their marks, and fails them.
 void Session::fence() {
   if (has_ended_) return;
@@ -195,7 +183,6 @@ void Session::fence() {
   options_.disk.token.reset();
   setup_.values.tenure = {};
   drop_disk();
-  if (const Status status = take_loans_back(); !status.ok()) return end(status.error());
   watch_connection();
   if (const Status status = run_queues(); !status.ok()) return end(status.error());
   events_.changed();
@@ -219,10 +206,8 @@ Status Session::map(Setup::Shared& shared) {
 
 void Session::memory_changed() {
   std::vector<GuestMemory::Region> regions;
-  for (const Setup::Region& region : setup_.regions) {
-    const Mapping& mapping = *region.memory.mapping;
-    regions.push_back({region.guest_address, mapping.bytes(), mapping.keeper()});
-  }
+  for (const Setup::Region& region : setup_.regions)
+    regions.push_back({region.guest_address, region.memory.mapping->bytes()});
   memory_.set_regions(std::move(regions));
   const bool logs = (setup_.values.features & feature::dirty_log) != 0 && setup_.log.mapping;
   memory_.set_log(logs ? setup_.log.mapping->bytes() : MutableBytes());

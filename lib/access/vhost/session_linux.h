@@ -76,7 +76,6 @@ class Session final : private io::Poller {
   void interrupt(uint32_t queue);
   void tell_size();
   void drop_disk();
-  Status take_loans_back();
 
   bool has_completions() const override { return disk_->has_work(); }
   void reap() override;

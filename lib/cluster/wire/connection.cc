@@ -99,23 +99,8 @@ void ConnectionImpl::send(Message message) {
     return close(Error(Code::unreachable, "the peer takes no messages: the send queue is full"));
   if (protocol_ != 0)
     SP_ASSERT(may_say(self_.service.kind, peer_.service.kind, static_cast<uint8_t>(message.type)));
-  if (message.data.is_borrowed()) message.data = with_time_limit(message.data);
   ledger_.keep(std::move(message));
   in_use_->want_flush();
-}
-
-// A reply can arrive without its receipt. If the network fails then, no request times out.
-Buffer ConnectionImpl::with_time_limit(const Buffer& borrowed) {
-  struct Held {
-    Held(Buffer the_data, io::Reactor& reactor) : data(std::move(the_data)), limit(reactor) {}
-    Buffer data;
-    io::Timer limit;
-  };
-  auto held = std::make_shared<Held>(borrowed, host_.reactor);
-  held->limit.arm(limits::request_timeout, [this, anchor = anchor_] {
-    if (anchor->is_alive) close(Error(Code::unreachable, "the peer does not confirm a message"));
-  });
-  return Buffer::borrow(borrowed.bytes(), std::move(held));
 }
 
 void ConnectionImpl::path_ready(Path& path) {
@@ -144,8 +129,7 @@ void ConnectionImpl::path_wants_frames(Path& path) {
   const bool has_receipts = protocol_ >= protocol_of_paths;
   for (bool is_last = false; !is_last;) {
     const Message& message = ledger_.send_next();
-    // A batch holds its data to its end, and later frames must not make a lender wait.
-    is_last = ledger_.unsent() == 0 || path.is_last_frame() || message.data.is_borrowed();
+    is_last = ledger_.unsent() == 0 || path.is_last_frame();
     path.add(message, has_receipts ? ledger_.receipt(is_last) : Receipt());
   }
   bytes_carried_ += path.bytes_under_way();

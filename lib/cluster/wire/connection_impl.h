@@ -10,10 +10,6 @@
 //
 // The connection ends when the path in use ends, so a dead process is noticed at once. With a peer
 // of an older protocol, or without a Networks, there is only the first path.
-//
-// The owner of borrowed data (base/buffer.h) waits until no message and no send holds it. So a
-// path that was left is closed if it keeps such data, and so is a connection that keeps it for
-// limits::request_timeout.
 // For the .cc files of this module. Thread rule: one reactor.
 #pragma once
 #include <memory>
@@ -60,7 +56,6 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
 
   // connection.cc
   Path& add_path(std::unique_ptr<io::Socket> socket, bool joining);
-  Buffer with_time_limit(const Buffer& borrowed);
   void path_ready(Path& path) override;
   void path_wants_frames(Path& path) override;
   void path_received(Path& path, Message&& message, Receipt receipt) override;
@@ -89,7 +84,6 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
   void adopt(std::unique_ptr<Path> path, const PathJoin& join);
   void take_move(Path& path, const PathMove& move);
   void use(Path& path);
-  void close_borrowing_paths();
   void leave_networks();
 
   // connection_watch.cc
@@ -128,7 +122,6 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
   uint64_t taken_at_last_look_ = 0;
   bool is_receipt_wanted_ = false;
 
-  io::Timer left_paths_timer_{host_.reactor};
   io::Timer watch_timer_;
   bool has_progressed_ = false;  // since the timer was armed
   std::optional<Inquiry> inquiry_;

@@ -7,9 +7,6 @@ namespace sp::wire {
 
 namespace {
 
-// After a move, a path that works gets so long to end its send of borrowed data.
-constexpr auto left_path_patience = std::chrono::milliseconds(20);
-
 // A beacon probes about ten nodes a second, however large the cluster is.
 io::Duration survey_interval(const AddressBook& book, const Route& route) {
   using namespace std::chrono_literals;
@@ -181,23 +178,9 @@ void ConnectionImpl::take_move(Path& path, const PathMove& move) {
   path.place().next_message = move.next;
   if (move.moves <= moves_confirmed_) return;
   moves_confirmed_ = move.moves;
-  if (!is_accepting_) {
-    if (std::ranges::any_of(paths_, &Path::sends_borrowed))
-      left_paths_timer_.arm(left_path_patience, [this] { close_borrowing_paths(); });
-    return note_progress();
-  }
+  if (!is_accepting_) return note_progress();
   moves_ = move.moves;
   use(path);
-}
-
-void ConnectionImpl::close_borrowing_paths() {
-  if (moves_confirmed_ < moves_) return;  // the peer may still use any of them
-  std::vector<uint32_t> left;
-  for (const auto& path : paths_) {
-    if (path.get() != in_use_ && path->sends_borrowed()) left.push_back(path->place().number);
-  }
-  for (const uint32_t number : left)
-    steering_->path_ended(number, Error(Code::timed_out, "the path keeps borrowed data"));
 }
 
 void ConnectionImpl::use(Path& path) {

@@ -109,11 +109,6 @@ void Path::add(const Message& message, Receipt receipt) {
   batch_bytes_ += frame_bytes(message);
 }
 
-bool Path::sends_borrowed() const {
-  return std::ranges::any_of(memory_->attached,
-                             [](const Memory::Attached& part) { return part.bytes.is_borrowed(); });
-}
-
 bool Path::is_last_frame() const {
   const size_t bytes_max = tls_ && tls_->encrypts() ? encrypted_batch_bytes_max : batch_bytes_max;
   return batch_frames_ + 1 >= batch_frames_max || batch_bytes_ >= bytes_max ||

@@ -53,7 +53,6 @@ class Path final : private Trust::Watcher {
   bool is_ready() const { return state_ == State::ready; }
   uint64_t bytes_in() const { return bytes_in_; }
   size_t bytes_under_way() const { return batch_bytes_; }  // that the socket has not taken yet
-  bool sends_borrowed() const;                             // some of these are in a borrowed Buffer
 
   void say(MessageType type, std::vector<std::byte> body);
   size_t unsaid() const { return unsaid_.size(); }

@@ -9,7 +9,6 @@
 #include "platform/base/assert.h"
 #include "platform/base/buffer_source.h"
 #include "platform/base/limits.h"
-#include "platform/base/loan.h"
 #include "platform/base/spoil.h"
 
 namespace sp {
@@ -111,44 +110,7 @@ Buffer Buffer::copy_of(Bytes bytes) {
   return buffer;
 }
 
-inline const Loan*& lender_of(const Buffer& borrowed);
-
-struct Buffer::Borrowed : Head {
-  std::shared_ptr<void> loan;
-  const Loan* lender = nullptr;  // the same object, if lend() has created the Buffer
-
-  static Borrowed& of(const Buffer& buffer) {
-    SP_ASSERT(buffer.is_borrowed());
-    return *static_cast<Borrowed*>(buffer.head_);
-  }
-  friend const Loan*& lender_of(const Buffer& borrowed) { return of(borrowed).lender; }
-};
-
-Buffer Buffer::borrow(Bytes memory, std::shared_ptr<void> loan) {
-  SP_ASSERT_OP(memory.size(), <=, limits::buffer_bytes_max);
-  auto* const start = const_cast<std::byte*>(memory.data());
-  return Buffer(new Borrowed{{start, memory.size(), 0, 1}, std::move(loan)});
-}
-
-Buffer lend(Bytes memory, std::unique_ptr<Loan> loan) {
-  const Loan* const lender = loan.get();
-  Buffer buffer = Buffer::borrow(memory, std::move(loan));
-  lender_of(buffer) = lender;
-  return buffer;
-}
-
-bool is_loan_intact(const Buffer& borrowed) {
-  const Loan* const lender = lender_of(borrowed);
-  return lender == nullptr || lender->is_intact();
-}
-
-Buffer copy_of_loan(const Buffer& borrowed) {
-  const Loan* const lender = lender_of(borrowed);
-  return lender == nullptr ? Buffer::copy_of(borrowed.bytes()) : lender->copy();
-}
-
 void Buffer::give_back(Head* head) noexcept {
-  if (head->capacity == 0) return delete static_cast<Borrowed*>(head);
   if (spoils_freed) std::memset(head->memory, 0xdb, head->size);
   auto* const block = static_cast<Pool::Block*>(head);
   const size_t index = class_of(block->capacity);

@@ -5,7 +5,6 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <utility>
 
 #include "platform/base/bytes.h"
@@ -21,9 +20,6 @@ class Buffer {
   static Buffer allocate(size_t size_bytes);
   static Buffer zeroed(size_t size_bytes);
   static Buffer copy_of(Bytes bytes);
-  // Refers to memory of another owner, which may be unaligned, and may change at any time. Such a
-  // Buffer must only be read. Its last copy drops `loan`, and so tells the owner.
-  static Buffer borrow(Bytes memory, std::shared_ptr<void> loan);
 
   Buffer(const Buffer& other) noexcept : head_(other.head_) { retain(); }
   Buffer(Buffer&& other) noexcept : head_(std::exchange(other.head_, nullptr)) {}
@@ -34,7 +30,6 @@ class Buffer {
   ~Buffer() { release(); }
 
   explicit operator bool() const { return head_ != nullptr; }
-  bool is_borrowed() const { return head_ != nullptr && head_->capacity == 0; }
   size_t size() const { return head_ == nullptr ? 0 : head_->size; }
   std::byte* data() const { return head_ == nullptr ? nullptr : head_->memory; }
   Bytes bytes() const { return {data(), size()}; }
@@ -44,10 +39,9 @@ class Buffer {
   struct Head {
     std::byte* memory;
     size_t size;
-    size_t capacity;  // 0: the memory is borrowed
+    size_t capacity;
     uint32_t references;
   };
-  struct Borrowed;
   struct Pool;
   static Pool& pool();
   explicit Buffer(Head* head) : head_(head) {}

@@ -1,6 +1,5 @@
 // RingPath: puts the rings of a virtual machine between a work and its volume. From time to time
-// the queue stops and starts on a new back end, as in a migration. Large writes are lent, and
-// the pages of some of them change. Thread rule: the host's.
+// the queue stops and starts on a new back end, as in a migration. Thread rule: the host's.
 #pragma once
 #include <memory>
 #include <vector>
@@ -24,12 +23,11 @@ class RingPath {
   void interrupt();
 
   io::Host& host_;
-  const std::unique_ptr<client::BlockDevice> volume_;
+  client::BlockDevice& volume_;
   const bool& fenced_;
   const vhost::GuestShape shape_;
   const uint64_t features_;
-  const std::shared_ptr<std::vector<std::byte>> bytes_;  // loans may keep them longer
-  std::vector<std::byte> marks_;
+  std::vector<std::byte> bytes_, marks_;
   vhost::GuestMemory memory_;
   vhost::GuestDisk guest_;
   std::unique_ptr<vhost::Disk> disk_;

@@ -18,6 +18,8 @@
 //  6. A new primary *inherits* the early content whose order and end no acting copy knows. It gives
 //     that content to all copies as it is. It orders the content before anything else, by early
 //     version, and only when the set may decide.
+//  7. A copy takes early content only while it has a lease and its own map has the attachment. A
+//     primary without a lease ends no grant, and a fence is confirmed without it.
 //
 // By 1, 5 and 6, every copy in base holds a complete write. The write also keeps its place. A
 // client sends a write Y only after an earlier write X of the same block is complete. So by 2, a

@@ -75,7 +75,9 @@ bool Primary::writes_open_below(const Stand& stand, const wire::ReadRequest& r) 
 // Nobody writes to a snapshot, so nobody is fenced from it.
 bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
   if (volume.is_switched) return false;
-  const bool perhaps_decided = !may_decide() || inherits() || abandoned_to_ > decided_to_;
+  const bool has_abandoned =
+      abandoned_to_ > decided_to_ && !SP_PLANTED_BUG(serve_reads_beside_abandoned);
+  const bool perhaps_decided = !may_decide() || inherits() || has_abandoned;
   const bool unsure =
       fenced_records_ || (perhaps_decided && !SP_PLANTED_BUG(serve_reads_beside_undecided));
   if (unsure && writes_open_below(volume.stand, r)) {

@@ -151,8 +151,8 @@ void Primary::expire_parked() {
   }
 }
 
-// The client may be unable to send the write again, because it has died or has lost lent memory.
-// The next user of the volume must not see the block change after a read, so reads wait for it.
+// The client may be unable to send the write again, because it has died. The next user of the
+// volume must not see the block change after a read, so reads wait for it.
 void Primary::abandon(Write& write) {
   abandoned_to_ = std::max(abandoned_to_, write.prepare.record.version);
   write.forget_client();

@@ -1,4 +1,5 @@
 // What a server checks of a direct write before one of its copies takes it (serve/grants.h).
+#include "platform/base/planted.h"
 #include "storage/serve/records.h"
 #include "storage/server/server_impl.h"
 
@@ -21,8 +22,8 @@ void ServerImpl::take_early(uint64_t link, const wire::DirectWrite& request,
   // A fence is confirmed without a primary that has lost its lease, so the grant may still be open.
   // It is not confirmed without a server that has a lease.
   const auto* const holder = volume.attachment(write.attachment.client);
-  if (holder == nullptr || holder->generation != write.attachment.generation ||
-      !context_.serves(request.copy))
+  const bool is_holder = holder != nullptr && holder->generation == write.attachment.generation;
+  if ((!is_holder || !context_.serves(request.copy)) && !SP_PLANTED_BUG(early_content_of_fenced))
     return reply(wire::DataStatus::not_ready);
   if (context_.room_on(*disk).free < write.block_count) return reply(wire::DataStatus::no_space);
   const Bytes data = message.data ? message.data.bytes() : Bytes();

@@ -2,12 +2,10 @@
 // of these.
 #include "cluster/map/node_roles.h"
 #include "cluster/wire/block_messages.h"
-#include "cluster/wire/lent_write.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
-#include "storage/serve/records.h"
 #include "storage/serve/repair.h"
 #include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
@@ -123,21 +121,6 @@ void ServerImpl::answer_retrim(const Links::Peer& from, const wire::Message& mes
   answer(from.link, message.request, MessageType::retrim_reply, reply);
 }
 
-namespace {
-
-// Sets `verified` if the blocks fit their checksums. A malformed write is left to the primary.
-bool has_changed(ClientRequest& request) {
-  const wire::WriteRequest& w = request.write;
-  const Bytes data = request.data.bytes();
-  if (!serve::check_shape(w.discard, w.first_block, w.block_count, w.crcs, data).empty())
-    return false;
-  request.verified =
-      serve::check_content(w.discard, w.first_block, w.block_count, w.crcs, data).empty();
-  return !request.verified;
-}
-
-}  // namespace
-
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   const bool is_digest =
       message.type == MessageType::digest || message.type == MessageType::digest_part;
@@ -157,7 +140,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   request.request = message.request;
   request.client_start = from.identity.start_id;
   request.since = host_.clock.now();
-  bool good = false, is_lent = false;
+  bool good = false;
   if (message.type == MessageType::read) {
     if (auto body = wire::decode<wire::ReadRequest>(message.body))
       request.read = std::move(*body), good = true;
@@ -165,9 +148,6 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::WriteRequest>(message.body))
       request.write = std::move(*body), good = true;
-    else if (auto lent = wire::decode_lent(message.body);
-             lent && context_.links.protocol(from.link) >= wire::protocol_of_lent_writes)
-      request.write = std::move(*lent), good = is_lent = true;
   } else if (message.type == MessageType::direct_write) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::DirectWrite>(message.body)) {
@@ -193,11 +173,6 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     return context_.links.close(from.link);
   }
   request.data = std::move(message.data);
-  // The primary would blame the network for what a virtual machine has done to its own pages.
-  if (is_lent && has_changed(request)) {
-    return answer(from.link, request.request, MessageType::write_reply,
-                  wire::WriteReply{wire::DataStatus::garbled, {}, "the lent blocks have changed"});
-  }
   admission_.arrive(std::move(request));
 }
 

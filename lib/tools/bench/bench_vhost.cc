@@ -75,7 +75,7 @@ class VhostRun {
 }  // namespace
 
 Result<std::shared_ptr<void>> start_vhost_run(cli::Daemon& daemon, const std::string& path,
-                                              bool scatters, const RunOptions& options,
+                                              const RunOptions& options,
                                               const cli::OutputOptions& output) {
   const LoadOptions& load = options.load;
   if (load.depth * load.jobs > vhost::ring_entries_max)
@@ -83,9 +83,8 @@ Result<std::shared_ptr<void>> start_vhost_run(cli::Daemon& daemon, const std::st
   // Load::start() refuses a larger block.
   const auto block_bytes =
       static_cast<uint32_t>(std::min(load.block_bytes, limits::buffer_bytes_max));
-  SP_TRY(auto front,
-         vhost::Front::connect(daemon.real(), path, {load.depth * load.jobs, block_bytes, scatters},
-                               options.timeout));
+  SP_TRY(auto front, vhost::Front::connect(daemon.real(), path,
+                                           {load.depth * load.jobs, block_bytes}, options.timeout));
   auto run = std::make_shared<VhostRun>(daemon, std::move(front), output);
   SP_CHECK(run->start(options));
   return std::shared_ptr<void>(std::move(run));

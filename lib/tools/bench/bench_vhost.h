@@ -5,9 +5,8 @@
 namespace sp::bench {
 
 // As start_run(). It needs no cluster, so the back end may be that of another product.
-// `scatters` is as in vhost::GuestShape.
 Result<std::shared_ptr<void>> start_vhost_run(cli::Daemon& daemon, const std::string& path,
-                                              bool scatters, const RunOptions& options,
+                                              const RunOptions& options,
                                               const cli::OutputOptions& output);
 
 }  // namespace sp::bench

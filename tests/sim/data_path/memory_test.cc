@@ -126,6 +126,19 @@ TEST_CASE("a read waits for the open write of a fenced client that is still conn
   CHECK_EQ(*rig.read(1, 1), 12);
 }
 
+TEST_CASE("a read waits for the open write of a client that has died") {
+  ClusterOptions options = quiet();
+  options.readers = 1;
+  Rig rig(options);
+  REQUIRE(rig.write(1, 11).ok());
+  REQUIRE(rig.read(1, 1).ok());
+  rig.world.net().hold_connections(rig.servers[0].ip, rig.servers[1].ip, milliseconds(800));
+  begin_write(rig, 1, 12);
+  rig.end_client(rig.clients[0], Death::process);
+  rig.world.run_for(milliseconds(50));
+  CHECK_EQ(*rig.read(1, 1), 12);
+}
+
 TEST_CASE(
     "below min_copies a volume that was written by its holder is read, also by a new primary") {
   Rig rig(quiet());

@@ -237,39 +237,3 @@ TEST_CASE("two front ends of a shared device do not undo each other within a blo
   stage.world.run_for(1s);
   CHECK(std::ranges::equal(block.bytes(), expected));
 }
-
-TEST_CASE("a shared device lends a write on, also one that has waited for part of a block") {
-  struct Borrower final : client::BlockDevice {
-    explicit Borrower(client::BlockDevice& the_device) : device(the_device) {}
-    void write_lent(uint64_t offset, const Buffer& from, Done done) override {
-      lent = from.data();
-      write(offset, from.bytes(), std::move(done));
-    }
-    void read(uint64_t offset, MutableBytes into, Done done) override {
-      device.read(offset, into, std::move(done));
-    }
-    void write(uint64_t offset, Bytes from, Done done) override {
-      device.write(offset, from, std::move(done));
-    }
-    uint64_t size_bytes() const override { return device.size_bytes(); }
-    bool read_only() const override { return false; }
-    void write_zeroes(uint64_t, uint64_t, Done) override { SP_UNREACHABLE(); }
-    void discard(uint64_t, uint64_t, Done) override { SP_UNREACHABLE(); }
-    void flush(Done) override { SP_UNREACHABLE(); }
-    client::BlockDevice& device;
-    const std::byte* lent = nullptr;
-  };
-  Stage stage(1, 4096);
-  auto below = std::make_unique<Borrower>(stage.device);
-  const Borrower& borrower = *below;
-  attach::SharedDevice shared(std::move(below));
-  const std::vector<std::byte> sector(512, std::byte{1});
-  const auto pages = std::make_shared<std::vector<std::byte>>(4096, std::byte{2});
-  const auto check = [](const Status& status) { CHECK(status.ok()); };
-  shared.write(512, sector, check);
-  shared.write_lent(0, Buffer::borrow(*pages, pages), check);
-  stage.world.run_for(1s);
-  CHECK(borrower.lent == pages->data());
-  CHECK(pages.use_count() == 1);
-  CHECK(stage.content(0, 4096) == *pages);
-}
