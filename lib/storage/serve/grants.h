@@ -12,14 +12,16 @@
 //  3. Before the primary orders or reads anything that a direct write unknown to it must not
 //     follow, it orders the end of the grant. That is a request over another connection, a direct
 //     write that it cannot order at once, a fence, a cut, or a change of the layer or the size.
+//     It is also any request once the map shows that the holder's process is gone.
 //  4. A read waits for the direct writes of its blocks, and for the ends of grants on its layers,
 //     that were ordered before the read came.
 //  5. No grant is open while decisions need a copy that does not act yet.
 //  6. A new primary *inherits* the early content whose order and end no acting copy knows. It gives
 //     that content to all copies as it is. It orders the content before anything else, by early
 //     version, and only when the set may decide.
-//  7. A copy takes early content only while it has a lease and its own map has the attachment. A
-//     primary without a lease ends no grant, and a fence is confirmed without it.
+//  7. A copy takes early content only while it has a lease, and its own map has the attachment and
+//     names no other process as the client. A primary without a lease ends no grant, and a fence is
+//     confirmed without it.
 //
 // By 1, 5 and 6, every copy in base holds a complete write. The write also keeps its place. A
 // client sends a write Y only after an earlier write X of the same block is complete. So by 2, a
@@ -37,6 +39,7 @@ namespace sp::serve {
 struct Grant {
   GrantNumber number = 0;
   uint64_t link = 0;
+  uint64_t client_start = 0;  // the process that holds it
   wire::AttachmentId attachment;
   ObjectId object;   // any one of the volume's layer that belongs to the set
   uint64_t end = 0;  // of the volume, in bytes

@@ -95,6 +95,7 @@ void Primary::open_grant(const ClientRequest& request, Write& write) {
   write.grant = ++grant_last_;
   grants_[request.volume()] = {.number = write.grant,
                                .link = request.link,
+                               .client_start = request.client_start,
                                .attachment = record.attachment,
                                .object = record.object,
                                .end = volume.end,

@@ -7,8 +7,9 @@ namespace sp::server {
 
 // Early content takes no turn in Admission: the client also needs the answer of the primary, where
 // the write waits for its turn. A refusal is no error. The primary then sends the content itself.
-void ServerImpl::take_early(uint64_t link, const wire::DirectWrite& request,
+void ServerImpl::take_early(const Links::Peer& from, const wire::DirectWrite& request,
                             const wire::Message& message) {
+  const uint64_t link = from.link;
   const auto reply = [this, link, number = message.request](wire::DataStatus status) {
     context_.links.send(link, {.type = wire::MessageType::write_reply,
                                .request = number,

@@ -152,7 +152,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::DirectWrite>(message.body)) {
       good = context_.map().service_of(body->write.attachment.client) == from.identity.service;
-      if (good && body->copy != 0) return take_early(from.link, *body, message);
+      if (good && body->copy != 0) return take_early(from, *body, message);
       request.write = std::move(body->write);
       request.early = body->early;
       request.wants_grant = body->early.is_zero();

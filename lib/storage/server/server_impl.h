@@ -117,7 +117,8 @@ class ServerImpl final : public Server {
   void refuse(const ClientRequest& request);
   void prepare(uint64_t link, const wire::Message& message);
   // server_direct.cc
-  void take_early(uint64_t link, const wire::DirectWrite& request, const wire::Message& message);
+  void take_early(const Links::Peer& from, const wire::DirectWrite& request,
+                  const wire::Message& message);
   void open_grant(const Links::Peer& from, const wire::Message& message);
   void link_closed(uint64_t link, const Error& why);
   template <class T>
