@@ -16,6 +16,13 @@ bool has_one_writer(const VolumeFacts& volume) {
   return further + (volume.attachment_first.may_write ? 1 : 0) == 1;
 }
 
+// A host that dies silently closes no connection, and its next process keeps the attachment.
+bool is_holder_gone(const map::Map& map, const Grant& grant) {
+  const auto row = map.services.find(map.service_of(grant.attachment.client));
+  return row != map.services.end() &&
+         (!row->second.up || row->second.start_id != grant.client_start);
+}
+
 bool may_change_read(const wire::CopyRecord& record, const wire::ReadRequest& read,
                      const Stand& stand) {
   const bool overlaps = record.object.index == read.object.index &&
@@ -57,7 +64,8 @@ void Primary::end_grant_of_others(const ClientRequest& request) {
   const Grant& grant = found->second;
   const bool is_other =
       request.link != grant.link && !SP_PLANTED_BUG(others_beside_grant) &&
-      (request.is_write() || request.read.attachment.client == grant.attachment.client);
+      (request.is_write() || request.read.attachment.client == grant.attachment.client ||
+       is_holder_gone(context_.map(), grant));
   // A grant is told only once, so that no two writes get the same early version.
   if (is_other || request.wants_grant) end_grant(request.volume());
 }
@@ -150,7 +158,7 @@ void Primary::end_outdated_grants() {
 }
 
 // A request waits only for what was ordered before it came, so a busy writer cannot starve it.
-// While the set may not decide, may_read has the stricter rule.
+// While the set may not decide, no end is decided either, and may_read says who waits.
 bool Primary::waits_for_direct(ClientRequest& request) {
   const Version newest = std::max(direct_to_, ended_to_);
   if (newest <= decided_to_ || !may_decide() || SP_PLANTED_BUG(direct_reads_not_held)) return false;

@@ -26,6 +26,9 @@ void ServerImpl::take_early(const Links::Peer& from, const wire::DirectWrite& re
   const bool is_holder = holder != nullptr && holder->generation == write.attachment.generation;
   if ((!is_holder || !context_.serves(request.copy)) && !SP_PLANTED_BUG(early_content_of_fenced))
     return reply(wire::DataStatus::not_ready);
+  const uint64_t start_id = context_.facts.start_of(context_.map(), write.attachment.client);
+  if (start_id != 0 && start_id != from.identity.start_id)
+    return reply(wire::DataStatus::not_ready);
   if (context_.room_on(*disk).free < write.block_count) return reply(wire::DataStatus::no_space);
   const Bytes data = message.data ? message.data.bytes() : Bytes();
   if (!serve::check_content(false, write.first_block, write.block_count, write.crcs, data)

@@ -36,6 +36,40 @@ TEST_CASE_FIXTURE(DirectRig, "grant: a fence holds although the primary never he
   CHECK_EQ(*read(block, 1), old_stamp);
 }
 
+TEST_CASE_FIXTURE(DirectRig, "grant: a dead client's write does not appear after a read") {
+  const uint32_t generation = control.map().attachment(source, clients[0].id)->generation;
+  clients[1].shares = true;
+  give(1, source);  // it only reads, so the grant stays open
+  cut_client_from(primary);
+  begin_write(2);
+  REQUIRE_EQ(early_on(second), 1);
+  end_client(clients[0], Death::silent);
+  SUBCASE("the client stays down") {}
+  SUBCASE("a new process has the attachment") { start_client(clients[0], generation); }
+  world.run_for(milliseconds(500));
+  CHECK_EQ(*read(block, 1), old_stamp);
+  kill({primary});
+  CHECK_EQ(*read(block, 1), old_stamp);
+}
+
+TEST_CASE_FIXTURE(DirectRig, "grant: the copies refuse a process that was replaced") {
+  const ServiceId service = service_of_client(clients[0].id);
+  member::Options successor;
+  successor.key = cluster_key();
+  successor.self = {control.map().cluster.id, 1, service, clients[0].start_id + 1000};
+  const auto member = control.join(clients[1].host->host(), successor, {});
+  REQUIRE(world.run_until(
+      [&] { return control.map().services.at(service).start_id == successor.self.start_id; },
+      seconds(10)));
+  control.set_reachable(service, false);  // or the old process would register again
+  world.run_for(milliseconds(100));
+  REQUIRE_EQ(control.map().services.at(service).start_id, successor.self.start_id);
+  cut_client_from(primary);
+  begin_write(2);
+  CHECK_EQ(early_on(second), 0);
+  CHECK_EQ(early_on(third), 0);
+}
+
 TEST_CASE_FIXTURE(DirectRig, "grant: an end that one copy has counts for the other") {
   strand_write(2);
   hide_orders_from({third});
