@@ -37,6 +37,9 @@ AttachManager::AttachManager(io::Host& host, std::vector<std::unique_ptr<Driver>
       Way& way = left_behind_.try_emplace(id, each->way()).first->second;
       if (way == Way::vhost) way = each->way();
     }
+  if (options_.generation_folder.empty()) return;
+  for (const auto& [id, way] : left_behind_)
+    if (auto found = marked_owner(options_.generation_folder, id)) owners_[id] = std::move(*found);
 }
 
 AttachManager::~AttachManager() = default;
@@ -95,8 +98,28 @@ Status AttachManager::mark(uint64_t id, uint32_t generation) const {
 
 void AttachManager::forget_mark(uint64_t id) {
   if (options_.generation_folder.empty()) return;
-  if (const auto status = remove_generation(options_.generation_folder, id); !status.ok())
-    host_.log.warning("mark left", {{"volume", id}, {"why", status.error().message()}});
+  owners_.erase(id);
+  for (const Status& status : {remove_generation(options_.generation_folder, id),
+                               remove_owner_mark(options_.generation_folder, id)})
+    if (!status.ok())
+      host_.log.warning("mark left", {{"volume", id}, {"why", status.error().message()}});
+}
+
+void AttachManager::note_owner(uint64_t id, const OwnerMark& mark) {
+  if (options_.generation_folder.empty() || std::exchange(owners_[id], mark) == mark) return;
+  if (const Status marked = mark_owner(options_.generation_folder, id, mark); !marked.ok())
+    host_.log.warning("the owner of a device cannot be noted",
+                      {{"volume", id}, {"why", marked.error().message()}});
+}
+
+std::set<uint64_t> AttachManager::left_behind_of(const std::set<ClusterId>& owners) const {
+  std::set<uint64_t> ids;
+  if (owners.empty()) return ids;
+  for (const auto& [id, way] : left_behind_) {
+    const auto known = owners_.find(id);
+    if (known == owners_.end() || owners.contains(known->second.owner)) ids.insert(id);
+  }
+  return ids;
 }
 
 struct AttachManager::Making {
@@ -361,6 +384,22 @@ void AttachManager::resized(const std::string& name, Done done) {
   driver((*found)->way)->resized((*found)->id, std::move(done));
 }
 
+// Any program may get the number of the device. remove_stale_links() can be far off, because other
+// devices wait for a silent member.
+void AttachManager::unlink_left_behind(uint64_t id) {
+  const auto known = owners_.find(id);
+  if (known == owners_.end()) return;
+  for (const auto& [names, ids] :
+       {std::pair(options_.name_folder, options_.id_folder),
+        std::pair(options_.socket_name_folder, options_.socket_id_folder)}) {
+    const std::string target = ids.empty() ? "" : link_target(ids, known->second.id_text);
+    if (target.empty()) continue;
+    for (const std::string& folder : {names, ids})
+      if (const Status removed = keep_only_link_to(folder, "", target); !removed.ok())
+        host_.log.warning("link left", {{"volume", id}, {"why", removed.error().message()}});
+  }
+}
+
 Status AttachManager::remove_stale_links() {
   std::set<std::string> names, ids;
   for (const auto& [name, device] : devices_) {
@@ -394,6 +433,7 @@ void AttachManager::take_down_left_behind(bool force, Done done, const std::set<
       if (status.ok()) {
         left_behind_.erase(id);
         given_up_.erase(id);
+        unlink_left_behind(id);
         forget_mark(id);
         host_.log.info("device of an earlier life taken down", {{"volume", id}});
       } else if (sweep->first_error.ok()) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "access/attach/driver.h"
+#include "access/attach/generations_linux.h"
 #include "access/client/block_device.h"
 
 namespace sp::attach {
@@ -23,8 +24,8 @@ namespace sp::attach {
 struct AttachOptions {
   std::string name_folder = "/dev/storpool";
   std::string id_folder = "/dev/storpool-byid";
-  // Keeps the generation of each device (generations_linux.h). Empty: none is kept, and whatever is
-  // left behind is taken over.
+  // Keeps the generation and the owner of each device (generations_linux.h). Empty: none is kept,
+  // and whatever is left behind is taken over.
   std::string generation_folder;
   // If the drivers create vhost-user sockets: the folder of those, and the folders of their links.
   std::string socket_folder, socket_name_folder, socket_id_folder;
@@ -78,9 +79,14 @@ class AttachManager {
   void resized(const std::string& name, Done done);
   // Takes down what an earlier process left and attach() has not asked for, and removes links that
   // belong to no volume (the folders are this manager's alone): the first error, after trying all.
-  // Not the devices of `keep`: they wait for attach(), and all links stay with them. Until `done`,
-  // attach() answers Code::transient for what is being taken down.
+  // Not the devices of `keep`: they wait for attach(), and their links stay with them. Until
+  // `done`, attach() answers Code::transient for what is being taken down.
   void take_down_left_behind(bool force, Done done, const std::set<uint64_t>& keep = {});
+
+  // Notes for a successor which member owns the volume. A failure is logged.
+  void note_owner(uint64_t id, const OwnerMark& mark);
+  // What is left behind, and has one of these owners or an unknown one.
+  std::set<uint64_t> left_behind_of(const std::set<ClusterId>& owners) const;
 
   void rest(Callback<void()> done);  // of all drivers
 
@@ -106,6 +112,7 @@ class AttachManager {
   Result<std::string> link(const AttachedDevice& device) const;
   void tell(const AttachedDevice& device) const;
   void unlink(const AttachedDevice& device);
+  void unlink_left_behind(uint64_t id);
   Status remove_stale_links();
   void later(Done done, Status status);
   Result<AttachedDevice*> find(const std::string& name);
@@ -117,6 +124,7 @@ class AttachManager {
   std::set<uint64_t> sweeping_;  // those of them that are being taken down
   std::set<uint64_t> given_up_;  // those of them that could not be taken over
   std::map<std::string, AttachedDevice> devices_;
+  std::map<uint64_t, OwnerMark> owners_;  // of the devices, and of what is left behind
 };
 
 }  // namespace sp::attach

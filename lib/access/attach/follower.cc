@@ -73,7 +73,7 @@ size_t Follower::presented() const {
 
 std::optional<size_t> Follower::missing() const {
   if (!owners_.knows_home()) return std::nullopt;
-  size_t count = owners_.silent_count();
+  size_t count = owners_.silent().size();
   for (const auto& [id, one] : owners_.attached()) {
     const auto at = entries_.find(id);
     count += !one.row->leaves() && (at == entries_.end() || !at->second->told);
@@ -101,8 +101,7 @@ void Follower::look_at_all() {
   for (const auto& [id, one] : owners_.attached()) ids.insert(id);
   for (const auto& [id, entry] : entries_) ids.insert(id);
   for (const DeviceId id : ids) look(id);
-  // What an earlier process has left may belong to a member that has not answered yet.
-  if (owners_.silent_count() == 0) presenter_.settled(ids);
+  presenter_.settled(ids, owners_.silent());
 }
 
 void Follower::look(DeviceId id) {
@@ -136,6 +135,7 @@ void Follower::follow_owner(Entry& entry, const Owners::Attached& attached) {
       entry.owner != attached.owner->self.cluster || entry.serial != attached.row->volume;
   if (!has_moved || entry.fenced || !entry.is_made_for(attached)) return;
   entry.note_owner(attached);
+  presenter_.note_owner(entry.item, entry.owner);
   entry.told = entry.telling = false;
   volumes_->follow(*attached.owner, entry.item.volume, options_of(*attached.row));
   host_.log.info("a volume has moved to another member",
@@ -228,6 +228,7 @@ void Follower::open(DeviceId id, const Owners::Attached& attached) {
   entry.item.guest.name = entry.item.name;
   entry.born = attached.born;
   entry.note_owner(attached);
+  presenter_.note_owner(entry.item, entry.owner);
   entry.size_bytes = volume.size_bytes;
   entry.busy = true;
   entries_[id] = made;

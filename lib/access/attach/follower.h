@@ -53,8 +53,14 @@ class Presenter {
   virtual std::string path(const Item& item) const = 0;  // of one that is presented, now
   // Whether an earlier process left this volume presented, and present() was not asked for it yet.
   virtual bool left_behind(VolumeId) const { return false; }
-  // Told every second: what an earlier process left can go, by force, unless it is `attached`.
-  virtual void settled(const std::set<VolumeId>& /*attached*/) {}
+  // Told before present(), and after each move before the new owner hears that the device is ready.
+  // Until it hears that, the former owner keeps a forward. So the owner that was told last always
+  // knows whether the device is still needed.
+  virtual void note_owner(const Item& /*item*/, ClusterId /*owner*/) {}
+  // Told every second: what an earlier process left can go, by force, unless it is `attached`, or
+  // its owner may be one of the `silent` members.
+  virtual void settled(const std::set<VolumeId>& /*attached*/,
+                       const std::set<ClusterId>& /*silent*/) {}
 };
 
 // How the volumes of a service write. client::VolumeOptions explains the members.

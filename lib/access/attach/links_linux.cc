@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 
 #include "platform/os/os_linux.h"
@@ -24,6 +25,13 @@ Status remove_link(const std::string& folder, const std::string& name) {
   if (::unlink(path.c_str()) != 0 && errno != ENOENT)
     return os::system_error("remove " + path, errno);
   return ok_status();
+}
+
+std::string link_target(const std::string& folder, const std::string& name) {
+  std::string target(PATH_MAX, '\0');
+  const ssize_t size = ::readlink((folder + "/" + name).c_str(), target.data(), target.size());
+  target.resize(size < 0 ? 0 : static_cast<size_t>(size));
+  return target;
 }
 
 Status keep_only_link_to(const std::string& folder, const std::string& name,

@@ -12,6 +12,8 @@ Status set_link(const std::string& folder, const std::string& name,
                 const std::string& target);                              // makes the folder
 Status remove_link(const std::string& folder, const std::string& name);  // ok when it is not there
 
+std::string link_target(const std::string& folder, const std::string& name);  // empty: no link
+
 // Removes the links to `target`, but not the one of this name.
 Status keep_only_link_to(const std::string& folder, const std::string& name,
                          const std::string& target);

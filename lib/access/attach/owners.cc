@@ -62,9 +62,12 @@ bool Owners::knows_home() const {
          });
 }
 
-size_t Owners::silent_count() const {
-  return static_cast<size_t>(std::ranges::count_if(
-      visits_.ties(), [](const auto& entry) { return !entry.second.is_current; }));
+std::set<ClusterId> Owners::silent() const {
+  std::set<ClusterId> members;
+  for (const auto& [cluster, tie] : visits_.ties()) {
+    if (!tie.is_current) members.insert(cluster);
+  }
+  return members;
 }
 
 std::vector<const Owner*> Owners::current_owners() const {

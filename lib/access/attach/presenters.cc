@@ -86,7 +86,8 @@ void DevicePresenter::take_down() {
 }
 
 // By force: what the cluster does not have attached here was fenced.
-void DevicePresenter::settled(const std::set<VolumeId>& attached) {
+void DevicePresenter::settled(const std::set<VolumeId>& attached,
+                              const std::set<ClusterId>& silent) {
   if (leaving_ || sweeping_ || (swept_ && manager_.left_behind().empty())) return;
   sweeping_ = true;
   auto done = [this](const Status& status) {
@@ -96,7 +97,9 @@ void DevicePresenter::settled(const std::set<VolumeId>& attached) {
       host_.log.warning("a device of an earlier process cannot be taken down yet; trying again",
                         {{"why", status.error().message()}});
   };
-  manager_.take_down_left_behind(true, std::move(done), {attached.begin(), attached.end()});
+  std::set<uint64_t> keep = manager_.left_behind_of(silent);
+  keep.insert(attached.begin(), attached.end());
+  manager_.take_down_left_behind(true, std::move(done), keep);
 }
 
 void NbdPresenter::later(Done done, Status status) {

@@ -28,7 +28,10 @@ class DevicePresenter : public Presenter {
   void resized(const Item& item, Done done) override;
   std::string path(const Item& item) const override { return manager_.path(item.name); }
   bool left_behind(VolumeId id) const override { return manager_.left_behind().contains(id); }
-  void settled(const std::set<VolumeId>& attached) override;
+  void note_owner(const Item& item, ClusterId owner) override {
+    manager_.note_owner(item.volume, {owner, item.id_text});
+  }
+  void settled(const std::set<VolumeId>& attached, const std::set<ClusterId>& silent) override;
 
   // This host goes down: each device is served until nobody uses it, and taken down then. After
   // `patience` users get errors, so that none of them waits for ever. The attachments stay. Until

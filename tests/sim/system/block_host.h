@@ -42,7 +42,7 @@ class BlockHost : public attach::Presenter {
     options.self = {known.cluster, 1, {ServiceKind::client, client, 1}, ++start_id_};
     options.beacons = known.beacons;
     options.registration.started_ms = process.host().clock.wall_ms();
-    follower_.emplace(process.host(), options, *this, attach::Follower::IdText{api::global_id},
+    follower_.emplace(process.host(), options, *presenter, attach::Follower::IdText{api::global_id},
                       attach::WriteOptions{.direct_writes = cluster_.setup.direct_writes});
   }
   void kill() {
@@ -118,8 +118,9 @@ class BlockHost : public attach::Presenter {
   const NodeId client;
   io::SimHost& process;
   std::map<attach::DeviceId, Device> devices;
-  int taken_away = 0;        // devices that were in use
-  bool reads_first = false;  // as the real drivers do to find the size of sectors
+  int taken_away = 0;                   // devices that were in use
+  bool reads_first = false;             // as the real drivers do to find the size of sectors
+  attach::Presenter* presenter = this;  // of the next start()
 
  private:
   void appear(const std::shared_ptr<Presented>& done) {
