@@ -36,19 +36,6 @@ Owners::Owners(io::Host& host, member::Options home, Volumes& volumes,
 
 void Owners::map_changed(const Owner& owner, const std::vector<map::Change>& changes) {
   volumes_.map_changed(owner, changes);
-  // A source that is rebuilt may have lost a hand-over. It then has the attachment in the place of
-  // the forward, with the old count of moves.
-  if (changes.empty()) {
-    const map::Map& map = owner.view->map();
-    for (const auto& [key, row] : map.attachments) {
-      const auto volume = map.volumes.find(row.volume);
-      if (row.client != owner.client() || volume == map.volumes.end()) continue;
-      const map::GlobalId born = map::born_of(map, row.volume);
-      if (forwarded_.contains(device_of(born, row.volume)) &&
-          is_newest(born, volume->second.moves + 1))
-        moves_seen_.erase(born);
-    }
-  }
   if (!knows_home()) return;
   if (may_visit()) visits_.follow(home().map());
   index_attachments();
@@ -80,7 +67,7 @@ std::vector<const Owner*> Owners::current_owners() const {
 }
 
 void Owners::drop_ended(const std::set<ClusterId>& in_use) {
-  if (visits_.ties().empty()) return;
+  if (visits_.ties().empty() && outdated_.empty()) return;
   visits_.drop_ended(home().map(), in_use);
   index_attachments();
 }
@@ -93,22 +80,35 @@ DeviceId Owners::device_of(const map::GlobalId& born, VolumeId serial) const {
   return static_cast<DeviceId>(mix64(mix64(born.cluster) + born.serial)) | map::hole_bit;
 }
 
-void Owners::note_moves(const map::GlobalId& born, uint32_t moves) {
-  if (moves > 0 && is_newest(born, moves)) moves_seen_[born] = moves;
+// Only the old map of a silent owner can show a volume where it is no more. So a row stays outdated
+// while its owner is silent, also if the newer row goes. No count is remembered, because a volume
+// whose move was lost comes back with its old count.
+void Owners::drop_outdated(std::vector<Attached>& rows,
+                           const std::vector<const map::Forward*>& forwards) {
+  std::map<map::GlobalId, uint32_t> newest;
+  const auto note = [&newest](const map::GlobalId& born, uint32_t moves) {
+    if (moves > 0) newest[born] = std::max(newest[born], moves);
+  };
+  for (const Attached& one : rows) note(one.born, one.volume->moves);
+  for (const map::Forward* const row : forwards) note({row->born_in, row->born_as}, row->moves);
+  const std::set<RowKey> before = std::exchange(outdated_, {});
+  std::erase_if(rows, [&](const Attached& one) {
+    const RowKey key{one.owner->self.cluster, one.row->volume, one.row->generation};
+    const auto seen = newest.find(one.born);
+    const bool is_outdated = (seen != newest.end() && one.volume->moves < seen->second) ||
+                             (before.contains(key) && !has_lease(*one.owner));
+    if (is_outdated) outdated_.insert(key);
+    return is_outdated;
+  });
 }
 
-bool Owners::is_newest(const map::GlobalId& born, uint32_t moves) const {
-  const auto seen = moves_seen_.find(born);
-  return seen == moves_seen_.end() || moves >= seen->second;
+bool Owners::has_lease(const Owner& owner) const {
+  const member::Member& member =
+      &owner == &home_ ? home() : *visits_.ties().at(owner.self.cluster).member;
+  return host_.clock.now() < member.lease_until();
 }
 
 void Owners::index_attachments() {
-  // Only the old map of a silent owner can show a volume where it is no more. A volume whose new
-  // owner was forgotten comes back with its old count.
-  const io::Instant now = host_.clock.now();
-  const auto is_silent = [now](const auto& tie) { return now >= tie.second.member->lease_until(); };
-  if (now < home().lease_until() && std::ranges::none_of(visits_.ties(), is_silent))
-    moves_seen_.clear();
   std::vector<Attached> rows;
   std::vector<const map::Forward*> forwards;
   for (const Owner* const owner : current_owners()) {
@@ -118,19 +118,14 @@ void Owners::index_attachments() {
       const auto volume = map.volumes.find(row.volume);
       if (volume == map.volumes.end() || volume->second.transit != 0) continue;
       rows.push_back({owner, &row, &volume->second, map::born_of(map, row.volume)});
-      if (map::is_snapshot(map, row.volume) && volume->second.tags.contains("salvaged"))
-        moves_seen_.erase(rows.back().born);
     }
     for (const auto& [key, row] : map.forwards) {
       if (row.client == owner->client()) forwards.push_back(&row);
     }
   }
-  for (const Attached& one : rows) note_moves(one.born, one.volume->moves);
-  for (const map::Forward* const row : forwards)
-    note_moves({row->born_in, row->born_as}, row->moves);
+  drop_outdated(rows, forwards);
   const std::map<DeviceId, Attached> before = std::exchange(attached_, {});
   for (const Attached& one : rows) {
-    if (!is_newest(one.born, one.volume->moves)) continue;
     const DeviceId device = device_of(one.born, one.volume->id);
     const auto [at, is_new] = attached_.try_emplace(device, one);
     if (is_new) continue;

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <tuple>
 
 #include "access/attach/volumes.h"
 #include "cluster/member/member.h"
@@ -44,13 +45,15 @@ class Owners {
   void drop_ended(const std::set<ClusterId>& in_use);
 
  private:
+  using RowKey = std::tuple<ClusterId, VolumeId, uint32_t>;  // an attachment, with its generation
+
   void map_changed(const Owner& owner, const std::vector<map::Change>& changes);
   bool may_visit() const { return home_.self.service.instance == 1; }
   std::vector<const Owner*> current_owners() const;
   void index_attachments();
   void mark_namesakes();
-  void note_moves(const map::GlobalId& born, uint32_t moves);
-  bool is_newest(const map::GlobalId& born, uint32_t moves) const;
+  void drop_outdated(std::vector<Attached>& rows, const std::vector<const map::Forward*>& forwards);
+  bool has_lease(const Owner& owner) const;
   DeviceId device_of(const map::GlobalId& born, VolumeId serial) const;
 
   io::Host& host_;
@@ -58,7 +61,7 @@ class Owners {
   const std::function<void()> changed_;
   std::map<DeviceId, Attached> attached_;
   std::set<DeviceId> forwarded_;
-  std::map<map::GlobalId, uint32_t> moves_seen_;
+  std::set<RowKey> outdated_;  // a map shows them, although their volumes have moved on
   std::set<DeviceId> collided_;
   Owner home_;
   bool is_home_current_ = false;  // its map has shown this process

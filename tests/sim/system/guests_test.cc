@@ -206,8 +206,25 @@ TEST_CASE("a salvaged volume can be attached to its former host while another ow
   rig.pass(7s);
   rig.ok(rig.post(0, "SpSystemForget/m1"));
   rig.until([&] { return rig.hosts[0].taken_away == 1; });
+  SUBCASE("it has its tag") {}
+  SUBCASE("its tag was removed") {
+    rig.ok(rig.post(0, "SnapshotUpdate/" + disk.id, R"({"tags":{"salvaged":""}})"));
+    REQUIRE_FALSE(rig.row_in(0, disk.id)->tags.contains("salvaged"));
+  }
   rig.ok(rig.reassign(0, disk.id, "ro", "", "snapshot"));
   CHECK(rig.hosts[0].find(disk.id) != nullptr);
+}
+
+TEST_CASE("the old map of a silent former owner does not bring a detached device back") {
+  SystemRig rig(15, 3, SystemRig::setup_of(1));
+  const std::string id = rig.create(1, "disk");
+  rig.ok(rig.reassign(0, id, "rw"));
+  cut_from_beacons(rig, 0, 1);
+  rig.ok(rig.move(1, id, 2));
+  rig.until_moved(id, 2);
+  rig.ok(rig.reassign(0, id, "detach", R"(,"force":true)"));
+  rig.pass(5s);
+  CHECK(rig.hosts[0].devices.empty());
 }
 
 }  // namespace
