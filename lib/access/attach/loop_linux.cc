@@ -14,6 +14,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "access/attach/mounts_linux.h"
+
 namespace sp::attach {
 
 namespace {
@@ -76,6 +78,23 @@ std::vector<std::string> processes_of(const std::vector<std::string>& devices) {
   return found;
 }
 
+// The kernel does not list a loop device as a holder. Only paths in /dev are looked up, because any
+// other may lead into a FUSE mount that nobody serves. LOOP_GET_STATUS64 would wait for it too.
+std::vector<std::string> loops_on(const std::vector<std::string>& devices) {
+  std::vector<std::string> found;
+  const auto bound = bound_device_paths();  // Kubernetes sets its loop devices up on such mounts
+  for (const std::string& name : os::list_folder("/sys/block")) {
+    if (!name.starts_with("loop")) continue;
+    const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
+    if (!backing.ok()) continue;
+    const std::string& path = bound.contains(*backing) ? bound.at(*backing) : *backing;
+    if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/") &&
+        std::ranges::count(devices, block_numbers_of(path)) != 0)
+      found.push_back("held by " + name);
+  }
+  return found;
+}
+
 // Of the device and of its partitions.
 std::vector<std::string> users_of(const std::string& node) {
   const std::string disk = "/sys/block/" + base_name(node);
@@ -92,6 +111,7 @@ std::vector<std::string> users_of(const std::string& node) {
     for (const std::string& holder : os::list_folder(folder + "/holders"))
       users.push_back("held by " + holder);
   }
+  for (std::string& loop : loops_on(devices)) users.push_back(std::move(loop));
   for (std::string& process : processes_of(devices)) users.push_back(std::move(process));
   return users;
 }

@@ -23,8 +23,8 @@ Status remove_loop(const std::string& node, const std::string& file, bool force)
 // After the size of `file` changed.
 Status resize_loop(const std::string& node, const std::string& file, uint64_t size_bytes);
 
-// Code::refused, naming mounts, holding devices (LVM, MD, dm) and processes, if anything uses the
-// device.
+// Code::refused, naming mounts, holding devices (LVM, MD, dm, loop) and processes, if anything uses
+// the device.
 Status check_unused(const std::string& node);
 
 // The device node is there, is a block device, and has this size.

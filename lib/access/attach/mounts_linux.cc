@@ -64,4 +64,17 @@ Status unmount_from(const std::string& node) {
   return status;
 }
 
+std::map<std::string, std::string> bound_device_paths() {
+  std::map<std::string, std::string> paths;
+  std::ifstream mounts("/proc/self/mountinfo");
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.find(" - devtmpfs ") == std::string::npos) continue;
+    std::istringstream fields(line);
+    std::string id, parent, device, root, where;
+    fields >> id >> parent >> device >> root >> where;
+    paths[unescaped(where)] = "/dev" + unescaped(root);
+  }
+  return paths;
+}
+
 }  // namespace sp::attach
