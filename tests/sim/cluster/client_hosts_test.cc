@@ -43,6 +43,30 @@ TEST_CASE("a host keeps its device and stays up while each beacon ends in turn")
   rig.verify(host, volume);
 }
 
+TEST_CASE("a host that a restarted beacon does not know yet comes back without errors") {
+  HostRig rig(13);
+  Hypervisor& host = rig.join(rig.add("one"));
+  const VolumeId volume = rig.run_machine(host);
+  const map::AttachmentReady ready{volume, host.id,
+                                   rig.map().attachment(volume, host.id)->generation, "/dev/disk"};
+  Cluster::Node& first = rig.beacon_of(host);
+  for (Cluster::Node& node : rig.cluster.nodes) rig.cluster.end_beacon(node, Death::process);
+  // Without a quorum it cannot apply its log, which has the key of the host.
+  rig.cluster.start_beacon(first);
+  rig.cluster.world.run_for(20s);
+  const Result<uint64_t> refused = propose_as(rig, host, ready);
+  REQUIRE_FALSE(refused.ok());
+  REQUIRE(refused.error().code() == Code::not_authorised);
+
+  for (Cluster::Node& node : rig.cluster.nodes)
+    if (node.id != first.id) rig.cluster.start_beacon(node);
+  host.goes_on();
+  rig.until([&] { return host.member().connected(); });
+  stays_up(rig, host, limits::host_moves_within + 3s);
+  CHECK(propose_as(rig, host, ready).ok());
+  rig.verify(host, volume);
+}
+
 TEST_CASE("a host leaves a beacon that answers but is cut off from the others") {
   HostRig rig(2);
   Hypervisor& host = rig.join(rig.add("one"));
