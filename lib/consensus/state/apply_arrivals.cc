@@ -105,7 +105,8 @@ Status begin_copy_of(Draft& draft, Arrival& arrival, const BeginCopy::Item& item
       column->push_back(0);
   }
   const VolumeId target = arrival.targets[at], content = arrival.contents[at];
-  if ((item.target < target || item.target <= content) && !SP_PLANTED_BUG(arrival_takes_old_target))
+  // The content may be that of a replica, whose serial can be higher than those of its clones.
+  if ((item.target < target || item.target == content) && !SP_PLANTED_BUG(arrival_takes_old_target))
     return Error(Code::stale, "the copy is newer already");
   SP_CHECK(check_not_in_cut(draft, "the copy", arrival.copies[at]));
   // What was written for another target is in the way.

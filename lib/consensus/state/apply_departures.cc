@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "cluster/map/bound_snapshots.h"
 #include "cluster/map/departure_rules.h"
@@ -113,6 +115,48 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
     draft.edit<Volume>(row).transit = id;
   }
   departure.phase = DeparturePhase::handed_over;
+}
+
+// The snapshots that were just handed over, and are the nearest one below a clone that stays.
+std::set<VolumeId> images_with_clones_here(const Map& map, const std::vector<VolumeId>& snapshots) {
+  if (snapshots.empty()) return {};
+  std::map<VolumeId, VolumeId> nearest;  // by layer
+  for (const VolumeId id : snapshots) nearest[layer_of(map, id)] = id;
+  // A layer has a higher id than its parent.
+  for (const auto& [id, layer] : map.layers) {
+    if (const auto below = nearest.find(layer.parent); below != nearest.end())
+      nearest.try_emplace(id, below->second);
+  }
+  std::set<VolumeId> images;
+  for (const auto& [id, lineage] : map.lineages) {
+    const auto image = nearest.find(lineage.layer);
+    if (image != nearest.end() && !is_in_transit(map, id) && !is_in_trash(map, id) &&
+        family_of(map, id) != family_of(map, image->second))
+      images.insert(image->second);
+  }
+  return images;
+}
+
+// Without it, the oldest clone would be billed for the image, and each clone that moves later would
+// arrive as a full copy. A move does not fail for lack of it.
+void leave_replica_behind(Draft& draft, VolumeId image) {
+  const auto id = new_volume_id(draft, id_text(draft, image));
+  if (!id.ok()) return;
+  const Volume old = *draft.find<Volume>(image);
+  const GlobalId born = born_of(draft.map(), image);
+  const VolumeId layer = layer_of(draft.map(), image);
+  take_hold_of_layer(draft, layer);
+  draft.edit<Lineage>(*id) = {
+      .volume = *id, .layer = layer, .frozen = true, .source = *id, .delete_at_s = with_last_child};
+  draft.edit<Volume>(*id) = {
+      .id = *id,
+      .size_bytes = old.size_bytes,
+      .template_name = old.template_name,
+      .group = old.group,
+      .root = old.root,
+      .created_ms = old.created_ms,
+      .tags = {{std::string(replica_tag), global_id_text(born.cluster, born.serial)}}};
+  draft.edit<Replica>(*id) = {*id, born.cluster, born.serial};
 }
 
 // The rebuild has lost the hand-over. The destination has said that it has the volumes and these
@@ -345,6 +389,9 @@ Status apply_one(Draft& draft, const HandOver& command) {
       !SP_PLANTED_BUG(departure_ignores_manifest))
     return Error(Code::stale, "a volume has changed meanwhile");
   hand_rows_over(draft, command.id, command.snapshots);
+  // Not after a rebuild, because the data of the images may have been freed by then.
+  for (const VolumeId image : images_with_clones_here(draft.map(), command.snapshots))
+    leave_replica_behind(draft, image);
   return {};
 }
 

@@ -76,7 +76,7 @@ std::optional<CopyStep> step_to(const map::Map& map, const map::Departure& depar
     step.item.since = content;
     return step;
   }
-  if (const auto image = images.find(family); image != images.end() && image->second < target &&
+  if (const auto image = images.find(family); image != images.end() &&
                                               has_image(arrival, image->second) &&
                                               can_compare_with(map, row, image->second))
     step.item.since = image->second;

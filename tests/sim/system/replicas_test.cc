@@ -12,15 +12,18 @@ class Clones {
 
   explicit Clones(uint64_t seed) : rig(seed, 3, SystemRig::setup_of(1)) {}
 
-  // A snapshot whose blocks all hold `fill`. Its volume is deleted.
-  void add_image(const std::string& name, uint8_t fill) {
-    const std::string id = rig.create(0, "work");
+  // A snapshot whose blocks all hold `fill`. Returns the id of its volume.
+  std::string add_image_of_volume(const std::string& name, uint8_t fill) {
+    std::string id = rig.create(0, "work");
     SystemRig::ok(rig.reassign(0, id, "rw"));
     for (size_t block = 0; block < blocks; ++block) write(id, block, fill);
     SystemRig::ok(rig.post(0, "VolumeSnapshot/work", fmt::format(R"({{"name":"{}"}})", name)));
     SystemRig::ok(rig.reassign(0, id, "detach"));
-    SystemRig::ok(rig.post(0, "VolumeDelete/work"));
     fills_[name] = fill;
+    return id;
+  }
+  void add_image(const std::string& name, uint8_t fill) {
+    SystemRig::ok(rig.post(0, "VolumeDelete/" + add_image_of_volume(name, fill)));
   }
   // It stays attached, and has one block of its own.
   std::string add_clone(const std::string& image) {
@@ -66,6 +69,27 @@ class Clones {
     }
     return static_cast<uint64_t>(bytes) / limits::block_bytes;
   }
+  void give_to_new_tenant(const std::string& id, const std::string& tenant) {
+    for (size_t member = 0; member < rig.size(); ++member)
+      SystemRig::ok(rig.post(member, "SpTenantCreate", fmt::format(R"({{"name":"{}"}})", tenant)));
+    SystemRig::ok(
+        rig.post(0, "SpVolumeSetTenant/" + id, fmt::format(R"({{"tenant":"{}"}})", tenant)));
+  }
+  // The blocks of each tenant in all members, from the figures that sp-usage adds up.
+  std::string bills() {
+    std::map<std::string, uint64_t> bytes;
+    for (size_t member = 0; member < rig.size(); ++member) {
+      const api::Value figures = SystemRig::ok(rig.get(member, "SpSpaceFigures"));
+      for (const api::Value& row : figures["volumes"].elements())
+        bytes[row["tenant"].text_or_empty()] +=
+            static_cast<uint64_t>(row["stored"].integer_or_zero());
+    }
+    bytes.erase("");
+    std::string text;
+    for (const auto& [tenant, sum] : bytes)
+      text += fmt::format("{}{}={}", text.empty() ? "" : " ", tenant, sum / limits::block_bytes);
+    return text;
+  }
 
   SystemRig rig;
 
@@ -109,6 +133,22 @@ TEST_CASE("clones that move share one replica of their image, which goes with th
   SystemRig::ok(rig.post(1, "SnapshotDelete/of-clone"));
   rig.until([&] { return rig.map(1).volumes.empty(); });
   CHECK(rig.map(1).replicas.empty());
+}
+
+TEST_CASE("a snapshot without a clone that stays leaves no replica behind") {
+  Clones clones(36);
+  SystemRig& rig = clones.rig;
+  const std::string work = clones.add_image_of_volume("debian", 1);
+  clones.move(clones.add_clone("debian"), 1);
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/work", R"({"name":"later"})"));
+  const VolumeId later = rig.map(0).find_volume("later")->id;
+  const std::string id = "~" + api::global_id(rig.map(0), later);
+  // Else the volume could never free what it has written over.
+  SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/later", R"({"cluster":"m1"})"));
+  rig.until_moved(id, 1);
+  CHECK(rig.map(0).replicas.empty());
+  clones.move(work, 1);
+  CHECK(rig.map(0).volumes.empty());
 }
 
 TEST_CASE("a clone arrives whole, whatever happens to its image and to the replica") {
@@ -158,6 +198,75 @@ TEST_CASE("a clone arrives whole, whatever happens to its image and to the repli
   rig.until_moved(second, second_in);
   clones.verify();
   CHECK(rig.map(0).attachments.empty());
+}
+
+TEST_CASE("the bills of tenants stay the same wherever an image and its clones move") {
+  Clones clones(34);
+  SystemRig& rig = clones.rig;
+  const std::string work = clones.add_image_of_volume("debian", 1);
+  const std::string first = clones.add_clone("debian"), second = clones.add_clone("debian");
+  // It is older than the replica that the image leaves behind.
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/" + second));
+  clones.give_to_new_tenant(first, "acme");
+  clones.give_to_new_tenant(second, "beta");
+  clones.give_to_new_tenant(work, "vendor");
+  const std::string bills = "acme=1 beta=1 vendor=8";
+  REQUIRE_EQ(clones.bills(), bills);
+
+  SUBCASE("the clones move away and come back") {
+    for (const size_t to : {1, 0}) {
+      for (const std::string& id : {first, second}) {
+        clones.move(id, to);
+        CHECK_EQ(clones.bills(), bills);
+      }
+    }
+  }
+  SUBCASE("the image moves without its volume") {
+    const std::string image =
+        "~" + api::global_id(rig.map(0), rig.map(0).find_volume("debian")->id);
+    SystemRig::ok(rig.post(0, "VolumeDelete/work"));
+    SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/debian", R"({"cluster":"m1"})"));
+    rig.until_moved(image, 1);
+    CHECK_EQ(clones.bills(), bills);
+  }
+  SUBCASE("the image moves away and comes back") {
+    for (const size_t to : {1, 0}) {
+      clones.move(work, to);
+      CHECK_EQ(clones.bills(), bills);
+      CHECK_EQ(rig.map(0).replicas.size(), 1);
+    }
+  }
+  SUBCASE("the image moves first, and the move of a clone is interrupted") {
+    clones.move(work, 1);
+    SystemRig::ok(rig.move(0, second, 1, R"(,"bw":4096)"));
+    rig.until([&] { return !rig.map(1).attachments.empty(); });
+    rig.end_member(1);
+    rig.start_member(1);
+    rig.until_moved(second, 1);
+    CHECK_EQ(clones.bills(), bills);
+    CHECK_EQ(clones.blocks_stored(1), Clones::blocks + 1);
+    clones.move(first, 2);
+    CHECK_EQ(clones.bills(), bills);
+    rig.until([&] { return rig.map(0).volumes.empty(); });
+  }
+  clones.verify();
+}
+
+TEST_CASE("a replica outlives its image, and then its deletion charges the oldest clone") {
+  Clones clones(35);
+  SystemRig& rig = clones.rig;
+  const std::string work = clones.add_image_of_volume("debian", 1);
+  clones.give_to_new_tenant(clones.add_clone("debian"), "acme");
+  clones.give_to_new_tenant(clones.add_clone("debian"), "beta");
+  clones.move(work, 1);
+  SystemRig::ok(rig.post(1, "SnapshotDelete/debian"));
+  SystemRig::ok(rig.post(1, "VolumeDelete/work"));
+  CHECK_EQ(clones.bills(), "acme=1 beta=1");
+  REQUIRE_EQ(rig.map(0).replicas.size(), 1);
+  const VolumeId replica = rig.map(0).replicas.begin()->first;
+  SystemRig::ok(rig.post(0, "SnapshotDelete/~" + api::global_id(rig.map(0), replica)));
+  CHECK_EQ(clones.bills(), "acme=9 beta=1");
+  clones.verify();
 }
 
 TEST_CASE("the replica of a cancelled move is deleted") {
