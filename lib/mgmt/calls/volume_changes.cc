@@ -10,6 +10,7 @@
 #include "mgmt/permits.h"
 #include "mgmt/policy.h"
 #include "mgmt/scope.h"
+#include "mgmt/settings.h"
 #include "mgmt/snapshot_names.h"
 #include "mgmt/space_check.h"
 #include "mgmt/take_snapshots.h"
@@ -117,9 +118,24 @@ std::string home_of_clone(Fields& fields, const map::Map& map, const Wish& wish,
   return home;
 }
 
+// StorPool's Cinder driver 2.4.0 names no template. It sends a class of service in the tag qc, and
+// by default that class is the name of the template of the volume type.
+Policy policy_of_empty(Context& context, const Wish& wish) {
+  Policy policy = wish.policy;
+  const Pairs& settings = pairs_of(context.map(), "sp-settings");
+  const auto fallback = settings.find("default-template");
+  if (!policy.empty() || context.careful() || fallback == settings.end()) return policy;
+  const auto qos_class = wish.tags.find("qc");
+  const bool is_template = qos_class != wish.tags.end() &&
+                           context.map().templates.contains(qos_class->second) &&
+                           policy.allows(qos_class->second);
+  policy.template_name = is_template ? qos_class->second : fallback->second;
+  return policy;
+}
+
 void create_empty(Context& context, Fields& fields, const Wish& wish) {
   map::CreateVolume create{.name = wish.name, .tags = wish.tags, .tenant = wish.tenant};
-  if (const auto* row = choose_template(fields, context.map(), wish.policy)) {
+  if (const auto* row = choose_template(fields, context.map(), policy_of_empty(context, wish))) {
     create.template_name = row->name;
     create.size_bytes = wish.size.value_or(row->size_bytes);
     create.limits = wish.limits.on(row->limits);

@@ -308,3 +308,30 @@ TEST_CASE("names of errors, and propagate alone, are as drivers know them") {
   CHECK(bench.error("POST", "KV/Set/conf", stale) == "versionMismatch");
   CHECK(bench.error("POST", "VolumeDelete/alpha") == "operationRefused");
 }
+
+TEST_CASE("with a default template, a driver creates volumes that have only a class of service") {
+  DriverBench bench;
+  // What StorPool's Cinder driver 2.4.0 sends.
+  const auto request = [](const std::string& name, const std::string& qos_class) {
+    return R"({"name":")" + name + R"(","size":4096,"tags":{"qc":")" + qos_class + R"("}})";
+  };
+  const auto template_of = [&](const std::string& name, const std::string& json) {
+    bench.data("POST", "VolumeCreate", json);
+    return bench.shown(name)["templateName"].text_or_empty();
+  };
+  CHECK(bench.error("POST", "VolumeCreate", request("a", "t2")) == "invalidParam");
+
+  bench.member.row.buckets["sp-settings"].pairs["default-template"] = "t3";
+  CHECK(template_of("a", request("a", "t2")) == "t2");
+  CHECK(template_of("b", request("b", "gold")) == "t3");
+  CHECK(bench.shown("b")["tags"]["qc"].text_or_empty() == "gold");
+  CHECK(template_of("c", R"({"name":"c","size":4096})") == "t3");
+  CHECK(template_of("d", R"({"name":"d","size":4096,"template":"t3","tags":{"qc":"t2"}})") == "t3");
+  CHECK(template_of("e", R"({"name":"e","size":4096,"replication":2})") == "t2");
+  CHECK(template_of("f", R"({"name":"f","baseOn":"a","tags":{"qc":"t3"}})") == "t2");
+
+  bench.member.row.buckets["sp-settings"].pairs["default-template"] = "gone";
+  CHECK(bench.error("POST", "VolumeCreate", request("g", "gold")) == "objectDoesNotExist");
+  bench.careful = true;
+  CHECK(bench.error("POST", "VolumeCreate", request("g", "t2")) == "invalidParam");
+}
