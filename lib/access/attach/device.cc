@@ -112,12 +112,11 @@ void AttachManager::note_owner(uint64_t id, const OwnerMark& mark) {
                       {{"volume", id}, {"why", marked.error().message()}});
 }
 
-std::set<uint64_t> AttachManager::left_behind_of(const std::set<ClusterId>& owners) const {
+std::set<uint64_t> AttachManager::left_behind_of_others(const std::set<ClusterId>& owners) const {
   std::set<uint64_t> ids;
-  if (owners.empty()) return ids;
   for (const auto& [id, way] : left_behind_) {
     const auto known = owners_.find(id);
-    if (known == owners_.end() || owners.contains(known->second.owner)) ids.insert(id);
+    if (known == owners_.end() || !owners.contains(known->second.owner)) ids.insert(id);
   }
   return ids;
 }

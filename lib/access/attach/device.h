@@ -85,8 +85,8 @@ class AttachManager {
 
   // Notes for a successor which member owns the volume. A failure is logged.
   void note_owner(uint64_t id, const OwnerMark& mark);
-  // What is left behind, and has one of these owners or an unknown one.
-  std::set<uint64_t> left_behind_of(const std::set<ClusterId>& owners) const;
+  // What is left behind, and is not known to have one of these owners.
+  std::set<uint64_t> left_behind_of_others(const std::set<ClusterId>& owners) const;
 
   void rest(Callback<void()> done);  // of all drivers
 

@@ -73,7 +73,7 @@ size_t Follower::presented() const {
 
 std::optional<size_t> Follower::missing() const {
   if (!owners_.knows_home()) return std::nullopt;
-  size_t count = owners_.silent().size();
+  size_t count = owners_.silent_count();
   for (const auto& [id, one] : owners_.attached()) {
     const auto at = entries_.find(id);
     count += !one.row->leaves() && (at == entries_.end() || !at->second->told);
@@ -101,7 +101,8 @@ void Follower::look_at_all() {
   for (const auto& [id, one] : owners_.attached()) ids.insert(id);
   for (const auto& [id, entry] : entries_) ids.insert(id);
   for (const DeviceId id : ids) look(id);
-  presenter_.settled(ids, owners_.silent());
+  presenter_.settled(
+      ids, owners_.silent_count() == 0 ? std::nullopt : std::optional(owners_.answered()));
 }
 
 void Follower::look(DeviceId id) {

@@ -54,13 +54,13 @@ class Presenter {
   // Whether an earlier process left this volume presented, and present() was not asked for it yet.
   virtual bool left_behind(VolumeId) const { return false; }
   // Told before present(), and after each move before the new owner hears that the device is ready.
-  // Until it hears that, the former owner keeps a forward. So the owner that was told last always
-  // knows whether the device is still needed.
+  // Until it hears that, the former owner keeps a forward. So the owner that was told last knows
+  // whether the device is still needed, unless a member was forgotten.
   virtual void note_owner(const Item& /*item*/, ClusterId /*owner*/) {}
-  // Told every second: what an earlier process left can go, by force, unless it is `attached`, or
-  // its owner may be one of the `silent` members.
+  // Told every second: what an earlier process left can go, by force, unless it is `attached`.
+  // While a member is silent, that holds only for the devices of the members in `only_of`.
   virtual void settled(const std::set<VolumeId>& /*attached*/,
-                       const std::set<ClusterId>& /*silent*/) {}
+                       const std::optional<std::set<ClusterId>>& /*only_of*/) {}
 };
 
 // How the volumes of a service write. client::VolumeOptions explains the members.

@@ -49,11 +49,14 @@ bool Owners::knows_home() const {
          });
 }
 
-std::set<ClusterId> Owners::silent() const {
+size_t Owners::silent_count() const {
+  return static_cast<size_t>(std::ranges::count_if(
+      visits_.ties(), [](const auto& entry) { return !entry.second.is_current; }));
+}
+
+std::set<ClusterId> Owners::answered() const {
   std::set<ClusterId> members;
-  for (const auto& [cluster, tie] : visits_.ties()) {
-    if (!tie.is_current) members.insert(cluster);
-  }
+  for (const Owner* const owner : current_owners()) members.insert(owner->self.cluster);
   return members;
 }
 

@@ -32,7 +32,8 @@ class Owners {
   const member::Member& home() const { return *member_; }
   // False also while a map that did not decode is fetched again. attached() is not valid then.
   bool knows_home() const;
-  std::set<ClusterId> silent() const;  // the other members that have not sent their map yet
+  size_t silent_count() const;  // of the other members: those that have not sent their map yet
+  std::set<ClusterId> answered() const;  // the members whose maps count, with the home
 
   const std::map<DeviceId, Attached>& attached() const { return attached_; }
   // Devices whose volumes are on their way to another owner.

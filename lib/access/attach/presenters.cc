@@ -87,7 +87,7 @@ void DevicePresenter::take_down() {
 
 // By force: what the cluster does not have attached here was fenced.
 void DevicePresenter::settled(const std::set<VolumeId>& attached,
-                              const std::set<ClusterId>& silent) {
+                              const std::optional<std::set<ClusterId>>& only_of) {
   if (leaving_ || sweeping_ || (swept_ && manager_.left_behind().empty())) return;
   sweeping_ = true;
   auto done = [this](const Status& status) {
@@ -97,7 +97,8 @@ void DevicePresenter::settled(const std::set<VolumeId>& attached,
       host_.log.warning("a device of an earlier process cannot be taken down yet; trying again",
                         {{"why", status.error().message()}});
   };
-  std::set<uint64_t> keep = manager_.left_behind_of(silent);
+  std::set<uint64_t> keep =
+      only_of ? manager_.left_behind_of_others(*only_of) : std::set<uint64_t>();
   keep.insert(attached.begin(), attached.end());
   manager_.take_down_left_behind(true, std::move(done), keep);
 }

@@ -31,7 +31,8 @@ class DevicePresenter : public Presenter {
   void note_owner(const Item& item, ClusterId owner) override {
     manager_.note_owner(item.volume, {owner, item.id_text});
   }
-  void settled(const std::set<VolumeId>& attached, const std::set<ClusterId>& silent) override;
+  void settled(const std::set<VolumeId>& attached,
+               const std::optional<std::set<ClusterId>>& only_of) override;
 
   // This host goes down: each device is served until nobody uses it, and taken down then. After
   // `patience` users get errors, so that none of them waits for ever. The attachments stay. Until

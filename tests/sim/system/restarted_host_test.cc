@@ -158,5 +158,25 @@ TEST_CASE("a device waits after a restart for the silent member to which its vol
   rig.until([&] { return host.serves(moved); });
 }
 
+TEST_CASE("a device waits after a restart for its new owner if the former one was forgotten") {
+  SystemRig rig(63, 3, SystemRig::setup_of(1));
+  RestartedHost host(rig);
+  const auto own = host.use(0, "own"), moved = host.use(1, "moved");
+  host.kill();
+  SystemRig::ok(rig.move(0, moved.id, 2));
+  rig.until([&] { return rig.row_in(2, moved.id) != nullptr && rig.map(1).departures.empty(); });
+  rig.end_member(1);
+  rig.pass(7s);
+  SystemRig::ok(rig.post(0, "SpSystemForget/m1"));
+  rig.until([&] { return rig.map(0).visits.size() == 1; });
+  rig.end_member(2);
+  host.start();
+  rig.until([&] { return host.serves(own); });
+  rig.pass(5s);
+  REQUIRE(host.has(moved));
+  rig.start_member(2);
+  rig.until([&] { return host.serves(moved); });
+}
+
 }  // namespace
 }  // namespace sp::sim
