@@ -117,7 +117,9 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
   departure.phase = DeparturePhase::handed_over;
 }
 
-// The snapshots that were just handed over, and are the nearest one below a clone that stays.
+// The snapshots that were just handed over, and are the nearest one below a clone that stays. Not
+// those whose own volume, or a later snapshot of it, stays too: that would keep the replica for
+// ever.
 std::set<VolumeId> images_with_clones_here(const Map& map, const std::vector<VolumeId>& snapshots) {
   if (snapshots.empty()) return {};
   std::map<VolumeId, VolumeId> nearest;  // by layer
@@ -127,13 +129,18 @@ std::set<VolumeId> images_with_clones_here(const Map& map, const std::vector<Vol
     if (const auto below = nearest.find(layer.parent); below != nearest.end())
       nearest.try_emplace(id, below->second);
   }
-  std::set<VolumeId> images;
+  std::set<VolumeId> images, below_own_family;
   for (const auto& [id, lineage] : map.lineages) {
     const auto image = nearest.find(lineage.layer);
-    if (image != nearest.end() && !is_in_transit(map, id) && !is_in_trash(map, id) &&
-        family_of(map, id) != family_of(map, image->second))
+    const auto row = map.volumes.find(id);
+    if (image == nearest.end() || row == map.volumes.end() || has_departed(map, row->second))
+      continue;
+    if (family_of(map, id) != family_of(map, image->second))
       images.insert(image->second);
+    else if (!is_in_trash(map, id))
+      below_own_family.insert(image->second);
   }
+  for (const VolumeId image : below_own_family) images.erase(image);
   return images;
 }
 

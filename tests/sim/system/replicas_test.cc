@@ -151,6 +151,18 @@ TEST_CASE("a snapshot without a clone that stays leaves no replica behind") {
   CHECK(rig.map(0).volumes.empty());
 }
 
+TEST_CASE("a snapshot that moves away from its own volume leaves no replica, even with a clone") {
+  Clones clones(37);
+  SystemRig& rig = clones.rig;
+  clones.add_image_of_volume("debian", 1);
+  clones.add_clone("debian");
+  const std::string id = "~" + api::global_id(rig.map(0), rig.map(0).find_volume("debian")->id);
+  SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/debian", R"({"cluster":"m1"})"));
+  rig.until_moved(id, 1);
+  CHECK(rig.map(0).replicas.empty());
+  clones.verify();
+}
+
 TEST_CASE("a clone arrives whole, whatever happens to its image and to the replica") {
   Clones clones(32);
   SystemRig& rig = clones.rig;
