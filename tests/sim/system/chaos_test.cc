@@ -69,6 +69,7 @@ class Chaos {
     std::string id = rig_.create(home, "lone");
     if ((seed >> 1) % 2 == 0) return id;
     SystemRig::ok(rig_.post(home, "VolumeFreeze/lone"));
+    image_ = id;
     const auto clone = rig_.post(home, "VolumeCreate", R"({"name":"clone","parent":"lone"})");
     return "~" + SystemRig::ok(clone)["globalId"].text_or_empty();
   }
@@ -93,6 +94,7 @@ class Chaos {
 
   void move_and_disturb() {
     const size_t to = any_member();
+    if (!image_.empty() && draws_.below(3) == 0) move_image(to);
     request_move(any_volume(), to);
     administrate_up_to(2);
     const size_t source = reach_some_phase();
@@ -190,6 +192,13 @@ class Chaos {
   void request_move(const std::string& id, size_t to) {
     request(id, Management::post("SpVolumeMove/" + id,
                                  fmt::format(R"({{"to":"{}"}})", SystemRig::name(to))));
+  }
+
+  // If it leaves its clone, a replica stays behind.
+  void move_image(size_t to) {
+    const auto answer = rig_.post(any_member(), "MultiCluster/SnapshotMoveToRemote/" + image_,
+                                  fmt::format(R"({{"cluster":"{}"}})", SystemRig::name(to)));
+    if (answer.ok()) ++tally_["moves of images begun"];
   }
 
   // All that is asked about exists, unless the rebuild has ended it.
@@ -418,6 +427,7 @@ class Chaos {
   MemberRebuild rebuild_{rig_};
   std::optional<uint64_t> rebuild_round_;
   std::vector<SystemRig::Disk> disks_;
+  std::string image_;             // the parent of one of them, or empty
   std::set<size_t> interrupted_;  // of disks_: the host has restarted, and has no device yet
   std::vector<Taken> snapshots_;
   uint32_t names_ = 0;
