@@ -19,12 +19,6 @@ constexpr auto member_answers_within = limits::api_wait_max + 3 * limits::api_co
 // Courier::silence_max.
 constexpr auto member_connects_within = std::chrono::milliseconds(1200);
 
-// News, and the question to a registrar for its share (system/publisher.h). Nobody waits for them.
-bool is_periodic(const MemberQuestion& asked) {
-  return asked.is_brief || (asked.request.path.ends_with("/SpSystemStep/share") &&
-                            asked.request.json.starts_with(R"({"sharedFrom":)"));
-}
-
 HttpQuestion http_question_of(const MemberQuestion& asked) {
   const Request& request = asked.request;
   HttpQuestion question;
@@ -38,7 +32,7 @@ HttpQuestion http_question_of(const MemberQuestion& asked) {
                       {rules_header, request.careful ? careful_rules : driver_rules},
                       {forward_header, "no"}};
   if (!request.source.empty()) question.headers[passed_on_header] = request.source;
-  question.is_periodic = is_periodic(asked);
+  question.is_periodic = asked.is_periodic;
   if (!asked.is_brief) question.silence_max = member_answers_within;
   return question;
 }

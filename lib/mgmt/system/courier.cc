@@ -65,13 +65,14 @@ std::string Courier::trouble_of(const map::SystemMember& member) const {
   return is_known ? route->second.trouble : "it does not answer";
 }
 
-void Courier::send(const map::SystemMember& to, Request request, bool is_brief, Done done) {
+void Courier::send(const map::SystemMember& to, Request request, Kind kind, Done done) {
   routes_.try_emplace(to.membership, Route{clock_.now()});
-  errands_.push_back({to.membership,
-                      {to.id, to.contact.keys, "", std::move(request), is_brief},
-                      std::move(done),
-                      clock_.now(),
-                      map::listed_words(to.contact.addresses)});
+  errands_.push_back(
+      {to.membership,
+       {to.id, to.contact.keys, "", std::move(request), kind == Kind::brief, kind != Kind::single},
+       std::move(done),
+       clock_.now(),
+       map::listed_words(to.contact.addresses)});
   begin_round(std::prev(errands_.end()));
 }
 

@@ -25,8 +25,10 @@ class Courier {
   Courier(const io::Clock& clock, MemberLinks* links)
       : clock_(clock), links_(links), ticked_(clock.now()) {}
 
-  // A brief request tries each address once. `done` never runs inside send().
-  void send(const map::SystemMember& to, Request request, bool is_brief, Done done);
+  // See MemberQuestion. A brief request is periodic too, and tries each address once.
+  enum class Kind { single, periodic, brief };
+  // `done` never runs inside send().
+  void send(const map::SystemMember& to, Request request, Kind kind, Done done);
   void tick(const map::MemberList& list);  // several times a second, and when the list changes
   void expect(const map::SystemMember& member);  // its silence begins now
 

@@ -128,7 +128,8 @@ void SystemKeeper::ask(const map::SystemMember& member) {
   json.begin_object();
   if (core_->active()) put_list(json, member.id);
   const map::MemberLink link{member.id, member.membership, list().at(self()).membership};
-  courier_.send(member, request_for(member, "POST", news_call, json.end_object().take()), true,
+  courier_.send(member, request_for(member, "POST", news_call, json.end_object().take()),
+                Courier::Kind::brief,
                 [this, link](const MemberAnswer& answer) { take_answer(link, answer); });
 }
 

@@ -66,10 +66,11 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
   request.member->role = map::role_word(caller.role);
   request.member->tenant = caller.tenant;
   request.member->token_name = caller.name;
-  courier.send(member, std::move(request), false, [context, member, done](MemberAnswer answer) {
-    --context->core().passed_to[member.id];
-    done(response_of(member, std::move(answer)));
-  });
+  courier.send(member, std::move(request), Courier::Kind::single,
+               [context, member, done](MemberAnswer answer) {
+                 --context->core().passed_to[member.id];
+                 done(response_of(member, std::move(answer)));
+               });
 }
 
 // False: the request has failed.

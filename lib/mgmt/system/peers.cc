@@ -73,7 +73,8 @@ void run_step(std::string_view name, const PeerStep& step) {
   step.done(Error(Code::refused, "this member does not know that step; upgrade it"));
 }
 
-void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json, PeerDone done) {
+void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json, PeerDone done,
+              bool is_periodic) {
   const map::Map& map = core.member.map();
   if (to == map.cluster.id) return ask_self(core, step, json, std::move(done));
   const auto found = map.system_members.find(to);
@@ -90,7 +91,8 @@ void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json,
   courier.send(member,
                core.system->request_for(member, "POST", fmt::format("{}/{}", step_call, step),
                                         std::move(json)),
-               false, [member, done = std::move(done)](const MemberAnswer& answer) {
+               is_periodic ? Courier::Kind::periodic : Courier::Kind::single,
+               [member, done = std::move(done)](const MemberAnswer& answer) {
                  done(value_of_answer(member, answer));
                });
 }

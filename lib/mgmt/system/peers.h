@@ -44,9 +44,10 @@ void answer_ties(const PeerStep& step);
 void run_step(std::string_view name, const PeerStep& step);
 
 // Code::unreachable, and the name of the member, if it does not answer. `done` runs in a later
-// turn.
+// turn. See MemberQuestion for `is_periodic`.
 using PeerDone = std::function<void(Result<Value>)>;
-void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json, PeerDone done);
+void ask_peer(Core& core, ClusterId to, std::string_view step, std::string json, PeerDone done,
+              bool is_periodic = false);
 bool is_silent(const Core& core, ClusterId member);
 std::string member_name(const map::Map& map, ClusterId member);
 

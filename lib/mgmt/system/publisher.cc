@@ -196,7 +196,7 @@ void Publisher::look() {
       send_batch(id, registrar);
     else if (now >= registrar.ask_at)
       ask(id, fmt::format(R"({{"sharedFrom":"{}"}})", hex_text(registrar.shared_from)),
-          &Publisher::take_share);
+          &Publisher::take_share, true);
   }
   end_waits();
 }
@@ -233,7 +233,7 @@ void Publisher::end_waits() {
 }
 
 void Publisher::ask(ClusterId id, std::string json,
-                    void (Publisher::*then)(ClusterId, const Value&)) {
+                    void (Publisher::*then)(ClusterId, const Value&), bool is_periodic) {
   registrars_.at(id).is_asked = true;
   ask_peer(*core_, id, "share", std::move(json),
            lifetime_.guard([this, id, then, round = round_](const Result<Value>& answer) {
@@ -246,7 +246,8 @@ void Publisher::ask(ClusterId id, std::string json,
                registrar = {.checksum = registrar.checksum,
                             .ask_at = core_->host.clock.now() + share_again_after};
              look();
-           }));
+           }),
+           is_periodic);
 }
 
 void Publisher::take_share(ClusterId id, const Value& answer) {

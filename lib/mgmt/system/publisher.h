@@ -75,7 +75,8 @@ class Publisher {
   void tick();
   void look();
   void end_waits();
-  void ask(ClusterId id, std::string json, void (Publisher::*then)(ClusterId, const Value&));
+  void ask(ClusterId id, std::string json, void (Publisher::*then)(ClusterId, const Value&),
+           bool is_periodic = false);
   void take_share(ClusterId id, const Value& share);
   bool apply_shift(ClusterId id, const map::DirectoryShare& share);
   void find_shifts();

@@ -1,10 +1,15 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <thread>
 
 #include "api/client_forward.h"
 #include "api/errors.h"
+#include "mgmt/http/member_links.h"
 #include "mgmt/http/server.h"
+#include "platform/base/units.h"
 
 using namespace sp;
 using namespace sp::api;
@@ -62,6 +67,79 @@ struct TlsService {
   std::atomic<bool> requires_tls = false;
   std::vector<Request> seen;
   std::unique_ptr<HttpServer> server;
+};
+
+// MemberLinks from node 2 to a service of node 1. The thread of the test is their reactor.
+class LinkedMembers {
+ public:
+  LinkedMembers() {
+    start_service();
+    // A keyring that is never fresh reads its seeds for each handshake.
+    const auto seeds = [this] {
+      ++handshakes;
+      return std::vector{seed_number(2)};
+    };
+    const Keyring::Sources sources{
+        [] { return three_trusted_nodes(true); }, seeds, 2, Purpose::api, {}, {}};
+    links_ = make_member_links(std::make_shared<Keyring>(sources), [this](Callback<void()> work) {
+      const std::lock_guard lock(mutex_);
+      posted_.push_back(std::move(work));
+      has_work_.notify_one();
+    });
+  }
+
+  void start_service() {
+    HttpOptions options;
+    options.tls.keyring = keyring_of(1, 1);
+    const auto handle = [this](Request /*request*/, Callback<void(Response)> done) {
+      done(Response{status, "{}"});
+    };
+    auto started = HttpServer::start(
+        address_, [](Callback<void()> work) { work(); }, handle, options);
+    REQUIRE(started.ok());
+    server_ = std::move(*started);
+    address_ = server_->address();
+  }
+  void stop_service() { server_.reset(); }
+
+  // So many at once. Returns the last answer.
+  MemberAnswer ask(bool is_periodic, int count = 1) {
+    const std::string keys = "1=" + to_hex(crypto::KeyPair(seed_number(1)).public_key().signing);
+    const Request request{
+        .method = "POST", .path = "/ctrl/1.0/X", .json = "{}", .member = MemberClaim{}};
+    MemberAnswer last;
+    for (int i = 0; i < count; ++i)
+      links_->ask({7, keys, address_.text(), request, false, is_periodic},
+                  [&last](MemberAnswer answer) { last = std::move(answer); });
+    std::unique_lock lock(mutex_);
+    has_work_.wait(lock, [&] { return std::ssize(posted_) == count; });
+    auto ended = std::exchange(posted_, {});
+    lock.unlock();
+    for (auto& work : ended) work();
+    return last;
+  }
+
+  // Whether periodic questions need no handshake after this idle time. A machine that stalls may
+  // make the time longer, so there are several tries.
+  bool keeps_connection(io::Duration idle, int count = 1) {
+    for (int tries = 0; tries < 5; ++tries) {
+      REQUIRE(ask(true).status == 200);
+      const int before = handshakes;
+      std::this_thread::sleep_for(idle);
+      if (ask(true, count).status == 200 && handshakes == before) return true;
+    }
+    return false;
+  }
+
+  std::atomic<int> handshakes = 0, status = 200;
+
+ private:
+  io::Address address_{"127.0.0.1", 0};
+  std::unique_ptr<HttpServer> server_;
+  std::mutex mutex_;
+  std::condition_variable has_work_;
+  std::deque<Callback<void()>> posted_;
+  std::shared_ptr<MemberLinks> links_;
 };
 
 }  // namespace
@@ -180,4 +258,33 @@ TEST_CASE("only a management node can state the origin of a request") {
     CHECK_FALSE(request.is_encrypted);
     CHECK_FALSE(request.is_local_root);
   }
+}
+
+TEST_CASE("only a periodic question to a member uses a connection that was idle") {
+  constexpr std::chrono::milliseconds idle(300);
+  LinkedMembers members;
+  CHECK(members.keeps_connection(idle));
+  const int before = members.handshakes;
+  std::this_thread::sleep_for(idle);
+  CHECK(members.ask(false).status == 200);
+  CHECK(members.handshakes == before + 1);
+}
+
+TEST_CASE("a periodic question connects again after the member has closed, restarted or refused") {
+  LinkedMembers members;
+  REQUIRE(members.ask(true).status == 200);
+  members.stop_service();
+  members.start_service();
+  CHECK(members.ask(true).status == 200);
+  CHECK(members.handshakes == 2);
+
+  members.stop_service();
+  CHECK(members.ask(true).outcome == MemberAnswer::Outcome::not_sent);
+  members.start_service();
+  members.status = 401;
+  CHECK(members.ask(true).status == 401);
+  members.status = 200;
+  CHECK(members.ask(true).status == 200);
+  CHECK(members.handshakes == 4);
+  CHECK(members.keeps_connection({}));
 }

@@ -1,5 +1,6 @@
 // One member of a system, whose links lead to a script.
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/directory_rules.h"
 #include "mgmt/http/member_links.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/passing.h"
@@ -27,6 +28,8 @@ struct ScriptedLinks : MemberLinks {
   };
   uint64_t ask(MemberQuestion question, std::function<void(MemberAnswer)> done) override {
     if (is_call(question)) calls.push_back(question);
+    const std::string& path = question.request.path;
+    ++(question.is_periodic ? periodic : single)[path.substr(path.rfind('/') + 1)];
     open[++last] = {std::move(question), std::move(done)};
     return last;
   }
@@ -47,6 +50,7 @@ struct ScriptedLinks : MemberLinks {
   std::function<std::optional<MemberAnswer>(const MemberQuestion&)> script;  // nothing: it hangs
   std::map<uint64_t, Open> open;
   std::vector<MemberQuestion> calls;
+  std::map<std::string, int> periodic, single;  // counts, by the last part of the path
   uint64_t last = 0;
 };
 
@@ -98,6 +102,49 @@ struct SystemBench : TokenBench {
   std::shared_ptr<ScriptedLinks> links;
   ClusterId self;
   io::Timer timer{host.host().reactor};
+};
+
+// The other members answer as if they had the same list. Those that are added are named "m4" and so
+// on, and have these numbers as ids.
+struct SettledBench : SystemBench {
+  explicit SettledBench(uint64_t members) {
+    map::MemberList next = list();
+    for (uint64_t i = 4; i <= members; ++i) {
+      next[i] = {i, fmt::format("m{}", i), i, map::MemberState::active, i, i};
+      next[i].contact = {1, fmt::format("10.0.{}.1:81", i), ""};
+    }
+    links->script = [this](const MemberQuestion& question) -> std::optional<MemberAnswer> {
+      if (hanging.contains(question.cluster) || (holds_calls && is_call(question)))
+        return std::nullopt;
+      return MemberAnswer{MemberAnswer::Outcome::answered, 200,
+                          fmt::format(R"({{"generation":1,"data":{}}})", data_for(question))};
+    };
+    change(next);
+    pass(3s);
+  }
+
+  std::string data_for(const MemberQuestion& question) {
+    const std::string& path = question.request.path;
+    const Value json = is_call(question) ? Value() : *parse_json(question.request.json);
+    if (question.is_brief)
+      return fmt::format(R"({{"checksum":"{}","summary":{{}}}})",
+                         hex_text(map::checksum_of(list())));
+    if (path.ends_with("/share")) {
+      map::DirectoryShare& share = shares[question.cluster];
+      share.epoch = map::directory_epoch(member.row);
+      share.revision += !json["change"].is_null();
+      return fmt::format(R"({{"share":"{}"}})", packed(share));
+    }
+    if (path.ends_with("/entries"))
+      return fmt::format(R"({{"entries":"{}"}})", packed(entries[*read_hex(json["key"])]));
+    if (path.ends_with("/has")) return R"({"answers":[{"state":"here","id":"x"}]})";
+    return fmt::format(R"({{"rows":"{}"}})", packed(std::map<uint64_t, uint64_t>()));
+  }
+
+  std::set<ClusterId> hanging;
+  bool holds_calls = false;
+  std::map<ClusterId, map::DirectoryShare> shares;
+  std::map<map::DirectoryKey, std::vector<map::DirectoryEntry>> entries;
 };
 
 }  // namespace
@@ -308,6 +355,16 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
   hangs = false;
   bench.pass(3s);
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/c/VolumesList") == "ok");
+}
+
+TEST_CASE("news and the repeated question to a registrar are periodic, and calls are not") {
+  SettledBench bench(4);
+  bench.links->periodic = bench.links->single = {};
+  bench.pass(10s);
+  bench.done(bench.first, "GET RemoteCommand/b/VolumesList");
+  CHECK(bench.links->periodic["SpSystemNews"] >= 3 * 4);
+  CHECK(bench.links->periodic["share"] >= 3 * 4);
+  CHECK(bench.links->single == std::map<std::string, int>{{"VolumesList", 1}});
 }
 
 TEST_CASE("a service that was stopped for a while takes no other member for unreachable") {
