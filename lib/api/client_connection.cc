@@ -13,8 +13,8 @@ using namespace std::chrono_literals;
 using Outcome = HttpAnswer::Outcome;
 
 // Counted from the start of a request. A server closes a connection that was idle for a second, or
-// for five if the client has shown a certificate.
-constexpr auto reusable_for = 250ms, reusable_periodically_for = 3500ms;
+// for 15 if the client has shown a certificate.
+constexpr auto reusable_for = 250ms, reusable_periodically_for = 12'000ms;
 
 bool await_event(int socket, short event, std::chrono::milliseconds patience) {
   pollfd polled{socket, event, 0};

@@ -18,8 +18,9 @@ using namespace std::chrono_literals;
 
 namespace {
 
-// Between requests. A client with a certificate may be another member, which asks every 2 seconds.
-constexpr auto idle_max = 1000ms, idle_with_certificate_max = 5000ms;
+// Between requests. A client with a certificate may be another member. Its news comes at least
+// every 10 seconds.
+constexpr auto idle_max = 1000ms, idle_with_certificate_max = 15'000ms;
 constexpr auto head_max = 10'000ms;  // from a connection, or the first byte of a head, to its end
 constexpr auto pause_after_error = 50ms;
 

@@ -175,7 +175,8 @@ Status check_end(Context& context, const map::SystemMember& member, bool is_lost
       Code::refused,
       fmt::format("cluster '{0}' {1}, and a forgotten cluster can never come back. Use "
                   "'sp-system leave {0}', or give --force",
-                  member.name, is_joining ? "has not joined yet" : "has answered in the last 5 s"));
+                  member.name,
+                  is_joining ? "has not joined yet" : "has answered in the last few seconds"));
 }
 
 void end_member(const ContextPtr& context, bool is_lost, const TiesOfPeers& ties) {

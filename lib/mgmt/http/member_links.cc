@@ -1,5 +1,6 @@
 #include "mgmt/http/member_links.h"
 
+#include <future>
 #include <thread>
 
 #include "api/client.h"
@@ -18,6 +19,9 @@ constexpr auto member_answers_within = limits::api_wait_max + 3 * limits::api_co
 // Linux repeats a lost SYN after a second. Three addresses on a dead network must cost less than
 // Courier::silence_max.
 constexpr auto member_connects_within = std::chrono::milliseconds(1200);
+// Periodic questions come from timers that may run in step. One waits so long for the connection of
+// the one before it, because a handshake costs several times as much as a question.
+constexpr auto connection_awaited_for = std::chrono::milliseconds(100);
 
 HttpQuestion http_question_of(const MemberQuestion& asked) {
   const Request& request = asked.request;
@@ -59,12 +63,15 @@ class HttpsLinks final : public MemberLinks {
     const auto address = io::Address::parse(question.address);
     Open& open = open_[number];
     open.done = std::move(done);
-    open.call =
-        std::make_unique<HttpCall>(transport_for(question), address.ok() ? *address : io::Address(),
-                                   http_question_of(question));
+    Way& way = way_for(question);
+    open.call = std::make_unique<HttpCall>(way.transport, address.ok() ? *address : io::Address(),
+                                           http_question_of(question));
+    if (question.is_periodic) open.before = std::exchange(way.periodic_end, open.end.get_future());
     open.thread = std::thread(
         [&open, post = post_, ended = lifetime_.guard([this, number] { finish(number); })] {
+          if (open.before.valid()) open.before.wait_for(connection_awaited_for);
           open.answer = member_answer_of(open.call->run());
+          open.end.set_value();
           post(ended);
         });
     return number;
@@ -79,21 +86,24 @@ class HttpsLinks final : public MemberLinks {
     std::unique_ptr<HttpCall> call;
     std::function<void(MemberAnswer)> done;
     MemberAnswer answer;  // the thread's, until it has ended
+    std::future<void> before;
+    std::promise<void> end;
     std::thread thread;
   };
   struct Way {
     std::string keys;
     std::shared_ptr<Transport> transport;
+    std::future<void> periodic_end{};  // of the last periodic question
   };
 
-  std::shared_ptr<Transport> transport_for(const MemberQuestion& question) {
+  Way& way_for(const MemberQuestion& question) {
     Way& way = ways_[question.cluster];
     if (!way.transport || way.keys != question.keys) {
       auto trust =
           std::make_shared<const wire::TrustList>(trust_in(question.cluster, question.keys));
       way = {question.keys, std::make_shared<Transport>(keyring_, std::move(trust))};
     }
-    return way.transport;
+    return way;
   }
 
   void finish(uint64_t number) {

@@ -14,6 +14,8 @@ namespace sp::api {
 namespace {
 
 constexpr auto tick_gap_max = std::chrono::milliseconds(500);
+// With 64 members, the connection must still be reusable (api/client_connection.cc).
+constexpr auto news_every_per_member = std::chrono::milliseconds(150);
 
 Value error_in(const MemberAnswer& answer) {
   if (answer.outcome != MemberAnswer::Outcome::answered || answer.status == 200) return {};
@@ -42,6 +44,12 @@ std::string error_name_of(const MemberAnswer& answer) {
   return error_in(answer)["name"].text_or_empty();
 }
 
+io::Duration news_interval(const map::MemberList& list) {
+  const auto members =
+      std::ranges::count_if(list, [](const auto& row) { return row.second.stays(); });
+  return std::max<io::Duration>(news_every_least, news_every_per_member * members);
+}
+
 void Courier::expect(const map::SystemMember& member) {
   routes_[member.membership].heard = clock_.now();
 }
@@ -52,6 +60,11 @@ io::Duration Courier::own_stall() const {
 
 bool Courier::is_silent(const Route& route) const {
   return clock_.now() - route.heard > silence_max + own_stall();
+}
+
+io::Duration Courier::silence_of(const map::SystemMember& member) const {
+  const auto route = routes_.find(member.membership);
+  return route == routes_.end() ? io::Duration::zero() : clock_.now() - route->second.heard;
 }
 
 bool Courier::is_unreachable(const map::SystemMember& member) const {
@@ -66,7 +79,8 @@ std::string Courier::trouble_of(const map::SystemMember& member) const {
 }
 
 void Courier::send(const map::SystemMember& to, Request request, Kind kind, Done done) {
-  routes_.try_emplace(to.membership, Route{clock_.now()});
+  Route& route = routes_.try_emplace(to.membership, Route{clock_.now()}).first->second;
+  route.heard = std::min(route.heard, clock_.now());
   errands_.push_back(
       {to.membership,
        {to.id, to.contact.keys, "", std::move(request), kind == Kind::brief, kind != Kind::single},
@@ -100,6 +114,8 @@ void Courier::take_answer(Errands::iterator errand, MemberAnswer answer) {
       name == names::not_active || name == names::no_quorum || name == names::not_authorised;
   if (answer.outcome == MemberAnswer::Outcome::answered && !is_turned_away) {
     route = {clock_.now(), question.address};
+    if (std::ranges::count(errands_, errand->membership, &Errand::membership) == 1)
+      route.heard = route.heard + pause_;
     return finish(errand, std::move(answer));
   }
   // A service that only points to the active one knows least.
@@ -122,7 +138,9 @@ void Courier::finish(Errands::iterator errand, MemberAnswer answer) {
 void Courier::tick(const map::MemberList& list) {
   const io::Duration stall = own_stall();
   ticked_ = clock_.now();
-  for (auto& [membership, route] : routes_) route.heard = std::min(route.heard + stall, ticked_);
+  pause_ = news_interval(list) - news_every_least;
+  for (auto& [membership, route] : routes_)
+    if (route.heard < ticked_) route.heard = std::min(route.heard + stall, ticked_);
   for (Errand& errand : errands_) errand.begun = std::min(errand.begun + stall, ticked_);
   std::set<uint64_t> used;
   for (const auto& [id, row] : list)

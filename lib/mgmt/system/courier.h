@@ -4,7 +4,8 @@
 // A change is sent again only where it is known to have done nothing. A member that has been silent
 // for `silence_max` is unreachable: its open requests end, and new ones fail at once. Only brief
 // requests still go out, and the first answer to one of them ends that state. Time in which this
-// service itself did not run is nobody's silence.
+// service itself did not run is nobody's silence. Nor is the longer pause between the news of a
+// large system, as long as the member has answered all that it was asked.
 // Thread rule: one reactor. Destroying the Courier drops what is open, without an answer.
 #pragma once
 #include <list>
@@ -16,6 +17,11 @@
 #include "platform/io/clock.h"
 
 namespace sp::api {
+
+// The time between two questions for news. It grows with the system, so that the number of
+// questions in a second does not.
+inline constexpr auto news_every_least = std::chrono::seconds(2);
+io::Duration news_interval(const map::MemberList& list);
 
 class Courier {
  public:
@@ -32,12 +38,13 @@ class Courier {
   void tick(const map::MemberList& list);  // several times a second, and when the list changes
   void expect(const map::SystemMember& member);  // its silence begins now
 
+  io::Duration silence_of(const map::SystemMember& member) const;  // may be negative
   bool is_unreachable(const map::SystemMember& member) const;
   std::string trouble_of(const map::SystemMember& member) const;  // why it does not answer
 
  private:
   struct Route {
-    io::Instant heard;
+    io::Instant heard;  // plus `pause_`, until the next request
     std::string address{}, trouble{};
   };
   struct Errand {
@@ -60,6 +67,7 @@ class Courier {
   const io::Clock& clock_;
   MemberLinks* const links_;
   io::Instant ticked_;
+  io::Duration pause_{};              // what the size of the system adds to news_every_least
   std::map<uint64_t, Route> routes_;  // by membership
   Errands errands_;
   Lifetime lifetime_;

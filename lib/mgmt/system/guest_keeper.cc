@@ -182,13 +182,15 @@ void GuestKeeper::tell_homes() {
     std::string list = packed(numbers);
     Home& home = homes_.try_emplace(peer->id, Home{"", now}).first->second;
     if (home.is_asked || (now < home.ask_at && list == home.told)) continue;
+    const bool is_periodic = list == home.told;
     Json json;
     json.begin_object().put("numbers", list);
     if (!numbers.empty()) put_guest_contact(json, map());
     home = {std::move(list), now + (numbers.empty() ? no_guests_every : guest_keys_every), true};
     ask_peer(*core_, peer->id, "guests", json.end_object().take(),
              lifetime_.guard(
-                 [this, id = peer->id](const Result<Value>& answer) { take_keys(id, answer); }));
+                 [this, id = peer->id](const Result<Value>& answer) { take_keys(id, answer); }),
+             is_periodic);
   }
 }
 

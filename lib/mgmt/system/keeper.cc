@@ -11,7 +11,7 @@ namespace sp::api {
 
 namespace {
 
-constexpr auto news_every = std::chrono::seconds(2);
+constexpr auto summary_every = std::chrono::seconds(2);
 constexpr auto system_tick = std::chrono::milliseconds(250);
 
 }  // namespace
@@ -56,7 +56,7 @@ void SystemKeeper::look() {
   const auto others = map::peers_of(list(), self());
   for (const map::SystemMember* const member : others) {
     const Peer& peer = peers_.try_emplace(member->membership, Peer{now}).first->second;
-    if (!peer.is_asked && (now >= peer.ask_at || peer.told != checksum_)) ask(*member);
+    if (!peer.is_asked && is_due(*member, peer)) ask(*member);
   }
   if (!core_->active()) return;
   if (!others.empty() && now >= summary_at_) make_summary();
@@ -81,7 +81,7 @@ void SystemKeeper::make_summary() {
       {.method = "GET", .path = std::string(path_prefix) + "SpStatus", .is_local_root = true},
       lifetime_.guard([this](const Response& response) {
         const io::Instant now = core_->host.clock.now();
-        summary_at_ = now + news_every;
+        summary_at_ = now + summary_every;
         const auto body = parse_json(response.body);
         if (response.status == 200 && body.ok())
           news_[list().at(self()).membership] = {summary_of((*body)["data"], core_->member.map()),
@@ -121,9 +121,20 @@ void SystemKeeper::take_list(ClusterId from, const Value& news, std::function<vo
   propose(map::merged(list(), self(), *theirs), std::move(then));
 }
 
+bool SystemKeeper::is_due(const map::SystemMember& member, const Peer& peer) const {
+  const io::Instant now = core_->host.clock.now();
+  if (now >= peer.ask_at || peer.told != checksum_) return true;
+  if (now - peer.asked < news_every_least) return false;
+  // Only news tells a request that takes long from a member that hangs.
+  if (courier_.silence_of(member) >= news_every_least) return true;
+  const auto theirs = shown_.find(member.id);
+  return core_->active() && (theirs == shown_.end() || theirs->second != checksum_);
+}
+
 void SystemKeeper::ask(const map::SystemMember& member) {
   Peer& peer = peers_.at(member.membership);
-  peer = {core_->host.clock.now() + news_every, true, checksum_};
+  const io::Instant now = core_->host.clock.now();
+  peer = {now + news_interval(list()), true, checksum_, now};
   Json json;
   json.begin_object();
   if (core_->active()) put_list(json, member.id);

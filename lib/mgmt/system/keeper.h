@@ -1,5 +1,6 @@
-// SystemKeeper: exchanges news with the other members of the system, every two seconds and when the
-// member list changes. News is the list, where the checksums differ, and a summary of the health.
+// SystemKeeper: exchanges news with the other members of the system, at each news_interval() and
+// when the member list changes. News is the list, where the checksums differ, and a summary of the
+// health. A member that owes an answer, or has not shown the list, is asked every two seconds.
 //
 // The active service applies map/system_rules.h to what it hears. It shows only lists that are in
 // the map, so what it has shown outlives it. Another service only asks for the summaries. The
@@ -41,6 +42,7 @@ class SystemKeeper {
     io::Instant ask_at;
     bool is_asked = false;
     uint64_t told = 0;  // the checksum that it was last sent
+    io::Instant asked{};
   };
 
   const map::MemberList& list() const { return core_->member.map().system_members; }
@@ -48,6 +50,7 @@ class SystemKeeper {
   void tick();
   void look();
   void make_summary();
+  bool is_due(const map::SystemMember& member, const Peer& peer) const;
   void ask(const map::SystemMember& member);
   void take_answer(const map::MemberLink& link, const MemberAnswer& answer);
   void take_list(ClusterId from, const Value& news, std::function<void()> then);

@@ -9,6 +9,7 @@
 #include "api/errors.h"
 #include "mgmt/http/member_links.h"
 #include "mgmt/http/server.h"
+#include "mgmt/system/courier.h"
 #include "platform/base/units.h"
 
 using namespace sp;
@@ -287,4 +288,14 @@ TEST_CASE("a periodic question connects again after the member has closed, resta
   CHECK(members.ask(true).status == 200);
   CHECK(members.handshakes == 4);
   CHECK(members.keeps_connection({}));
+}
+
+TEST_CASE("the connection to a member outlasts the pause between the news of the largest system") {
+  map::MemberList list;
+  for (ClusterId id = 1; id <= map::system_members_max; ++id) list[id] = {};
+  CHECK(LinkedMembers().keeps_connection(news_interval(list) + std::chrono::milliseconds(500)));
+}
+
+TEST_CASE("periodic questions that begin together share a connection") {
+  CHECK(LinkedMembers().keeps_connection({}, 3));
 }

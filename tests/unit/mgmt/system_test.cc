@@ -141,6 +141,17 @@ struct SettledBench : SystemBench {
     return fmt::format(R"({{"rows":"{}"}})", packed(std::map<uint64_t, uint64_t>()));
   }
 
+  // The name of each error, or an empty text, is counted in `ended`.
+  void begin(const std::string& token, const std::string& line, int count = 1) {
+    for (int i = 0; i < count; ++i)
+      api->handle(request_of(token, line),
+                  [this](const Response& response) { ++ended[error_name_in(response)]; });
+  }
+  bool shows_unreachable() {
+    return to_json(done(first, "GET SpSystem")).find("unreachable") != std::string::npos;
+  }
+
+  std::map<std::string, int> ended;
   std::set<ClusterId> hanging;
   bool holds_calls = false;
   std::map<ClusterId, map::DirectoryShare> shares;
@@ -365,6 +376,45 @@ TEST_CASE("news and the repeated question to a registrar are periodic, and calls
   CHECK(bench.links->periodic["SpSystemNews"] >= 3 * 4);
   CHECK(bench.links->periodic["share"] >= 3 * 4);
   CHECK(bench.links->single == std::map<std::string, int>{{"VolumesList", 1}});
+}
+
+TEST_CASE("a member of the largest system asks few questions at rest, and all are periodic") {
+  SettledBench bench(map::system_members_max);
+  bench.links->periodic = bench.links->single = {};
+  const uint64_t before = bench.links->last;
+  constexpr uint64_t seconds = 65;
+  for (uint64_t i = 0; i < seconds; ++i) {
+    bench.pass(1s);
+    REQUIRE_FALSE(bench.shows_unreachable());
+  }
+  CHECK(bench.links->last - before < 13 * seconds);
+  CHECK(bench.links->periodic["SpSystemNews"] >= 6 * 63);
+  CHECK(bench.links->single.empty());
+}
+
+TEST_CASE("in the largest system, a call may take long, but fails in five seconds of silence") {
+  SettledBench bench(map::system_members_max);
+  bench.holds_calls = true;
+  bench.begin(bench.first, "GET RemoteCommand/b/VolumesList");
+  bench.pass(20s);
+  CHECK(bench.ended.empty());
+  bench.hanging = {id_of_b, id_of_c, 4};
+  bench.begin(bench.first, "GET RemoteCommand/c/VolumesList");
+  bench.pass(2500ms);
+  CHECK(bench.ended.empty());
+  bench.pass(2800ms);
+  CHECK(bench.ended["clusterUnreachable"] == 2);
+
+  // No call has asked for the third one.
+  bench.pass(8s);
+  bench.links->calls.clear();
+  for (const std::string name : {"b", "c", "m4"})
+    CHECK(bench.outcome(bench.first, "GET RemoteCommand/" + name + "/VolumesList") ==
+          "clusterUnreachable");
+  CHECK(bench.links->calls.empty());
+  bench.hanging.clear();
+  bench.pass(100ms);
+  CHECK_FALSE(bench.shows_unreachable());
 }
 
 TEST_CASE("a service that was stopped for a while takes no other member for unreachable") {
