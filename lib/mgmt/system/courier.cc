@@ -67,6 +67,12 @@ io::Duration Courier::silence_of(const map::SystemMember& member) const {
   return route == routes_.end() ? io::Duration::zero() : clock_.now() - route->second.heard;
 }
 
+size_t Courier::open_requests(const map::SystemMember& member) const {
+  return static_cast<size_t>(std::ranges::count_if(errands_, [&](const Errand& errand) {
+    return errand.membership == member.membership && !errand.question.is_brief;
+  }));
+}
+
 bool Courier::is_unreachable(const map::SystemMember& member) const {
   const auto route = routes_.find(member.membership);
   return route != routes_.end() && is_silent(route->second);

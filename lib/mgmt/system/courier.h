@@ -39,6 +39,7 @@ class Courier {
   void expect(const map::SystemMember& member);  // its silence begins now
 
   io::Duration silence_of(const map::SystemMember& member) const;  // may be negative
+  size_t open_requests(const map::SystemMember& member) const;     // but for brief ones
   bool is_unreachable(const map::SystemMember& member) const;
   std::string trouble_of(const map::SystemMember& member) const;  // why it does not answer
 

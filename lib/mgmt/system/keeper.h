@@ -8,6 +8,7 @@
 // points to it.
 #pragma once
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "api/value.h"
@@ -34,6 +35,8 @@ class SystemKeeper {
   Request request_for(const map::SystemMember& to, std::string method, std::string_view call,
                       std::string json) const;
   Courier& courier() { return courier_; }
+  // The requests that hold spare places (passing.h).
+  std::multiset<const Context*>& spare_holders() { return spare_holders_; }
   const map::ShownLists& shown() const { return shown_; }
   const News* news_of(const map::SystemMember& member) const;  // also of this cluster; or null
 
@@ -64,6 +67,7 @@ class SystemKeeper {
   std::map<uint64_t, Peer> peers_;  // by membership
   std::map<uint64_t, News> news_;   // by membership
   map::ShownLists shown_;
+  std::multiset<const Context*> spare_holders_;
   io::Instant summary_at_;
   bool is_recording_ = false;
   Lifetime lifetime_;

@@ -9,6 +9,7 @@
 #include "cluster/map/directory_rules.h"
 #include "mgmt/scope.h"
 #include "mgmt/system/forms.h"
+#include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
 #include "platform/base/planted.h"
@@ -53,7 +54,8 @@ class Search : public std::enable_shared_from_this<Search> {
       : core_(core.shared_from_this()),
         done_(std::move(done)),
         id_(parse_global_id(sought.name)),
-        tenant_(sought.tenant) {
+        tenant_(sought.tenant),
+        avoids_loaded_(sought.avoids_loaded) {
     name_ = id_ ? "~" + global_id(id_->cluster, id_->serial) : sought.name;
   }
 
@@ -76,6 +78,8 @@ class Search : public std::enable_shared_from_this<Search> {
 
   bool is_member(ClusterId id) const { return std::ranges::count(members_, id) != 0; }
 
+  bool avoids(ClusterId id) const { return avoids_loaded_ && is_loaded(*core_, id); }
+
   void read_directory() {
     if (++readings_ > directory_readings_max) {
       outcome_.trouble = Error(Code::transient, "the directory is not up to date: try again");
@@ -83,7 +87,13 @@ class Search : public std::enable_shared_from_this<Search> {
     }
     const map::DirectoryKey key = map::directory_key(name_);
     const std::vector<ClusterId> registrars = map::registrars_of(members_, key);
-    if (registrars.empty()) return core_->after({}, [self = shared_from_this()] { self->end(); });
+    std::vector<ClusterId> avoided = registrars;
+    std::erase_if(avoided, [this](ClusterId id) { return !avoids(id); });
+    const bool is_refused = !avoided.empty() && registrars.size() - avoided.size() <
+                                                    map::read_quorum(registrars.size());
+    if (is_refused) outcome_.trouble = loaded_error(core_->member.map(), avoided.front());
+    if (registrars.empty() || is_refused)
+      return core_->after({}, [self = shared_from_this()] { self->end(); });
     const auto reading =
         std::make_shared<Reading>(Reading{registrars.size(), map::read_quorum(registrars.size())});
     if (SP_PLANTED_BUG(lookup_trusts_one_registrar)) reading->needed = 1;
@@ -141,10 +151,14 @@ class Search : public std::enable_shared_from_this<Search> {
     open_ += members.size();
     for (const ClusterId member : members) {
       asked_.insert(member);
-      ask_peer(*core_, member, "has", text,
-               [self = shared_from_this(), member](const Result<Value>& answer) {
-                 self->take_presence(member, answer);
-               });
+      const auto take = [self = shared_from_this(), member](const Result<Value>& answer) {
+        self->take_presence(member, answer);
+      };
+      if (avoids(member))
+        core_->after({},
+                     [take, error = loaded_error(core_->member.map(), member)] { take(error); });
+      else
+        ask_peer(*core_, member, "has", text, take);
     }
   }
 
@@ -156,9 +170,10 @@ class Search : public std::enable_shared_from_this<Search> {
     if (answer.ok())
       note_presence(member, *answer);
     else
-      outcome_.trouble = answer.error().code() == Code::unreachable
-                             ? answer.error()
-                             : Error(Code::transient, answer.error().message());
+      outcome_.trouble =
+          answer.error().code() == Code::unreachable || answer.error().code() == Code::no_space
+              ? answer.error()
+              : Error(Code::transient, answer.error().message());
     // An id has one owner. A name may have several, and is not given to the quickest.
     if (open_ > 0 && (!id_ || wants_all_owners || outcome_.owners.empty())) return;
     if (!outcome_.owners.empty()) return end();
@@ -195,6 +210,7 @@ class Search : public std::enable_shared_from_this<Search> {
   std::function<void(Outcome)> done_;
   std::optional<map::GlobalId> id_;
   std::string tenant_, name_;
+  bool avoids_loaded_;
   std::vector<ClusterId> members_;
   uint64_t epoch_ = 0;
   size_t open_ = 0;

@@ -15,9 +15,10 @@
 namespace sp::api {
 
 struct Sought {
-  std::string name;        // or "~GLOBALID"
-  std::string tenant{};    // not empty: only what this tenant sees exists
-  bool is_change = false;  // it fails unless the name is known to be in one member only
+  std::string name;            // or "~GLOBALID"
+  std::string tenant{};        // not empty: only what this tenant sees exists
+  bool is_change = false;      // it fails unless the name is known to be in one member only
+  bool avoids_loaded = false;  // it fails with loaded_error() if it needs such a member (passing.h)
 };
 
 // Code::not_found. Code::unreachable: a member that may have it is silent. Code::transient: it has

@@ -4,6 +4,7 @@
 
 #include "api/fields.h"
 #include "mgmt/system/keeper.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -58,6 +59,8 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
     return done(passing_error(
         names::busy,
         fmt::format("{} requests wait for cluster '{}' already: try again", open, member.name)));
+  if (has_spare_place(*context) && is_loaded(core, member.id))
+    return done(passing_error(names::busy, loaded_error(context->map(), member.id).message()));
   ++open;
   const Request& asked = context->request();
   Request request = core.system->request_for(member, asked.method, call, std::move(json));
@@ -73,30 +76,19 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
                });
 }
 
-// False: the request has failed.
-bool take_place(Context& context) {
-  Core& core = context.core();
-  const bool is_tenant = context.caller().is_confined();
-  if (core.passed >= passed_max || (is_tenant && core.passed_of_tenants >= passed_max / 2)) {
-    context.fail(names::busy, fmt::format("{} requests wait for other clusters already: try again",
-                                          core.passed));
-    return false;
-  }
-  if (!context.may_wait()) return false;
-  ++core.passed;
-  core.passed_of_tenants += is_tenant;
-  return true;
+std::shared_ptr<void> begin_passing(Context& context) {
+  auto place = wait_for_members(context);
+  if (place) context.begin_elsewhere();
+  return place;
 }
 
-void leave_place(Core& core, bool is_tenant) {
-  --core.passed;
-  core.passed_of_tenants -= is_tenant;
-}
-
-bool begin_passing(Context& context) {
-  if (!take_place(context)) return false;
-  context.begin_elsewhere();
-  return true;
+// Gives the place back before `done` runs, which may need another one.
+Answered end_of_wait(std::shared_ptr<void> place, Answered done) {
+  return [held = std::make_shared<std::shared_ptr<void>>(std::move(place)),
+          done = std::move(done)](Response response) {
+    held->reset();
+    done(std::move(response));
+  };
 }
 
 struct Gathering {
@@ -107,6 +99,7 @@ struct Gathering {
   };
   std::vector<Part> parts;
   size_t open = 0;
+  std::shared_ptr<void> place;
 
   std::string json(uint64_t generation) const {
     Json json;
@@ -135,20 +128,57 @@ std::string unreachable_text(const map::SystemMember& member, const std::string&
   return fmt::format("cluster '{}' is unreachable ({})", member.name, trouble);
 }
 
+bool has_spare_place(Context& context) {
+  return context.core().system->spare_holders().contains(&context);
+}
+
+bool is_loaded(const Core& core, ClusterId member) {
+  const map::MemberList& list = core.member.map().system_members;
+  const auto found = list.find(member);
+  return found != list.end() && core.system->courier().open_requests(found->second) >= loaded_from;
+}
+
+Error loaded_error(const map::Map& map, ClusterId member) {
+  return {Code::no_space,
+          fmt::format("too many requests wait for cluster '{}' and others: try again",
+                      member_name(map, member))};
+}
+
 void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
                     std::string_view call) {
-  if (!begin_passing(*context)) return;
-  ask_member(context, member, call, context->request().json, [context](Response response) {
-    leave_place(context->core(), context->caller().is_confined());
-    context->end_elsewhere(std::move(response));
-  });
+  auto place = begin_passing(*context);
+  if (!place) return;
+  ask_member(context, member, call, context->request().json,
+             end_of_wait(std::move(place), [context](Response response) {
+               context->end_elsewhere(std::move(response));
+             }));
 }
 
 std::shared_ptr<void> wait_for_members(Context& context) {
-  if (!take_place(context)) return nullptr;
+  Core& core = context.core();
+  auto& spare_holders = core.system->spare_holders();
+  const auto spares = static_cast<uint32_t>(spare_holders.size());
+  const bool is_tenant = context.caller().is_confined();
+  const bool is_spare =
+      core.passed - spares >= passed_max || (is_tenant && core.passed_of_tenants >= passed_max / 2);
+  if (is_spare && is_share_used(context, spares, spare_places_max)) {
+    context.fail(names::busy, fmt::format("{} requests wait for other clusters already: try again",
+                                          core.passed));
+    return nullptr;
+  }
+  if (!context.may_wait()) return nullptr;
+  const bool counts_for_tenants = is_tenant && !is_spare;
+  ++core.passed;
+  core.passed_of_tenants += counts_for_tenants;
+  if (is_spare) spare_holders.insert(&context);
   return {&context,
-          [core = context.core().shared_from_this(),
-           is_tenant = context.caller().is_confined()](void*) { leave_place(*core, is_tenant); }};
+          [kept = core.shared_from_this(), is_spare, counts_for_tenants](const Context* holder) {
+            if (kept->closed) return;
+            --kept->passed;
+            kept->passed_of_tenants -= counts_for_tenants;
+            auto& holders = kept->system->spare_holders();
+            if (is_spare) holders.erase(holders.find(holder));
+          }};
 }
 
 void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call, std::string json,
@@ -178,12 +208,10 @@ void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call
 
 void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view call,
                    std::string json, const Answered& done) {
-  if (!begin_passing(*context)) return;
+  auto place = begin_passing(*context);
+  if (!place) return;
   if (context->request().json.empty()) json.clear();
-  ask_owner(context, owner, call, std::move(json), [context, done](Response response) {
-    leave_place(context->core(), context->caller().is_confined());
-    done(std::move(response));
-  });
+  ask_owner(context, owner, call, std::move(json), end_of_wait(std::move(place), done));
 }
 
 void fail_for_member(Context& context, const Error& error) {
@@ -198,10 +226,11 @@ std::string error_name_in(const Response& response) {
 }
 
 void pass_to_all(const ContextPtr& context, std::string_view call) {
-  if (!begin_passing(*context)) return;
+  const auto all = std::make_shared<Gathering>();
+  all->place = begin_passing(*context);
+  if (!all->place) return;
   const map::MemberList list = context->map().system_members;
   const ClusterId self = context->map().cluster.id;
-  const auto all = std::make_shared<Gathering>();
   all->parts.push_back({self, list.at(self).name});
   for (const map::SystemMember* const peer : map::peers_of(list, self))
     if (peer->state == map::MemberState::active) all->parts.push_back({peer->id, peer->name});
@@ -210,7 +239,7 @@ void pass_to_all(const ContextPtr& context, std::string_view call) {
     return [context, all, index](Response response) {
       all->parts[index].response = std::move(response);
       if (--all->open > 0) return;
-      leave_place(context->core(), context->caller().is_confined());
+      all->place.reset();
       context->end_elsewhere({200, all->json(context->map().index)});
     };
   };

@@ -14,6 +14,14 @@ namespace sp::api {
 // A cloud starts many virtual machines at once, and CloudStack repeats no call. A member that hangs
 // must still leave places for the others.
 constexpr uint32_t passed_per_member_max = 24, passed_max = 32;
+// Members that hang can take all of these places, also with searches for their volumes. Further
+// requests get *spare* places. Such a request fails at once if it needs a *loaded* member: one that
+// owes so many answers. So a member that hangs holds no spare place, or only a few.
+constexpr uint32_t spare_places_max = 8, loaded_from = 3;
+static_assert(loaded_from < spare_places_max / 2);  // the share of tenants
+bool has_spare_place(Context& context);
+bool is_loaded(const Core& core, ClusterId member);
+Error loaded_error(const map::Map& map, ClusterId member);  // Code::no_space
 
 // `call`: the path without its prefixes.
 void pass_to_member(const ContextPtr& context, const map::SystemMember& member,

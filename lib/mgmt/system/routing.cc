@@ -238,8 +238,12 @@ class Route : public std::enable_shared_from_this<Route> {
       place_.reset();
       return found();
     }
-    locate(context_->core(), {subjects_[index], context_->caller().tenant, call_.method == "POST"},
+    locate(context_->core(),
+           {subjects_[index], context_->caller().tenant, call_.method == "POST",
+            has_spare_place(*context_)},
            [route = shared_from_this(), index](const Result<ClusterId>& owner) {
+             if (!owner.ok() && owner.error().code() == Code::no_space)
+               return route->context_->fail(names::busy, owner.error().message());
              if (!owner.ok() && owner.error().code() != Code::not_found)
                return fail_for_member(*route->context_, owner.error());
              if (owner.ok())

@@ -147,6 +147,18 @@ struct SettledBench : SystemBench {
       api->handle(request_of(token, line),
                   [this](const Response& response) { ++ended[error_name_in(response)]; });
   }
+  // A name in the directory, whose registrars all answer.
+  std::string name_in(ClusterId owner) {
+    for (int i = 0;; ++i) {
+      std::string name = fmt::format("v{}-{}", owner, i);
+      const map::DirectoryKey key = map::directory_key(name);
+      if (std::ranges::any_of(map::registrars_of(map::directory_members(member.row), key),
+                              [this](ClusterId id) { return id == self || hanging.contains(id); }))
+        continue;
+      entries[key] = {{key, owner, 1}};
+      return name;
+    }
+  }
   bool shows_unreachable() {
     return to_json(done(first, "GET SpSystem")).find("unreachable") != std::string::npos;
   }
@@ -415,6 +427,41 @@ TEST_CASE("in the largest system, a call may take long, but fails in five second
   bench.hanging.clear();
   bench.pass(100ms);
   CHECK_FALSE(bench.shows_unreachable());
+}
+
+TEST_CASE("members that hang do not take the places of the calls for another member") {
+  for (const bool by_name : {false, true}) {
+    for (const bool of_tenant : {false, true}) {
+      CAPTURE(by_name);
+      CAPTURE(of_tenant);
+      SettledBench bench(8);
+      const std::string token = of_tenant ? bench.tenant("acme") : bench.first;
+      const auto call_for = [&](ClusterId id) {
+        return by_name ? "GET MultiCluster/Volume/" + bench.name_in(id)
+                       : "GET RemoteCommand/" + bench.list().at(id).name + "/VolumesList";
+      };
+      bench.hanging = {4, 5};
+      for (int round = 0; round < 3; ++round) {
+        for (const ClusterId id : bench.hanging) {
+          bench.begin(token, call_for(id), 40);
+          bench.pass(100ms);
+        }
+        CHECK(bench.outcome(token, call_for(id_of_b)) == "ok");
+        CHECK(bench.api->core().passed <= passed_max + loaded_from);
+      }
+      bench.pass(6s);
+      CHECK(bench.ended["tooManyRequests"] + bench.ended["clusterUnreachable"] == 3 * 2 * 40);
+      CHECK(bench.api->core().passed == 0);
+      CHECK(bench.api->core().passed_of_tenants == 0);
+    }
+  }
+}
+
+TEST_CASE("24 calls at once for the volumes of one member succeed") {
+  SettledBench bench(8);
+  bench.begin(bench.first, "POST MultiCluster/VolumeFreeze/" + bench.name_in(id_of_b), 24);
+  bench.pass(1s);
+  CHECK(bench.ended == std::map<std::string, int>{{"", 24}});
 }
 
 TEST_CASE("a service that was stopped for a while takes no other member for unreachable") {
