@@ -86,7 +86,8 @@ std::string Courier::trouble_of(const map::SystemMember& member) const {
 
 void Courier::send(const map::SystemMember& to, Request request, Kind kind, Done done) {
   Route& route = routes_.try_emplace(to.membership, Route{clock_.now()}).first->second;
-  route.heard = std::min(route.heard, clock_.now());
+  // The pause is over. Only a tick ends the request, and that must happen within silence_max.
+  if (route.heard > clock_.now()) route.heard = clock_.now() - tick_gap_max;
   errands_.push_back(
       {to.membership,
        {to.id, to.contact.keys, "", std::move(request), kind == Kind::brief, kind != Kind::single},
@@ -132,7 +133,7 @@ void Courier::take_answer(Errands::iterator errand, MemberAnswer answer) {
       question.request.method == "POST")
     return finish(errand, {answer.outcome, 0, route.trouble});
   if (!errand->untried.empty() && (question.is_brief || !is_silent(route))) return try_next(errand);
-  if (question.is_brief) finish(errand, {.text = route.trouble});
+  if (question.is_brief || is_silent(route)) finish(errand, {.text = route.trouble});
 }
 
 void Courier::finish(Errands::iterator errand, MemberAnswer answer) {

@@ -1,4 +1,6 @@
 // One member of a system, whose links lead to a script.
+#include <fmt/format.h>
+
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/http/member_links.h"
@@ -414,7 +416,9 @@ TEST_CASE("in the largest system, a call may take long, but fails in five second
   bench.begin(bench.first, "GET RemoteCommand/c/VolumesList");
   bench.pass(2500ms);
   CHECK(bench.ended.empty());
-  bench.pass(2800ms);
+  bench.pass(2550ms);
+  CHECK(bench.ended["clusterUnreachable"] >= 1);
+  bench.pass(450ms);  // the other member may have answered just before it hung
   CHECK(bench.ended["clusterUnreachable"] == 2);
 
   // No call has asked for the third one.
