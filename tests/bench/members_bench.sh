@@ -6,6 +6,7 @@
 #   attach  the time to attach a volume of another member, ATTACHES (15) times
 #   speed   a move of MOVED_MIB (256) to another member beside one to another template, in ROUNDS (2) rounds
 #   rest    what MEMBERS (8) members of one node add to a management service at rest, and the time of sp-status
+#           64 members need 4 GB. Each join costs the square of the number of members, so the joins can take half an hour on two cores.
 # The other parts have two members of three nodes. Each part has its own clusters, and takes about half a minute. Without a part, all run.
 # shellcheck disable=SC1091,SC2016,SC2154 # what members.sh sets and evaluates
 set -euo pipefail
@@ -18,6 +19,8 @@ if [ $# -gt 1 ]; then
   for part in "$@"; do "$0" "$part"; done
   exit
 fi
+# Each member takes 100 ports, and the kernel's ports for clients begin at 32768.
+: "${SP_TEST_PORT:=$((20000 + RANDOM % 6000))}"
 . "$(dirname "$0")/../system/members.sh"
 
 row() { echo "| $1 | $2 |"; }
@@ -159,28 +162,43 @@ part_speed() {
   of_rounds "the same, without the time of an empty volume" '(.inside - .inside_empty) / (.across - .across_empty)'
 }
 
-# Of each management service: percent of a core, and MB. Each member sends its news every two seconds.
+# Of each management service: percent of a core, and MB. A large system repeats its questions less often, and is measured for longer.
 management_at_rest() {
-  local pids before seconds=8
+  local pids before seconds=$((members > 8 ? members : 8))
   mapfile -t pids < <(cat "$dir"/*/run/mgmt1.pid)
-  sleep 2
+  sleep $((seconds / 4))
   before=$(cpu_of "${pids[@]}")
   sleep "$seconds"
   jq -n "{cpu: ($(($(cpu_of "${pids[@]}") - before)) / 1e7 / $seconds / $members),
           memory: ($(for pid in "${pids[@]}"; do grep RssAnon "/proc/$pid/status"; done | awk '{ sum += $2 } END { print sum }') * 1024 / 1e6 / $members)}"
 }
 
+# The status of a cluster without a server is critical.
+status_at_first() { at 0 sp-status "$@" || [[ $? = [14] ]]; }
+
+# The members fill the directory again after the last join. That is over when no map changes.
+indexes() { for ((member = 0; member < members; ++member)); do at "$member" sp-status --json | jq .cluster.index || true; done; }
+
 part_rest() {
   local count=${MEMBERS:-8} member
   make_members "$count" --nodes 1 --disks 1 --size 256M --memory
+  # The idle services of 64 members would take most of two cores.
+  for ((member = 0; count > 16 && member < count; ++member)); do
+    cluster "$member" stop all --only block
+    cluster "$member" stop all --only serve
+  done
   management_at_rest >"$dir/rest"
-  for ((member = 1; member < count; ++member)); do wait_for "join_member $member"; done
-  wait_for "at 0 sp-status --json | jq -e '[.system.members[].summary | values] | length == $count'"
+  for ((member = 1; member < count; ++member)); do
+    wait_for "join_member $member"
+    ((member % 8 != 0)) || echo "members_bench.sh: $member members have joined after $SECONDS s" >&2
+  done
+  wait_for "status_at_first --json | jq -e '[.system.members[] | select(.state == \"active\") | .summary | values] | length == $count'"
+  wait_for '[ "$(indexes)" = "$(sleep 2 && indexes)" ]'
   management_at_rest >>"$dir/rest"
   added() { jq -s "(.[1].$1 - .[0].$1) * 100 | round / 100" "$dir/rest"; }
   row "added to a management service at rest by $count members, % of a core" "$(added cpu)"
   row "the same, MB" "$(added memory)"
-  row "sp-status of $count members, ms" "$(for _ in $(seq 15); do ms_of at 0 sp-status; done | spread)"
+  row "sp-status of $count members, ms" "$(for _ in $(seq 15); do ms_of status_at_first; done | spread)"
 }
 
 "part_$1"

@@ -53,6 +53,8 @@ make_members() { # count, options of local-cluster.sh
       cluster "$i" up "${@:2}" >/dev/null &
     fi
     starting+=($!)
+    # Each has only a minute to start.
+    ((i % 8 < 7)) || for pid in "${starting[@]: -8}"; do wait "$pid" || true; done
   done
   # A member that is still starting would outlive the cleanup.
   for pid in "${starting[@]}"; do wait "$pid" || has_failed=yes; done
