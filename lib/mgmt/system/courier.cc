@@ -14,6 +14,7 @@ namespace sp::api {
 namespace {
 
 constexpr auto tick_gap_max = std::chrono::milliseconds(500);
+constexpr auto doubt_max = std::chrono::seconds(2);
 // With 64 members, the connection must still be reusable (api/client_connection.cc).
 constexpr auto news_every_per_member = std::chrono::milliseconds(150);
 
@@ -52,6 +53,12 @@ io::Duration news_interval(const map::MemberList& list) {
 
 void Courier::expect(const map::SystemMember& member) {
   routes_[member.membership].heard = clock_.now();
+}
+
+void Courier::doubt(const map::SystemMember& member) {
+  const auto route = routes_.find(member.membership);
+  if (route == routes_.end()) return;
+  route->second.heard = std::min(route->second.heard, clock_.now() - (silence_max - doubt_max));
 }
 
 io::Duration Courier::own_stall() const {

@@ -37,6 +37,8 @@ class Courier {
   void send(const map::SystemMember& to, Request request, Kind kind, Done done);
   void tick(const map::MemberList& list);  // several times a second, and when the list changes
   void expect(const map::SystemMember& member);  // its silence begins now
+  // It has two seconds left to answer. The caller asks it at once.
+  void doubt(const map::SystemMember& member);
 
   io::Duration silence_of(const map::SystemMember& member) const;  // may be negative
   size_t open_requests(const map::SystemMember& member) const;     // but for brief ones

@@ -12,6 +12,8 @@ namespace sp::api {
 namespace {
 
 constexpr auto summary_every = std::chrono::seconds(2);
+constexpr auto watched_asked_every = std::chrono::seconds(1);
+constexpr auto watched_late_after = std::chrono::milliseconds(1500);
 constexpr auto system_tick = std::chrono::milliseconds(250);
 
 }  // namespace
@@ -54,8 +56,11 @@ void SystemKeeper::look() {
 
   const io::Instant now = core_->host.clock.now();
   const auto others = map::peers_of(list(), self());
+  for (const map::SystemMember* const member : others)
+    peers_.try_emplace(member->membership, Peer{now});
+  if (core_->active() && news_interval(list()) > news_every_least) watch(others);
   for (const map::SystemMember* const member : others) {
-    const Peer& peer = peers_.try_emplace(member->membership, Peer{now}).first->second;
+    const Peer& peer = peers_.at(member->membership);
     if (!peer.is_asked && is_due(*member, peer)) ask(*member);
   }
   if (!core_->active()) return;
@@ -121,9 +126,37 @@ void SystemKeeper::take_list(ClusterId from, const Value& news, std::function<vo
   propose(map::merged(list(), self(), *theirs), std::move(then));
 }
 
+void SystemKeeper::watch(const std::vector<const map::SystemMember*>& others) {
+  const map::SystemMember* watched = nullptr;
+  for (const map::SystemMember* const member : others) {
+    if (member->state != map::MemberState::active || courier_.is_unreachable(*member)) continue;
+    // The differences wrap around, so the first member follows the last.
+    if (watched == nullptr || member->id - self() < watched->id - self()) watched = member;
+  }
+  if (watched == nullptr) return;
+  Peer& peer = peers_.at(watched->membership);
+  peer.ask_at = std::min(peer.ask_at, peer.asked + watched_asked_every);
+  const ClusterId late = courier_.silence_of(*watched) >= watched_late_after ? watched->id : 0;
+  if (std::exchange(reported_, late) == late || late == 0) return;
+  doubt(late);
+  for (const map::SystemMember* const member : others) {
+    if (member != watched) peers_.at(member->membership).late = late;
+  }
+}
+
+void SystemKeeper::doubt(ClusterId late) {
+  const auto member = list().find(late);
+  if (member == list().end()) return;
+  const auto peer = peers_.find(member->second.membership);
+  if (peer == peers_.end()) return;
+  courier_.doubt(member->second);
+  peer->second.ask_at = core_->host.clock.now();
+  soon_.arm(io::Duration::zero(), [this] { look(); });
+}
+
 bool SystemKeeper::is_due(const map::SystemMember& member, const Peer& peer) const {
   const io::Instant now = core_->host.clock.now();
-  if (now >= peer.ask_at || peer.told != checksum_) return true;
+  if (now >= peer.ask_at || peer.told != checksum_ || peer.late != 0) return true;
   if (now - peer.asked < news_every_least) return false;
   // Only news tells a request that takes long from a member that hangs.
   if (courier_.silence_of(member) >= news_every_least) return true;
@@ -134,9 +167,10 @@ bool SystemKeeper::is_due(const map::SystemMember& member, const Peer& peer) con
 void SystemKeeper::ask(const map::SystemMember& member) {
   Peer& peer = peers_.at(member.membership);
   const io::Instant now = core_->host.clock.now();
-  peer = {now + news_interval(list()), true, checksum_, now};
   Json json;
   json.begin_object();
+  if (peer.late != 0) json.put("late", hex_text(peer.late));
+  peer = {now + news_interval(list()), true, checksum_, now};
   if (core_->active()) put_list(json, member.id);
   const map::MemberLink link{member.id, member.membership, list().at(self()).membership};
   courier_.send(member, request_for(member, "POST", news_call, json.end_object().take()),
@@ -178,6 +212,7 @@ void SystemKeeper::answer_news(const ContextPtr& context) {
     peer->second.ask_at = core_->host.clock.now();
     soon_.arm(io::Duration::zero(), [this] { look(); });
   }
+  if (const auto late = read_hex(context->json()["late"])) doubt(*late);
   const map::MemberLink link{claim.cluster, claim.membership, claim.own_membership};
   take_list(link.from, context->json(), [this, context, link] {
     const Admission admission = judge_member(list(), self(), *context->request().member, true);

@@ -2,6 +2,10 @@
 // when the member list changes. News is the list, where the checksums differ, and a summary of the
 // health. A member that owes an answer, or has not shown the list, is asked every two seconds.
 //
+// In a large system that interval is too long to notice a failure. So each active service *watches*
+// the next reachable member of the list, and tells the others when that one is late with an answer.
+// They then ask it themselves. A report alone makes no member unreachable.
+//
 // The active service applies map/system_rules.h to what it hears. It shows only lists that are in
 // the map, so what it has shown outlives it. Another service only asks for the summaries. The
 // keeper does nothing in an Api without MemberLinks. Thread rule: the reactor's. Core::system
@@ -46,6 +50,7 @@ class SystemKeeper {
     bool is_asked = false;
     uint64_t told = 0;  // the checksum that it was last sent
     io::Instant asked{};
+    ClusterId late = 0;  // the member that the next question reports to it
   };
 
   const map::MemberList& list() const { return core_->member.map().system_members; }
@@ -53,6 +58,8 @@ class SystemKeeper {
   void tick();
   void look();
   void make_summary();
+  void watch(const std::vector<const map::SystemMember*>& others);
+  void doubt(ClusterId late);
   bool is_due(const map::SystemMember& member, const Peer& peer) const;
   void ask(const map::SystemMember& member);
   void take_answer(const map::MemberLink& link, const MemberAnswer& answer);
@@ -69,6 +76,7 @@ class SystemKeeper {
   map::ShownLists shown_;
   std::multiset<const Context*> spare_holders_;
   io::Instant summary_at_;
+  ClusterId reported_ = 0;  // the watched member, once the others are told that it is late
   bool is_recording_ = false;
   Lifetime lifetime_;
 };

@@ -111,7 +111,8 @@ struct SystemBench : TokenBench {
 struct SettledBench : SystemBench {
   explicit SettledBench(uint64_t members) {
     map::MemberList next = list();
-    for (uint64_t i = 4; i <= members; ++i) {
+    for (uint64_t i = 4; next.size() < members; ++i) {
+      if (i == self) continue;
       next[i] = {i, fmt::format("m{}", i), i, map::MemberState::active, i, i};
       next[i].contact = {1, fmt::format("10.0.{}.1:81", i), ""};
     }
@@ -401,7 +402,7 @@ TEST_CASE("a member of the largest system asks few questions at rest, and all ar
     bench.pass(1s);
     REQUIRE_FALSE(bench.shows_unreachable());
   }
-  CHECK(bench.links->last - before < 13 * seconds);
+  CHECK(bench.links->last - before < 14 * seconds);
   CHECK(bench.links->periodic["SpSystemNews"] >= 6 * 63);
   CHECK(bench.links->single.empty());
 }
@@ -431,6 +432,42 @@ TEST_CASE("in the largest system, a call may take long, but fails in five second
   bench.hanging.clear();
   bench.pass(100ms);
   CHECK_FALSE(bench.shows_unreachable());
+}
+
+TEST_CASE("in the largest system, a member tells the others once that the next one is late") {
+  SettledBench bench(map::system_members_max);
+  const auto after = bench.list().upper_bound(bench.self);
+  const ClusterId next = (after != bench.list().end() ? after : bench.list().begin())->first;
+  std::multiset<ClusterId> told;
+  bench.links->script = [&, script = bench.links->script](const MemberQuestion& question) {
+    if (question.is_brief && read_hex((*parse_json(question.request.json))["late"]) == next)
+      told.insert(question.cluster);
+    return script(question);
+  };
+  bench.pass(12s);
+  CHECK(told.empty());
+  bench.hanging = {next};
+  bench.pass(2900ms);
+  CHECK_FALSE(bench.shows_unreachable());
+  bench.pass(2100ms);
+  CHECK(bench.shows_unreachable());
+  bench.pass(12s);
+  CHECK(told.size() == map::system_members_max - 2);
+  CHECK_FALSE(told.contains(next));
+}
+
+TEST_CASE("a member that is reported late is unreachable only if it does not answer") {
+  SettledBench bench(map::system_members_max);
+  constexpr ClusterId reported = 30;
+  SUBCASE("it answers") {}
+  SUBCASE("it hangs") { bench.hanging = {reported}; }
+  bench.api->handle(
+      bench.from_b("", "POST SpSystemNews", fmt::format(R"({{"late":"{}"}})", hex_text(reported))),
+      [](const Response& response) { CHECK(response.status == 200); });
+  bench.pass(1900ms);
+  CHECK_FALSE(bench.shows_unreachable());
+  bench.pass(200ms);
+  CHECK(bench.shows_unreachable() == !bench.hanging.empty());
 }
 
 TEST_CASE("members that hang do not take the places of the calls for another member") {
