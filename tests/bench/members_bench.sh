@@ -6,7 +6,7 @@
 #   attach  the time to attach a volume of another member, ATTACHES (15) times
 #   speed   a move of MOVED_MIB (256) to another member beside one to another template, in ROUNDS (2) rounds
 #   rest    what MEMBERS (8) members of one node add to a management service at rest, and the time of sp-status
-#           64 members need 4 GB. Each join costs the square of the number of members, so the joins can take half an hour on two cores.
+#           64 members need 4 GB. Each join costs the square of the number of members, and two cores are enough for about 20.
 # The other parts have two members of three nodes. Each part has its own clusters, and takes about half a minute. Without a part, all run.
 # shellcheck disable=SC1091,SC2016,SC2154 # what members.sh sets and evaluates
 set -euo pipefail
