@@ -12,6 +12,10 @@ namespace sp::api {
 
 namespace {
 
+// On a busy machine, requests overlap. If only one of their connections were kept, the handshakes
+// would make the machine busier still.
+constexpr size_t idle_connections_max = 3;
+
 bool has_any_key(const wire::TrustList& trust) {
   return std::ranges::any_of(trust.nodes, [](const auto& row) { return !row.second.keys.empty(); });
 }
@@ -40,14 +44,26 @@ std::string HttpAnswer::failure() const {
 std::shared_ptr<ClientConnection> Transport::take_idle(const io::Address& address,
                                                        const HttpQuestion& question) {
   const std::lock_guard lock(mutex_);
-  auto connection = std::exchange(idle_[address.text()], nullptr);
-  return connection && connection->is_reusable(question) ? connection : nullptr;
+  auto& idle = idle_[address.text()];
+  const HttpQuestion periodic{.is_periodic = true};
+  std::erase_if(idle, [&](const auto& connection) { return !connection->is_reusable(periodic); });
+  if (idle.empty() || !idle.back()->is_reusable(question)) return nullptr;
+  auto connection = std::move(idle.back());
+  idle.pop_back();
+  return connection;
 }
 
 void Transport::keep_idle(const io::Address& address,
                           std::shared_ptr<ClientConnection> connection) {
   const std::lock_guard lock(mutex_);
-  idle_[address.text()] = std::move(connection);
+  auto& idle = idle_[address.text()];
+  if (idle.size() == idle_connections_max) idle.erase(idle.begin());
+  idle.push_back(std::move(connection));
+}
+
+void Transport::drop_idle(const io::Address& address) {
+  const std::lock_guard lock(mutex_);
+  idle_.erase(address.text());
 }
 
 void HttpCall::stop() {
@@ -121,6 +137,8 @@ HttpAnswer HttpCall::ask_by_tls() {
   const bool is_refused = question_.is_periodic && answer.status != 200;
   if (use(nullptr) && !is_refused && connection->is_reusable(question_))
     transport_->keep_idle(address_, connection);
+  // What has broken one connection has probably broken the others too.
+  if (!answer.ok()) transport_->drop_idle(address_);
   return answer;
 }
 

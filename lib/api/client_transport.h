@@ -79,13 +79,15 @@ class Transport {
   std::shared_ptr<ClientConnection> take_idle(const io::Address& address,
                                               const HttpQuestion& question);
   void keep_idle(const io::Address& address, std::shared_ptr<ClientConnection> connection);
+  void drop_idle(const io::Address& address);
 
   const std::shared_ptr<Keyring> keyring_;
   const std::shared_ptr<const wire::TrustList> foreign_;
   const Purpose peers_;
   const Clear clear_;
   std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<ClientConnection>> idle_;  // by address
+  // By address, with the most recent at the end.
+  std::map<std::string, std::vector<std::shared_ptr<ClientConnection>>> idle_;
 };
 
 class HttpCall {

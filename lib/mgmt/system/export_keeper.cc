@@ -187,6 +187,7 @@ void ExportKeeper::ask_owners() {
   for (auto& [owner, asked] : by_owner) {
     Round& round = rounds_.try_emplace(owner, Round{now}).first->second;
     if (round.is_asked || (now < round.ask_at && !round.is_outdated)) continue;
+    const bool is_periodic = !round.is_outdated && std::ranges::none_of(asked, waits_for_owner);
     round = {now, true, false};
     // Only so many are asked or searched for at a time, and each must get its turn.
     const auto first = static_cast<ptrdiff_t>(core_->host.random.below(asked.size()));
@@ -204,7 +205,7 @@ void ExportKeeper::ask_owners() {
       }
       round_over(at, 2 * export_tick);
     };
-    ask_peer(*core_, owner, "exports", json, lifetime_.guard(answered));
+    ask_peer(*core_, owner, "exports", json, lifetime_.guard(answered), is_periodic);
   }
 }
 
@@ -285,7 +286,7 @@ void ExportKeeper::ask_exporters() {
       if (!ended.items.empty()) core_->member.command(ended, [](const Result<uint64_t>&) {});
     };
     ask_peer(*core_, exporter, "marks", fmt::format(R"({{"keys":"{}"}})", packed(keys)),
-             lifetime_.guard(answered));
+             lifetime_.guard(answered), true);
   }
 }
 

@@ -16,7 +16,7 @@ struct MemberQuestion {
   std::string address;  // "IP:PORT"
   Request request;      // with `member`, and without a token
   bool is_brief = false;  // it is given up after two seconds of silence
-  // It is asked again soon if it is lost, and no caller waits for it. So it may use a connection
+  // It is asked again if it is lost, and no caller waits for it. So it may use a connection
   // that has been idle for seconds, which saves a handshake.
   bool is_periodic = false;
 };

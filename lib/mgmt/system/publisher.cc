@@ -267,7 +267,8 @@ void Publisher::take_share(ClusterId id, const Value& answer) {
   if (share.checksum != registrar.checksum && listed == nullptr) {
     if (apply_shift(id, share)) return;
     // Only the answer to the periodic question has "shared". So no answer starts a loop.
-    if (!answer["shared"].is_null()) ask(id, R"({"list":true})", &Publisher::take_share);
+    if (!answer["shared"].is_null())
+      ask(id, R"({"list":true})", &Publisher::take_share, waits_.empty());
     return;
   }
   registrar.revision = share.revision;
@@ -338,7 +339,8 @@ void Publisher::send_batch(ClusterId id, Registrar& registrar) {
   }
   registrar.is_filled = registrar.is_filled || registrar.dirty.empty();
   if (registrar.is_filled) change.epoch = epoch_;
-  ask(id, change_request(change), &Publisher::batch_sent);
+  // After a change of members, each member sends a batch to each other, and no caller waits.
+  ask(id, change_request(change), &Publisher::batch_sent, waits_.empty());
 }
 
 void Publisher::batch_sent(ClusterId id, const Value& /*share*/) {

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <barrier>
 #include <condition_variable>
 #include <deque>
 #include <thread>
@@ -93,6 +94,7 @@ class LinkedMembers {
     HttpOptions options;
     options.tls.keyring = keyring_of(1, 1);
     const auto handle = [this](Request /*request*/, Callback<void(Response)> done) {
+      if (meeting) meeting->arrive_and_wait();
       done(Response{status, "{}"});
     };
     auto started = HttpServer::start(
@@ -133,6 +135,7 @@ class LinkedMembers {
   }
 
   std::atomic<int> handshakes = 0, status = 200;
+  std::optional<std::barrier<>> meeting;  // the service answers when so many questions are open
 
  private:
   io::Address address_{"127.0.0.1", 0};
@@ -298,4 +301,11 @@ TEST_CASE("the connection to a member outlasts the pause between the news of the
 
 TEST_CASE("periodic questions that begin together share a connection") {
   CHECK(LinkedMembers().keeps_connection({}, 3));
+}
+
+TEST_CASE("periodic questions that overlap keep a connection each") {
+  LinkedMembers members;
+  members.meeting.emplace(3);
+  for (int round = 0; round < 3; ++round) REQUIRE(members.ask(true, 3).status == 200);
+  CHECK(members.handshakes == 3);
 }

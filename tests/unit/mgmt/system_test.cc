@@ -393,6 +393,15 @@ TEST_CASE("news and the repeated question to a registrar are periodic, and calls
   CHECK(bench.links->single == std::map<std::string, int>{{"VolumesList", 1}});
 }
 
+TEST_CASE("a change of members needs no new connection to the members that stay") {
+  SettledBench bench(8);
+  bench.links->periodic = bench.links->single = {};
+  bench.change(map::marked(bench.list(), bench.self, id_of_c, true));
+  bench.pass(3s);
+  REQUIRE(bench.shares[id_of_b].revision == 2);
+  CHECK(bench.links->single.empty());
+}
+
 TEST_CASE("a member of the largest system asks few questions at rest, and all are periodic") {
   SettledBench bench(map::system_members_max);
   bench.links->periodic = bench.links->single = {};
