@@ -14,7 +14,8 @@ namespace sp::api {
 namespace {
 
 constexpr auto tick_gap_max = std::chrono::milliseconds(500);
-constexpr auto doubt_max = std::chrono::seconds(2);
+// Enough to try three dead addresses before that of a successor (http/member_links.cc).
+constexpr auto doubt_max = std::chrono::seconds(4);
 // With 64 members, the connection must still be reusable (api/client_connection.cc).
 constexpr auto news_every_per_member = std::chrono::milliseconds(150);
 

@@ -37,7 +37,7 @@ class Courier {
   void send(const map::SystemMember& to, Request request, Kind kind, Done done);
   void tick(const map::MemberList& list);  // several times a second, and when the list changes
   void expect(const map::SystemMember& member);  // its silence begins now
-  // It has two seconds left to answer. The caller asks it at once.
+  // It has four seconds left to answer. The caller asks it at once.
   void doubt(const map::SystemMember& member);
 
   io::Duration silence_of(const map::SystemMember& member) const;  // may be negative

@@ -465,6 +465,21 @@ TEST_CASE("in the largest system, a member tells the others once that the next o
   CHECK_FALSE(told.contains(next));
 }
 
+TEST_CASE(
+    "in the largest system, a silent member that nobody reports is unreachable in 13 seconds") {
+  SettledBench bench(map::system_members_max);
+  constexpr ClusterId silent = 30;
+  bench.links->script = [&, script = bench.links->script](const MemberQuestion& question) {
+    auto answer = script(question);
+    if (question.is_brief && question.cluster == silent) bench.hanging = {silent};
+    return answer;
+  };
+  while (bench.hanging.empty()) bench.pass(10ms);
+  REQUIRE_FALSE(bench.shows_unreachable());
+  bench.pass(13s);
+  CHECK(bench.shows_unreachable());
+}
+
 TEST_CASE("a member that is reported late is unreachable only if it does not answer") {
   SettledBench bench(map::system_members_max);
   constexpr ClusterId reported = 30;
@@ -473,10 +488,33 @@ TEST_CASE("a member that is reported late is unreachable only if it does not ans
   bench.api->handle(
       bench.from_b("", "POST SpSystemNews", fmt::format(R"({{"late":"{}"}})", hex_text(reported))),
       [](const Response& response) { CHECK(response.status == 200); });
-  bench.pass(1900ms);
+  bench.pass(3900ms);
   CHECK_FALSE(bench.shows_unreachable());
   bench.pass(200ms);
   CHECK(bench.shows_unreachable() == !bench.hanging.empty());
+}
+
+TEST_CASE("a member that is reported late has the time to answer from its fourth address") {
+  SettledBench bench(map::system_members_max);
+  constexpr ClusterId reported = 30;
+  map::MemberList next = bench.list();
+  next.at(reported).contact = {2, "10.0.30.1:81 10.1.30.1:81 10.2.30.1:81 10.0.30.2:81", ""};
+  bench.change(next);
+  bench.pass(3s);
+  std::map<std::string, io::Instant> first_tried;  // by path and address
+  bench.links->script = [&, script = bench.links->script](
+                            const MemberQuestion& question) -> std::optional<MemberAnswer> {
+    if (!question.address.ends_with(".30.1:81")) return script(question);
+    const io::Instant now = bench.world.now();
+    const auto tried = first_tried.try_emplace(question.request.path + question.address, now).first;
+    if (now - tried->second < 1200ms) return std::nullopt;
+    return MemberAnswer{.text = "does not answer"};
+  };
+  bench.api->handle(
+      bench.from_b("", "POST SpSystemNews", fmt::format(R"({{"late":"{}"}})", hex_text(reported))),
+      [](const Response& response) { CHECK(response.status == 200); });
+  CHECK(bench.outcome(bench.first, "GET RemoteCommand/m30/VolumesList") == "ok");
+  CHECK(first_tried.size() >= 6);
 }
 
 TEST_CASE("members that hang do not take the places of the calls for another member") {
