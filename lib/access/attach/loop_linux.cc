@@ -51,15 +51,6 @@ std::vector<std::string> mounts_of(const std::string& numbers) {
   return found;
 }
 
-// "MAJOR:MINOR", or empty if it is no block device. It does not ask a file server, which may hang.
-std::string block_numbers_of(const std::string& path) {
-  struct statx info {};
-  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0 ||
-      !S_ISBLK(info.stx_mode))
-    return "";
-  return std::to_string(info.stx_rdev_major) + ":" + std::to_string(info.stx_rdev_minor);
-}
-
 // By the numbers of the devices, because a container has other paths for them.
 std::vector<std::string> processes_of(const std::vector<std::string>& devices) {
   std::vector<std::string> found;
@@ -74,23 +65,6 @@ std::vector<std::string> processes_of(const std::vector<std::string>& devices) {
       break;
     }
     if (found.size() >= users_named_max) break;
-  }
-  return found;
-}
-
-// The kernel does not list a loop device as a holder. Only paths in /dev are looked up, because any
-// other may lead into a FUSE mount that nobody serves. LOOP_GET_STATUS64 would wait for it too.
-std::vector<std::string> loops_on(const std::vector<std::string>& devices) {
-  std::vector<std::string> found;
-  const auto bound = bound_device_paths();  // Kubernetes sets its loop devices up on such mounts
-  for (const std::string& name : os::list_folder("/sys/block")) {
-    if (!name.starts_with("loop")) continue;
-    const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
-    if (!backing.ok()) continue;
-    const std::string& path = bound.contains(*backing) ? bound.at(*backing) : *backing;
-    if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/") &&
-        std::ranges::count(devices, block_numbers_of(path)) != 0)
-      found.push_back("held by " + name);
   }
   return found;
 }
@@ -111,7 +85,7 @@ std::vector<std::string> users_of(const std::string& node) {
     for (const std::string& holder : os::list_folder(folder + "/holders"))
       users.push_back("held by " + holder);
   }
-  for (std::string& loop : loops_on(devices)) users.push_back(std::move(loop));
+  for (const std::string& loop : loops_on(devices)) users.push_back("held by " + loop);
   for (std::string& process : processes_of(devices)) users.push_back(std::move(process));
   return users;
 }

@@ -1,14 +1,18 @@
 #include "access/attach/mounts_linux.h"
 
 #include <fcntl.h>
+#include <linux/loop.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <fstream>
+#include <map>
 #include <set>
 #include <sstream>
-#include <vector>
 
 #include "platform/os/os_linux.h"
 
@@ -41,11 +45,64 @@ std::string unescaped(const std::string& text) {
   return out;
 }
 
+// For each mount point of a part of the file system /dev: the path of that part, such as /dev/nbd0.
+std::map<std::string, std::string> bound_device_paths() {
+  std::map<std::string, std::string> paths;
+  std::ifstream mounts("/proc/self/mountinfo");
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.find(" - devtmpfs ") == std::string::npos) continue;
+    std::istringstream fields(line);
+    std::string id, parent, device, root, where;
+    fields >> id >> parent >> device >> root >> where;
+    paths[unescaped(where)] = "/dev" + unescaped(root);
+  }
+  return paths;
+}
+
+// A loop device that is still open goes with its last user.
+Status take_loop_down(const std::string& name) {
+  SP_TRY(const os::Fd loop, os::open_fd("/dev/" + name, O_RDONLY));
+  ::fsync(loop.number());
+  if (::ioctl(loop.number(), LOOP_CLR_FD) != 0 && errno != ENXIO)
+    return os::system_error("take down /dev/" + name, errno);
+  return ok_status();
+}
+
 }  // namespace
+
+std::string block_numbers_of(const std::string& path) {
+  struct statx info {};
+  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0 ||
+      !S_ISBLK(info.stx_mode))
+    return "";
+  return std::to_string(info.stx_rdev_major) + ":" + std::to_string(info.stx_rdev_minor);
+}
+
+// The kernel does not list a loop device as a holder. Only paths in /dev are looked up, because any
+// other may lead into a FUSE mount that nobody serves. LOOP_GET_STATUS64 would wait for it too.
+std::vector<std::string> loops_on(const std::vector<std::string>& devices) {
+  std::vector<std::string> found;
+  const auto bound = bound_device_paths();  // Kubernetes sets its loop devices up on such mounts
+  for (const std::string& name : os::list_folder("/sys/block")) {
+    if (!name.starts_with("loop")) continue;
+    const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
+    if (!backing.ok()) continue;
+    const std::string& path = bound.contains(*backing) ? bound.at(*backing) : *backing;
+    if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/") &&
+        std::ranges::count(devices, block_numbers_of(path)) != 0)
+      found.push_back(name);
+  }
+  return found;
+}
 
 Status unmount_from(const std::string& node) {
   std::set<std::string> numbers;
   add_numbers("/sys/class/block/" + node.substr(node.rfind('/') + 1), numbers);
+  const auto loops = [&numbers] { return loops_on({numbers.begin(), numbers.end()}); };
+  for (size_t known = 0; known != numbers.size();) {
+    known = numbers.size();
+    for (const std::string& loop : loops()) add_numbers("/sys/class/block/" + loop, numbers);
+  }
   std::vector<std::string> points;
   std::ifstream mounts("/proc/self/mountinfo");
   for (std::string line; std::getline(mounts, line);) {
@@ -61,20 +118,10 @@ Status unmount_from(const std::string& node) {
     if (const auto folder = os::open_fd(*point, O_RDONLY | O_DIRECTORY); folder.ok())
       ::syncfs(folder->number());
   }
-  return status;
-}
-
-std::map<std::string, std::string> bound_device_paths() {
-  std::map<std::string, std::string> paths;
-  std::ifstream mounts("/proc/self/mountinfo");
-  for (std::string line; std::getline(mounts, line);) {
-    if (line.find(" - devtmpfs ") == std::string::npos) continue;
-    std::istringstream fields(line);
-    std::string id, parent, device, root, where;
-    fields >> id >> parent >> device >> root >> where;
-    paths[unescaped(where)] = "/dev" + unescaped(root);
+  for (const std::string& loop : loops()) {
+    if (Status removed = take_loop_down(loop); !removed.ok()) status = std::move(removed);
   }
-  return paths;
+  return status;
 }
 
 }  // namespace sp::attach

@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 #include <sys/mount.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -7,6 +8,7 @@
 #include <fstream>
 
 #include "access/attach/loop_linux.h"
+#include "access/attach/mounts_linux.h"
 
 using namespace sp;
 using namespace sp::attach;
@@ -77,4 +79,26 @@ TEST_CASE("a device with a loop device on top of it is in use") {
   REQUIRE_FALSE(top.empty());
   CHECK(is_held_by_loop(node, top));
   CHECK_FALSE(is_held_by_loop(other, top));
+}
+
+TEST_CASE("at shutdown, a loop device on top of a device is unmounted and taken down") {
+  LoopStage stage;
+  const std::string node = stage.loop_on(stage.file("one"));
+  const std::string other = stage.loop_on(stage.file("other"));
+  if (node.empty() || other.empty()) {
+    MESSAGE("needs loop devices: not run");
+    return;
+  }
+  const std::string bystander = stage.loop_on(other), top = stage.loop_on(node);
+  const std::string point = stage.points.emplace_back(stage.folder + "/mounted");
+  std::filesystem::create_directory(point);
+  REQUIRE(std::system(("mkfs.ext2 -q " + top + " && mount " + top + " " + point).c_str()) == 0);
+
+  CHECK(unmount_from(node).ok());
+  CHECK(std::filesystem::is_empty(point));
+  // udev may still have it open.
+  for (int looks = 0; looks < 600 && is_held_by_loop(node, top); ++looks) ::usleep(100'000);
+  REQUIRE_FALSE(is_held_by_loop(node, top));
+  stage.loops.pop_back();
+  CHECK(is_held_by_loop(other, bystander));
 }
