@@ -47,8 +47,14 @@ only_nbd() {
   [ "$fresh" != "$fenced" ] && [ "/dev/nbd$(cat "$work"/run/nbd-device.*)" = "$fresh" ] || fail "nbd: the new device is not recorded"
   kill -9 $daemon; wait $daemon 2>/dev/null || true
   GENERATION=2 start; [ "$node" = "$fresh" ] || fail "nbd: a fenced device was taken over"
+  # Nor if the predecessor has noted the new attachment, and has died before it made the device.
+  cp -a "$work/run/generations" "$work/noted"; detach; cp -a "$work/noted/." "$work/run/generations"
+  GENERATION=2 timeout 20 "$tool" serve "$work/image" 64M nbd "$work/run" >"$work/out.log" 2>"$work/err.log" 9<&- || true
+  grep -q "there is no NBD device" "$work/err.log" || fail "nbd: a fenced device was tried in the place of a missing one"
+  GENERATION=3 start
   ! timeout 60 dd if=/dev/zero bs=4k count=1 conv=fsync status=none >&9 2>/dev/null || fail "nbd: a fenced device writes"
   exec 9<&-
+  wait_for '[ ! -s "/sys/block/${fenced#/dev/}/backend" ]'
   detach
   ! compgen -G "$work/run/nbd-device.*" || fail "nbd: the record of a removed device is left"
 }

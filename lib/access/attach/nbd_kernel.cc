@@ -60,6 +60,19 @@ void record_number(const std::string& file, uint32_t number) {
   if (!os::write_small_file(file, std::to_string(number)).ok()) ::unlink(file.c_str());
 }
 
+// A later device with the same number has another process.
+std::string fence_mark_of(uint32_t number) {
+  const auto pid = os::read_small_file("/sys/block/nbd" + std::to_string(number) + "/pid");
+  return "fenced:" + std::to_string(number) + ":" + (pid.ok() ? *pid : "") + ";";
+}
+
+// While no device is in service, the file names those that were taken down and are still open.
+void record_fenced(const std::string& file, uint64_t key) {
+  std::string marks;
+  for (const uint32_t number : numbers_of(key)) marks += fence_mark_of(number);
+  if (marks.empty() || !os::write_small_file(file, marks).ok()) ::unlink(file.c_str());
+}
+
 // What cannot be connected again is taken down: nobody would ever serve it.
 Result<uint32_t> reconnect_left_behind(uint64_t key, const std::string& file,
                                        const nbd_netlink::Device& described, const os::Fd& socket) {
@@ -72,6 +85,7 @@ Result<uint32_t> reconnect_left_behind(uint64_t key, const std::string& file,
   const bool is_known = recorded.ok() && std::ranges::any_of(numbers, is_recorded);
   for (const uint32_t number : numbers) {
     if (is_known && !is_recorded(number)) continue;
+    if (recorded.ok() && recorded->find(fence_mark_of(number)) != std::string::npos) continue;
     status = nbd_netlink::reconnect(number, described, socket);
     if (status.ok()) return number;
   }
@@ -175,6 +189,7 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
         if (anew) {
           // One that could not be taken over still holds writes, and a later start would revive it.
           for (const uint32_t old : numbers_of(key)) (void)nbd_netlink::disconnect(old);
+          record_fenced(file, key);
           SP_TRY(*number, nbd_netlink::connect(described, socket));
         } else {
           SP_TRY(*number, reconnect_left_behind(key, file, described, socket));
@@ -280,7 +295,7 @@ void NbdKernel::destroy(uint64_t id, bool force, Done done) {
           if (!force) SP_CHECK(check_unused(node_of(number)));
           SP_CHECK(force ? nbd_netlink::disconnect(number) : disconnect_and_wait(key, number));
         }
-        ::unlink(file.c_str());
+        record_fenced(file, key);
         return ok_status();
       },
       [this, id, key, kept](Status status) {
