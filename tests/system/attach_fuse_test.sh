@@ -54,6 +54,10 @@ kill -TERM $daemon; wait_for 'grep -q "^detached.*in use: mounted on $work/mnt" 
 umount "$work/mnt"; wipefs -qaf "$node"
 [ "$(cat "/sys/block/${node#/dev/}/loop/dio")" = 1 ]
 [ "$(readlink "$work/run/by-name/vol")" = "$node" ] && [ "$(readlink "$work/run/by-id/7")" = "$node" ] || fail "a link does not lead to the device"
+# A resize during a take-over does not end the device.
+exec 9<"$node"; kill -QUIT $daemon; wait $daemon; GROWS=1 start 256M 9<&-
+[ "$(dd bs=4k count=1 iflag=direct status=none <&9 | wc -c)" -eq 4096 ] || fail "a device that grew during its take-over cannot be read"
+exec 9<&-
 kill -USR1 $daemon; wait_for 'grep -q "^resized ok" "$work/out.log"'
 [ "$(blockdev --getsize64 "$node")" = $((512 << 20)) ]
 

@@ -4,6 +4,7 @@
 //   attach_tool serve FILE SIZE WAY FOLDER [VISIBLE_SIZE [SECTOR_SIZE]]
 //       links FOLDER/by-name/vol and FOLDER/by-id/7; says "ready PATH NODE" on stdout
 //       With GENERATION=N it takes over only a device that was served with the same N.
+//       With GROWS=1 the visible size grows towards SIZE until the device is ready.
 //   attach_tool nbd FILE SIZE SOCKET   serves the export "vol" at a unix socket
 //   attach_tool probe                  which ways work here
 //   attach_tool --holder FD            see fd_store_linux.h
@@ -133,7 +134,14 @@ int serve(const char* file, uint64_t size, std::string_view way_text, const std:
   attach::AttachRequest request{"vol", 7, "", false, *way};
   request.sector_bytes = sector_bytes;
   if (generation != nullptr) request.generation = static_cast<uint32_t>(std::atoi(generation));
+  io::Timer growth((*host)->host().reactor);
+  const std::function<void()> grow = [&] {
+    shown->set_size(std::min(size, shown->size_bytes() + 4096));
+    growth.arm(std::chrono::microseconds(20), [&] { grow(); });
+  };
+  if (std::getenv("GROWS") != nullptr) grow();
   manager.attach(request, std::move(device), [&](Result<std::string> path) {
+    growth.cancel();
     if (!path.ok()) {
       result = fail(path.error());
       return (*host)->stop();

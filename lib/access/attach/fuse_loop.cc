@@ -178,8 +178,10 @@ void FuseLoop::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDe
           const uint64_t size = taken.device->size_bytes();
           return jobs_.run([file = place(id).file, size,
                             node = taken.node] { return resize_loop(node, file, size); },
-                           [this, id](Status resized) {
-                             if (!resized.ok()) return failed(id, std::move(resized).error());
+                           [this, id, size](Status resized) {
+                             // If the size has changed again, a call of resized() follows.
+                             if (!resized.ok() && volumes_.at(id)->device->size_bytes() == size)
+                               return failed(id, std::move(resized).error());
                              finish(id, volumes_.at(id)->node);
                            });
         }
