@@ -30,21 +30,27 @@ struct SocketFiles {
   std::optional<vhost::Park> park;
   vhost::Parcel saved;
   bool connection_lost = false;  // a predecessor had a socket here, and its park is gone
+  bool may_have_guest = false;   // the park has a connection, or cannot be read now
 
   std::string path() const { return options.folder + "/" + number; }
   std::string held_name() const { return "vhost-" + number; }
+  bool exists() const { return ::access(path().c_str(), F_OK) == 0; }
 
-  void fetch() {
+  Status fetch() {
     auto handle = store->fetch(held_name());
-    if (!handle.ok()) return;
+    if (!handle.ok()) {
+      may_have_guest = handle.error().code() != Code::not_found && exists();
+      return may_have_guest ? Status(handle.error()) : ok_status();
+    }
     auto loaded = vhost::Park::load(std::move(handle).value(), saved);
     if (loaded.ok() && !saved.files.empty()) park = std::move(loaded).value();
+    may_have_guest = saved.files.size() > 1;
+    return {};
   }
 
   Status open() {
-    fetch();
-    const bool exists = ::access(path().c_str(), F_OK) == 0;
-    connection_lost = exists && !park;
+    SP_CHECK(fetch());  // a new park would replace the one with the connection
+    connection_lost = exists() && !park;
     if (!park) {
       SP_CHECK(os::make_folder(options.list_folder));
       SP_CHECK(os::write_small_file(options.list_folder + "/" + number, ""));
@@ -53,7 +59,7 @@ struct SocketFiles {
       saved = {};
       saved.files.emplace_back();
     }
-    if (!exists || connection_lost) {
+    if (!exists() || connection_lost) {
       SP_CHECK(os::make_folder(options.folder));
       SP_CHECK(remove_link(options.folder, number));
       SP_TRY(saved.files.front(), vhost::listen_at(path()));
@@ -66,7 +72,7 @@ struct SocketFiles {
   }
 
   Status remove() {
-    fetch();
+    (void)fetch();
     SP_CHECK(remove_link(options.folder, number));
     SP_CHECK(store->drop(held_name()));
     return remove_link(options.list_folder, number);
@@ -113,8 +119,10 @@ class Sockets {
     auto opening = std::make_unique<Opening>(Opening{files, sockets_.at(id), std::move(opened)});
     jobs_.run([files] { return files->open(); },
               [this, id, opening = std::move(opening)](const Status& status) {
-                if (const auto socket = opening->socket.lock())
+                if (const auto socket = opening->socket.lock()) {
+                  socket->may_have_guest = opening->files->may_have_guest;
                   status.ok() ? serve(*socket, *opening->files) : retry(id, status.error());
+                }
                 if (!opening->opened) return;
                 if (!status.ok()) return opening->opened.call_once(status.error());
                 opening->opened.call_once(opening->files->path());
@@ -124,7 +132,12 @@ class Sockets {
   // Lets no new virtual machine connect, unless one is connected and `force` is false.
   Status block(uint64_t id, bool force) {
     const auto found = sockets_.find(id);
-    if (found == sockets_.end() || !found->second->port) return {};
+    if (found == sockets_.end()) return {};
+    if (!found->second->port) {
+      if (force || !found->second->may_have_guest) return {};
+      return Error(Code::refused,
+                   "its socket cannot be opened, and a virtual machine may be waiting there");
+    }
     vhost::Port& port = *found->second->port;
     if (force) {
       port.close();
@@ -183,6 +196,7 @@ class Sockets {
     io::Instant reconnects_until{INT64_MIN};
     io::Timer retry;
     bool has_failed = false;
+    bool may_have_guest = false;  // while there is no port
   };
 
   std::shared_ptr<SocketFiles> files_of(uint64_t id) const {
