@@ -61,6 +61,7 @@ b sp-system card >"$dir/card"
 refused 1 '--as NAME' a sp-system add "$dir/card"
 refused 2 'of this cluster' b sp-system add "$dir/card"
 refused 2 'is empty' a sp-system add /dev/null
+refused 2 'stands for any member' a sp-system add "$dir/card" --as any
 a sp-system add "$dir/card" --as b --dry-run
 same "$(members a)" ""
 a sp-system add "$dir/card" --as b >"$dir/invitation"

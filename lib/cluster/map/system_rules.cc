@@ -75,6 +75,8 @@ Status check_newcomer(const MemberList& list, const MemberCard& card) {
   if (count >= system_members_max || (same == list.end() && list.size() >= system_rows_max))
     return Error(Code::refused, fmt::format("a system has at most {} members, and {} in its life",
                                             system_members_max, system_rows_max));
+  if (card.name == "any")
+    return Error(Code::invalid, "the name 'any' stands for any member: give another with --as");
   return check_member_name(card.name);
 }
 

@@ -7,6 +7,7 @@
 #include "mgmt/calls.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/in_use.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -26,6 +27,17 @@ const map::ClientHost* client_host_named(Context& context, const std::string& gi
     context.fail(names::does_not_exist,
                  fmt::format("host '{}' does not exist; see 'sp-host list'", given));
   return row;
+}
+
+// For changes of its key.
+const map::ClientHost* own_client_host_named(Context& context, const std::string& given) {
+  const map::ClientHost* const row = client_host_named(context, given);
+  if (row == nullptr || row->home == 0) return row;
+  context.fail(names::refused,
+               fmt::format("'{}' is a guest, and uses the key that it has in member '{}'; change "
+                           "the key there",
+                           given, member_name(context.map(), row->home)));
+  return nullptr;
 }
 
 void put_client_host(Json& json, const map::Map& map, const map::ClientHost& row,
@@ -93,7 +105,7 @@ void client_host_add(const ContextPtr& context) {
 }
 
 void client_host_invite(const ContextPtr& context) {
-  const map::ClientHost* const row = client_host_named(*context, context->argument(0));
+  const map::ClientHost* const row = own_client_host_named(*context, context->argument(0));
   if (row == nullptr) return;
   Fields fields(context->json());
   fields.require("publicKey");
@@ -106,7 +118,7 @@ void client_host_invite(const ContextPtr& context) {
 }
 
 void client_host_rotate_key(const ContextPtr& context) {
-  const map::ClientHost* const row = client_host_named(*context, context->argument(0));
+  const map::ClientHost* const row = own_client_host_named(*context, context->argument(0));
   if (row == nullptr) return;
   if (const Status status = Fields(context->json()).finish(); !status.ok())
     return context->fail(status.error());

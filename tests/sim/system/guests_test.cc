@@ -29,6 +29,14 @@ TEST_CASE("a guest works while its own cluster is down, and only the owner fence
   rig.verify(SystemRig::Disk{disk.id, disk.book, 0});
 }
 
+TEST_CASE("the key of a guest is changed only in its own member") {
+  SystemRig rig(2, 2, SystemRig::setup_of(1));
+  rig.use(1, rig.create(0, "disk"));
+  const std::string guest = std::to_string(rig.map(0).client_hosts.begin()->first);
+  CHECK_EQ(rig.post(0, "SpHostRotateKey/" + guest).error, "operationRefused");
+  CHECK_EQ(rig.post(0, "SpHostInvite/" + guest, R"({"publicKey":"x"})").error, "operationRefused");
+}
+
 TEST_CASE("an attach that is refused does not fence the guest") {
   SystemRig rig(2, 2, SystemRig::setup_of(1));
   const auto disk = rig.use(1, rig.create(0, "disk"));
