@@ -2,6 +2,7 @@
 
 #include "cluster/map/departure_rules.h"
 #include "mgmt/space_check.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::api {
 
@@ -23,7 +24,12 @@ void when_not_departing(const ContextPtr& context, VolumeId volume,
   const map::Departure* const departure = map::departure_of(context->map(), volume);
   if (departure == nullptr || context->careful()) return then();
   context->command_or(
-      map::CancelDeparture{departure->id}, [then](uint64_t) { then(); },
+      map::CancelDeparture{departure->id},
+      [context, then, to = member_name(context->map(), departure->to)](uint64_t) {
+        context->host().log.warning("a request of a driver has cancelled a move to another member",
+                                    {{"request", context->request().path}, {"to", to}});
+        then();
+      },
       [then](const Error& error) {
         // It was handed over meanwhile, and the next command says so.
         const bool late = error.code() == Code::refused || error.code() == Code::not_found;
