@@ -124,9 +124,14 @@ std::set<VolumeId> images_with_clones_here(const Map& map, const std::vector<Vol
   if (snapshots.empty()) return {};
   std::map<VolumeId, VolumeId> nearest;  // by layer
   for (const VolumeId id : snapshots) nearest[layer_of(map, id)] = id;
+  std::set<VolumeId> of_replicas;  // layers
+  for (const auto& [id, replica] : map.replicas) of_replicas.insert(layer_of(map, id));
   // A layer has a higher id than its parent.
   for (const auto& [id, layer] : map.layers) {
-    if (const auto below = nearest.find(layer.parent); below != nearest.end())
+    const auto below = nearest.find(layer.parent);
+    if (below == nearest.end()) continue;
+    // The replica of a later snapshot of the same volume is the image of the clones above it.
+    if (!of_replicas.contains(id) || layer.writer != writer_of(map, layer_of(map, below->second)))
       nearest.try_emplace(id, below->second);
   }
   std::set<VolumeId> images, below_own_family;

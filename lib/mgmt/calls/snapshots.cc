@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/replica_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/in_use.h"
@@ -204,6 +205,24 @@ bool is_snapshot_of(const map::Map& map, const map::Volume& snapshot, const map:
          (inherited.empty() ? global_id(map, volume.id) : std::string(inherited));
 }
 
+// After moves between members, a clone may stand on a replica of its image instead of the image.
+const map::Volume& image_for(const map::Map& map, const map::Volume& volume,
+                             const map::Volume& snapshot) {
+  const auto is_beside = [&volume](const map::Volume& row) {
+    return row.root == volume.root && row.group == volume.group;
+  };
+  // A replica may have lost blocks that the snapshot has.
+  if (is_beside(snapshot) || !map.losses.empty()) return snapshot;
+  const map::GlobalId born = map::born_of(map, snapshot.id);
+  for (const auto& [id, replica] : map.replicas) {
+    if (replica.born_in != born.cluster || replica.born_as != born.serial) continue;
+    const map::Volume& row = map.volumes.at(id);
+    if (is_beside(row) && row.created_ms == snapshot.created_ms && map::can_carry_clones(map, id))
+      return row;
+  }
+  return snapshot;
+}
+
 // A person who names a snapshot of quite another volume has made a mistake.
 map::Command revert_command(Context& context, const map::Volume& volume,
                             const map::Volume& snapshot) {
@@ -359,8 +378,9 @@ void volume_revert(const ContextPtr& context) {
   const bool for_good = fields.boolean("now").value_or(false);
   const bool keeps_size = !fields.boolean("revertSize").value_or(true);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto snapshot = context->snapshot(name);
+  auto snapshot = context->snapshot(name);
   if (!snapshot.ok()) return context->fail(snapshot.error());
+  snapshot = &image_for(context->map(), **volume, **snapshot);
   const map::UpdateVolume grow{.volume = (*volume)->id, .size_bytes = (*volume)->size_bytes};
   if (keeps_size && *grow.size_bytes < (*snapshot)->size_bytes)
     return context->fail(names::refused, "the snapshot is larger than the volume: say revertSize");

@@ -15,12 +15,15 @@ class Clones {
   // A snapshot whose blocks all hold `fill`. Returns the id of its volume.
   std::string add_image_of_volume(const std::string& name, uint8_t fill) {
     std::string id = rig.create(0, "work");
+    add_image_to(id, name, fill);
+    return id;
+  }
+  void add_image_to(const std::string& id, const std::string& name, uint8_t fill) {
     SystemRig::ok(rig.reassign(0, id, "rw"));
     for (size_t block = 0; block < blocks; ++block) write(id, block, fill);
     SystemRig::ok(rig.post(0, "VolumeSnapshot/work", fmt::format(R"({{"name":"{}"}})", name)));
     SystemRig::ok(rig.reassign(0, id, "detach"));
     fills_[name] = fill;
-    return id;
   }
   void add_image(const std::string& name, uint8_t fill) {
     SystemRig::ok(rig.post(0, "VolumeDelete/" + add_image_of_volume(name, fill)));
@@ -41,6 +44,19 @@ class Clones {
   void move(const std::string& id, size_t to) {
     SystemRig::ok(rig.move(0, id, to));
     rig.until_moved(id, to);
+  }
+  // As sp-snap does it.
+  void roll_back(size_t owner, const std::string& id, const std::string& image) {
+    SystemRig::ok(rig.reassign(0, id, "detach"));
+    std::optional<SystemRig::Answer> answer;
+    auto call =
+        Management::post("VolumeRevert/" + id, fmt::format(R"({{"toSnapshot":"{}"}})", image));
+    call.careful = true;
+    rig.member(owner).management.call(call, 10, [&](const auto& given) { answer = given; });
+    rig.until([&] { return answer.has_value(); });
+    SystemRig::ok(answer.value_or(SystemRig::Answer()));
+    SystemRig::ok(rig.reassign(0, id, "rw"));
+    expected_[id].assign(blocks, fills_.at(image));
   }
   void remove(const std::string& id) {
     SystemRig::ok(rig.reassign(0, id, "detach"));
@@ -160,6 +176,35 @@ TEST_CASE("a snapshot that moves away from its own volume leaves no replica, eve
   SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/debian", R"({"cluster":"m1"})"));
   rig.until_moved(id, 1);
   CHECK(rig.map(0).replicas.empty());
+  clones.verify();
+}
+
+TEST_CASE("an older snapshot leaves no replica for the clones of a newer one") {
+  Clones clones(38);
+  SystemRig& rig = clones.rig;
+  const std::string work = clones.add_image_of_volume("older", 1);
+  clones.add_image_to(work, "newer", 2);
+  SystemRig::ok(rig.post(0, "VolumeDelete/" + work));
+  clones.add_clone("newer");
+  for (const std::string name : {"newer", "older"}) {
+    const std::string id = "~" + api::global_id(rig.map(0), rig.map(0).find_volume(name)->id);
+    SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/" + name, R"({"cluster":"m1"})"));
+    rig.until_moved(id, 1);
+    CHECK_EQ(rig.map(0).replicas.size(), 1);
+  }
+  clones.verify();
+}
+
+TEST_CASE("a clone is rolled back to its image after both have moved") {
+  Clones clones(39);
+  SystemRig& rig = clones.rig;
+  clones.add_image("debian", 1);
+  const std::string clone = clones.add_clone("debian");
+  const std::string image = "~" + api::global_id(rig.map(0), rig.map(0).find_volume("debian")->id);
+  clones.move(clone, 1);
+  SystemRig::ok(rig.post(0, "SnapshotMoveToRemote/debian", R"({"cluster":"m1"})"));
+  rig.until_moved(image, 1);
+  clones.roll_back(1, clone, "debian");
   clones.verify();
 }
 
