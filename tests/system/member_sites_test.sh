@@ -157,6 +157,20 @@ same "$(at 0 sp-volume list --json | jq -r '.[] | select(.member == "demo") | .n
 at 0 sp-system drain demo >/dev/null
 wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
 
+echo "== a drain moves what is left of a deleted virtual machine, without a second copy of its data"
+at 0 sp-volume --in demo create gone --size 4M --template demo --tag vmid=9 --tag vc-policy=gold >/dev/null
+at 0 sp-attach gone >/dev/null
+dd if=/dev/urandom of="$dir/dev0/gone" bs=1M count=1 oflag=direct status=none
+at 0 sp-attach gone --detach >/dev/null
+take 0 vmid=9
+for name in a b; do at 0 sp-snap create gone@$name >/dev/null; done
+at 0 sp-volume delete gone gone --now >/dev/null
+same "$(at 0 sp-system drain demo --json | jq -c '[.moves[].names | length]')" "[3]"
+at 0 sp-system drain demo >/dev/null
+wait_for '[ "$(at 0 sp-volume moving --json)" = "[]" ]'
+same "$(at 1 sp-snap space --json | jq '[.[] | select(.name | startswith("gone@")) | .storedSize] | length, add' | xargs)" "3 1048576"
+same "$(at 1 sp-vcctl status vmid=9 --json | jq length)" 1
+
 echo "== a received backup stays where its sender looks for it"
 at 0 sp-volume --in demo create copy --size 4M --template demo >/dev/null
 at 0 sp-snap create copy@received --tag sp-from=rome >/dev/null

@@ -32,12 +32,33 @@ std::string point_key_of(const Map& map, const Volume& volume) {
   return key.empty() ? global_id_text(map, volume.id) : key;
 }
 
+bool is_living_volume(const Map& map, VolumeId id) {
+  const auto row = map.volumes.find(id);
+  return row != map.volumes.end() && row->second.transit == 0 && !is_snapshot(map, id) &&
+         !is_in_trash(map, id);
+}
+
+// What the other open departures have for themselves.
+struct OtherDepartures {
+  OtherDepartures(const Map& map, const Departure& own) {
+    for (const auto& [id, row] : map.departures) {
+      if (!row.is_open() || row.snapshot == 0 || row.snapshot == own.snapshot) continue;
+      snapshots.insert(row.snapshot);
+      if (moves_remains(row)) labels.insert(row.entity);
+    }
+  }
+
+  std::set<VolumeId> snapshots;  // that they name
+  std::set<std::string> labels;  // of the recovery points that they move without volumes
+};
+
 // A recovery point stays whole. It goes along if it has the label of the virtual machine or one of
 // its volumes. Labels are changed and used again, so it stays with a volume of it that stays,
 // unless it has both the label and a volume that moves.
 class PointsAlong {
  public:
-  PointsAlong(const Map& map, const Departure& departure) : map_(map), departure_(departure) {
+  PointsAlong(const Map& map, const Departure& departure, const OtherDepartures& others)
+      : map_(map), departure_(departure), others_(others) {
     for (const VolumeId id : departure.volumes)
       moving_.insert(point_key_of(map, map.volumes.at(id)));
   }
@@ -48,6 +69,7 @@ class PointsAlong {
     point.snapshots.push_back(&snapshot);
     point.has_label = label == departure_.entity;
     point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
+    point.is_taken = point.is_taken || others_.snapshots.contains(snapshot.id);
   }
 
   void append_to(std::vector<VolumeId>& snapshots) {
@@ -61,9 +83,13 @@ class PointsAlong {
   struct Point {
     std::vector<const Volume*> snapshots;
     bool has_label = false, has_volume = false;
+    bool is_taken = false;  // by another departure
   };
 
   bool goes(const Point& point) {
+    if (point.is_taken) return false;
+    if (!point.has_volume && departure_.snapshot == 0 && others_.labels.contains(departure_.entity))
+      return false;
     if (point.has_label == point.has_volume || SP_PLANTED_BUG(departure_takes_points_by_label))
       return point.has_label;
     return std::ranges::none_of(
@@ -84,25 +110,30 @@ class PointsAlong {
 
   const Map& map_;
   const Departure& departure_;
+  const OtherDepartures& others_;
   std::set<std::string> moving_;
   std::optional<std::unordered_set<std::string>> living_;
   std::map<std::pair<std::string, std::string>, Point> points_;  // by label and slot
 };
 
-std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure) {
+// The recovery points that go along, and the other snapshots of `families`, which is sorted.
+std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure,
+                                      const std::vector<VolumeId>& families) {
   std::vector<VolumeId> snapshots;
-  PointsAlong points(map, departure);
+  const OtherDepartures others(map, departure);
+  PointsAlong points(map, departure, others);
   const std::string entity_tag = "vc-entity";
   walk_rows(map, [&](const Volume& row, const Lineage& lineage) {
     if (!lineage.frozen || lineage.cut != 0) return;
     const bool is_of_point = row.tags.contains(entity_tag);
-    if ((!is_of_point && !moves_volume(departure, lineage.source)) || row.transit != 0 ||
-        is_in_trash(map, row.id) || departure_of(map, row.id) != nullptr)
+    if ((!is_of_point && !std::ranges::binary_search(families, lineage.source)) ||
+        row.transit != 0 || is_in_trash(map, row.id))
       return;
-    // What was received or copied is no point of a virtual machine here.
-    if (!is_of_point)
+    // A frozen volume is newer than its snapshots, but has a lower id. So it moves by itself.
+    if (!is_of_point && row.id != lineage.source && !others.snapshots.contains(row.id))
       snapshots.push_back(row.id);
-    else if (!row.tags.contains("sp-from") && !row.tags.contains("sp-origin"))
+    // What was received or copied is no point of a virtual machine here.
+    if (is_of_point && !row.tags.contains("sp-from") && !row.tags.contains("sp-origin"))
       points.add(row);
   });
   points.append_to(snapshots);
@@ -195,9 +226,23 @@ bool has_departed(const Map& map, const Volume& row) {
   return found != map.departures.end() && found->second.phase == DeparturePhase::handed_over;
 }
 
+std::vector<VolumeId> remains_of(const Map& map, const Departure& departure) {
+  std::set<VolumeId> families{family_of(map, departure.snapshot)};
+  for (const VolumeId id : snapshots_to_go(map, departure, {})) families.insert(family_of(map, id));
+  std::erase_if(families, [&map](VolumeId id) { return is_living_volume(map, id); });
+  std::vector<VolumeId> remains =
+      snapshots_to_go(map, departure, {families.begin(), families.end()});
+  if (!std::ranges::binary_search(remains, departure.snapshot)) remains.clear();
+  return remains;
+}
+
 std::vector<VolumeId> snapshots_along(const Map& map, const Departure& departure) {
-  if (departure.snapshot != 0) return {departure.snapshot};
-  if (departure.is_open()) return snapshots_to_go(map, departure);
+  if (departure.snapshot != 0 && !moves_remains(departure)) return {departure.snapshot};
+  if (departure.is_open() && moves_remains(departure)) {
+    const std::vector<VolumeId> remains = remains_of(map, departure);
+    return remains.empty() ? std::vector{departure.snapshot} : remains;
+  }
+  if (departure.is_open()) return snapshots_to_go(map, departure, departure.volumes);
   std::vector<VolumeId> snapshots;
   for (const auto& [id, row] : map.volumes) {
     if (row.transit == departure.id && is_snapshot(map, id) && !in_open_cut(map, id) &&

@@ -26,6 +26,14 @@ bool has_departed(const Map& map, const Volume& row);  // it is handed over, and
 
 // The snapshots that are to go along, oldest first. After the hand-over: those that have gone.
 std::vector<VolumeId> snapshots_along(const Map& map, const Departure& departure);
+// A departure that names both a snapshot and an entity moves the *remains* of deleted volumes: the
+// recovery points of that entity, and the other snapshots of their volumes and of the named one's.
+// Snapshots of one volume then share their blocks at the destination too.
+inline bool moves_remains(const Departure& departure) {
+  return departure.snapshot != 0 && !departure.entity.empty();
+}
+// Oldest first. Empty if the named snapshot, or its recovery point, has a volume here.
+std::vector<VolumeId> remains_of(const Map& map, const Departure& departure);
 VolumeId family_of(const Map& map, VolumeId volume);  // as in MovedRow
 std::string template_at_destination(const Map& map, const Departure& departure, VolumeId volume);
 

@@ -74,6 +74,16 @@ void end_reading(Draft& draft, const Departure& departure) {
   for (const VolumeId id : departure.pass) detach_mover(draft, id);
 }
 
+// A snapshot may have ceased to go along while the mover was reading it.
+void end_all_reading(Draft& draft) {
+  std::vector<VolumeId> read;
+  for (const auto& [key, row] : draft.map().attachments) {
+    if (row.device == mover_device && !is_in_transit(draft.map(), row.volume))
+      read.push_back(row.volume);
+  }
+  for (const VolumeId id : read) detach_mover(draft, id);
+}
+
 void give_up_departure(Draft& draft, MoveId id) {
   end_cut_of_departure(draft, id);
   Departure& row = draft.edit<Departure>(id);
@@ -171,13 +181,18 @@ void leave_replica_behind(Draft& draft, VolumeId image) {
   draft.edit<Replica>(*id) = {*id, born.cluster, born.serial};
 }
 
+bool can_hand_over(const Map& map, const Departure& departure,
+                   const std::vector<VolumeId>& snapshots) {
+  return std::ranges::is_sorted(snapshots) &&
+         std::ranges::includes(snapshots_along(map, departure), snapshots) &&
+         (departure.snapshot == 0 || std::ranges::binary_search(snapshots, departure.snapshot));
+}
+
 // The rebuild has lost the hand-over. The destination has said that it has the volumes and these
 // snapshots, so there is no hold and no manifest to compare.
 Status hand_over_again(Draft& draft, const Departure& departure, const HandOver& command) {
   if (command.hold != 0 || command.checksum != 0 || !departure.is_open() ||
-      !std::ranges::is_sorted(command.snapshots) ||
-      !std::ranges::includes(snapshots_along(draft.map(), departure), command.snapshots) ||
-      (departure.snapshot != 0 && command.snapshots.empty()))
+      !can_hand_over(draft.map(), departure, command.snapshots))
     return stale_departure();
   for (const VolumeId id : departure.volumes) {
     if (departure.cut == 0) SP_CHECK(check_not_in_cut(draft, id_text(draft, id), id));
@@ -390,10 +405,7 @@ Status apply_one(Draft& draft, const HandOver& command) {
   const bool still_holds = found->phase == DeparturePhase::held && found->cut == command.hold;
   if (!found->volumes.empty() && !still_holds && !SP_PLANTED_BUG(departure_ignores_end_of_hold))
     return Error(Code::stale, "the writes could not be held for so long");
-  const std::vector<VolumeId> along = snapshots_along(draft.map(), *found);
-  if (!std::ranges::is_sorted(command.snapshots) ||
-      !std::ranges::includes(along, command.snapshots) ||
-      (found->snapshot != 0 && command.snapshots.empty()))
+  if (!can_hand_over(draft.map(), *found, command.snapshots))
     return Error(Code::stale, "a snapshot has changed meanwhile");
   SP_CHECK(check_no_obstacle(draft, found->volumes));
   SP_CHECK(check_no_obstacle(draft, command.snapshots));
@@ -423,6 +435,7 @@ Status apply_one(Draft& draft, const EndDeparture& command) {
     }
   }
   draft.erase<Departure>(command.id);
+  if (draft.map().departures.empty()) end_all_reading(draft);
   return {};
 }
 

@@ -201,6 +201,8 @@ void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) 
   const std::string others =
       fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
   const bool is_dry_run = fields.boolean("dryRun").value_or(false);
+  const bool with_remains =
+      find == &Context::snapshot && fields.boolean("withRemains").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto row = ((*context).*find)(context->argument(0));
   if (!row.ok()) return context->fail(row.error());
@@ -208,7 +210,8 @@ void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) 
     begin_departure(context, {.volume = (*row)->id,
                               .to = member->id,
                               .is_dry_run = is_dry_run,
-                              .on_attached = others.empty() ? "fail" : others});
+                              .on_attached = others.empty() ? "fail" : others,
+                              .with_remains = with_remains});
 }
 void volume_move_to_remote(const ContextPtr& context) { move_to_remote(context, &Context::volume); }
 void snapshot_move_to_remote(const ContextPtr& context) {

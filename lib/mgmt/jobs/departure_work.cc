@@ -56,7 +56,7 @@ std::set<GroupId> groups_of(const map::Map& map, const map::Departure& departure
 // With those of the snapshots that go along, or would have. They may be in other templates.
 std::set<GroupId> groups_copied(const map::Map& map, map::Departure departure) {
   std::set<GroupId> groups = groups_of(map, departure);
-  if (departure.snapshot != 0) return groups;
+  if (departure.snapshot != 0 && !map.volumes.contains(departure.snapshot)) return groups;
   departure.phase = map::DeparturePhase::copying;
   std::erase_if(departure.volumes, [&map](VolumeId id) { return !map.volumes.contains(id); });
   for (const VolumeId id : map::snapshots_along(map, departure))
@@ -156,6 +156,7 @@ void DepartureWork::step(const map::Departure& now) {
   // The destination has given the move up, after a rebuild of its state or a loss of data.
   if (arrival_->phase != map::ArrivalPhase::expected)
     return say(map::CancelDeparture{id_}, [this] { step_over(); });
+  if (map::moves_remains(now) && map::remains_of(map(), now).empty()) return cancel_undeleted();
   if (has_lost_writes(map(), *arrival_))
     return tell({map::EndArrival{id_, map().cluster.id, true}}, [this] { step_over(); });
   if (const Status current = check_sources(map(), now); !current.ok())
@@ -171,6 +172,13 @@ void DepartureWork::step(const map::Departure& now) {
   if (now.volumes.empty()) return when_ready_to_hold(now, [this] { hand_over(*row(), {}); });
   if (now.phase == map::DeparturePhase::held) return hand_over(now, {});
   now.pass.empty() ? begin_pass(now) : end_pass(now);
+}
+
+void DepartureWork::cancel_undeleted() {
+  core_.host.log.warning(
+      "a move of snapshots is cancelled, because a volume or a snapshot was undeleted",
+      {{"snapshot", api::shown_name(map(), map().volumes.at(row()->snapshot))}});
+  say(map::CancelDeparture{id_}, [this] { step_over(); });
 }
 
 void DepartureWork::expect(const map::Departure& now) {
@@ -418,6 +426,8 @@ void DepartureWork::end_pass(const map::Departure& now) {
 
 void DepartureWork::hand_over(const map::Departure& now, std::vector<map::Command> before) {
   const std::vector<VolumeId> snapshots = copied_snapshots(map(), now, *arrival_);
+  if (map::moves_remains(now) && !std::ranges::binary_search(snapshots, now.snapshot))
+    return cancel_undeleted();
   const map::Manifest all = map::manifest_of(map(), now, snapshots);
   const map::HandOver decision{id_, now.cut, snapshots, map::checksum_of(all)};
   before.emplace_back(map::PrepareArrival{id_, all});

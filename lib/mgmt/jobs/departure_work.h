@@ -55,6 +55,7 @@ class DepartureWork {
   map::FindImages find_images() const;
 
   void step(const map::Departure& now);
+  void cancel_undeleted();
   void expect(const map::Departure& now);
   void check(const map::Departure& now, bool with_room,
              std::function<void(const api::Value&)> then);

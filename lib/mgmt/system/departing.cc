@@ -27,7 +27,7 @@ Result<map::Departure> wished_departure(const map::Map& map, const DepartureWish
                                         const std::string& tenant) {
   if (!map.volumes.contains(wish.volume) || !is_shown(map, wish.volume))
     return Error(Code::not_found, "the volume does not exist any more");
-  SP_TRY(map::Departure departure, departure_for(map, wish.volume));
+  SP_TRY(map::Departure departure, departure_for(map, wish.volume, wish.with_remains));
   SP_CHECK(check_in_no_plan(map, departure));
   const auto is_own = [&](VolumeId id) { return map.volumes.at(id).tenant == tenant; };
   if (!tenant.empty() && !std::ranges::all_of(departure.volumes, is_own))
@@ -37,6 +37,24 @@ Result<map::Departure> wished_departure(const map::Map& map, const DepartureWish
   departure.template_name = wish.template_name;
   departure.pace = wish.pace;
   return departure;
+}
+
+// Of these remains, those that an open departure takes along too. Only few can, and each look at
+// one goes through all rows.
+std::vector<VolumeId> moving_already(const map::Map& map, const map::Departure& wished) {
+  const std::vector<VolumeId> remains = map::snapshots_along(map, wished);
+  std::set<VolumeId> families;
+  for (const VolumeId id : remains) families.insert(map::family_of(map, id));
+  std::vector<VolumeId> moving;
+  for (const auto& [id, row] : map.departures) {
+    const bool is_related =
+        (!row.entity.empty() && row.entity == wished.entity) ||
+        (row.snapshot != 0 && families.contains(map::family_of(map, row.snapshot)));
+    if (row.is_open() && is_related)
+      std::ranges::set_intersection(remains, map::snapshots_along(map, row),
+                                    std::back_inserter(moving));
+  }
+  return moving;
 }
 
 Status check_may_depart(const map::Map& map, const map::Manifest& manifest) {
@@ -102,6 +120,11 @@ void reply_departure(const ContextPtr& context, const PlannedDeparture& plan) {
       json.text(shown_name(row));
   }
   json.end_array().put_number("snapshots", snapshots).put_number("bytes", plan.bytes);
+  if (map::moves_remains(plan.row)) {
+    json.key("remains").begin_array();
+    for (const map::MovedRow& row : plan.manifest.rows) json.text(shown_name(row));
+    json.end_array();
+  }
   context->reply(json.end_object().take());
 }
 
@@ -140,6 +163,13 @@ void check_departure(const ContextPtr& context, const DepartureWish& wish, const
   });
 }
 
+bool is_among_moving_remains(const map::Map& map, VolumeId snapshot) {
+  if (map.departures.empty()) return false;
+  const auto wished = departure_for(map, snapshot, true);
+  const map::Departure asked = wished.ok() ? *wished : map::Departure{.snapshot = snapshot};
+  return std::ranges::count(moving_already(map, asked), snapshot) != 0;
+}
+
 std::string_view departure_phase_text(const map::Departure& row) {
   if (row.is_in_doubt) return "in doubt";
   if (row.phase == map::DeparturePhase::handed_over) return "switching";
@@ -156,6 +186,8 @@ Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& w
   plan.row.started_ms = core.time_ms();
   plan.manifest = map::manifest_of(map, plan.row, map::snapshots_along(map, plan.row));
   SP_CHECK(check_may_depart(map, plan.manifest));
+  if (map::moves_remains(plan.row) && !moving_already(map, plan.row).empty())
+    return Error(Code::refused, "another move has some snapshots of its volume; wait for that");
   if (!usage.missing.empty())
     return Error(Code::transient, "its size is not known now: " + usage.missing);
   BytesToMove bytes = bytes_to_move(map, plan.row, plan.manifest, usage);
@@ -186,6 +218,8 @@ void confirm_departure(Core& core, const PlannedDeparture& plan,
 
 void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
   const map::Map& map = context->map();
+  if (wish.with_remains && is_among_moving_remains(map, wish.volume))
+    return context->reply(R"({"ok":true,"isMoving":true})");
   const map::Departure* const running = map::departure_of(map, wish.volume);
   const bool stays = wish.to == map.cluster.id;
   const bool is_as_asked = stays || (running != nullptr && running->to == wish.to);

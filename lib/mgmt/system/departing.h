@@ -15,7 +15,8 @@ struct DepartureWish {
   // What becomes of attachments at clients that do not belong to the destination: "export" keeps
   // them, "fail" refuses the move, and "detach" and "detachForce" end them first.
   std::string on_attached = "export";
-  bool may_stay = false;  // it is no fault under the careful rules if it is there already
+  bool may_stay = false;      // it is no fault under the careful rules if it is there already
+  bool with_remains = false;  // a snapshot takes along what else is left of its deleted volume
 };
 
 struct PlannedDeparture {

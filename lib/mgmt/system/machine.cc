@@ -12,6 +12,7 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/replica_rules.h"
+#include "cluster/map/row_walk.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/system/peers.h"
 
@@ -92,6 +93,24 @@ Status check_policies_of_points(const map::Map& map, const map::Manifest& manife
   return {};
 }
 
+// VolumeCare takes the points that came last for the newest, and would delete newer ones for them.
+Status check_points_are_remains(const map::Map& map, const map::Manifest& manifest) {
+  if (!std::ranges::all_of(manifest.rows, &map::MovedRow::is_snapshot)) return {};
+  std::set<std::string> keys;
+  for (const map::MovedRow& row : manifest.rows) keys.insert(moved_tag(row, care::tag::volume));
+  keys.erase("");
+  if (keys.empty()) return {};
+  for (const auto& [id, row] : map.volumes) {
+    const auto tag = row.tags.find(care::tag::volume);
+    if (tag != row.tags.end() && keys.contains(tag->second) && is_shown(map, id))
+      return Error(Code::refused,
+                   fmt::format("'{}' is a recovery point of the same volume, and may be newer; "
+                               "choose another member",
+                               api::shown_name(map, row)));
+  }
+  return {};
+}
+
 Status check_sites_of_backups(const map::Map& map, const map::Manifest& manifest) {
   constexpr std::string_view prefix = site_tag::to;
   for (const map::MovedRow& row : manifest.rows) {
@@ -105,27 +124,53 @@ Status check_sites_of_backups(const map::Map& map, const map::Manifest& manifest
   return {};
 }
 
+// That of its recovery point, or else of the newest point with a snapshot of the same volume. The
+// points of a virtual machine that is moving are left to that move.
+std::string entity_of_remains(const map::Map& map, const map::Volume& named) {
+  if (named.tags.contains(care::tag::entity)) return named.tags.at(care::tag::entity);
+  std::string entity = care::entity_tag(entity_with({}, global_id(map, named.id), {}));
+  const VolumeId family = map::family_of(map, named.id);
+  std::set<std::string> moving;
+  for (const auto& [id, row] : map.departures)
+    if (row.is_open() && row.snapshot == 0) moving.insert(row.entity);
+  map::walk_rows(map, [&](const map::Volume& row, const map::Lineage& lineage) {
+    if (!lineage.frozen || lineage.source != family) return;
+    const auto label = row.tags.find(care::tag::entity);
+    if (label != row.tags.end() && !moving.contains(label->second)) entity = label->second;
+  });
+  return entity;
+}
+
+Result<map::Departure> departure_of_snapshot(const map::Map& map, const map::Volume& named,
+                                             bool with_remains) {
+  const std::string sender(tag_of(named, site_tag::from));
+  if (has_site(map, sender) && !named.tags.contains(site_tag::fetched))
+    return Error(Code::refused,
+                 fmt::format("snapshot '{}' was received from site '{}', which looks for it in "
+                             "this member; let it expire, or remove that site here",
+                             api::shown_name(map, named), sender));
+  if (with_remains) {
+    const map::Departure remains{.snapshot = named.id, .entity = entity_of_remains(map, named)};
+    const size_t count = map::remains_of(map, remains).size();
+    if (count > 1 || (count == 1 && named.tags.contains(care::tag::entity))) return remains;
+  }
+  if (!named.tags.contains(care::tag::entity)) return map::Departure{.snapshot = named.id};
+  return Error(Code::refused,
+               fmt::format("snapshot '{}' is part of a recovery point, and moves only with its "
+                           "virtual machine{}",
+                           api::shown_name(map, named),
+                           with_remains ? "" : ", or by 'sp-system drain' if that is deleted"));
+}
+
 }  // namespace
 
 std::string shown_name(const map::MovedRow& row) {
   return row.name.empty() ? "~" + global_id(row.born_in, row.born_as) : row.name;
 }
 
-Result<map::Departure> departure_for(const map::Map& map, VolumeId volume) {
+Result<map::Departure> departure_for(const map::Map& map, VolumeId volume, bool with_remains) {
   const map::Volume& named = map.volumes.at(volume);
-  if (map::is_snapshot(map, volume)) {
-    const std::string sender(tag_of(named, site_tag::from));
-    if (has_site(map, sender) && !named.tags.contains(site_tag::fetched))
-      return Error(Code::refused,
-                   fmt::format("snapshot '{}' was received from site '{}', which looks for it in "
-                               "this member; let it expire, or remove that site here",
-                               shown_name(map, named), sender));
-    if (!named.tags.contains(care::tag::entity)) return map::Departure{.snapshot = volume};
-    return Error(Code::refused,
-                 fmt::format("snapshot '{}' is part of a recovery point, and moves only with its "
-                             "virtual machine",
-                             shown_name(map, named)));
-  }
+  if (map::is_snapshot(map, volume)) return departure_of_snapshot(map, named, with_remains);
   if (map::is_work_volume(named))
     return Error(Code::refused,
                  fmt::format("volume '{}' belongs to an unfinished transfer or to a rehearsal of "
@@ -274,6 +319,7 @@ Status check_same_care(const map::Map& map, const map::Manifest& manifest,
     SP_CHECK(check_has_sites(map, name, *wanted));
   }
   SP_CHECK(check_policies_of_points(map, manifest, theirs, ours));
+  SP_CHECK(check_points_are_remains(map, manifest));
   return check_sites_of_backups(map, manifest);
 }
 

@@ -12,9 +12,10 @@ namespace sp::api {
 
 std::string shown_name(const map::MovedRow& row);  // "~GLOBALID" if it has no name
 
-// A departure of this volume with the rest of its virtual machine, or of this snapshot alone. It
-// has no id and no destination yet.
-Result<map::Departure> departure_for(const map::Map& map, VolumeId volume);
+// A departure of this volume with the rest of its virtual machine, or of this snapshot. It has no
+// id and no destination yet. `with_remains`: see map::moves_remains().
+Result<map::Departure> departure_for(const map::Map& map, VolumeId volume,
+                                     bool with_remains = false);
 
 // Code::refused if a plan of disaster recovery has these volumes.
 Status check_in_no_plan(const map::Map& map, const map::Departure& departure);

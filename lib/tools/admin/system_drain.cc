@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 
@@ -50,7 +51,9 @@ class Drain {
           !machines.contains(row["tags"][care::tag::entity].text_or_empty()))
         items.push_back({&row, true});
     SP_CHECK(send_clones_first(std::move(items)));
-    if (handled_.empty()) say(fmt::format("'{}' has no volumes and no snapshots", values_.name));
+    if (handled_.empty())
+      say(fmt::format("'{}' has no volumes and no snapshots; what is in its trash stays there",
+                      values_.name));
     SP_CHECK(name_what_stays("SpTargetExports", "export", "sp-target unexport", exports_));
     SP_CHECK(name_what_stays("SpSharesList", "share", "sp-share delete", shares_));
     return code_;
@@ -166,9 +169,8 @@ class Drain {
   }
 
   void find_clones(Item& item) {
-    item.together = clones_.empty() || item.is_snapshot
-                        ? std::set{(*item.row)["name"].text_or_empty()}
-                        : machine_of(*item.row);
+    item.together =
+        clones_.empty() ? std::set{(*item.row)["name"].text_or_empty()} : moving_with(item);
     for (const std::string& name : item.together)
       if (const auto found = clones_.find(name); found != clones_.end())
         item.clones.insert(found->second.begin(), found->second.end());
@@ -189,17 +191,22 @@ class Drain {
     return {};
   }
 
-  // The volumes that would move with this one.
-  std::set<std::string> machine_of(const api::Value& volume) {
-    std::set<std::string> names{volume["name"].text_or_empty()};
+  // The volumes of its virtual machine, or the snapshots that are left of that.
+  std::set<std::string> moving_with(const Item& item) {
+    const std::string name = (*item.row)["name"].text_or_empty();
+    if (const auto known = remains_.find(name); known != remains_.end()) return *known->second;
+    const auto names = std::make_shared<std::set<std::string>>(std::set{name});
     for (const Destination& destination : destinations_) {
-      const auto plan = ask(volume["globalId"].text_or_empty(), false, destination.name, true);
+      const auto plan =
+          ask((*item.row)["globalId"].text_or_empty(), item.is_snapshot, destination.name, true);
       if (!plan.ok()) continue;
-      for (const api::Value& other : (*plan)["volumes"].elements())
-        names.insert(other.text_or_empty());
+      for (const api::Value& other : (*plan)[item.is_snapshot ? "remains" : "volumes"].elements()) {
+        names->insert(other.text_or_empty());
+        if (item.is_snapshot) remains_[other.text_or_empty()] = names;
+      }
       break;
     }
-    return names;
+    return *names;
   }
 
   // Their hosts know the portals of this member.
@@ -219,7 +226,7 @@ class Drain {
                          bool dry_run) {
     api::Json json;
     json.begin_object().put(is_snapshot ? "cluster" : "to", to);
-    if (is_snapshot) json.put("onAttached", "export");
+    if (is_snapshot) json.put("onAttached", "export").put_boolean("withRemains", true);
     if (dry_run) json.put_boolean("dryRun", true);
     return remote_.post((is_snapshot ? "SnapshotMoveToRemote/~" : "SpVolumeMove/~") + id,
                         json.end_object().take());
@@ -238,12 +245,13 @@ class Drain {
     for (Destination& destination : destinations_) {
       const auto begun =
           ask(row["globalId"].text_or_empty(), is_snapshot, destination.name, values_.dry_run);
+      if (begun.ok() && (*begun)["isMoving"].boolean_or_false()) return {};
       if (begun.ok()) {
         constexpr int64_t copies = 3;
         destination.free_bytes -= (*begun)["bytes"].integer_or_zero() * copies;
         Names names{name};
         leaving_.insert(name);
-        for (const api::Value& other : (*begun)["volumes"].elements()) {
+        for (const api::Value& other : (*begun)[is_snapshot ? "remains" : "volumes"].elements()) {
           leaving_.insert(other.text_or_empty());
           if (handled_.insert(other.text_or_empty()).second) names.push_back(other.text_or_empty());
         }
@@ -275,6 +283,7 @@ class Drain {
   std::set<std::string> handled_;
   std::set<std::string> leaving_;  // of these: they move, or wait for their clones
   std::map<std::string, std::set<std::string>> clones_;
+  std::map<std::string, std::shared_ptr<std::set<std::string>>> remains_;  // by each of them
   std::vector<Outcome> moves_, staying_;
   Names exports_, shares_;  // by their volumes
   int code_ = exit_done, silent_failures_ = 0;

@@ -25,6 +25,7 @@ class Chaos {
     for (const char* name : {"root", "data"})
       disks_.push_back(rig_.use(any_member(), rig_.create(home, name, R"(,"tags":{"cvm":"1"})")));
     disks_.push_back(rig_.use(any_member(), create_lone(seed)));
+    if ((seed >> 6) % 2 == 1) leave_remains();
     if (seed % 3 == 0)
       exporter_.emplace(rig_, seed % 2 == 0 ? map::Protocol::nvmf : map::Protocol::iscsi);
     if ((seed >> 4) % 4 != 3) faults_.emplace(rig_, seed);
@@ -73,6 +74,18 @@ class Chaos {
     const auto clone = rig_.post(home, "VolumeCreate", R"({"name":"clone","parent":"lone"})");
     return "~" + SystemRig::ok(clone)["globalId"].text_or_empty();
   }
+  // The snapshots of a deleted volume.
+  void leave_remains() {
+    const SystemRig::Disk disk = rig_.use(any_member(), rig_.create(any_member(), "deleted"));
+    for (int i = 0; i < 3; ++i) {
+      rig_.goes_on(disk);
+      snapshots_.push_back({rig_.snapshot(0, disk), rig_.world().now()});
+    }
+    rig_.verify(disk);
+    SystemRig::ok(rig_.reassign(disk.host, disk.id, "detach"));
+    SystemRig::ok(rig_.post(0, "MultiCluster/VolumeDelete/" + disk.id));
+    book_of_remains_ = disk.book;
+  }
   size_t any_member() { return draws_.below(rig_.size()); }
   const SystemRig::Disk& any_disk() { return disks_[draws_.below(disks_.size())]; }
 
@@ -95,6 +108,7 @@ class Chaos {
   void move_and_disturb() {
     const size_t to = any_member();
     if (!image_.empty() && draws_.below(3) == 0) move_image(to);
+    move_remains(to);
     request_move(any_volume(), to);
     administrate_up_to(2);
     const size_t source = reach_some_phase();
@@ -120,6 +134,7 @@ class Chaos {
     if (Cluster& cluster = rig_.member(rebuilt); draws_.below(4) == 0)
       cluster.end_server(cluster.nodes[draws_.below(3)], SystemRig::Death::power);
     administrate_up_to(2);
+    move_remains(to);
     for (int tries = 0; tries < 3 && !is_leaving(source, id); ++tries) request_move(id, to);
     reach_phase_in(source);
     rig_.until([&] { return rig_.map(rebuilt).index != 0; });
@@ -199,6 +214,15 @@ class Chaos {
     const auto answer = rig_.post(any_member(), "MultiCluster/SnapshotMoveToRemote/" + image_,
                                   fmt::format(R"({{"cluster":"{}"}})", SystemRig::name(to)));
     if (answer.ok()) ++tally_["moves of images begun"];
+  }
+
+  void move_remains(size_t to) {
+    const auto first = std::ranges::find(snapshots_, book_of_remains_, &Taken::book);
+    if (first == snapshots_.end()) return;
+    const auto answer =
+        rig_.post(any_member(), "MultiCluster/SnapshotMoveToRemote/" + first->id,
+                  fmt::format(R"({{"cluster":"{}","withRemains":true}})", SystemRig::name(to)));
+    if (answer.data["remains"].elements().size() > 1) ++tally_["moves of remains begun"];
   }
 
   // All that is asked about exists, unless the rebuild has ended it.
@@ -366,7 +390,10 @@ class Chaos {
     });
     if (exporter_) verify_export();
     for (const SystemRig::Disk& disk : disks_) verify(disk);
-    for (const Taken& taken : snapshots_) rig_.verify(taken);
+    for (const Taken& taken : snapshots_) {
+      CHECK_EQ(owners_of(taken.id).size(), 1);
+      rig_.verify(taken);
+    }
     for (size_t i = 0; i < rig_.size(); ++i) check_member(i);
   }
 
@@ -430,6 +457,7 @@ class Chaos {
   std::string image_;             // the parent of one of them, or empty
   std::set<size_t> interrupted_;  // of disks_: the host has restarted, and has no device yet
   std::vector<Taken> snapshots_;
+  VolumeId book_of_remains_ = 0;
   uint32_t names_ = 0;
 };
 
@@ -445,6 +473,7 @@ TEST_CASE("under faults, a volume has one owner, loses no write, and is never mi
   for (const auto& [what, times] : tally) text += fmt::format("{} {}; ", times, what);
   MESSAGE(text, "in ", count, " runs");
   CHECK_GE(tally["moves of volumes"], count / 2);
+  CHECK_GE(tally["moves of images begun"], count / 20);
 }
 
 }  // namespace
