@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "api/fields.h"
+#include "backup/volumecare/point.h"
+#include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
 #include "mgmt/calls/nodes.h"
 #include "mgmt/jobs/departure_needs.h"
@@ -166,7 +168,10 @@ void check_departure(const ContextPtr& context, const DepartureWish& wish, const
 bool is_among_moving_remains(const map::Map& map, VolumeId snapshot) {
   if (map.departures.empty()) return false;
   const auto wished = departure_for(map, snapshot, true);
-  const map::Departure asked = wished.ok() ? *wished : map::Departure{.snapshot = snapshot};
+  // It is refused if another move names a part of its recovery point.
+  const std::string label(tag_of(map.volumes.at(snapshot), care::tag::entity));
+  const map::Departure asked =
+      wished.ok() ? *wished : map::Departure{.snapshot = snapshot, .entity = label};
   return std::ranges::count(moving_already(map, asked), snapshot) != 0;
 }
 

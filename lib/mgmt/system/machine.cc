@@ -93,20 +93,24 @@ Status check_policies_of_points(const map::Map& map, const map::Manifest& manife
   return {};
 }
 
-// VolumeCare takes the points that came last for the newest, and would delete newer ones for them.
+// VolumeCare takes the points that came last for the newest. It would delete newer ones for them,
+// or restore an earlier virtual machine of that name.
 Status check_points_are_remains(const map::Map& map, const map::Manifest& manifest) {
   if (!std::ranges::all_of(manifest.rows, &map::MovedRow::is_snapshot)) return {};
-  std::set<std::string> keys;
-  for (const map::MovedRow& row : manifest.rows) keys.insert(moved_tag(row, care::tag::volume));
-  keys.erase("");
-  if (keys.empty()) return {};
-  for (const auto& [id, row] : map.volumes) {
-    const auto tag = row.tags.find(care::tag::volume);
-    if (tag != row.tags.end() && keys.contains(tag->second) && is_shown(map, id))
+  for (const char* const key : {care::tag::entity, care::tag::volume}) {
+    std::set<std::string> values;
+    for (const map::MovedRow& row : manifest.rows) values.insert(moved_tag(row, key));
+    values.erase("");
+    if (values.empty()) continue;
+    for (const auto& [id, row] : map.volumes) {
+      const auto tag = row.tags.find(key);
+      if (tag == row.tags.end() || !values.contains(tag->second) || !is_shown(map, id)) continue;
       return Error(Code::refused,
-                   fmt::format("'{}' is a recovery point of the same volume, and may be newer; "
-                               "choose another member",
+                   fmt::format("'{}' is a recovery point of the same volume or machine name; "
+                               "choose another member, or delete the points in one of the two "
+                               "with 'sp-vcctl forget'",
                                api::shown_name(map, row)));
+    }
   }
   return {};
 }

@@ -112,7 +112,10 @@ TEST_CASE("recovery points move without their virtual machine only if that is de
   remains.remove(data);
   CHECK_EQ(remains.move(0, "").error, "operationRefused");
 
-  SUBCASE("a part of a point is named") { SystemRig::ok(remains.move(0)); }
+  SUBCASE("a part of a point is named") {
+    SystemRig::ok(remains.move(0));
+    CHECK(SystemRig::ok(remains.move(1))["isMoving"].boolean_or_false());
+  }
   SUBCASE("another snapshot is named") { SystemRig::ok(remains.move(2)); }
   CHECK_EQ(remains.owners(), "11111");
 }
@@ -170,6 +173,22 @@ TEST_CASE("the recovery points of an earlier virtual machine go with only one mo
   }
   rig.net.lost_steps.clear();
   CHECK_EQ(remains.owners(), "11");
+}
+
+TEST_CASE("recovery points do not move to a member with points of another machine of that name") {
+  Remains remains(69);
+  SystemRig& rig = remains.rig;
+  const auto disk = rig.use(0, rig.create(0, "older"));
+  remains.take_point({disk}, "20270101T0000Z");
+  remains.remove(disk);
+  const std::string newer = rig.create(1, "newer");
+  SystemRig::ok(rig.post(
+      1, "VolumeSnapshot/newer",
+      fmt::format(
+          R"({{"tags":{{"vc-entity":"cvm:1","vc-slot":"20270102T0000Z","vc-volume":"{}"}}}})",
+          newer.substr(1))));
+  CHECK_EQ(remains.move(0).error, "operationRefused");
+  CHECK_EQ(remains.owners(), "0");
 }
 
 TEST_CASE("old recovery points do not move to a member with other points of their volume") {
