@@ -75,7 +75,7 @@ cp -r /etc "$work/mnt/copy"; sync -f "$work/mnt"; find /etc -type f -exec md5sum
 kill -TERM $daemon; wait_for 'grep -q "^detached.*in use: mounted on $work/mnt" "$work/out.log"'
 
 timeout 200 fio --name=load --directory="$work/mnt" --direct=1 --ioengine=io_uring --bssplit=4k/70:512/15:1536/15 --rw=randwrite --iodepth=16 --size=64M \
-  --loops=5 --rate_iops=6000 --verify=crc32c --do_verify=1 --serialize_overlap=1 >"$work/fio.log" 2>&1 & load=$!
+  --loops=5 --rate_iops=6000 --verify=crc32c --verify_state_save=0 --do_verify=1 --serialize_overlap=1 >"$work/fio.log" 2>&1 & load=$!
 wait_for '[ "$(awk "{print \$7}" "/sys/block/${node#/dev/}/stat")" -gt 100000 ]'
 old=$node
 for _ in 1 2 3; do

@@ -32,7 +32,7 @@ qemu-io -f raw -c "write -P 7 1000 3000" -c "read -P 7 1000 3000" -c "write -z 8
   -c "read -P 0 1M 1M" -c "flush" "$uri" >"$work/qemu.log"
 ! grep -q "verification failed" "$work/qemu.log" || fail "qemu-io read something else"
 for depth in 1 16; do
-  timeout 60 fio --name=nbd --ioengine=nbd --uri="$uri" --rw=randwrite --bsrange=512-16k --bs_unaligned=1 --iodepth=$depth --size=8M --verify=crc32c \
+  timeout 60 fio --name=nbd --ioengine=nbd --uri="$uri" --rw=randwrite --bsrange=512-16k --bs_unaligned=1 --iodepth=$depth --size=8M --verify=crc32c --verify_state_save=0 \
     --do_verify=1 --serialize_overlap=1 >"$work/fio.log" 2>&1 || fail "fio found errors at depth $depth"
 done
 [ ! -s "$work/err.log" ] || fail "the server complained about well-behaved clients"

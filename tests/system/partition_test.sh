@@ -110,7 +110,7 @@ serve_volume() { # node, volume, options: an NBD socket at $dir/NODE-VOLUME.sock
 uri() { echo "nbd+unix:///$2?socket=$dir/$1-$2.sock"; }
 load() { # job, then fio's options
   local code=0
-  fio --name="$1" --ioengine=nbd --uri="$(uri 4 load)" --verify=crc32c --verify_fatal=1 --iodepth=16 "${@:2}" >"$dir/fio-$1.log" 2>&1 || code=$?
+  fio --name="$1" --ioengine=nbd --uri="$(uri 4 load)" --verify=crc32c --verify_state_save=0 --verify_fatal=1 --iodepth=16 "${@:2}" >"$dir/fio-$1.log" 2>&1 || code=$?
   # 128: ended by a signal, here.
   { [ "$code" -eq 0 ] || [ "$code" -eq 128 ]; } && grep -q 'err= 0' "$dir/fio-$1.log" && ! grep -q 'verify:' "$dir/fio-$1.log" ||
     { tail -n 30 "$dir/fio-$1.log" >&2; fail "fio found errors in the part '$1' (exit code $code)"; }
