@@ -22,6 +22,11 @@ class FdWatcher {
   // "Readable" and "writable" include errors and hang-ups: the caller's read or write will say.
   [[nodiscard]] virtual std::unique_ptr<FdWatch> watch_readable(int fd, Callback<void()> ready) = 0;
   [[nodiscard]] virtual std::unique_ptr<FdWatch> watch_writable(int fd, Callback<void()> ready) = 0;
+  // Edge-triggered, so the caller saves the system call that would read the eventfd. The callback
+  // runs after each write to it, and at the start if its counter is not zero. One call may stand
+  // for several writes.
+  [[nodiscard]] virtual std::unique_ptr<FdWatch> watch_eventfd(int fd,
+                                                               Callback<void()> written) = 0;
 };
 
 }  // namespace sp::io

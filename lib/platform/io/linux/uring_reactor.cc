@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <sched.h>
+#include <sys/epoll.h>
 #include <time.h>
 
 #include <algorithm>
@@ -57,8 +58,8 @@ Status check_abilities(io_uring& ring) {
                "this kernel's io_uring lacks " + missing + ": kernel 5.19 or later is needed");
 }
 
-// One watch: poll once, call back, poll again. The state outlives a watch that is destroyed inside
-// its callback.
+// One watch: poll, call back, and poll again if the poll has ended. With EPOLLET among the events,
+// it seldom ends. The state outlives a watch that is destroyed inside its callback.
 class UringWatch final : public FdWatch {
  public:
   UringWatch(UringReactor& reactor, int fd, uint32_t events, Callback<void()> ready)
@@ -81,13 +82,16 @@ class UringWatch final : public FdWatch {
           ready(std::move(callback)) {}
     void arm() {
       io_uring_sqe* sqe = reactor.entry();
-      io_uring_prep_poll_add(sqe, fd, events);
+      if ((events & EPOLLET) != 0)
+        io_uring_prep_poll_multishot(sqe, fd, events & ~EPOLLET);
+      else
+        io_uring_prep_poll_add(sqe, fd, events);
       reactor.started(sqe, *this);
     }
     static void completed(UringOperation& operation) {
       const auto self = static_cast<State&>(operation).shared_from_this();
       self->ready();
-      if (!self->ended) self->arm();
+      if (!self->ended && self->state == UringOperation::State::idle) self->arm();
     }
     UringReactor& reactor;
     int fd;
@@ -202,6 +206,10 @@ std::unique_ptr<FdWatch> UringReactor::watch_writable(int fd, Callback<void()> r
   return std::make_unique<UringWatch>(*this, fd, POLLOUT, std::move(ready));
 }
 
+std::unique_ptr<FdWatch> UringReactor::watch_eventfd(int fd, Callback<void()> written) {
+  return std::make_unique<UringWatch>(*this, fd, POLLIN | EPOLLET, std::move(written));
+}
+
 std::unique_ptr<Polling> UringReactor::poll(Poller& poller) {
   auto place = std::find(pollers_.begin(), pollers_.end(), nullptr);
   if (place == pollers_.end()) place = pollers_.insert(place, nullptr);
@@ -269,17 +277,14 @@ void UringReactor::complete_later(UringOperation& operation, int result) {
 void UringReactor::abandon(std::span<UringOperation* const> operations) {
   bool waiting = false;
   for (UringOperation* operation : operations) {
-    if (operation->state != UringOperation::State::in_kernel) continue;
+    if (!operation->is_in_kernel()) continue;
     io_uring_sqe* sqe = entry();
     io_uring_prep_cancel(sqe, operation, 0);
     io_uring_sqe_set_data(sqe, nullptr);
     waiting = true;
   }
   while (waiting) {
-    waiting =
-        std::any_of(operations.begin(), operations.end(), [](const UringOperation* operation) {
-          return operation->state == UringOperation::State::in_kernel;
-        });
+    waiting = std::ranges::any_of(operations, &UringOperation::is_in_kernel);
     if (!waiting) break;
     const int result = io_uring_submit_and_wait(&ring_, 1);
     SP_ASSERT(result >= 0 || result == -EAGAIN || result == -EINTR || result == -EBUSY);
@@ -308,10 +313,10 @@ void UringReactor::reap() {
     ++count;
     auto* operation = static_cast<UringOperation*>(io_uring_cqe_get_data(cqe));
     if (operation == nullptr) continue;  // the answer to a cancellation
+    if (operation->state != UringOperation::State::ready) ready_.push_back(operation);
     operation->state = UringOperation::State::ready;
     operation->result = cqe->res;
     operation->flags = cqe->flags;
-    ready_.push_back(operation);
   }
   io_uring_cq_advance(&ring_, count);
 }
@@ -321,7 +326,8 @@ void UringReactor::dispatch_ready() {
   for (size_t i = 0; i < dispatching_.size(); ++i) {
     UringOperation* operation = std::exchange(dispatching_[i], nullptr);
     if (operation == nullptr) continue;
-    operation->state = UringOperation::State::idle;
+    operation->state =
+        operation->is_in_kernel() ? UringOperation::State::in_kernel : UringOperation::State::idle;
     operation->complete(*operation);
   }
   dispatching_.clear();

@@ -30,7 +30,12 @@ struct UringOperation {
   UringOperation(const UringOperation&) = delete;
   UringOperation& operator=(const UringOperation&) = delete;
 
-  Complete complete;  // runs on the reactor; state is idle again by then
+  // A multishot operation stays in the kernel after a completion.
+  bool is_in_kernel() const {
+    return state == State::in_kernel || (state == State::ready && (flags & IORING_CQE_F_MORE) != 0);
+  }
+
+  Complete complete;  // runs on the reactor; state is idle again by then, unless more will follow
   State state = State::idle;
   int result = 0;  // as a system call's, errors negative
   uint32_t flags = 0;
@@ -45,6 +50,7 @@ class UringReactor final : public Reactor, public FdWatcher, public PollingReact
   void post_last(Callback<void()> work) override;
   std::unique_ptr<FdWatch> watch_readable(int fd, Callback<void()> ready) override;
   std::unique_ptr<FdWatch> watch_writable(int fd, Callback<void()> ready) override;
+  std::unique_ptr<FdWatch> watch_eventfd(int fd, Callback<void()> written) override;
   std::unique_ptr<Polling> poll(Poller& poller) override;
   Duration spin() const override { return Duration(spin_.spin_ns()); }
   // How often it has begun to poll instead of sleeping.

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <linux/loop.h>
 #include <netinet/in.h>
+#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
@@ -135,6 +136,40 @@ TEST_CASE("a watch calls back while its descriptor is ready, and may end itself"
   other.reset();
   close(pipe_fds[0]);
   close(pipe_fds[1]);
+}
+
+TEST_CASE("the watch of an eventfd calls back after writes, although nobody reads the counter") {
+  RealRig rig;
+  const int event = eventfd(1, EFD_CLOEXEC | EFD_NONBLOCK);
+  int calls = 0, calls_max = 0;
+  std::unique_ptr<FdWatch> watch;
+  watch = rig.real().watcher().watch_eventfd(event, [&] {
+    if (++calls == calls_max) watch.reset();
+  });
+  for (int writes = 1; writes <= 3; ++writes) {
+    REQUIRE(rig.run_until([&] { return calls >= writes; }));
+    rig.settle();
+    CHECK(calls == writes);
+    REQUIRE(eventfd_write(event, 1) == 0);
+  }
+  // The end of another watch takes completions from the kernel, and calls nobody back.
+  for (int i = 0; i < 2; ++i) {
+    REQUIRE(eventfd_write(event, 1) == 0);
+    rig.real().watcher().watch_eventfd(event, [] { FAIL("it has ended"); }).reset();
+  }
+  int expected = 4;
+  SUBCASE("completions that wait make one call") {}
+  SUBCASE("it ends itself") { calls_max = 4; }
+  SUBCASE("it ends while a completion waits") {
+    expected = 3;
+    watch.reset();
+  }
+  rig.settle();
+  watch.reset();
+  REQUIRE(eventfd_write(event, 1) == 0);
+  rig.settle();
+  CHECK(calls == expected);
+  close(event);
 }
 
 TEST_CASE("connecting to a listener whose backlog is full times out") {
