@@ -104,11 +104,7 @@ Status Front::start_queue(const RingLayout& layout) {
   SP_CHECK(tell(Control::enable_ring, struct_bytes(RingNumber{.value = 1})));
   SP_CHECK(ask_number(Control::get_features));  // the reply shows that the rest has arrived
 
-  call_watch_ = host_.watcher().watch_readable(call_.number(), [this] {
-    eventfd_t count = 0;
-    ::eventfd_read(call_.number(), &count);
-    reap();
-  });
+  call_watch_ = host_.watcher().watch_eventfd(call_.number(), [this] { reap(); });
   socket_watch_ = host_.watcher().watch_readable(socket_.number(), [this] {
     disk_->close(Error(Code::closed, "the back end has closed the connection"));
     socket_watch_.reset();

@@ -22,6 +22,7 @@ class Front final : private io::Poller {
 
   // Its requests fail with Code::closed when the connection ends.
   client::BlockDevice& device() { return *disk_; }
+  MutableBytes data_memory() const { return disk_->data_memory(); }
   int back_end_pid() const;  // of the process that created the socket
 
  private:

@@ -72,10 +72,23 @@ void GuestDisk::add(Call call) {
   if (!closed_.ok()) reactor_.post(lifetime_.guard([this] { fail_all(); }));
 }
 
+MutableBytes GuestDisk::data_memory() const {
+  return memory_.subspan(data_address(shape_, layout_, 0),
+                         size_t{shape_.slots} * shape_.slot_bytes);
+}
+
+std::byte* GuestDisk::pages_of(const Call& call, uint16_t slot) const {
+  const std::byte* const given = call.into.empty() ? call.from.data() : call.into.data();
+  const uintptr_t address =
+      reinterpret_cast<uintptr_t>(given) - reinterpret_cast<uintptr_t>(memory_.data());
+  return at(address < memory_.size() ? address : data_address(shape_, layout_, slot));
+}
+
 void GuestDisk::submit(Call call) {
   const uint16_t slot = free_.back();
   free_.pop_back();
-  const uint64_t place = head_address(layout_, slot), data = data_address(shape_, layout_, slot);
+  const uint64_t place = head_address(layout_, slot);
+  const auto data = static_cast<uint64_t>(pages_of(call, slot) - memory_.data());
   SlotHead head;
   uint16_t count = 0;
   const auto link = [&](uint64_t address, uint64_t size, uint16_t flags) {
@@ -87,7 +100,7 @@ void GuestDisk::submit(Call call) {
   if (call.type == RequestType::read) {
     link(data, call.size, Descriptor::has_next | Descriptor::writable);
   } else if (call.type == RequestType::write) {
-    std::memcpy(at(data), call.from.data(), call.size);
+    if (at(data) != call.from.data()) std::memcpy(at(data), call.from.data(), call.size);
     link(data, call.size, Descriptor::has_next);
   } else if (call.type != RequestType::flush) {
     head.range = {call.offset / sector_bytes, static_cast<uint32_t>(call.size / sector_bytes)};
@@ -141,8 +154,9 @@ void GuestDisk::complete(uint16_t slot) {
   Call call = std::exchange(slots_[slot], {});
   const std::byte answer = *at(head_address(layout_, slot) + offsetof(SlotHead, answer));
   const bool ok = static_cast<Answer>(answer) == Answer::ok;
-  if (ok && call.type == RequestType::read)
-    std::memcpy(call.into.data(), at(data_address(shape_, layout_, slot)), call.size);
+  const std::byte* const pages = pages_of(call, slot);
+  if (ok && call.type == RequestType::read && pages != call.into.data())
+    std::memcpy(call.into.data(), pages, call.size);
   free_.push_back(slot);
   if (!waiting_.empty()) {
     submit(std::move(waiting_.front()));

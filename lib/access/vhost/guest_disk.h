@@ -32,6 +32,9 @@ class GuestDisk final : public client::BlockDevice {
   bool has_answers() const;
   // All requests fail with this error, from now on.
   void close(const Error& why);
+  // The guest's pages for data. The back end accesses a buffer in them directly, as it does with a
+  // real guest. Other buffers are copied through these pages, so a caller must not mix the two.
+  MutableBytes data_memory() const;
 
   uint64_t size_bytes() const override { return size_bytes_; }
   bool read_only() const override { return (features_ & feature::read_only) != 0; }
@@ -50,6 +53,7 @@ class GuestDisk final : public client::BlockDevice {
     Done done;  // empty in a free slot
   };
   void add(Call call);
+  std::byte* pages_of(const Call& call, uint16_t slot) const;
   void submit(Call call);
   void complete(uint16_t slot);
   void kick_later();

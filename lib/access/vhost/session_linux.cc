@@ -2,9 +2,6 @@
 
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
-
-#include <cerrno>
 
 #include "platform/io/linux/real_host.h"
 
@@ -256,17 +253,13 @@ Status Session::run_queues() {
       return Error(Code::invalid, "the front end starts more queues than it has announced");
     if (!disk_->runs(index)) disk_->start(index, queue.layout, setup_.values.features);
     disk_->enable(index, queue.is_enabled);
-    kicks_[index] = host_.watcher().watch_readable(queue.kick.number(),
-                                                   [this, number = index] { kicked(number); });
+    kicks_[index] = host_.watcher().watch_eventfd(queue.kick.number(),
+                                                  [this, number = index] { kicked(number); });
   }
   return {};
 }
 
 void Session::kicked(uint32_t queue) {
-  uint64_t count = 0;
-  const ssize_t size = ::read(setup_.queues.at(queue).kick.number(), &count, sizeof count);
-  if (size == 0 || (size < 0 && errno != EAGAIN))
-    return end(Error(Code::invalid, "the kick descriptor of a queue is not an eventfd"));
   if (!polling_ && host_.pollers().spin() > io::Duration(0)) {
     polling_ = host_.pollers().poll(*this);
     disk_->set_polled(true);

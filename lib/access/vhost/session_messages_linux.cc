@@ -1,6 +1,9 @@
 // What each control message does to a Session. Applying a message twice has the same effect as
 // once.
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/eventfd.h>
+#include <sys/vfs.h>
 
 #include <algorithm>
 #include <array>
@@ -17,6 +20,12 @@ namespace {
 constexpr auto removed_region_grace = std::chrono::seconds(5);
 
 Error malformed(const char* why) { return {Code::invalid, why}; }
+
+// Other anonymous inodes pass too. They can do no more than a guest that kicks all the time.
+bool may_be_eventfd(const os::Fd& file) {
+  struct statfs system {};
+  return ::fstatfs(file.number(), &system) == 0 && system.f_type == ANON_INODE_FS_MAGIC;
+}
 
 }  // namespace
 
@@ -246,6 +255,9 @@ Status Session::set_ring_event(Message& message) {
       return os::system_error("prepare an eventfd", errno);
   }
   if (is_kick) {
+    // It is never read, so a pipe would fill up. A file would be ready all the time.
+    if (!may_be_eventfd(event))
+      return Error(Code::invalid, "the kick descriptor of a queue is not an eventfd");
     // QEMU does not read the size after a reconnect or a migration.
     if (!is_started()) tell_size();
     kicks_.erase(index);
@@ -268,6 +280,8 @@ Status Session::stop_ring(Message& message) {
     ring->base = *next;
   }
   kicks_.erase(told.queue);
+  // QEMU takes the eventfd back, and would take its count for a new kick.
+  if (eventfd_t count = 0; ring->kick) ::eventfd_read(ring->kick.number(), &count);
   ring->kick.reset();
   ring->is_enabled = true;
   if (!is_started()) {

@@ -41,7 +41,9 @@ class VhostRun {
       });
     };
     events.done = [this] { daemon_.finish(ended()); };
-    SP_TRY(load_, Load::start(daemon_.host(), front_->device(), options.load, std::move(events)));
+    LoadOptions load = options.load;
+    load.memory = front_->data_memory();
+    SP_TRY(load_, Load::start(daemon_.host(), front_->device(), load, std::move(events)));
     daemon_.on_stop = [this] { load_->stop(); };
     return {};
   }
@@ -80,11 +82,12 @@ Result<std::shared_ptr<void>> start_vhost_run(cli::Daemon& daemon, const std::st
   const LoadOptions& load = options.load;
   if (load.depth * load.jobs > vhost::ring_entries_max)
     return Error(Code::invalid, "--vhost: --depth times --jobs is at most 1024");
-  // Load::start() refuses a larger block.
+  // Load::start() refuses a larger block. LoadOptions::memory has two blocks for each slot.
   const auto block_bytes =
       static_cast<uint32_t>(std::min(load.block_bytes, limits::buffer_bytes_max));
-  SP_TRY(auto front, vhost::Front::connect(daemon.real(), path,
-                                           {load.depth * load.jobs, block_bytes}, options.timeout));
+  SP_TRY(auto front,
+         vhost::Front::connect(daemon.real(), path, {load.depth * load.jobs, 2 * block_bytes},
+                               options.timeout));
   auto run = std::make_shared<VhostRun>(daemon, std::move(front), output);
   SP_CHECK(run->start(options));
   return std::shared_ptr<void>(std::move(run));

@@ -31,10 +31,7 @@ class LoadImpl final : public Load {
     for (uint32_t job = 0; job < options_.jobs; ++job) {
       jobs_.push_back({places * job / options_.jobs, places * (job + 1) / options_.jobs, 0});
       jobs_.back().next = jobs_.back().from;
-      for (uint32_t i = 0; i < options_.depth; ++i) {
-        slots_.push_back({Buffer::allocate(options_.block_bytes), {}, job, false, 0, {}});
-        host_.random.fill(slots_.back().buffer.mutable_bytes());
-      }
+      for (uint32_t i = 0; i < options_.depth; ++i) add_slot(job);
     }
   }
   ~LoadImpl() override {
@@ -83,13 +80,30 @@ class LoadImpl final : public Load {
     uint64_t from = 0, to = 0, next = 0;  // places of block_bytes
   };
   struct Slot {
-    Buffer buffer;    // what is written
-    Buffer received;  // what was read, as the device has it: without a copy where that can be
+    Buffer buffer;      // owns `data`, unless that is in LoadOptions::memory
+    MutableBytes data;  // what is written
+    MutableBytes into;  // in LoadOptions::memory, in place of `received`
+    Buffer received;    // what was read, as the device has it: without a copy where that can be
     uint32_t job = 0;
     bool is_read = false;
     uint64_t offset = 0;
     io::Instant started;
   };
+
+  void add_slot(uint32_t job) {
+    Slot slot{.job = job};
+    if (options_.memory.empty()) {
+      slot.buffer = Buffer::allocate(options_.block_bytes);
+      slot.data = slot.buffer.mutable_bytes();
+    } else {
+      const size_t at = slots_.size() * 2 * options_.block_bytes;
+      SP_ASSERT_OP(at + 2 * options_.block_bytes, <=, options_.memory.size());
+      slot.data = options_.memory.subspan(at, options_.block_bytes);
+      slot.into = options_.memory.subspan(at + options_.block_bytes, options_.block_bytes);
+    }
+    host_.random.fill(slot.data);
+    slots_.push_back(std::move(slot));
+  }
 
   double seconds_since_count() const {
     return std::chrono::duration<double>(host_.clock.now() - counted_from_).count();
@@ -119,13 +133,14 @@ class LoadImpl final : public Load {
     ++in_flight_;
     ++issued_;
     auto done = [this, index](const Status& status) { completed(index, status); };
+    if (slot.is_read && !slot.into.empty()) return device_.read(slot.offset, slot.into, done);
     if (slot.is_read)
       return device_.read_buffer(slot.offset, options_.block_bytes, slot.received, done);
     for (uint64_t at = 0; at < options_.block_bytes; at += limits::block_bytes) {
       const uint64_t stamp = stamp_of((slot.offset + at) / limits::block_bytes);
-      std::memcpy(slot.buffer.data() + at, &stamp, sizeof stamp);
+      std::memcpy(slot.data.data() + at, &stamp, sizeof stamp);
     }
-    device_.write(slot.offset, slot.buffer.bytes(), done);
+    device_.write(slot.offset, slot.data, done);
   }
 
   void fault(std::string what) {
@@ -134,9 +149,10 @@ class LoadImpl final : public Load {
   }
 
   void check(const Slot& slot) {
+    const Bytes read = slot.into.empty() ? slot.received.bytes() : Bytes(slot.into);
     for (uint64_t at = 0; at < options_.block_bytes; at += limits::block_bytes) {
       uint64_t found = 0;
-      std::memcpy(&found, slot.received.data() + at, sizeof found);
+      std::memcpy(&found, read.data() + at, sizeof found);
       if (found == 0 || found == stamp_of((slot.offset + at) / limits::block_bytes)) continue;
       return fault("the block at " + std::to_string(slot.offset + at) +
                    " holds what no load has written there (--no-verify: do not look)");

@@ -29,6 +29,9 @@ struct LoadOptions {
   io::Duration ramp{};           // not counted
   io::Duration time = std::chrono::seconds(10);
   bool verify = true;  // compare stamps of what is read
+  // For reads and for writes, so twice block_bytes for each operation in flight. Empty: the Load
+  // uses memory of its own.
+  MutableBytes memory{};
 };
 
 struct LoadCounts {

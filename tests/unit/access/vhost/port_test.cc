@@ -267,6 +267,9 @@ TEST_CASE("a faulty front end loses its connection and the socket serves the nex
   SUBCASE("a queue without marks") {
     machine.send(Control::set_ring_kick, uint64_t{1}, machine.kick);
   }
+  SUBCASE("a kick descriptor that is always readable") {
+    machine.send(Control::set_ring_kick, uint64_t{0}, machine.file);
+  }
   SUBCASE("a range beyond the configuration") {
     machine.send(Control::get_config, ConfigRange{UINT32_MAX, 2});
   }
@@ -275,6 +278,33 @@ TEST_CASE("a faulty front end loses its connection and the socket serves the nex
   const auto front = Front::connect(*service.host, service.path, {}, 60s);
   REQUIRE(front.ok());
   CHECK((*front)->device().size_bytes() == device_bytes);
+}
+
+TEST_CASE("a queue that stops leaves no kick in its eventfd") {
+  Service service;
+  Machine machine(service);
+  machine.start();
+  machine.write();
+  machine.wait_for_answers(1);
+  machine.ask(Control::stop_ring, RingNumber{});
+  eventfd_t count = 0;
+  CHECK(::eventfd_read(machine.kick.number(), &count) != 0);
+}
+
+TEST_CASE("a buffer in the memory of the guest is used where it is") {
+  Service service;
+  const auto front = Front::connect(*service.host, service.path, {4, 4096}, 60s).value();
+  const MutableBytes memory = front->data_memory();
+  const MutableBytes from = memory.subspan(8192, 4096), into = memory.last(4096);
+  std::ranges::fill(from, std::byte{7});
+  size_t succeeded = 0;
+  const auto count = [&succeeded](const Status& status) { succeeded += status.ok() ? 1 : 0; };
+  front->device().write(0, from, count);
+  service.wait([&] { return succeeded == 1; });
+  front->device().read(0, into, count);
+  service.wait([&] { return succeeded == 2; });
+  CHECK(std::ranges::equal(from, into));
+  CHECK(std::ranges::count(memory, std::byte{7}) == 8192);
 }
 
 TEST_CASE("a park keeps more files than one message holds and forgets after a failure") {
