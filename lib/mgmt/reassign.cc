@@ -78,7 +78,8 @@ void agree(const ContextPtr& context, const map::Command& command, std::function
 void agree_after_offer(const ContextPtr& context, const map::ReassignBeside& wish,
                        std::function<void()> then) {
   agree(context, wish, std::move(then), [context, wish](const Error& error) {
-    return error.code() == Code::transient && refuse_moved(*context, wish);
+    return (error.code() == Code::transient || error.code() == Code::not_found) &&
+           refuse_moved(*context, wish);
   });
 }
 
@@ -95,10 +96,14 @@ bool has_moved_away(const map::Map& map, const map::ReassignBeside& wish) {
 }
 
 bool refuse_moved(Context& context, const map::ReassignBeside& wish) {
-  if (context.careful() || context.caller().asker == 0 || !has_moved_away(context.map(), wish))
-    return false;
-  context.fail(names::try_again,
-               "the volume has moved to another member meanwhile: repeat the request");
+  if (context.careful() || context.caller().asker == 0) return false;
+  // The end of a move frees the row. Only a new search can tell that from a deletion.
+  const map::Map& map = context.map();
+  const auto is_gone = [&map](const map::Reassignment& item) {
+    return !map.system_members.empty() && !map.volumes.contains(item.volume);
+  };
+  if (!has_moved_away(map, wish) && std::ranges::none_of(wish.volumes, is_gone)) return false;
+  context.fail(names::try_again, "the volume has left this member meanwhile: repeat the request");
   return true;
 }
 

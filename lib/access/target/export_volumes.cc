@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 
@@ -100,10 +101,16 @@ void ExportVolumes::index_guest_volumes() {
   }
 }
 
+// A volume in doubt may have moved, and the former service is not fenced there yet.
+bool ExportVolumes::can_open(VolumeId key) const {
+  const std::optional<Place> place = locate(key);
+  return place && !map::is_in_doubt(place->owner->view->map(), place->volume->id);
+}
+
 std::unique_ptr<client::BlockDevice> ExportVolumes::open(VolumeId key, io::Duration room_wait,
                                                          bool direct_writes) {
   const std::optional<Place> place = locate(key);
-  if (!place) return nullptr;
+  if (!place || !can_open(key)) return nullptr;
   const map::Attachment& row = *place->attachment;
   const client::VolumeOptions options{
       row.volume, row.generation, row.rights == map::Rights::read_only, room_wait, direct_writes};

@@ -37,7 +37,7 @@ class ExportVolumes {
 
   // As map::generation_of_export. It is also 0 while a volume is open that has to be opened again.
   uint32_t generation_of(VolumeId key) const;
-  bool can_open(VolumeId key) const { return locate(key).has_value(); }
+  bool can_open(VolumeId key) const;
   // Null unless can_open(). A volume is open at most once.
   std::unique_ptr<client::BlockDevice> open(VolumeId key, io::Duration room_wait,
                                             bool direct_writes);

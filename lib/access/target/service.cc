@@ -16,7 +16,8 @@ bool concerns_hosts(const map::Change& change) {
   using map::Table;
   return (change.table >= Table::target_name && change.table <= Table::export_) ||
          change.table == Table::volume || change.table == Table::attachment ||
-         change.table == Table::service || change.table == Table::remote_export;
+         change.table == Table::service || change.table == Table::remote_export ||
+         change.table == Table::departure;
 }
 
 }  // namespace
@@ -105,7 +106,7 @@ void Service::confirm(uint64_t index) {
 void Service::open(VolumeId id, Owned& owned) {
   const map::Map& map = member_->map();
   auto volume = volumes_.open(id, options_.room_wait, options_.direct_writes);
-  if (!volume) return;  // the member that has it has not sent its map yet
+  if (!volume) return;  // it is in doubt, or the member that has it has not sent its map yet
   const auto row = map.reservations.find(id);
   owned.device = ExportedDevice::make(
       host_, std::move(volume), row != map.reservations.end() ? row->second : map::Reservation{id},

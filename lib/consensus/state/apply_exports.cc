@@ -50,6 +50,7 @@ void set_owner(Draft& draft, VolumeId volume, ClientId to) {
 
 // Nobody else writes to a volume that becomes an export or a share.
 Status take_volume(Draft& draft, const std::string& who, VolumeId volume, bool force) {
+  SP_CHECK(check_not_in_doubt(draft, who, volume));
   SP_CHECK(check_not_exported(draft, who, volume));
   if (is_snapshot(draft.map(), volume)) SP_CHECK(check_not_in_cut(draft, who, volume));
   if (move_that_needs(draft.map(), volume) != nullptr)

@@ -264,6 +264,7 @@ Status apply_one(Draft& draft, const UpdateSnapshot& command) {
   if (row == nullptr) return no_volume(draft, command.snapshot);
   if (!is_snapshot(draft.map(), command.snapshot))
     return Error(Code::refused, volume_text(draft, *row) + " is no snapshot");
+  SP_CHECK(check_not_in_doubt(draft, volume_text(draft, *row), row->id));
   if (command.delete_at_s != 0)
     SP_CHECK(check_not_moving(draft, volume_text(draft, *row), row->id));
   draft.edit<Lineage>(command.snapshot).delete_at_s = command.delete_at_s;

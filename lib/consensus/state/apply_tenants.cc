@@ -5,6 +5,7 @@
 
 #include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/layers.h"
 #include "consensus/state/tenants.h"
 
 namespace sp::state {
@@ -102,6 +103,7 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
   if (volume == nullptr) return no_volume(draft, command.volume);
   if (!command.tenant.empty() && draft.find<Tenant>(command.tenant) == nullptr)
     return no_tenant(command.tenant);
+  SP_CHECK(check_not_in_doubt(draft, volume_text(draft, *volume), volume->id));
   if (move_that_needs(draft.map(), volume->id) != nullptr)
     return check_not_moving(draft, volume_text(draft, *volume), volume->id);
   std::vector<VolumeId> family{volume->id};

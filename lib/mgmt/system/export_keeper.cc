@@ -65,7 +65,7 @@ ExportAnswer answer_about(const PeerStep& step, const ExportQuestion& question) 
   const map::Map& map = step.map();
   const map::Volume* const volume = volume_asked(step, question);
   if (volume == nullptr || map::has_departed(map, *volume)) return {MarkState::absent};
-  if (volume->transit != 0) return {MarkState::moving};
+  if (volume->transit != 0 || map::is_in_doubt(map, volume->id)) return {MarkState::moving};
   const auto found = map.export_marks.find(volume->id);
   if (found == map.export_marks.end() || found->second.exporter != step.from ||
       found->second.key != question.row.key)
@@ -124,7 +124,8 @@ void answer_exports(const PeerStep& step) {
   map::GrantExports grant;
   for (const ExportQuestion& question : *asked) {
     const map::Volume* const volume = volume_asked(step, question);
-    if (volume == nullptr) continue;
+    // A grant for a volume in doubt would fence nobody at its real owner.
+    if (volume == nullptr || map::is_in_doubt(step.map(), volume->id)) continue;
     const map::RemoteExport& row = question.row;
     const map::GrantExports::Item item{
         {volume->id, step.from, row.key, row.generation, question.service},

@@ -81,7 +81,7 @@ class Exporter {
  private:
   // 0: it serves no host.
   uint32_t generation_served(const TargetServices::Process& process) const {
-    if (!process.service || map::is_in_doubt(process.service->member().map(), key)) return 0;
+    if (!process.service) return 0;
     for (const auto& [name, group] : process.service->view().groups) {
       for (const auto& [number, exported] : group.exports)
         if (exported.device)

@@ -1,13 +1,18 @@
 // A rebuilt source still lists a volume that has arrived in the destination.
+#include "exporter.h"
 #include "sim/fault/rebirth.h"
-#include "system_rig.h"
 
 namespace sp::sim {
 namespace {
 
 TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
   SystemRig rig(9, 2);
+  TargetServices services(rig.member(0), {{map::Protocol::iscsi}, 3, 1});
+  REQUIRE_EQ(services.set_up(), "");
   const auto disk = rig.use(1, rig.create(0, "disk"));
+  rig.snapshot(0, disk, R"({"name":"expiring","deleteAfter":3600})");
+  rig.create(0, "other");
+  SystemRig::ok(rig.post(0, "VolumeSnapshot/other", R"({"name":"staying"})"));
   SystemRig::ok(rig.move(0, disk.id, 1));
   rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
   rig.end_member(0);
@@ -20,27 +25,50 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
   for (const auto& [call, json] :
        {std::pair{"VolumeSnapshot/disk", R"({"name":"late"})"},
         {"VolumeUpdate/disk", R"({"sizeAdd":4194304})"},
+        {"SnapshotUpdate/expiring", R"({"deleteAfter":0})"},
+        {"SnapshotUpdate/expiring", R"({"rename":"kept"})"},
+        {"SpTargetExport", R"({"volumes":["disk"],"allHosts":true,"force":true})"},
         {"VolumeCreate", R"({"name":"clone","baseOn":"disk"})"},
         {"VolumesReassign", R"([{"volume":"disk","detach":"all","force":true}])"}}) {
     const std::string path = std::string("MultiCluster/") + call;
     CAPTURE(path);
     CHECK_EQ(rig.ask(0, Management::post(path, json)).error, "tryAgain");
   }
+  SystemRig::ok(rig.ask(0, Management::post("SnapshotUpdate/staying", R"({"deleteAfter":60})")));
   // Without force, the host would first be asked to give its device up.
-  const ClientId client = rig.map(0).attachments.begin()->second.client;
   const VolumeId serial = rig.row_in(0, disk.id)->id;
-  std::optional<Code> refusal;
-  rig.active_service(0)->service->member().command(
-      map::OfferDetach{{{.volume = serial, .detach = {client}}}},
-      [&](const Result<uint64_t>& index) {
-        refusal = index.ok() ? Code::io : index.error().code();
-      });
-  rig.until([&] { return refusal.has_value(); });
-  CHECK(refusal == Code::transient);
+  const ClientId client = rig.map(0).attachments.lower_bound({serial, 0})->second.client;
+  for (const map::Command& command :
+       {map::Command(map::OfferDetach{{{.volume = serial, .detach = {client}}}}),
+        map::Command(map::SetVolumeTenant{.volume = serial})}) {
+    std::optional<Code> refusal;
+    rig.active_service(0)->service->member().command(command, [&](const Result<uint64_t>& index) {
+      refusal = index.ok() ? Code::io : index.error().code();
+    });
+    rig.until([&] { return refusal.has_value(); });
+    CHECK(refusal == Code::transient);
+  }
   rig.net.lost_steps.clear();
   rig.until_at_rest();
   rig.goes_on(disk);
   rig.verify(disk);
+}
+
+TEST_CASE("a detach that waits for the end of a doubt does not call its volume missing") {
+  SystemRig rig(9, 2);
+  const auto disk = rig.use(1, rig.create(0, "disk"));
+  rig.verify(disk);
+  SystemRig::ok(rig.move(0, disk.id, 1));
+  rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
+  rig.end_member(0);
+  rig.net.lost_steps = {"move"};
+  REQUIRE_EQ(rebuild_stopped(rig.member(0), 9), "");
+  rig.pass(std::chrono::seconds(5));
+  REQUIRE(rig.map(0).departures.begin()->second.is_in_doubt);
+  rig.net.lost_steps.clear();
+  SystemRig::ok(
+      rig.post(0, "MultiCluster/VolumesReassignWait", R"([{"volume":"disk","detach":"all"}])"));
+  CHECK(rig.hosts[1].devices.empty());
 }
 
 TEST_CASE("the snapshots of a volume in doubt leave nothing in the source") {
@@ -64,6 +92,41 @@ TEST_CASE("the snapshots of a volume in doubt leave nothing in the source") {
   rig.net.lost_steps.clear();
   rig.until_at_rest();
   CHECK(rig.map(0).volumes.empty());
+}
+
+TEST_CASE("no new service answers the hosts of an export while its volume is in doubt") {
+  std::vector<size_t> earlier_moves;
+  bool has_arrived = true;
+  SUBCASE("in the exporter") {}
+  SUBCASE("in the exporter, to which it had come back") { earlier_moves = {1, 0}; }
+  SUBCASE("in the exporter, where it stays") { has_arrived = false; }
+  SUBCASE("in another member") { earlier_moves = {1}; }
+  SystemRig rig(28, 3);
+  Exporter exporter(rig, map::Protocol::iscsi);
+  size_t source = 0;
+  for (const size_t to : earlier_moves) {
+    SystemRig::ok(rig.move(0, exporter.id, to));
+    rig.until_moved(exporter.id, source = to);
+  }
+  rig.net.lost_steps = {"exports"};
+  SystemRig::ok(rig.move(source, exporter.id, 2));
+  rig.until([&] {
+    return has_arrived ? rig.row_in(2, exporter.id) != nullptr
+                       : rig.is_in_phase(source, map::DeparturePhase::held);
+  });
+  rig.end_member(source);
+  rig.net.lost_steps = {"move"};
+  REQUIRE_EQ(rebuild_stopped(rig.member(source), 28), "");
+  rig.until(
+      [&] { return rig.active_service(source) != nullptr && rig.get(source, "VolumesList").ok(); });
+  if (source != 0) exporter.services.move(exporter.key, 0);
+  rig.pass(std::chrono::seconds(4));  // the Exporter checks who answers
+  REQUIRE(rig.map(source).departures.begin()->second.is_in_doubt);
+
+  rig.net.lost_steps.clear();
+  rig.until_moved(exporter.id, has_arrived ? 2 : source);
+  exporter.goes_on();
+  exporter.verify();
 }
 
 }  // namespace
