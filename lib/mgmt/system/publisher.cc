@@ -373,6 +373,9 @@ void Publisher::check_shared(const SharedKeys& keys) {
       map::ChangeShadows change;
       for (size_t i = 0; i < own.size(); ++i) {
         const Value& theirs = (*answer)["answers"].elements()[i];
+        // If the own row has given the name up meanwhile, the other may be its successor.
+        const map::Volume* const row = core_->names.find(map(), own[i].first);
+        if (row == nullptr || global_id(map(), row->id) != own[i].second) continue;
         if (theirs["state"].text_or_empty() == "here" &&
             theirs["id"].text_or_empty() != own[i].second)
           change.added.push_back({own[i].first, member});

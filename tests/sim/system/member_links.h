@@ -15,8 +15,9 @@ namespace sp::sim {
 struct MemberNet {
   std::vector<Cluster*> clusters;
   bool is_lossy = false;
-  std::set<std::string> lost_steps;        // no request of these names arrives
-  std::map<std::string, uint64_t> counts;  // of requests, by the last part of their path
+  std::set<std::string> lost_steps;            // no request of these names arrives
+  std::map<std::string, io::Duration> delays;  // requests of these names take so much longer
+  std::map<std::string, uint64_t> counts;      // of requests, by the last part of their path
 };
 
 class SimLinks final : public api::MemberLinks {
@@ -39,13 +40,15 @@ class SimLinks final : public api::MemberLinks {
     call->target = process_at(call->question.address);
     const bool is_late = net_.is_lossy && world_.random().below(40) == 0;
     if (is_late) end(*call, {Outcome::lost, 0, "the connection broke"});
+    const io::Duration delay = net_.delays.contains(step) ? net_.delays.at(step) : io::Duration();
     if (net_.lost_steps.contains(step))
       world_.at(std::chrono::seconds(1), [call] {
         end(*call, {Outcome::lost, 0, "the connection broke"});
       });
     else
-      world_.at(is_late ? std::chrono::milliseconds(world_.random().below(3000)) : way(world_),
-                [&net = net_, &own = own_, call] { arrive(net, own, call); });
+      world_.at(
+          is_late ? std::chrono::milliseconds(world_.random().below(3000)) : way(world_) + delay,
+          [&net = net_, &own = own_, call] { arrive(net, own, call); });
     if (call->question.is_brief)
       world_.at(std::chrono::seconds(2), [call] { end(*call, {Outcome::lost, 0, "no answer"}); });
     return last_;
