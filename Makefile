@@ -11,7 +11,7 @@ COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
 DEPS := $(addprefix deps-,build demo deb watch format tidy test)
 
 .DEFAULT_GOAL := build
-.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
@@ -26,6 +26,7 @@ help:
 	@echo "make profile    instructions per operation by layer, under callgrind (TOP=20: and functions)"
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
 	@echo "make seeds      SEEDS=$(SEEDS) fresh simulator seeds (FIRST=N: from this seed on), with a simulator that is optimised for long runs"
+	@echo "make system-seeds  SEEDS=$(SEEDS) fresh seeds of systems of several clusters (FIRST=N; CASE='a cloud*': small members, which is quicker)"
 	@echo "make soak       all tests with sanitizers, SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
 	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs; migrations under libvirt (GUEST=RUNNER: kernel drivers in another one)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
@@ -102,6 +103,10 @@ planted: deps-test
 seeds: deps-build
 	$(Q)JOBS=$(JOBS) V=$(V) tests/sim/fast_build.sh $(BUILD)-seeds
 	$(Q)$(BUILD)-seeds/bin/sp-sim --seeds $(SEEDS) --first-seed $(or $(FIRST),$$(shuf -i 1000000-999999999 -n 1)) --jobs $(JOBS) --require-probes
+
+system-seeds: deps-test configure
+	$(Q)$(COMPILE) $(BUILD) sim_system
+	$(Q)JOBS=$(JOBS) tests/sim/system_seeds.sh $(BUILD)/tests/sim_system $(or $(FIRST),$$(shuf -i 1000000-999999999 -n 1)) $(SEEDS)
 
 soak: deps-test build sanitize
 	$(Q)BUILD=$(BUILD) SEEDS=$(SEEDS) FAULTS=$(FAULTS) tests/system/soak.sh

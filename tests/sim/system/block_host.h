@@ -63,15 +63,17 @@ class BlockHost : public attach::Presenter {
     return *found;
   }
 
-  // `book` is the number of the volume in the history.
-  void run(const std::string& id, VolumeId book) {
+  // `book` is the number of the volume in the history, and `session` that of its attachment.
+  void run(const std::string& id, VolumeId book, uint64_t session = 0) {
     Device& one = at(id);
     one.work =
         std::make_unique<Workload>(process.host(), *one.device, books_.history, books_.last_stamp,
                                    WorkloadOptions{.volume = book,
+                                                   .session = session,
                                                    .blocks = blocks_used,
                                                    .stride = block_stride,
-                                                   .think_mean = std::chrono::milliseconds(60)});
+                                                   .think_mean = std::chrono::milliseconds(60),
+                                                   .quiet_for = cluster_.setup.work.quiet_for});
     one.work->start();
   }
 

@@ -1,19 +1,20 @@
 // Two to five members under faults, while volumes in use move between them. In three of seven runs,
 // a spare cluster joins and goes again. In three of seven, a member is rebuilt during a move.
+// The runs without a rebuild have a RoamingMachine and ScratchVolumes.
 // SP_TEST_FIRST_SEED and SP_TEST_SEEDS choose the runs, and SP_TEST_LOG=1 prints the log of the
 // services.
 #include "exporter.h"
 #include "member_faults.h"
 #include "member_rebuild.h"
+#include "member_upkeep.h"
+#include "roaming_machine.h"
+#include "scratch_volumes.h"
 #include "spare_member.h"
 
 namespace sp::sim {
 namespace {
 
 using std::chrono::milliseconds;
-
-// How often each thing has happened, so that a reader sees what the runs have covered.
-using Tally = std::map<std::string, uint64_t>;
 
 class Chaos {
  public:
@@ -33,6 +34,12 @@ class Chaos {
     if (kind == 1 || kind == 4 || kind == 5)
       spare_.emplace(rig_, seed, [this] { return names_of_volumes(); });
     if (kind == 2 || kind == 3 || kind == 4) rebuild_round_ = draws_.below(rounds - 2);
+    upkeep_.emplace(rig_, UpkeepChoices(seed));
+    if (rebuild_round_) return;
+    for (size_t i = 0; i < std::min<size_t>(rig_.size(), 3); ++i)
+      roaming_hosts_.emplace_back(rig_.member(i), NodeId{2}, rig_.member(0));
+    roaming_.emplace(rig_, roaming_hosts_, seed, tally);
+    scratch_.emplace(rig_, seed, tally);
   }
 
   void run() {
@@ -57,7 +64,7 @@ class Chaos {
   };
 
   static ClusterSetup setup_for(uint64_t seed) {
-    ClusterSetup setup = SystemRig::setup_of(3);
+    ClusterSetup setup = UpkeepChoices(seed).setup();
     setup.direct_writes = (seed >> 2) % 2 == 0;
     setup.keep_deleted = std::chrono::hours((seed >> 3) % 2);
     setup.work.blocks = BlockHost::blocks_used;
@@ -96,6 +103,7 @@ class Chaos {
     std::vector<std::string> ids;
     for (const SystemRig::Disk& disk : disks_) ids.push_back(disk.id);
     if (exporter_) ids.push_back(exporter_->id);
+    if (roaming_) ids.push_back(roaming_->id);
     return ids;
   }
   std::vector<std::string> names_of_volumes() const {
@@ -265,8 +273,10 @@ class Chaos {
     const SystemRig::Answer list = request("", Management::get("VolumesList"));
     if (!list.ok()) return;
     std::multiset<std::string> listed;
-    for (const api::Value& row : list.data.elements())
-      listed.insert("~" + row["globalId"].text_or_empty());
+    for (const api::Value& row : list.data.elements()) {
+      if (!row["name"].text_or_empty().starts_with(ScratchVolumes::name_prefix))
+        listed.insert("~" + row["globalId"].text_or_empty());
+    }
     for (const std::string& id : all_volumes()) {
       const size_t count = listed.erase(id);
       REQUIRE_GE(count, rebuild_.may_be_salvaged(id) ? 0 : 1);
@@ -332,10 +342,14 @@ class Chaos {
         return;
       case 7: return node.server->host->pause(hang);
       case 8: return rig_.hosts[any_member()].process.pause(hang * 2);
-      default:
-        return rig_.world().net().partition(
-            {cluster.node(1).ip, cluster.node(2).ip, cluster.node(3).ip});
+      default: return cut_off(cluster);
     }
+  }
+
+  void cut_off(const Cluster& cluster) {
+    std::vector<std::string> ips;
+    for (const Cluster::Node& node : cluster.nodes) ips.push_back(node.ip);
+    rig_.world().net().partition(ips);
   }
 
   void disturb_export() {
@@ -376,11 +390,16 @@ class Chaos {
       tally_["spares joined under faults"] += spare_->has_joined() ? 1 : 0;
       tally_["spares gone under faults"] += spare_->has_gone() ? 1 : 0;
     }
+    upkeep_->stop();
     if (faults_) faults_->heal();
     rig_.pass(std::chrono::seconds(6));
+    upkeep_->until_over();
     if (spare_) spare_->finish();
+    if (scratch_) scratch_->script().suspend();
+    if (roaming_) roaming_->finish();
     cancel_moves_that_wait_for_clocks();
     rig_.until_at_rest();
+    if (scratch_) scratch_->verify();
     rig_.until([this] { return interrupted_.empty(); });
     std::erase_if(snapshots_, [this](const Taken& taken) {
       const bool is_lost =
@@ -451,6 +470,10 @@ class Chaos {
   std::optional<Exporter> exporter_;
   std::optional<MemberFaults> faults_;
   std::optional<SpareMember> spare_;
+  std::optional<MemberUpkeep> upkeep_;
+  std::deque<BlockHost> roaming_hosts_;
+  std::optional<RoamingMachine> roaming_;
+  std::optional<ScratchVolumes> scratch_;
   MemberRebuild rebuild_{rig_};
   std::optional<uint64_t> rebuild_round_;
   std::vector<SystemRig::Disk> disks_;
@@ -462,16 +485,8 @@ class Chaos {
 };
 
 TEST_CASE("under faults, a volume has one owner, loses no write, and is never missing") {
-  const uint64_t first = count_asked("SP_TEST_FIRST_SEED", 1),
-                 count = count_asked("SP_TEST_SEEDS", 4);
-  Tally tally;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
-    CAPTURE(seed);
-    Chaos(seed, tally).run();
-  }
-  std::string text;
-  for (const auto& [what, times] : tally) text += fmt::format("{} {}; ", times, what);
-  MESSAGE(text, "in ", count, " runs");
+  Tally tally = run_seeds(4, [](uint64_t seed, Tally& counts) { Chaos(seed, counts).run(); });
+  const uint64_t count = tally["runs"];
   CHECK_GE(tally["moves of volumes"], count / 2);
   CHECK_GE(tally["moves of images begun"], count / 20);
 }

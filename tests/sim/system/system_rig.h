@@ -15,6 +15,9 @@
 
 namespace sp::sim {
 
+// How often each thing has happened, so that a reader sees what the runs have covered.
+using Tally = std::map<std::string, uint64_t>;
+
 class SystemRig {
  public:
   using Answer = Management::Answer;
@@ -228,6 +231,12 @@ class SystemRig {
     return std::ranges::any_of(map(i).departures,
                                [&](const auto& row) { return row.second.phase == phase; });
   }
+  bool is_any_in_phase(map::DeparturePhase phase) {
+    for (size_t i = 0; i < size(); ++i) {
+      if (is_in_phase(i, phase)) return true;
+    }
+    return false;
+  }
   void until_moved(const std::string& id, size_t to) {
     until([&] { return row_in(to, id) != nullptr; });
     until_at_rest();
@@ -311,6 +320,20 @@ class SystemRig {
 inline uint64_t count_asked(const char* name, uint64_t usual) {
   const char* const text = std::getenv(name);
   return text == nullptr ? usual : std::stoull(text);
+}
+
+// Runs the seeds that SP_TEST_FIRST_SEED and SP_TEST_SEEDS ask for, and prints their tally.
+inline Tally run_seeds(uint64_t usual_count, const std::function<void(uint64_t, Tally&)>& run) {
+  const uint64_t first = count_asked("SP_TEST_FIRST_SEED", 1);
+  Tally tally{{"runs", count_asked("SP_TEST_SEEDS", usual_count)}};
+  for (uint64_t seed = first; seed < first + tally["runs"]; ++seed) {
+    CAPTURE(seed);
+    run(seed, tally);
+  }
+  std::string text;
+  for (const auto& [what, times] : tally) text += fmt::format(" {} {};", times, what);
+  MESSAGE("tally:", text);
+  return tally;
 }
 
 }  // namespace sp::sim
