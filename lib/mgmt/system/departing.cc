@@ -152,6 +152,15 @@ void add_bytes_under_way(const Core& core, ClusterId to, BytesByTemplate& bytes)
   }
 }
 
+bool is_overtaken(const map::Map& map, const map::Departure& planned) {
+  const auto is_taken = [&map](VolumeId id) {
+    return !map.volumes.contains(id) || !is_shown(map, id) || map.moves.contains(id) ||
+           map::departure_of(map, id) != nullptr;
+  };
+  return planned.snapshot != 0 ? is_taken(planned.snapshot)
+                               : std::ranges::any_of(planned.volumes, is_taken);
+}
+
 void check_departure(const ContextPtr& context, const DepartureWish& wish, const Usage& usage) {
   auto planned = plan_departure(context->core(), wish, context->caller().tenant, usage);
   if (!planned.ok()) return context->fail(planned.error());
@@ -161,6 +170,9 @@ void check_departure(const ContextPtr& context, const DepartureWish& wish, const
   const auto plan = std::make_shared<const PlannedDeparture>(std::move(planned).value());
   confirm_departure(context->core(), *plan, [context, wish, plan, place](const Status& status) {
     if (!status.ok()) return fail_for_member(*context, status.error());
+    // The map has changed meanwhile. A move that will be refused must not fence a host first.
+    if (is_overtaken(context->map(), plan->row)) return begin_departure(context, wish);
+    if (refuse_attached(*context, wish)) return;
     wish.is_dry_run ? reply_departure(context, *plan) : propose_departure(context, wish, plan);
   });
 }

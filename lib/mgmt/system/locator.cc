@@ -383,12 +383,8 @@ void locate(Core& core, const Sought& sought, std::function<void(Result<ClusterI
 }
 
 void find_namesake(Core& core, const std::string& name, std::function<void(ClusterId)> done) {
-  const map::Map& map = core.member.map();
-  const map::Volume* const row = find_any_row(map, core.names, name);
-  const auto found = [&core, name, id = row != nullptr ? global_id(map, row->id) : "",
-                      self = map.cluster.id, done = std::move(done)](Outcome outcome) {
-    // The row itself has moved during the search.
-    if (!is_here(core, name) && outcome.ids == std::set{id}) outcome.owners.clear();
+  const auto found = [self = core.member.map().cluster.id,
+                      done = std::move(done)](Outcome outcome) {
     if (outcome.trouble) outcome.owners.merge(outcome.listed);
     outcome.owners.erase(self);
     done(outcome.owners.empty() ? 0 : *outcome.owners.begin());

@@ -30,7 +30,9 @@ bool Puller::is_due(const map::Attachment& row) const {
 ClusterId Puller::destination_of(const map::Departure& machine) const {
   ClusterId to = 0;
   for (const VolumeId id : machine.volumes) {
-    if (map().volumes.at(id).tags.contains(std::string(stay_tag))) return 0;
+    const auto volume = map().volumes.find(id);
+    if (volume == map().volumes.end() || volume->second.tags.contains(std::string(stay_tag)))
+      return 0;
     for (auto at = map().attachments.lower_bound({id, 0});
          at != map().attachments.end() && at->first.first == id; ++at) {
       const map::Attachment& row = at->second;
@@ -77,7 +79,7 @@ void Puller::pull(VolumeId volume, ClusterId to, const Usage& usage) {
   const auto bytes = std::make_shared<const BytesByTemplate>(planned->own_bytes);
   const auto checked = [this, volume, row, bytes](const Status& status) {
     if (!status.ok()) return refused(volume, status.error());
-    if (!core_->active()) return;
+    if (!core_->active() || destination_of(row) != row.to) return;
     core_->member.command(
         map::BeginDeparture{row},
         lifetime_.guard([this, volume, id = row.id, bytes](const Result<uint64_t>& index) {

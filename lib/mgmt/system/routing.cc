@@ -121,7 +121,8 @@ void shadow_before_deletion(const ContextPtr& context, const std::function<void(
   const auto place = wait_for_members(*context);
   if (!place) return;
   find_namesake(context->core(), name, [context, place, then](ClusterId other) {
-    if (other == 0) return then();
+    // If the volume has moved during the search, the other member may have the same one.
+    if (other == 0 || !is_here(context->core(), context->argument(0))) return then();
     context->command(map::ChangeShadows{.added = {{context->argument(0), other}}},
                      [then](uint64_t) { then(); });
   });
@@ -256,8 +257,8 @@ class Route : public std::enable_shared_from_this<Route> {
 
   void found() {
     const std::set<ClusterId> owners(owners_.begin(), owners_.end());
-    if (refusal_ && owners == refused_by_) return context_->end_elsewhere(*refusal_);
-    refused_by_ = owners;
+    if (refusal_ && owners_ == refused_by_) return context_->end_elsewhere(*refusal_);
+    refused_by_ = owners_;
     if (owners.size() <= 1) return go_to(owners.empty() ? self() : *owners.begin());
     const bool needs_one_member = !is_reassign(call_) || context_->careful();
     if (needs_one_member && missing_) return context_->fail(*missing_);
@@ -299,19 +300,22 @@ class Route : public std::enable_shared_from_this<Route> {
   }
 
   void pass_to(ClusterId owner) {
-    pass_to_owner(
-        context_, owner, path_, to_json(context_->json()),
-        [route = shared_from_this()](Response response) {
-          if (response.status == 200 && call_name(route->call_) == "VolumeSnapshot" &&
-              !route->context_->careful())
-            note_new_snapshot(*route->context_);
-          const std::string error = error_name_in(response);
-          const bool may_have_moved = error == names::does_not_exist || error == names::try_again;
-          if (!may_have_moved || route->subjects_.empty() || ++route->routes_ == routes_max)
-            return route->context_->end_elsewhere(std::move(response));
-          route->refusal_ = std::move(response);
-          route->look_up();
-        });
+    pass_to_owner(context_, owner, path_, to_json(context_->json()),
+                  [route = shared_from_this()](Response response) {
+                    if (response.status == 200 && call_name(route->call_) == "VolumeSnapshot" &&
+                        !route->context_->careful())
+                      note_new_snapshot(*route->context_);
+                    route->end_unless_moved(std::move(response));
+                  });
+  }
+
+  void end_unless_moved(Response response) {
+    const std::string error = error_name_in(response);
+    const bool may_have_moved = error == names::does_not_exist || error == names::try_again;
+    if (!may_have_moved || subjects_.empty() || ++routes_ == routes_max)
+      return context_->end_elsewhere(std::move(response));
+    refusal_ = std::move(response);
+    look_up();
   }
 
   // The Context owns the two functions, so they must not own it.
@@ -353,7 +357,7 @@ class Route : public std::enable_shared_from_this<Route> {
                 fmt::format("a part of the change was made, and that in '{}' has failed with {}",
                             member_name(route->context_->map(), owner), error_name_in(response)));
           if (response.status != 200 || left.empty())
-            return route->context_->end_elsewhere(std::move(response));
+            return route->end_unless_moved(std::move(response));
           route->reassign_in_parts(left, true);
         });
   }
@@ -367,7 +371,7 @@ class Route : public std::enable_shared_from_this<Route> {
   int routes_ = 0;
   std::optional<Error> missing_;     // a subject that no member has
   std::optional<Response> refusal_;  // of the last owners, which may be wrong by now
-  std::set<ClusterId> refused_by_;
+  std::vector<ClusterId> refused_by_;
 };
 
 }  // namespace

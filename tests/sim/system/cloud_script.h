@@ -32,7 +32,6 @@ class CloudScript {
   // The call gets the prefix MultiCluster/, and is repeated until its answer is final.
   void call(size_t member, Management::Call call, IsFinal is_final) {
     call.path = "MultiCluster/" + call.path;
-    call.careful = false;
     await([this, member, call = std::move(call), is_final = std::move(is_final)] {
       if (answer_ == nullptr) send(member, call);
       return answer_->has_value() && take_answer(is_final);
@@ -65,9 +64,7 @@ class CloudScript {
   void send(size_t member, const Management::Call& call) {
     open_call_ = fmt::format("{} {} in {}", call.path, call.json, SystemRig::name(member));
     rig_.member(0).note(name_ + " calls " + open_call_);
-    answer_ = std::make_shared<std::optional<Answer>>();
-    rig_.member(member).management.call(call, 10,
-                                        [into = answer_](const Answer& given) { *into = given; });
+    answer_ = rig_.send(member, call);
   }
 
   bool take_answer(const IsFinal& is_final) {
@@ -86,7 +83,7 @@ class CloudScript {
   const std::string name_;
   std::function<void()> plan_;
   std::deque<std::function<bool()>> steps_;
-  std::shared_ptr<std::optional<Answer>> answer_;  // null: no call is open
+  SystemRig::Pending answer_;  // null: no call is open
   std::string open_call_, last_call_;
   io::Instant next_, late_until_;
   bool is_suspended_ = false;

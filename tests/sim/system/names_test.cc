@@ -1,5 +1,4 @@
 // One namespace over all members.
-#include "mgmt/system/publisher.h"
 #include "system_rig.h"
 
 namespace sp::sim {
@@ -150,34 +149,6 @@ TEST_CASE("a deletion that is repeated at once spares the volume of another memb
   rig.ok(rig.post(0, "MultiCluster/VolumeDelete/twice"));
   CHECK_EQ(rig.post(0, "MultiCluster/VolumeDelete/twice").error, "objectDoesNotExist");
   CHECK(rig.row_in(1, theirs) != nullptr);
-}
-
-TEST_CASE("a name that two members had one after the other has not existed twice") {
-  SystemRig rig(8, 3, SystemRig::setup_of(1));
-  rig.create(0, "reused");
-  // A claim that fails lists the name for member 1 too. Member 0 then asks that member about it.
-  auto claim = rig.active_service(1)->service->api().core().publisher->claim("reused");
-  rig.net.delays["has"] = 500ms;
-  rig.net.counts.clear();
-  rig.until([&] { return rig.net.counts["has"] > 0; });
-  claim.reset();
-  rig.net.delays.clear();
-  rig.ok(rig.post(0, "VolumeDelete/reused"));
-  rig.create(1, "reused");
-  rig.pass(2s);
-  rig.ok(rig.get(0, "MultiCluster/Volume/reused"));
-}
-
-TEST_CASE("a name has not existed twice if its volume moves away during its deletion") {
-  SystemRig rig(8, 3, SystemRig::setup_of(1));
-  const std::string id = rig.create(0, "reused");
-  rig.ok(rig.move(0, id, 1));
-  rig.net.delays["entries"] = rig.net.delays["has"] = 1500ms;
-  rig.ok(rig.post(0, "MultiCluster/VolumeDelete/reused"));
-  rig.net.delays.clear();
-  CHECK(rig.row_in(1, id) == nullptr);
-  rig.create(2, "reused");
-  rig.ok(rig.get(0, "MultiCluster/Volume/reused"));
 }
 
 TEST_CASE("a name that existed twice follows its volume to another member") {

@@ -127,11 +127,17 @@ class SystemRig {
   }
 
   // One try at the active service, as a driver makes it.
-  Answer ask(size_t i, Management::Call call) {
+  Answer ask(size_t i, Management::Call call) { return await(send(i, std::move(call))); }
+  // Its two halves, so that a test can act in between.
+  using Pending = std::shared_ptr<std::optional<Answer>>;
+  Pending send(size_t i, Management::Call call) {
     call.careful = false;
-    const auto answer = std::make_shared<std::optional<Answer>>();
+    auto answer = std::make_shared<std::optional<Answer>>();
     member(i).management.call(std::move(call), 10,
                               [answer](const Answer& given) { *answer = given; });
+    return answer;
+  }
+  Answer await(const Pending& answer) {
     REQUIRE(within(std::chrono::minutes(10), [&] { return answer->has_value(); }));
     return answer->value_or(Answer());
   }
