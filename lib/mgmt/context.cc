@@ -324,7 +324,12 @@ void Context::propose(map::Command command, const std::shared_ptr<Proposal>& pro
   if (!map().system_members.empty()) add_name_keys(command, new_keys_);
   core_->member.command(command, [self = shared_from_this(), proposal](Result<uint64_t> result) {
     if (self->core_->closed) return;
+    // A doubt lasts while another member is silent, and all other changes would wait for the turn.
+    const auto may_hold_up = [&self](const auto& departure) {
+      return self->in_turn_ && departure.second.is_in_doubt;
+    };
     const bool for_a_moment = !result.ok() && result.error().code() == Code::transient &&
+                              std::ranges::none_of(self->map().departures, may_hold_up) &&
                               !(self->has_moved_ && self->has_moved_());
     if (for_a_moment && proposal->again && self->host().clock.now() < proposal->until &&
         self->active() && !self->waits_full() && !has_used_its_waits(*self->core_, self->caller_))

@@ -261,6 +261,8 @@ Status apply_one(Draft& draft, const PutExport& command) {
 
 Status apply_one(Draft& draft, const DeleteExport& command) {
   if (!has_export_row(draft, command.volume)) return not_exported(draft, command.volume);
+  if (const std::optional<Volume> volume = exported_volume(draft.map(), command.volume))
+    SP_CHECK(check_not_in_doubt(draft, volume_text(draft, *volume), volume->id));
   remember_target_name(draft, command.volume);
   if (draft.find<RemoteExport>(command.volume) == nullptr) {
     drop_export(draft, command.volume);

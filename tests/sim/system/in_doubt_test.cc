@@ -34,7 +34,13 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
     CAPTURE(path);
     CHECK_EQ(rig.ask(0, Management::post(path, json)).error, "tryAgain");
   }
-  SystemRig::ok(rig.ask(0, Management::post("SnapshotUpdate/staying", R"({"deleteAfter":60})")));
+  // Other changes do not wait behind these.
+  rig.send(0, Management::post("VolumeUpdate/disk", R"({"sizeAdd":4194304})"));
+  rig.pass(std::chrono::milliseconds(50));
+  const auto other =
+      rig.send(0, Management::post("SnapshotUpdate/staying", R"({"deleteAfter":60})"));
+  CHECK(rig.within(std::chrono::seconds(1), [&] { return other->has_value(); }));
+  SystemRig::ok(rig.await(other));
   // Without force, the host would first be asked to give its device up.
   const VolumeId serial = rig.row_in(0, disk.id)->id;
   const ClientId client = rig.map(0).attachments.lower_bound({serial, 0})->second.client;
@@ -122,6 +128,9 @@ TEST_CASE("no new service answers the hosts of an export while its volume is in 
   if (source != 0) exporter.services.move(exporter.key, 0);
   rig.pass(std::chrono::seconds(4));  // the Exporter checks who answers
   REQUIRE(rig.map(source).departures.begin()->second.is_in_doubt);
+  const auto unexport =
+      Management::post("SpTargetUnexport", R"({"volumes":["exported"],"force":true})");
+  if (source == 0) REQUIRE_EQ(rig.ask(0, unexport).error, "tryAgain");
 
   rig.net.lost_steps.clear();
   rig.until_moved(exporter.id, has_arrived ? 2 : source);
