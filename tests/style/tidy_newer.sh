@@ -30,10 +30,17 @@ run_clang_tidy() { # files of one folder
 }
 
 check_unit() { # files of one folder
-  local said file status=0
+  local said file status=0 errors clashing=() others=()
   said=$(run_clang_tidy "$@") && return
   if [ $# -gt 1 ] && [[ $said == *clang-diagnostic-error* ]]; then # two of them may define the same name
-    for file in "$@"; do check_unit "$file" || status=1; done
+    errors=$(grep clang-diagnostic-error <<<"$said")
+    for file in "$@"; do
+      if [[ $errors == *"$file:"* ]]; then clashing+=("$file"); else others+=("$file"); fi
+    done
+    # If the errors are in a header of another folder, nothing says which file to take out.
+    [ ${#clashing[@]} -gt 0 ] || { clashing=("$@") && others=(); }
+    for file in "${clashing[@]}"; do check_unit "$file" || status=1; done
+    [ ${#others[@]} -eq 0 ] || check_unit "${others[@]}" || status=1
     return "$status"
   fi
   grep -vE '^[0-9]+ warnings? (generated|treated)' <<<"$said"
