@@ -86,9 +86,9 @@ boot() { # node
   on "$1" "ip addr add 10.0.0.$1/24 dev port"
 }
 
-# The lines "HOST# COMMAND" of a section of the page that the package has.
+# The lines "HOST# COMMAND" of a section of sp-install(7) or sp-upgrade(7), as the package has them.
 lines_of() {
-  dpkg-deb --fsys-tarfile "$dir"/packages/sp_*.deb | tar -xO ./usr/share/man/man7/sp-install.7.gz | gunzip |
+  dpkg-deb --fsys-tarfile "$dir"/packages/sp_*.deb | tar -xO ./usr/share/man/man7/sp-{install,upgrade}.7.gz | gunzip |
     awk -v section="$1" '$1 == ".Sh" { inside = ($2 == section) } inside && /^(alpha|beta|gamma)# /'
 }
 refuses_a_file_system() { # the command
@@ -183,7 +183,7 @@ on 2 'apt-get purge -y sp-compat >/dev/null && [ ! -e /etc/storpool.conf ] && rm
 dpkg-deb -Znone --build "$dir/newer" "$dir/root2/root/sp_newer.deb" >/dev/null
 on 2 'apt-get install -y ./sp_newer.deb' | grep 'until you restart them'
 [ "$(services_of 2)" = "$before" ] || fail "services were restarted unasked"
-replay UPGRADES
+replay PROCEDURE
 [ "$(services_of 2)" != "$before" ] || fail "the page restarts nothing"
 data_are_there
 
