@@ -53,7 +53,7 @@ endif()
 
 sp_module(platform/base LIBRARIES fmt isal)
 sp_module(platform/crypto USES base LIBRARIES crypto)
-sp_module(platform/io USES base LIBRARIES uring Threads::Threads APART linux/uring_disk.cc)
+sp_module(platform/io USES base LIBRARIES uring Threads::Threads APART linux/kernel_disk.cc)
 sp_module(platform/os USES io)
 
 sp_module(cluster/map USES base)
@@ -120,7 +120,10 @@ sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_lo
 
 # sp_optimise_less(LEVEL module...): for modules that no read or write of a volume passes through.
 function(sp_optimise_less level)
-  if(NOT SP_OPTIMISE_CONTROL)
+  if(SP_OPTIMISE_ALL)
+    # More inlining brings other warnings, which CI does not see. They must not stop the build of a package.
+    set(level -Wno-error)
+  elseif(NOT SP_OPTIMISE_CONTROL)
     set(level -O0)
   endif()
   foreach(name ${ARGN})

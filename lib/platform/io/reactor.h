@@ -1,7 +1,7 @@
 // Reactor: the one thread of a service, as the service sees it. Work is posted to it, timers fire
 // on it, all completions of Disk and Net run on it; nothing is ever called from inside the call
-// that started it. Implementations: UringReactor, and SimWorld's hosts. A Timer is owned by whoever
-// armed it; destroying or re-arming it cancels it. No Timer may outlive its Reactor.
+// that started it. Implementations: KernelReactor, and SimWorld's hosts. A Timer is owned by
+// whoever armed it; destroying or re-arming it cancels it. No Timer may outlive its Reactor.
 #pragma once
 #include <cstdint>
 

@@ -8,13 +8,16 @@
 
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <mutex>
 
 #include "platform/io/arena.h"
+#include "platform/io/linux/epoll_reactor.h"
 #include "platform/io/linux/file_lock.h"
-#include "platform/io/linux/uring_disk.h"
-#include "platform/io/linux/uring_net.h"
+#include "platform/io/linux/kernel_disk.h"
+#include "platform/io/linux/kernel_net.h"
+#include "platform/io/linux/kernel_reactor.h"
 #include "platform/io/linux/uring_reactor.h"
 #include "platform/io/repeats.h"
 
@@ -24,7 +27,7 @@ namespace {
 
 class KernelClock final : public Clock {
  public:
-  Instant now() const override { return {UringReactor::clock_ns()}; }
+  Instant now() const override { return {KernelReactor::clock_ns()}; }
   int64_t wall_ms() const override {
     timespec time{};
     clock_gettime(CLOCK_REALTIME, &time);
@@ -75,7 +78,7 @@ Log make_log(const RealHostOptions& options) {
                                                                std::string_view line) {
     const std::lock_guard guard(output->lock);
     const std::string event =
-        output->repeats.pass(level, line.substr(name_bytes + 2), UringReactor::clock_ns());
+        output->repeats.pass(level, line.substr(name_bytes + 2), KernelReactor::clock_ns());
     if (event.empty()) return;
     using Say = void (Log::*)(std::string_view, Log::Fields);
     constexpr Say say[] = {&Log::debug, &Log::info, &Log::warning, &Log::error};
@@ -84,12 +87,42 @@ Log make_log(const RealHostOptions& options) {
   return {options.name, options.log_least, sink};
 }
 
+struct ChosenReactor {
+  std::unique_ptr<KernelReactor> reactor;
+  std::string why_epoll;
+};
+
+Result<ChosenReactor> choose_reactor(const RealHostOptions& options) {
+  ReactorKind kind = options.reactor;
+  std::string source = "the setting 'reactor'";
+  if (const char* name = std::getenv("SP_REACTOR"); name != nullptr && *name != '\0') {
+    const auto parsed = parse_reactor(name);
+    if (!parsed)
+      return Error(Code::invalid,
+                   std::string("SP_REACTOR is '") + name + "': set it to auto, io_uring or epoll");
+    kind = *parsed;
+    source = "SP_REACTOR";
+  }
+  std::string why_epoll = source + " selects it";
+  if (kind != ReactorKind::epoll) {
+    auto uring = make_uring_reactor(options.spin);
+    if (uring.ok()) return ChosenReactor{std::move(uring).value(), ""};
+    why_epoll = uring.error().message();
+    if (kind == ReactorKind::io_uring)
+      return Error(uring.error().code(), why_epoll + "; to use epoll, set " + source + " to auto");
+  }
+  SP_TRY(auto epoll, make_epoll_reactor(options.spin));
+  return ChosenReactor{std::move(epoll), std::move(why_epoll)};
+}
+
 }  // namespace
 
 struct RealHost::Parts {
-  Parts(RealHostOptions options, std::unique_ptr<UringReactor> made, OwnedFd wake_fd)
+  Parts(RealHostOptions options, ChosenReactor chosen, OwnedFd wake_fd)
       : log(make_log(options)),
-        reactor(std::move(made)),
+        reactor(std::move(chosen.reactor)),
+        reactor_setting(options.reactor),
+        why_epoll(std::move(chosen.why_epoll)),
         kernel_disks(*reactor, log),
         net(*reactor, log),
         disks(kernel_disks),
@@ -129,9 +162,11 @@ struct RealHost::Parts {
   KernelRandom random;
   Log log;
   std::unique_ptr<Arena> arena;
-  std::unique_ptr<UringReactor> reactor;
-  UringDiskOpener kernel_disks;
-  UringNet net;
+  std::unique_ptr<KernelReactor> reactor;
+  ReactorKind reactor_setting;
+  std::string why_epoll;
+  KernelDiskOpener kernel_disks;
+  KernelNet net;
   OpenerByPrefix disks;
   Host host;
   bool stopping = false;
@@ -147,7 +182,7 @@ struct RealHost::Parts {
 };
 
 Result<std::unique_ptr<RealHost>> RealHost::create(RealHostOptions options) {
-  SP_TRY(auto reactor, UringReactor::create(options.spin));
+  SP_TRY(auto reactor, choose_reactor(options));
   OwnedFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (wake.get() < 0)
     return Error(Code::failed, std::string("no eventfd: ") + std::strerror(errno));
@@ -161,12 +196,14 @@ RealHost::~RealHost() = default;
 Host& RealHost::host() { return parts_->host; }
 FdWatcher& RealHost::watcher() { return *parts_->reactor; }
 PollingReactor& RealHost::pollers() { return *parts_->reactor; }
+ReactorKind RealHost::reactor_setting() const { return parts_->reactor_setting; }
+const std::string& RealHost::why_epoll() const { return parts_->why_epoll; }
 uint64_t RealHost::spins() const { return parts_->reactor->spins(); }
 
 Result<Arena*> RealHost::use_arena() {
   if (!parts_->arena) {
     SP_TRY(parts_->arena, Arena::create());
-    parts_->kernel_disks.use(*parts_->arena);
+    parts_->reactor->use_arena(*parts_->arena, parts_->log);
   }
   return parts_->arena.get();
 }
@@ -183,9 +220,9 @@ void RealHost::run() {
 void RealHost::stop() { parts_->stopping = true; }
 
 bool RealHost::run_until(const std::function<bool()>& predicate, Duration limit) {
-  const int64_t end_ns = UringReactor::clock_ns() + limit.count();
+  const int64_t end_ns = KernelReactor::clock_ns() + limit.count();
   while (!predicate()) {
-    if (UringReactor::clock_ns() >= end_ns) return false;
+    if (KernelReactor::clock_ns() >= end_ns) return false;
     parts_->reactor->turn(end_ns);
   }
   return true;

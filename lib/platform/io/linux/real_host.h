@@ -1,4 +1,4 @@
-// RealHost: the seam over Linux: an io_uring reactor, the kernel's clock, randomness and TCP, disks
+// RealHost: the seam over Linux: a reactor, the kernel's clock, randomness and TCP, disks
 // on files, block devices and memory. One thread: create, run and destroy on the same one; only
 // post_from_other_thread() may be called from elsewhere. Several RealHosts may live in one process,
 // each with its own thread. All objects made through host() must be gone before the RealHost is.
@@ -10,6 +10,7 @@
 
 #include "platform/io/host.h"
 #include "platform/io/linux/fd_watch.h"
+#include "platform/io/reactor_kind.h"
 
 namespace sp::io {
 
@@ -21,17 +22,22 @@ struct RealHostOptions {
   LogLevel log_least = LogLevel::info;
   Log::Sink log_sink;  // none: standard error
   Duration spin{0};    // a busy reactor polls for so long before it sleeps: see io/spin_policy.h
+  ReactorKind reactor = ReactorKind::automatic;  // SP_REACTOR in the environment overrides it
 };
 
 class RealHost {
  public:
-  // Code::failed with what the kernel lacks, and how to get it.
+  // Code::failed with what the kernel lacks, and how to get it. Code::invalid for a bad SP_REACTOR.
   static Result<std::unique_ptr<RealHost>> create(RealHostOptions options = {});
   ~RealHost();
 
   Host& host();
   FdWatcher& watcher();
   PollingReactor& pollers();
+  // The choice in its options, for further threads of the process.
+  ReactorKind reactor_setting() const;
+  // Why the reactor is that on epoll, for people. Empty if it is that on io_uring.
+  const std::string& why_epoll() const;
   // How often the reactor has begun to poll instead of sleeping.
   uint64_t spins() const;
 

@@ -25,7 +25,7 @@ bool may_lock_memory_uncharged() {
 
 }  // namespace
 
-void UringBuffers::use(const Arena& arena) {
+UringBuffers::UringBuffers(io_uring& ring, const Arena& arena, Log& log) : ring_(ring), log_(log) {
   if (!may_lock_memory_uncharged()) {
     log_.debug("buffers are not registered", {{"why", "the process lacks CAP_IPC_LOCK"}});
     return;
@@ -43,7 +43,8 @@ void UringBuffers::use(const Arena& arena) {
   }
 }
 
-std::optional<uint16_t> UringBuffers::index_of(Bytes memory) {
+std::optional<uint16_t> UringBuffers::index_of(const iovec& vector) {
+  const Bytes memory(static_cast<const std::byte*>(vector.iov_base), vector.iov_len);
   if (arena_ == nullptr || !arena_->contains(memory)) return std::nullopt;
   const size_t offset = arena_->offset_of(memory.data());
   // Buffers that touch may be given as one range.
@@ -54,11 +55,11 @@ std::optional<uint16_t> UringBuffers::index_of(Bytes memory) {
   return static_cast<uint16_t>(index);
 }
 
-std::optional<uint16_t> UringBuffers::index_of_gathered(std::span<const Bytes> pieces) {
-  if (!gathers_) return std::nullopt;
-  const auto index = index_of(pieces.front());
-  for (const Bytes piece : pieces.subspan(1)) {
-    if (index_of(piece) != index) return std::nullopt;
+std::optional<uint16_t> UringBuffers::index_of(std::span<const iovec> vectors) {
+  if (vectors.size() > 1 && !gathers_) return std::nullopt;
+  const auto index = index_of(vectors.front());
+  for (const iovec& vector : vectors.subspan(1)) {
+    if (index_of(vector) != index) return std::nullopt;
   }
   return index;
 }

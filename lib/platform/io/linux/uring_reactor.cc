@@ -1,151 +1,127 @@
 #include "platform/io/linux/uring_reactor.h"
 
 #include <fmt/format.h>
-#include <poll.h>
-#include <sched.h>
+#include <liburing.h>
 #include <sys/epoll.h>
-#include <time.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <string>
+#include <optional>
 
-#include "platform/io/pinning.h"
+#include "platform/io/linux/uring_buffers.h"
 
 namespace sp::io {
 
 namespace {
 
-struct NeededOperation {
-  int code;
-  std::string_view name;
-};
-// Posted work that posts more is let go on so often before the kernel is entered.
-constexpr int posted_rounds_max = 8;
-constexpr int arrived_rounds_max = 3;
+constexpr int needed_operations[] = {
+    IORING_OP_READ,      IORING_OP_WRITE,   IORING_OP_WRITEV,   IORING_OP_FSYNC,
+    IORING_OP_FALLOCATE, IORING_OP_ACCEPT,  IORING_OP_CONNECT,  IORING_OP_RECV,
+    IORING_OP_SEND,      IORING_OP_SENDMSG, IORING_OP_POLL_ADD, IORING_OP_ASYNC_CANCEL};
 
-constexpr NeededOperation needed_operations[] = {
-    {IORING_OP_READ, "READ"},
-    {IORING_OP_WRITE, "WRITE"},
-    {IORING_OP_FSYNC, "FSYNC"},
-    {IORING_OP_FALLOCATE, "FALLOCATE"},
-    {IORING_OP_ACCEPT, "ACCEPT"},
-    {IORING_OP_CONNECT, "CONNECT"},
-    {IORING_OP_RECV, "RECV"},
-    {IORING_OP_SEND, "SEND"},
-    {IORING_OP_SENDMSG, "SENDMSG"},
-    {IORING_OP_POLL_ADD, "POLL_ADD"},
-    {IORING_OP_ASYNC_CANCEL, "ASYNC_CANCEL"},
-};
-
-Status check_abilities(io_uring& ring) {
-  std::string missing;
-  const auto need = [&](bool there, std::string_view name) {
-    if (!there) missing.append(missing.empty() ? "" : ", ").append(name);
-  };
-  need((ring.features & IORING_FEAT_EXT_ARG) != 0, "EXT_ARG");
-  need((ring.features & IORING_FEAT_NODROP) != 0, "NODROP");
-  io_uring_probe* probe = io_uring_get_probe_ring(&ring);
-  if (probe == nullptr)
-    return Error(Code::failed,
-                 "io_uring cannot be probed: this kernel is too old, 5.19 or later is needed");
-  for (const auto& operation : needed_operations)
-    need(io_uring_opcode_supported(probe, operation.code), operation.name);
-  io_uring_free_probe(probe);
-  if (missing.empty()) return {};
-  return Error(Code::failed,
-               "this kernel's io_uring lacks " + missing + ": kernel 5.19 or later is needed");
+Error unusable_ring(int error_number) {
+  switch (error_number) {
+    case EINVAL: return {Code::failed, "the io_uring of this kernel is older than Linux 5.19"};
+    case ENOMEM:
+      return {Code::no_space, "io_uring needs more locked memory (LimitMEMLOCK= in the unit)"};
+    case ENOSYS:  // also the answer of some seccomp profiles
+    case EPERM:
+    case EACCES:
+      return {Code::failed,
+              "io_uring is missing or forbidden (see the sysctl kernel.io_uring_disabled, and let "
+              "seccomp allow io_uring_setup, io_uring_enter and io_uring_register)"};
+    default:
+      return {Code::failed,
+              fmt::format("io_uring cannot be set up: {}", std::strerror(error_number))};
+  }
 }
 
-// One watch: poll, call back, and poll again if the poll has ended. With EPOLLET among the events,
-// it seldom ends. The state outlives a watch that is destroyed inside its callback.
-class UringWatch final : public FdWatch {
+bool is_transient(int result) { return result == -EAGAIN || result == -EINTR || result == -EBUSY; }
+
+// A filter may allow io_uring_setup and refuse the other two calls, so this tries both.
+Status check_abilities(io_uring& ring) {
+  if (const int result = io_uring_get_events(&ring); result < 0 && !is_transient(result))
+    return unusable_ring(-result);
+  io_uring_probe* probe = io_uring_get_probe_ring(&ring);
+  if (probe == nullptr) return unusable_ring(EPERM);
+  const bool has_operations = std::ranges::all_of(
+      needed_operations, [probe](int code) { return io_uring_opcode_supported(probe, code) != 0; });
+  io_uring_free_probe(probe);
+  constexpr unsigned features = IORING_FEAT_EXT_ARG | IORING_FEAT_NODROP;
+  if (!has_operations || (ring.features & features) != features) return unusable_ring(EINVAL);
+  return {};
+}
+
+class UringReactor final : public KernelReactor {
  public:
-  UringWatch(UringReactor& reactor, int fd, uint32_t events, Callback<void()> ready)
-      : state_(std::make_shared<State>(reactor, fd, events, std::move(ready))) {
-    state_->arm();
+  explicit UringReactor(Duration spin) : KernelReactor(spin) {}
+  ~UringReactor() override {
+    drop_pending_work();
+    if (ring_made_) io_uring_queue_exit(&ring_);
   }
-  ~UringWatch() override {
-    state_->ended = true;
-    UringOperation* const operation[] = {state_.get()};
-    state_->reactor.abandon(operation);
+  Status set_up();
+
+  void start_receive(KernelOperation& operation, int fd, MutableBytes into) override;
+  void start_send(KernelOperation& operation, int fd, msghdr& message) override;
+  void start_accept(KernelOperation& operation, int fd, sockaddr& peer, socklen_t& size) override;
+  void start_connect(KernelOperation& operation, int fd, sockaddr& peer, socklen_t size) override;
+  void start_poll(KernelOperation& operation, int fd, uint32_t events) override;
+  int socket_flags() const override { return SOCK_CLOEXEC; }
+  Result<std::unique_ptr<DiskQueue>> make_disk_queue(int fd) override {
+    return std::unique_ptr<DiskQueue>(std::make_unique<Queue>(*this, fd));
   }
+  void use_arena(const Arena& arena, Log& log) override { buffers_.emplace(ring_, arena, log); }
+  void expect_at_once() override { ++expected_at_once_; }
+  void expect_nothing_at_once() override { expected_at_once_ = 0; }
 
  private:
-  struct State : UringOperation, std::enable_shared_from_this<State> {
-    State(UringReactor& the_reactor, int the_fd, uint32_t the_events, Callback<void()> callback)
-        : UringOperation(&completed),
-          reactor(the_reactor),
-          fd(the_fd),
-          events(the_events),
-          ready(std::move(callback)) {}
-    void arm() {
-      io_uring_sqe* sqe = reactor.entry();
-      if ((events & EPOLLET) != 0)
-        io_uring_prep_poll_multishot(sqe, fd, events & ~EPOLLET);
-      else
-        io_uring_prep_poll_add(sqe, fd, events);
-      reactor.started(sqe, *this);
-    }
-    static void completed(UringOperation& operation) {
-      const auto self = static_cast<State&>(operation).shared_from_this();
-      self->ready();
-      if (!self->ended && self->state == UringOperation::State::idle) self->arm();
+  struct Queue final : DiskQueue {
+    Queue(UringReactor& the_reactor, int the_fd) : reactor(the_reactor), fd(the_fd) {}
+    void submit(KernelOperation& operation, const DiskCall& call) override {
+      reactor.start_disk_call(operation, fd, call);
     }
     UringReactor& reactor;
     int fd;
-    uint32_t events;
-    bool ended = false;
-    Callback<void()> ready;
   };
-  std::shared_ptr<State> state_;
+
+  void collect() override;
+  void collect_or_wait(int64_t until_ns) override;
+  bool kernel_has_news() const override;
+  void cancel(std::span<KernelOperation* const> operations) override;
+
+  void start_disk_call(KernelOperation& operation, int fd, const DiskCall& call);
+  void start_transfer(KernelOperation& operation, int fd, const DiskCall& call);
+  // The caller fills the entry at once with an io_uring_prep_* call, and then calls started().
+  io_uring_sqe* entry();
+  static void started(io_uring_sqe* sqe, KernelOperation& operation) {
+    mark_started(operation);
+    io_uring_sqe_set_data(sqe, &operation);
+  }
+  int wait(int64_t until_ns);
+  void reap();
+
+  static constexpr unsigned submission_entries = 1024;
+  static constexpr unsigned completion_entries = 8192;
+  static constexpr int64_t late_ns_max = 8'000'000;  // of expect_at_once()
+  static constexpr int64_t busy_wait_gap_ns = 1'000'000;
+
+  io_uring ring_{};
+  bool ring_made_ = false;
+  std::optional<UringBuffers> buffers_;
+  unsigned expected_at_once_ = 0;  // of the entries that are not submitted yet
+  int64_t last_wait_ns_ = 0;
 };
 
-// Tells the processor that this is a loop that waits: it leaves more to the core's other thread.
-void relax_processor() {
-#if defined(__x86_64__)
-  __builtin_ia32_pause();
-#elif defined(__aarch64__)
-  asm volatile("yield");
-#endif
-}
-
-}  // namespace
-
-class UringReactor::PollerPlace final : public Polling {
- public:
-  PollerPlace(UringReactor& reactor, size_t index) : reactor_(reactor), index_(index) {}
-  ~PollerPlace() override { reactor_.pollers_[index_] = nullptr; }
-
- private:
-  UringReactor& reactor_;
-  size_t index_;
-};
-
-int64_t UringReactor::clock_ns() {
-  timespec time{};
-  // It goes on while the host is suspended, as those do who gave us leases: CLOCK_MONOTONIC stands.
-  clock_gettime(CLOCK_BOOTTIME, &time);
-  return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
-}
-
-Result<std::unique_ptr<UringReactor>> UringReactor::create(Duration spin) {
-  std::unique_ptr<UringReactor> reactor(new UringReactor());
-  SP_CHECK(reactor->set_up(spin));
-  return reactor;
-}
-
-Status UringReactor::set_up(Duration spin) {
-  spin_ = SpinPolicy(spin.count());
-  yields_ = !is_pinned();
+Status UringReactor::set_up() {
+  // IORING_SETUP_TASKRUN_FLAG came with Linux 5.19, as did IORING_RECVSEND_POLL_FIRST, for which
+  // there is no probe. So an older kernel refuses the ring, and not each receive.
+  constexpr unsigned common = IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP | IORING_SETUP_TASKRUN_FLAG |
+                              IORING_SETUP_SUBMIT_ALL;
   // Best first: completions are only worked off when we enter, on this thread.
-  constexpr unsigned common = IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP;
   constexpr unsigned choices[] = {
-      common | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_TASKRUN_FLAG |
-          IORING_SETUP_SUBMIT_ALL,
-      common | IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG | IORING_SETUP_SUBMIT_ALL,
-      common,
+      common | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN,
+      common | IORING_SETUP_COOP_TASKRUN,
   };
   int result = -EINVAL;
   for (const unsigned flags : choices) {
@@ -155,148 +131,111 @@ Status UringReactor::set_up(Duration spin) {
     result = io_uring_queue_init_params(submission_entries, &ring_, &parameters);
     if (result != -EINVAL) break;
   }
-  if (result == -ENOSYS) {
-    return Error(
-        Code::failed,
-        "io_uring is not in this kernel: a kernel of 5.19 or later with CONFIG_IO_URING is needed");
-  }
-  if (result == -EPERM) {
-    return Error(Code::failed,
-                 "io_uring is forbidden here: set the sysctl kernel.io_uring_disabled to 0, and "
-                 "let the container's seccomp "
-                 "profile allow io_uring_setup");
-  }
-  if (result == -ENOMEM) {
-    return Error(
-        Code::no_space,
-        "no memory for the io_uring: raise the limit on locked memory (LimitMEMLOCK= in the unit)");
-  }
-  if (result < 0)
-    return Error(Code::failed,
-                 fmt::format("io_uring cannot be set up: {}", std::strerror(-result)));
+  if (result < 0) return unusable_ring(-result);
   ring_made_ = true;
   io_uring_ring_dontfork(&ring_);
   // Saves the look-up of the ring's descriptor on each entry; where it is not to be had, nothing is
   // lost.
   io_uring_register_ring_fd(&ring_);
-  timers_.advance(clock_ns());
   return check_abilities(ring_);
 }
 
-UringReactor::~UringReactor() {
-  // What never ran may own Timers and the like, which come back here: they go first.
-  running_.clear();
-  while (!posted_.empty() || !last_.empty()) {
-    const auto dropped = std::exchange(posted_, {});
-    const auto dropped_last = std::exchange(last_, {});
+void UringReactor::start_receive(KernelOperation& operation, int fd, MutableBytes into) {
+  io_uring_sqe* sqe = entry();
+  io_uring_prep_recv(sqe, fd, into.data(), into.size(), 0);
+  // An empty socket is better polled at once than tried first.
+  if (!operation.has_more_data) sqe->ioprio |= IORING_RECVSEND_POLL_FIRST;
+  started(sqe, operation);
+}
+
+void UringReactor::start_send(KernelOperation& operation, int fd, msghdr& message) {
+  io_uring_sqe* sqe = entry();
+  constexpr int flags = MSG_NOSIGNAL | MSG_WAITALL;
+  if (message.msg_iovlen == 1)
+    io_uring_prep_send(sqe, fd, message.msg_iov->iov_base, message.msg_iov->iov_len, flags);
+  else
+    io_uring_prep_sendmsg(sqe, fd, &message, flags);
+  started(sqe, operation);
+}
+
+void UringReactor::start_accept(KernelOperation& operation, int fd, sockaddr& peer,
+                                socklen_t& size) {
+  io_uring_sqe* sqe = entry();
+  io_uring_prep_accept(sqe, fd, &peer, &size, socket_flags());
+  started(sqe, operation);
+}
+
+void UringReactor::start_connect(KernelOperation& operation, int fd, sockaddr& peer,
+                                 socklen_t size) {
+  io_uring_sqe* sqe = entry();
+  io_uring_prep_connect(sqe, fd, &peer, size);
+  started(sqe, operation);
+}
+
+void UringReactor::start_poll(KernelOperation& operation, int fd, uint32_t events) {
+  io_uring_sqe* sqe = entry();
+  if ((events & EPOLLET) != 0)
+    io_uring_prep_poll_multishot(sqe, fd, events & ~EPOLLET);
+  else
+    io_uring_prep_poll_add(sqe, fd, events);
+  started(sqe, operation);
+}
+
+void UringReactor::start_disk_call(KernelOperation& operation, int fd, const DiskCall& call) {
+  if (!call.vectors.empty()) return start_transfer(operation, fd, call);
+  io_uring_sqe* sqe = entry();
+  if (call.kind == DiskCall::Kind::flush) {
+    io_uring_prep_fsync(sqe, fd, IORING_FSYNC_DATASYNC);
+  } else {
+    SP_ASSERT(call.kind == DiskCall::Kind::punch_hole);
+    io_uring_prep_fallocate(sqe, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                            static_cast<off_t>(call.offset), static_cast<off_t>(call.size_bytes));
   }
-  timers_.cancel_owner(0);
-  if (ring_made_) io_uring_queue_exit(&ring_);
+  started(sqe, operation);
 }
 
-void UringReactor::post(Callback<void()> work) { posted_.push_back(std::move(work)); }
-
-void UringReactor::post_last(Callback<void()> work) { last_.push_back(std::move(work)); }
-
-std::unique_ptr<FdWatch> UringReactor::watch_readable(int fd, Callback<void()> ready) {
-  return std::make_unique<UringWatch>(*this, fd, POLLIN, std::move(ready));
-}
-
-std::unique_ptr<FdWatch> UringReactor::watch_writable(int fd, Callback<void()> ready) {
-  return std::make_unique<UringWatch>(*this, fd, POLLOUT, std::move(ready));
-}
-
-std::unique_ptr<FdWatch> UringReactor::watch_eventfd(int fd, Callback<void()> written) {
-  return std::make_unique<UringWatch>(*this, fd, POLLIN | EPOLLET, std::move(written));
-}
-
-std::unique_ptr<Polling> UringReactor::poll(Poller& poller) {
-  auto place = std::find(pollers_.begin(), pollers_.end(), nullptr);
-  if (place == pollers_.end()) place = pollers_.insert(place, nullptr);
-  *place = &poller;
-  return std::make_unique<PollerPlace>(*this, static_cast<size_t>(place - pollers_.begin()));
-}
-
-bool UringReactor::any_poller(bool (Poller::*question)() const) const {
-  return std::any_of(pollers_.begin(), pollers_.end(), [question](const Poller* poller) {
-    return poller != nullptr && (poller->*question)();
-  });
-}
-
-void UringReactor::reap_pollers() {
-  // NOLINTNEXTLINE(modernize-loop-convert): a callback may add a Poller
-  for (size_t i = 0; i < pollers_.size(); ++i) {
-    if (pollers_[i] == nullptr || !pollers_[i]->has_completions()) continue;
-    nap_ns_ = nap_ns_min;
-    if (spin_.is_waiting()) spin_.event(clock_ns());
-    pollers_[i]->reap();
+void UringReactor::start_transfer(KernelOperation& operation, int fd, const DiskCall& call) {
+  void* const memory = call.vectors[0].iov_base;
+  const auto size = static_cast<unsigned>(call.vectors[0].iov_len);
+  const auto count = static_cast<unsigned>(call.vectors.size());
+  // Registering a piece enters the kernel: it comes before an entry is taken.
+  const auto index = buffers_ ? buffers_->index_of(call.vectors) : std::nullopt;
+  io_uring_sqe* sqe = entry();
+  if (count > 1) {
+    io_uring_prep_writev(sqe, fd, call.vectors.data(), count, call.offset);
+    if (index) sqe->opcode = UringBuffers::gathered_write_code;
+  } else if (call.kind == DiskCall::Kind::read) {
+    io_uring_prep_read(sqe, fd, memory, size, call.offset);
+    if (index) sqe->opcode = IORING_OP_READ_FIXED;
+  } else {
+    io_uring_prep_write(sqe, fd, memory, size, call.offset);
+    if (index) sqe->opcode = IORING_OP_WRITE_FIXED;
   }
+  if (index) sqe->buf_index = *index;
+  if (call.durable == Durable::yes) sqe->rw_flags = RWF_DSYNC;
+  started(sqe, operation);
 }
-
-void UringReactor::ring_pollers() {
-  for (Poller* poller : pollers_) {
-    if (poller != nullptr) poller->ring();
-  }
-}
-
-uint64_t UringReactor::timer_start(Duration delay, Callback<void()> fire) {
-  constexpr int64_t delay_max_ns = int64_t{1} << 61;
-  const int64_t delay_ns = std::clamp<int64_t>(delay.count(), 0, delay_max_ns);
-  // Never in the turn that is running.
-  const int64_t time_ns = std::max(clock_ns() + delay_ns, timers_.now_ns() + 1);
-  return timers_.add(time_ns, {}, std::move(fire));
-}
-
-void UringReactor::timer_cancel(uint64_t id) { timers_.cancel(id); }
 
 io_uring_sqe* UringReactor::entry() {
   io_uring_sqe* sqe = io_uring_get_sqe(&ring_);
   while (sqe == nullptr) {
     const int result = io_uring_submit(&ring_);
-    SP_ASSERT(result >= 0 || result == -EAGAIN || result == -EINTR || result == -EBUSY);
+    SP_ASSERT(result >= 0 || is_transient(result));
     reap();
     sqe = io_uring_get_sqe(&ring_);
   }
   return sqe;
 }
 
-void UringReactor::started(io_uring_sqe* sqe, UringOperation& operation) {
-  SP_ASSERT_OP(operation.state, ==, UringOperation::State::idle);
-  operation.state = UringOperation::State::in_kernel;
-  io_uring_sqe_set_data(sqe, &operation);
-}
-
-void UringReactor::complete_later(UringOperation& operation, int result) {
-  SP_ASSERT_OP(operation.state, ==, UringOperation::State::idle);
-  operation.state = UringOperation::State::ready;
-  operation.result = result;
-  operation.flags = 0;
-  ready_.push_back(&operation);
-}
-
-void UringReactor::abandon(std::span<UringOperation* const> operations) {
-  bool waiting = false;
-  for (UringOperation* operation : operations) {
+void UringReactor::cancel(std::span<KernelOperation* const> operations) {
+  for (KernelOperation* operation : operations) {
     if (!operation->is_in_kernel()) continue;
     io_uring_sqe* sqe = entry();
     io_uring_prep_cancel(sqe, operation, 0);
     io_uring_sqe_set_data(sqe, nullptr);
-    waiting = true;
   }
-  while (waiting) {
-    waiting = std::ranges::any_of(operations, &UringOperation::is_in_kernel);
-    if (!waiting) break;
-    const int result = io_uring_submit_and_wait(&ring_, 1);
-    SP_ASSERT(result >= 0 || result == -EAGAIN || result == -EINTR || result == -EBUSY);
-    reap();
-  }
-  for (UringOperation* operation : operations) {
-    if (operation->state != UringOperation::State::ready) continue;
-    std::replace(ready_.begin(), ready_.end(), operation, static_cast<UringOperation*>(nullptr));
-    std::replace(dispatching_.begin(), dispatching_.end(), operation,
-                 static_cast<UringOperation*>(nullptr));
-    operation->state = UringOperation::State::idle;
-  }
+  while (std::ranges::any_of(operations, &KernelOperation::is_in_kernel))
+    collect_or_wait(INT64_MAX);
 }
 
 // It has completions that it hands out when it is entered.
@@ -311,120 +250,28 @@ void UringReactor::reap() {
   io_uring_cqe* cqe = nullptr;
   io_uring_for_each_cqe(&ring_, head, cqe) {
     ++count;
-    auto* operation = static_cast<UringOperation*>(io_uring_cqe_get_data(cqe));
+    auto* operation = static_cast<KernelOperation*>(io_uring_cqe_get_data(cqe));
     if (operation == nullptr) continue;  // the answer to a cancellation
-    if (operation->state != UringOperation::State::ready) ready_.push_back(operation);
-    operation->state = UringOperation::State::ready;
-    operation->result = cqe->res;
-    operation->flags = cqe->flags;
+    operation->has_more_data = (cqe->flags & IORING_CQE_F_SOCK_NONEMPTY) != 0;
+    mark_ready(*operation, cqe->res, (cqe->flags & IORING_CQE_F_MORE) != 0);
   }
   io_uring_cq_advance(&ring_, count);
 }
 
-void UringReactor::dispatch_ready() {
-  std::swap(dispatching_, ready_);
-  for (size_t i = 0; i < dispatching_.size(); ++i) {
-    UringOperation* operation = std::exchange(dispatching_[i], nullptr);
-    if (operation == nullptr) continue;
-    operation->state =
-        operation->is_in_kernel() ? UringOperation::State::in_kernel : UringOperation::State::idle;
-    operation->complete(*operation);
-  }
-  dispatching_.clear();
-}
-
-void UringReactor::fire_timers() {
-  if (timers_.size() == 0) return;
-  const int64_t now_ns = clock_ns();
-  TimerQueue::Entry entry;
-  while (timers_.take(now_ns, entry)) entry.work.call_once();
-  timers_.advance(std::max(now_ns, timers_.now_ns()));
-}
-
-void UringReactor::run_posted() {
-  const auto run = [this](std::vector<Callback<void()>>& list) {
-    std::swap(running_, list);
-    for (auto& work : running_) work.call_once();
-    running_.clear();
-  };
-  for (int round = 0; round < posted_rounds_max && !posted_.empty(); ++round) {
-    run(posted_);
-    dispatch_ready();
-  }
-  run(last_);
-}
-
-void UringReactor::turn(int64_t until_ns) {
-  enter(until_ns);
-  reap_pollers();
-  dispatch_ready();
-  // What has come meanwhile is answered with the same sends, and is in the same round of a store.
-  for (int round = 0; round < arrived_rounds_max && kernel_has_news(); ++round) {
-    ring_pollers();
-    io_uring_submit_and_get_events(&ring_);
-    reap();
-    reap_pollers();
-    dispatch_ready();
-  }
-  // What has ended without the kernel is answered in this turn too, here and after posted work.
-  dispatch_ready();
-  fire_timers();
-  run_posted();
-}
-
-void UringReactor::enter(int64_t until_ns) {
-  ring_pollers();
-  if (!posted_.empty() || !last_.empty() || !ready_.empty()) until_ns = 0;
-  if (timers_.size() > 0) until_ns = std::min(until_ns, timers_.next_time_ns());
-  if (until_ns > 0 && io_uring_cq_ready(&ring_) == 0 && !any_poller(&Poller::has_completions)) {
-    await_event(until_ns);
-  } else if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) {
-    io_uring_submit_and_get_events(&ring_);
-  }
-  if (spin_.is_waiting() && io_uring_cq_ready(&ring_) > 0) spin_.event(clock_ns());
+void UringReactor::collect() {
+  if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) io_uring_submit_and_get_events(&ring_);
   reap();
 }
 
-void UringReactor::await_event(int64_t until_ns) {
-  const bool commands_open = any_poller(&Poller::has_open_commands);
-  if (spin_.spin_ns() > 0) {
-    const int64_t now_ns = clock_ns();
-    const int64_t end_ns = std::min(until_ns, spin_.poll_until_ns(now_ns, commands_open));
-    if (end_ns > now_ns && (spin_for_completion(end_ns) || end_ns == until_ns)) return;
-  }
-  for (Poller* poller : pollers_) {
-    if (poller != nullptr) poller->before_sleep();
-  }
-  if (!posted_.empty() || !last_.empty()) return;
-  if (commands_open) {
-    until_ns = std::min(until_ns, clock_ns() + nap_ns_);
-    nap_ns_ = std::min(2 * nap_ns_, nap_ns_max);
-  } else {
-    nap_ns_ = nap_ns_min;
-  }
-  wait(until_ns);
+void UringReactor::collect_or_wait(int64_t until_ns) {
+  if (io_uring_cq_ready(&ring_) > 0) return collect();
+  const int result = wait(until_ns);
+  SP_ASSERT(result >= 0 || result == -ETIME || is_transient(result));
+  reap();
 }
 
-bool UringReactor::spin_for_completion(int64_t end_ns) {
-  ++spins_;
-  do {
-    if (io_uring_sq_ready(&ring_) > 0 || kernel_has_news()) io_uring_submit_and_get_events(&ring_);
-    if (io_uring_cq_ready(&ring_) > 0 || any_poller(&Poller::has_completions)) return true;
-    if (yields_)
-      sched_yield();
-    else
-      relax_processor();
-  } while (clock_ns() < end_ns);
-  return false;
-}
-
-void UringReactor::wait(int64_t until_ns) {
-  io_uring_cqe* cqe = nullptr;
-  if (until_ns == INT64_MAX) {
-    const int result = io_uring_submit_and_wait(&ring_, 1);
-    SP_ASSERT(result >= 0 || result == -EAGAIN || result == -EINTR || result == -EBUSY);
-    return;
-  }
+int UringReactor::wait(int64_t until_ns) {
+  if (until_ns == INT64_MAX) return io_uring_submit_and_wait(&ring_, 1);
   const int64_t now_ns = clock_ns();
   // On an idle reactor no event would follow, and the limit would cost one more wake-up.
   const bool is_busy = now_ns - std::exchange(last_wait_ns_, now_ns) < busy_wait_gap_ns;
@@ -432,9 +279,16 @@ void UringReactor::wait(int64_t until_ns) {
   const int64_t wait_ns =
       std::clamp<int64_t>(until_ns - now_ns, 0, completions > 1 ? late_ns_max : INT64_MAX);
   __kernel_timespec timeout{wait_ns / 1'000'000'000, wait_ns % 1'000'000'000};
-  const int result = io_uring_submit_and_wait_timeout(&ring_, &cqe, completions, &timeout, nullptr);
-  SP_ASSERT(result >= 0 || result == -ETIME || result == -EAGAIN || result == -EINTR ||
-            result == -EBUSY);
+  io_uring_cqe* cqe = nullptr;
+  return io_uring_submit_and_wait_timeout(&ring_, &cqe, completions, &timeout, nullptr);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<KernelReactor>> make_uring_reactor(Duration spin) {
+  auto reactor = std::make_unique<UringReactor>(spin);
+  SP_CHECK(reactor->set_up());
+  return std::unique_ptr<KernelReactor>(std::move(reactor));
 }
 
 }  // namespace sp::io

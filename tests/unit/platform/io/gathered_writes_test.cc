@@ -136,6 +136,7 @@ TEST_CASE("small operations on a file of tmpfs need no worker thread") {
   REQUIRE(finish(rig, [&](DiskDone done) { disk->flush(std::move(done)); }).ok());
   REQUIRE(read_all(rig, *disk, 0, page).ok());
   CHECK(threads_named("iou-wrk") <= before);  // those of earlier rings may end meanwhile
+  CHECK(threads_named("sp-disk-io") == 0);
 }
 
 TEST_CASE("a block device takes gathered writes, and discards beside the reactor") {
@@ -143,7 +144,7 @@ TEST_CASE("a block device takes gathered writes, and discards beside the reactor
   make_disk(rig, "below", 4 << 20).reset();
   const LoopDevice loop(rig.disk_path("below"));
   if (loop.path.empty()) {
-    MESSAGE("skipped: no loop device");
+    MESSAGE("needs a loop device: not run");
     return;
   }
   REQUIRE(rig.real().use_arena().ok());

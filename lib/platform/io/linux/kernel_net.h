@@ -1,14 +1,14 @@
-// TCP and unix sockets over a UringReactor. For real_host.cc only.
+// TCP and unix sockets over a KernelReactor. For real_host.cc only.
 #pragma once
 #include "platform/base/log.h"
-#include "platform/io/linux/uring_reactor.h"
+#include "platform/io/linux/kernel_reactor.h"
 #include "platform/io/net.h"
 
 namespace sp::io {
 
-class UringNet final : public Net {
+class KernelNet final : public Net {
  public:
-  UringNet(UringReactor& reactor, Log& log) : reactor_(reactor), log_(log) {}
+  KernelNet(KernelReactor& reactor, Log& log) : reactor_(reactor), log_(log) {}
   Result<std::unique_ptr<Listener>> listen(
       const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) override;
   std::unique_ptr<Attempt> connect(const Address& address, Duration timeout,
@@ -23,7 +23,7 @@ class UringNet final : public Net {
   Result<std::unique_ptr<Listener>> open_listener(const Address& address, bool is_ahead,
                                                   Callback<void(std::unique_ptr<Socket>)> accepted);
 
-  UringReactor& reactor_;
+  KernelReactor& reactor_;
   Log& log_;
 };
 

@@ -1,4 +1,4 @@
-#include "platform/io/linux/uring_disk.h"
+#include "platform/io/linux/kernel_disk.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -17,9 +17,9 @@
 #include <deque>
 #include <fstream>
 
+#include "platform/io/linux/disk_threads.h"
 #include "platform/io/linux/file_lock.h"
 #include "platform/io/linux/memory_disk.h"
-#include "platform/io/linux/uring_discards.h"
 
 namespace sp::io {
 
@@ -57,12 +57,12 @@ DiskTraits traits_of(const OpenedFile& file) {
           .wants_discards = !discard_bytes_max.empty() && discard_bytes_max != "0" && !is_loop};
 }
 
-class UringDisk final : public Disk {
+class KernelDisk final : public Disk {
  public:
-  UringDisk(UringReactor& reactor, UringBuffers& buffers, std::string path, OpenedFile file,
-            uint32_t alignment, bool read_only)
+  KernelDisk(KernelReactor& reactor, std::unique_ptr<DiskQueue> queue, std::string path,
+             OpenedFile file, uint32_t alignment, bool read_only)
       : reactor_(reactor),
-        buffers_(buffers),
+        queue_(std::move(queue)),
         path_(std::move(path)),
         file_(std::move(file)),
         size_bytes_(file_.size_bytes / alignment * alignment),
@@ -70,7 +70,7 @@ class UringDisk final : public Disk {
         read_only_(read_only),
         on_tmpfs_(is_on_tmpfs(file_)),
         traits_(traits_of(file_)) {}
-  ~UringDisk() override;
+  ~KernelDisk() override;
 
   uint64_t size_bytes() const override { return size_bytes_; }
   uint32_t alignment() const override { return alignment_; }
@@ -108,10 +108,10 @@ class UringDisk final : public Disk {
     Durable durable = Durable::no;
     std::vector<Bytes> pieces;  // instead of `memory`, where there are several
   };
-  struct Operation : UringOperation {
-    explicit Operation(UringDisk& the_disk)
-        : UringOperation(&UringDisk::completed), disk(the_disk) {}
-    UringDisk& disk;
+  struct Operation : KernelOperation {
+    explicit Operation(KernelDisk& the_disk)
+        : KernelOperation(&KernelDisk::completed), disk(the_disk) {}
+    KernelDisk& disk;
     Request request;
     uint64_t progress = 0;
     std::array<iovec, gather_pieces_max> vectors{};
@@ -121,6 +121,7 @@ class UringDisk final : public Disk {
   static constexpr size_t depth_max = 256;
   static constexpr uint64_t transfer_bytes_max =
       1u << 30;  // of one read or write; the kernel's own bound is a little below 2 GiB
+  static constexpr uint64_t discard_bytes_max = 1u << 30;  // the destructor waits for one call
   // On tmpfs: a longer copy would hold up the reactor for more than a worker costs.
   static constexpr uint64_t direct_call_bytes_max = 256 << 10;
 
@@ -129,17 +130,16 @@ class UringDisk final : public Disk {
   void submit(Operation& operation);
   static unsigned fill_vectors(Operation& operation);
   void submit_transfer(Operation& operation);
-  void transfer_at_once(Operation& operation);
   void discard_on_device(Operation& operation);
-  static void completed(UringOperation& operation) {
+  static void completed(KernelOperation& operation) {
     auto& own = static_cast<Operation&>(operation);
     own.disk.complete(own);
   }
   void complete(Operation& operation);
   Status outcome(const Operation& operation) const;
 
-  UringReactor& reactor_;
-  UringBuffers& buffers_;
+  KernelReactor& reactor_;
+  std::unique_ptr<DiskQueue> queue_;
   std::string path_;
   OpenedFile file_;
   uint64_t size_bytes_;
@@ -147,7 +147,7 @@ class UringDisk final : public Disk {
   bool read_only_;
   bool on_tmpfs_;
   DiskTraits traits_;
-  std::unique_ptr<UringDiscards> discards_;  // of a block device, from its first discard on
+  std::unique_ptr<DiskQueue> discards_;  // of a block device, from its first discard on
   std::vector<std::unique_ptr<Operation>> operations_;
   std::vector<Operation*> idle_;
   std::deque<Request> waiting_;
@@ -155,11 +155,12 @@ class UringDisk final : public Disk {
 
 constexpr int beyond_end = -ERANGE;  // no system call of ours answers this
 
-UringDisk::~UringDisk() {
+KernelDisk::~KernelDisk() {
   discards_.reset();
-  std::vector<UringOperation*> busy;
+  queue_.reset();
+  std::vector<KernelOperation*> busy;
   for (auto& operation : operations_) {
-    if (operation->state != UringOperation::State::idle) busy.push_back(operation.get());
+    if (operation->state != KernelOperation::State::idle) busy.push_back(operation.get());
   }
   reactor_.abandon(busy);
   // All of them are over, but the kernel lets go of the file of the last ones later: closed alone,
@@ -167,7 +168,7 @@ UringDisk::~UringDisk() {
   flock(file_.fd.get(), LOCK_UN);
 }
 
-void UringDisk::issue(Request request) {
+void KernelDisk::issue(Request request) {
   if (request.kind != Kind::flush) {
     SP_ASSERT_OP(request.size, >, 0u);
     SP_ASSERT_OP(request.offset % alignment_, ==, 0u);
@@ -188,7 +189,7 @@ void UringDisk::issue(Request request) {
   start(*operation);
 }
 
-void UringDisk::start(Operation& operation) {
+void KernelDisk::start(Operation& operation) {
   const Request& request = operation.request;
   operation.progress = 0;
   if (request.offset > size_bytes_ || request.size > size_bytes_ - request.offset) {
@@ -200,14 +201,23 @@ void UringDisk::start(Operation& operation) {
   }
 }
 
-void UringDisk::discard_on_device(Operation& operation) {
-  if (!discards_) discards_ = UringDiscards::create(reactor_, file_.fd.get());
-  if (!discards_) return reactor_.complete_later(operation, 0);
-  discards_->discard(operation, operation.request.offset, operation.request.size);
+// BLKDISCARD blocks, and io_uring has no such operation before Linux 6.12. Punching a hole is no
+// substitute, because it writes zeros. Discards run one at a time, beside reads and writes.
+void KernelDisk::discard_on_device(Operation& operation) {
+  if (!discards_) {
+    auto made = make_disk_threads(reactor_, file_.fd.get(), 1);
+    if (!made.ok()) return reactor_.complete_later(operation, -EOPNOTSUPP);
+    discards_ = std::move(made).value();
+  }
+  const Request& request = operation.request;
+  const uint64_t step_bytes = std::min(request.size - operation.progress, discard_bytes_max);
+  discards_->submit(operation, {.kind = DiskCall::Kind::discard,
+                                .offset = request.offset + operation.progress,
+                                .size_bytes = step_bytes});
 }
 
 // With what is not transferred yet. Returns their number.
-unsigned UringDisk::fill_vectors(Operation& operation) {
+unsigned KernelDisk::fill_vectors(Operation& operation) {
   const Request& request = operation.request;
   if (request.pieces.empty()) {
     operation.vectors[0] = {request.memory + operation.progress,
@@ -226,63 +236,33 @@ unsigned UringDisk::fill_vectors(Operation& operation) {
   return count;
 }
 
-void UringDisk::transfer_at_once(Operation& operation) {
-  const auto count = static_cast<int>(fill_vectors(operation));
-  const auto offset = static_cast<off_t>(operation.request.offset + operation.progress);
-  const iovec& first = operation.vectors[0];  // a read has no other
-  const ssize_t result = operation.request.kind == Kind::read
-                             ? pread(file_.fd.get(), first.iov_base, first.iov_len, offset)
-                             : pwritev(file_.fd.get(), operation.vectors.data(), count, offset);
-  reactor_.complete_later(operation, result < 0 ? -errno : static_cast<int>(result));
-}
-
-void UringDisk::submit_transfer(Operation& operation) {
+void KernelDisk::submit_transfer(Operation& operation) {
   const Request& request = operation.request;
-  if (on_tmpfs_ && request.size <= direct_call_bytes_max) return transfer_at_once(operation);
-  const unsigned count = fill_vectors(operation);
-  const int fd = file_.fd.get();
-  const uint64_t offset = request.offset + operation.progress;
-  auto* const memory = static_cast<std::byte*>(operation.vectors[0].iov_base);
-  const auto size = static_cast<unsigned>(operation.vectors[0].iov_len);
-  // Registering a piece enters the kernel: it comes before an entry is taken.
-  const auto index =
-      count > 1 ? buffers_.index_of_gathered(request.pieces) : buffers_.index_of({memory, size});
-  io_uring_sqe* sqe = reactor_.entry();
-  if (count > 1) {
-    io_uring_prep_writev(sqe, fd, operation.vectors.data(), count, offset);
-    if (index) sqe->opcode = UringBuffers::gathered_write_code;
-  } else if (request.kind == Kind::read) {
-    io_uring_prep_read(sqe, fd, memory, size, offset);
-    if (index) sqe->opcode = IORING_OP_READ_FIXED;
-  } else {
-    io_uring_prep_write(sqe, fd, memory, size, offset);
-    if (index) sqe->opcode = IORING_OP_WRITE_FIXED;
-  }
-  if (index) sqe->buf_index = *index;
-  if (request.durable == Durable::yes) sqe->rw_flags = RWF_DSYNC;
-  reactor_.started(sqe, operation);
+  const DiskCall call{
+      .kind = request.kind == Kind::read ? DiskCall::Kind::read : DiskCall::Kind::write,
+      .offset = request.offset + operation.progress,
+      .vectors = {operation.vectors.data(), fill_vectors(operation)},
+      .durable = on_tmpfs_ ? Durable::no : request.durable};
+  if (on_tmpfs_ && request.size <= direct_call_bytes_max)
+    reactor_.complete_later(operation, run_blocking(file_.fd.get(), call));
+  else
+    queue_->submit(operation, call);
 }
 
-void UringDisk::submit(Operation& operation) {
+void KernelDisk::submit(Operation& operation) {
   const Request& request = operation.request;
   if (request.kind == Kind::read || request.kind == Kind::write) return submit_transfer(operation);
   if (request.kind == Kind::discard && file_.is_block_device) return discard_on_device(operation);
   if (request.kind == Kind::flush && on_tmpfs_) return reactor_.complete_later(operation, 0);
-  io_uring_sqe* sqe = reactor_.entry();
-  if (request.kind == Kind::flush) {
-    io_uring_prep_fsync(sqe, file_.fd.get(), IORING_FSYNC_DATASYNC);
-  } else {
-    io_uring_prep_fallocate(sqe, file_.fd.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                            static_cast<off_t>(request.offset), static_cast<off_t>(request.size));
-  }
-  reactor_.started(sqe, operation);
+  const auto kind =
+      request.kind == Kind::flush ? DiskCall::Kind::flush : DiskCall::Kind::punch_hole;
+  queue_->submit(operation, {.kind = kind, .offset = request.offset, .size_bytes = request.size});
 }
 
-void UringDisk::complete(Operation& operation) {
+void KernelDisk::complete(Operation& operation) {
   Request& request = operation.request;
-  const bool transfers = request.kind == Kind::read || request.kind == Kind::write;
   if (operation.result == -EINTR || operation.result == -EAGAIN) return submit(operation);
-  if (transfers && operation.result > 0) {
+  if (operation.result > 0) {
     operation.progress += static_cast<unsigned>(operation.result);
     // Direct I/O that ends inside a sector cannot be continued: outcome() reports it.
     if (operation.progress < request.size && operation.progress % alignment_ == 0)
@@ -300,7 +280,7 @@ void UringDisk::complete(Operation& operation) {
   done(std::move(status));
 }
 
-Status UringDisk::outcome(const Operation& operation) const {
+Status KernelDisk::outcome(const Operation& operation) const {
   const Request& request = operation.request;
   constexpr std::string_view names[] = {"read", "write", "flush", "discard"};
   const auto name = names[static_cast<size_t>(request.kind)];
@@ -340,8 +320,8 @@ uint32_t probe_alignment(int fd) {
 
 }  // namespace
 
-Result<std::unique_ptr<Disk>> UringDiskOpener::open(const std::string& path,
-                                                    const OpenOptions& options) {
+Result<std::unique_ptr<Disk>> KernelDiskOpener::open(const std::string& path,
+                                                     const OpenOptions& options) {
   constexpr std::string_view memory_prefix = "memory:";
   if (path.starts_with(memory_prefix))
     return open_memory_disk(reactor_, path.substr(memory_prefix.size()), options);
@@ -370,8 +350,9 @@ Result<std::unique_ptr<Disk>> UringDiskOpener::open(const std::string& path,
                  fmt::format("{} is too small to be a disk: {} bytes", path, file.size_bytes));
   }
   const bool read_only = options.mode == OpenOptions::Mode::read_only;
-  return std::unique_ptr<Disk>(
-      std::make_unique<UringDisk>(reactor_, buffers_, path, std::move(file), alignment, read_only));
+  SP_TRY(auto queue, reactor_.make_disk_queue(fd));
+  return std::unique_ptr<Disk>(std::make_unique<KernelDisk>(reactor_, std::move(queue), path,
+                                                            std::move(file), alignment, read_only));
 }
 
 }  // namespace sp::io

@@ -1,4 +1,4 @@
-#include "platform/io/linux/uring_net.h"
+#include "platform/io/linux/kernel_net.h"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
@@ -98,9 +98,9 @@ Error stream_error(const Address& peer, int error_number) {
   }
 }
 
-class UringSocket final : public Socket, public NearEnd, public UnhurriedSender {
+class KernelSocket final : public Socket, public NearEnd, public UnhurriedSender {
  public:
-  UringSocket(UringReactor& reactor, OwnedFd fd, Address peer)
+  KernelSocket(KernelReactor& reactor, OwnedFd fd, Address peer)
       : reactor_(reactor),
         fd_(std::move(fd)),
         peer_(std::move(peer)),
@@ -108,8 +108,8 @@ class UringSocket final : public Socket, public NearEnd, public UnhurriedSender 
         send_(&sent, *this) {
     if (!peer_.host.starts_with('/')) set_option(fd_.get(), IPPROTO_TCP, TCP_NODELAY, 1);
   }
-  ~UringSocket() override {
-    UringOperation* const operations[] = {&receive_, &send_};
+  ~KernelSocket() override {
+    KernelOperation* const operations[] = {&receive_, &send_};
     reactor_.abandon(operations);
   }
 
@@ -127,28 +127,27 @@ class UringSocket final : public Socket, public NearEnd, public UnhurriedSender 
   }
 
  private:
-  struct Operation : UringOperation {
-    Operation(Complete function, UringSocket& the_socket)
-        : UringOperation(function), socket(the_socket) {}
-    UringSocket& socket;
+  struct Operation : KernelOperation {
+    Operation(Complete function, KernelSocket& the_socket)
+        : KernelOperation(function), socket(the_socket) {}
+    KernelSocket& socket;
   };
   static constexpr size_t parts_per_call_max = 1024;  // IOV_MAX
   // A guess at whether a send fits into the socket: a peer that answers usually also reads.
   static constexpr size_t unanswered_bytes_max = size_t{32} << 10;
 
-  void submit_receive();
+  void submit_receive() { reactor_.start_receive(receive_, fd_.get(), receive_into_); }
   void submit_send();
-  static void received(UringOperation& operation);
-  static void sent(UringOperation& operation);
+  static void received(KernelOperation& operation);
+  static void sent(KernelOperation& operation);
   void send_progress(size_t size);
 
-  UringReactor& reactor_;
+  KernelReactor& reactor_;
   OwnedFd fd_;
   Address peer_;
   Operation receive_;
   Operation send_;
   MutableBytes receive_into_;
-  bool more_to_receive_ = false;
   Callback<void(Result<size_t>)> receive_done_;
   std::vector<iovec> parts_;
   size_t first_part_ = 0;
@@ -157,7 +156,7 @@ class UringSocket final : public Socket, public NearEnd, public UnhurriedSender 
   Callback<void(Status)> send_done_;
 };
 
-SegmentCounts UringSocket::segments() const {
+SegmentCounts KernelSocket::segments() const {
   tcp_info info{};
   socklen_t size = sizeof info;
   if (getsockopt(fd_.get(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return {};
@@ -165,14 +164,14 @@ SegmentCounts UringSocket::segments() const {
   return {info.tcpi_data_segs_out, info.tcpi_total_retrans - info.tcpi_dsack_dups};
 }
 
-void UringSocket::resend_early() {
+void KernelSocket::resend_early() {
   constexpr int rto_min_us = 45;  // TCP_RTO_MIN_US of Linux 6.15; older headers lack it
   // The kernel refuses less than two of its ticks, which may be 10 ms each.
   if (!set_option(fd_.get(), IPPROTO_TCP, rto_min_us, 5'000))
     set_option(fd_.get(), IPPROTO_TCP, rto_min_us, 20'000);
 }
 
-void UringSocket::receive(MutableBytes into, Callback<void(Result<size_t>)> done) {
+void KernelSocket::receive(MutableBytes into, Callback<void(Result<size_t>)> done) {
   SP_ASSERT_OP(into.size(), >, 0u);
   SP_ASSERT(!receive_done_);
   receive_into_ = into;
@@ -180,25 +179,16 @@ void UringSocket::receive(MutableBytes into, Callback<void(Result<size_t>)> done
   submit_receive();
 }
 
-void UringSocket::submit_receive() {
-  io_uring_sqe* sqe = reactor_.entry();
-  io_uring_prep_recv(sqe, fd_.get(), receive_into_.data(), receive_into_.size(), 0);
-  // An empty socket is better polled at once than tried first.
-  if (!more_to_receive_) sqe->ioprio |= IORING_RECVSEND_POLL_FIRST;
-  reactor_.started(sqe, receive_);
-}
-
-void UringSocket::received(UringOperation& operation) {
-  UringSocket& self = static_cast<Operation&>(operation).socket;
+void KernelSocket::received(KernelOperation& operation) {
+  KernelSocket& self = static_cast<Operation&>(operation).socket;
   const int result = operation.result;
-  self.more_to_receive_ = (operation.flags & IORING_CQE_F_SOCK_NONEMPTY) != 0;
   if (result == -EINTR || result == -EAGAIN) return self.submit_receive();
   if (result < 0) return self.receive_done_.call_once(stream_error(self.peer_, -result));
   self.unanswered_bytes_ /= 2;
   self.receive_done_.call_once(static_cast<size_t>(result));
 }
 
-void UringSocket::send(std::span<const Bytes> parts, Callback<void(Status)> done) {
+void KernelSocket::send(std::span<const Bytes> parts, Callback<void(Status)> done) {
   SP_ASSERT(!send_done_);
   send_done_ = std::move(done);
   parts_.clear();
@@ -213,27 +203,18 @@ void UringSocket::send(std::span<const Bytes> parts, Callback<void(Status)> done
     submit_send();
 }
 
-void UringSocket::allow_late_end() {
-  if (send_.state == UringOperation::State::in_kernel && unanswered_bytes_ <= unanswered_bytes_max)
+void KernelSocket::allow_late_end() {
+  if (send_.state == KernelOperation::State::in_kernel && unanswered_bytes_ <= unanswered_bytes_max)
     reactor_.expect_at_once();
 }
 
-void UringSocket::submit_send() {
-  io_uring_sqe* sqe = reactor_.entry();
-  constexpr int flags = MSG_NOSIGNAL | MSG_WAITALL;
-  const size_t count = std::min(parts_.size() - first_part_, parts_per_call_max);
-  if (count == 1) {
-    io_uring_prep_send(sqe, fd_.get(), parts_[first_part_].iov_base, parts_[first_part_].iov_len,
-                       flags);
-  } else {
-    message_.msg_iov = parts_.data() + first_part_;
-    message_.msg_iovlen = count;
-    io_uring_prep_sendmsg(sqe, fd_.get(), &message_, flags);
-  }
-  reactor_.started(sqe, send_);
+void KernelSocket::submit_send() {
+  message_.msg_iov = parts_.data() + first_part_;
+  message_.msg_iovlen = std::min(parts_.size() - first_part_, parts_per_call_max);
+  reactor_.start_send(send_, fd_.get(), message_);
 }
 
-void UringSocket::send_progress(size_t size) {
+void KernelSocket::send_progress(size_t size) {
   while (size > 0) {
     iovec& part = parts_[first_part_];
     const size_t step = std::min(size, part.iov_len);
@@ -244,8 +225,8 @@ void UringSocket::send_progress(size_t size) {
   }
 }
 
-void UringSocket::sent(UringOperation& operation) {
-  UringSocket& self = static_cast<Operation&>(operation).socket;
+void KernelSocket::sent(KernelOperation& operation) {
+  KernelSocket& self = static_cast<Operation&>(operation).socket;
   const int result = operation.result;
   if (result == -EINTR || result == -EAGAIN) return self.submit_send();
   if (result < 0) return self.send_done_.call_once(stream_error(self.peer_, -result));
@@ -254,10 +235,10 @@ void UringSocket::sent(UringOperation& operation) {
   self.send_done_.call_once(Status());
 }
 
-class UringListener final : public Listener {
+class KernelListener final : public Listener {
  public:
   using Accepted = Callback<void(std::unique_ptr<Socket>)>;
-  UringListener(UringReactor& reactor, Log& log, OwnedFd fd, Address address, Accepted accepted)
+  KernelListener(KernelReactor& reactor, Log& log, OwnedFd fd, Address address, Accepted accepted)
       : reactor_(reactor),
         log_(log),
         fd_(std::move(fd)),
@@ -268,8 +249,8 @@ class UringListener final : public Listener {
     if (address_.host.starts_with('/')) lstat(address_.host.c_str(), &path_);
     arm();
   }
-  ~UringListener() override {
-    UringOperation* const operations[] = {&accept_};
+  ~KernelListener() override {
+    KernelOperation* const operations[] = {&accept_};
     reactor_.abandon(operations);
     // Completed, and not yet handed out.
     if (accept_.result >= 0 && !accept_.handled) close(accept_.result);
@@ -282,24 +263,22 @@ class UringListener final : public Listener {
   Address address() const override { return address_; }
 
  private:
-  struct Operation : UringOperation {
-    explicit Operation(UringListener& the_listener)
-        : UringOperation(&completed), listener(the_listener) {}
-    UringListener& listener;
+  struct Operation : KernelOperation {
+    explicit Operation(KernelListener& the_listener)
+        : KernelOperation(&completed), listener(the_listener) {}
+    KernelListener& listener;
     bool handled = true;
   };
 
   void arm() {
-    io_uring_sqe* sqe = reactor_.entry();
     peer_.size = sizeof(sockaddr_un);
     accept_.result = -EAGAIN;
     accept_.handled = false;
-    io_uring_prep_accept(sqe, fd_.get(), &peer_.any, &peer_.size, SOCK_CLOEXEC);
-    reactor_.started(sqe, accept_);
+    reactor_.start_accept(accept_, fd_.get(), peer_.any, peer_.size);
   }
-  static void completed(UringOperation& operation);
+  static void completed(KernelOperation& operation);
 
-  UringReactor& reactor_;
+  KernelReactor& reactor_;
   Log& log_;
   OwnedFd fd_;
   Address address_;
@@ -310,8 +289,8 @@ class UringListener final : public Listener {
   std::shared_ptr<Accepted> accepted_;  // outlives a listener that is destroyed inside it
 };
 
-void UringListener::completed(UringOperation& operation) {
-  UringListener& self = static_cast<Operation&>(operation).listener;
+void KernelListener::completed(KernelOperation& operation) {
+  KernelListener& self = static_cast<Operation&>(operation).listener;
   static_cast<Operation&>(operation).handled = true;
   const int result = operation.result;
   if (result < 0) {
@@ -325,54 +304,53 @@ void UringListener::completed(UringOperation& operation) {
     return self.pause_.arm(pause, [&self] { self.arm(); });
   }
   Address peer = self.address_.host.starts_with('/') ? self.address_ : from_system(self.peer_);
-  auto socket = std::make_unique<UringSocket>(self.reactor_, OwnedFd(result), std::move(peer));
+  auto socket = std::make_unique<KernelSocket>(self.reactor_, OwnedFd(result), std::move(peer));
   const auto accepted = self.accepted_;
   self.arm();
   (*accepted)(std::move(socket));
 }
 
-class UringAttempt final : public Net::Attempt {
+class KernelAttempt final : public Net::Attempt {
  public:
   using Done = Callback<void(Result<std::unique_ptr<Socket>>)>;
-  UringAttempt(UringReactor& reactor, Address address, Done done)
+  KernelAttempt(KernelReactor& reactor, Address address, Done done)
       : reactor_(reactor),
         address_(std::move(address)),
         connect_(*this),
         timer_(reactor),
         done_(std::move(done)) {}
-  ~UringAttempt() override {
-    UringOperation* const operations[] = {&connect_};
-    reactor_.abandon(operations);
-  }
+  ~KernelAttempt() override { abandon(); }
 
   void start(const Origin& origin, Duration timeout) {
     auto target = to_system(address_);
     if (!target.ok()) return fail_later(std::move(target).error());
     target_ = *target;
-    fd_ = OwnedFd(socket(target_.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    fd_ = OwnedFd(socket(target_.any.sa_family, SOCK_STREAM | reactor_.socket_flags(), 0));
     if (fd_.get() < 0)
       return fail_later({Code::io, address_.text() + ": no socket: " + std::strerror(errno)});
     if (target_.any.sa_family != AF_UNIX) set_origin(fd_.get(), target_.any.sa_family, origin);
-    io_uring_sqe* sqe = reactor_.entry();
-    io_uring_prep_connect(sqe, fd_.get(), &target_.any, target_.size);
-    reactor_.started(sqe, connect_);
+    reactor_.start_connect(connect_, fd_.get(), target_.any, target_.size);
     timer_.arm(timeout, [this] {
       done_.call_once(Error(Code::timed_out, address_.text() + ": connecting timed out"));
     });
   }
 
  private:
-  struct Operation : UringOperation {
-    explicit Operation(UringAttempt& the_attempt)
-        : UringOperation(&completed), attempt(the_attempt) {}
-    UringAttempt& attempt;
+  struct Operation : KernelOperation {
+    explicit Operation(KernelAttempt& the_attempt)
+        : KernelOperation(&completed), attempt(the_attempt) {}
+    KernelAttempt& attempt;
   };
+  void abandon() {
+    KernelOperation* const operations[] = {&connect_};
+    reactor_.abandon(operations);
+  }
   void fail_later(Error error) {
     early_error_ = std::make_unique<Error>(std::move(error));
     reactor_.complete_later(connect_, -EINVAL);
   }
-  static void completed(UringOperation& operation) {
-    UringAttempt& self = static_cast<Operation&>(operation).attempt;
+  static void completed(KernelOperation& operation) {
+    KernelAttempt& self = static_cast<Operation&>(operation).attempt;
     self.timer_.cancel();
     if (!self.done_) return;  // timed out before
     self.done_.call_once(self.outcome(operation.result));
@@ -380,8 +358,9 @@ class UringAttempt final : public Net::Attempt {
   Result<std::unique_ptr<Socket>> outcome(int result) {
     if (early_error_) return std::move(*early_error_);
     if (result == 0) {
+      abandon();  // the descriptor gets another owner
       return std::unique_ptr<Socket>(
-          std::make_unique<UringSocket>(reactor_, std::move(fd_), address_));
+          std::make_unique<KernelSocket>(reactor_, std::move(fd_), address_));
     }
     const std::string why = address_.text() + ": " + std::strerror(-result);
     switch (-result) {
@@ -400,7 +379,7 @@ class UringAttempt final : public Net::Attempt {
     }
   }
 
-  UringReactor& reactor_;
+  KernelReactor& reactor_;
   Address address_;
   SocketAddress target_{};
   OwnedFd fd_;
@@ -412,21 +391,21 @@ class UringAttempt final : public Net::Attempt {
 
 }  // namespace
 
-Result<std::unique_ptr<Listener>> UringNet::listen(
+Result<std::unique_ptr<Listener>> KernelNet::listen(
     const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) {
   return open_listener(address, false, std::move(accepted));
 }
 
-Result<std::unique_ptr<Listener>> UringNet::listen_ahead(
+Result<std::unique_ptr<Listener>> KernelNet::listen_ahead(
     const Address& address, Callback<void(std::unique_ptr<Socket>)> accepted) {
   return open_listener(address, true, std::move(accepted));
 }
 
-Result<std::unique_ptr<Listener>> UringNet::open_listener(
+Result<std::unique_ptr<Listener>> KernelNet::open_listener(
     const Address& address, bool is_ahead, Callback<void(std::unique_ptr<Socket>)> accepted) {
   SP_TRY(SocketAddress bound, to_system(address));
   const bool is_unix = bound.any.sa_family == AF_UNIX;
-  OwnedFd fd(socket(bound.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  OwnedFd fd(socket(bound.any.sa_family, SOCK_STREAM | reactor_.socket_flags(), 0));
   const auto failed = [&](std::string_view what) {
     const int number = errno;
     Code code = Code::io;
@@ -454,20 +433,20 @@ Result<std::unique_ptr<Listener>> UringNet::open_listener(
     if (getsockname(fd.get(), &bound.any, &bound.size) != 0) return failed("getsockname");
     actual = from_system(bound);
   }
-  return std::unique_ptr<Listener>(std::make_unique<UringListener>(
+  return std::unique_ptr<Listener>(std::make_unique<KernelListener>(
       reactor_, log_, std::move(fd), std::move(actual), std::move(accepted)));
 }
 
-std::unique_ptr<Net::Attempt> UringNet::connect(
+std::unique_ptr<Net::Attempt> KernelNet::connect(
     const Address& address, Duration timeout,
     Callback<void(Result<std::unique_ptr<Socket>>)> done) {
   return connect_from({}, address, timeout, std::move(done));
 }
 
-std::unique_ptr<Net::Attempt> UringNet::connect_from(
+std::unique_ptr<Net::Attempt> KernelNet::connect_from(
     const Origin& origin, const Address& address, Duration timeout,
     Callback<void(Result<std::unique_ptr<Socket>>)> done) {
-  auto attempt = std::make_unique<UringAttempt>(reactor_, address, std::move(done));
+  auto attempt = std::make_unique<KernelAttempt>(reactor_, address, std::move(done));
   attempt->start(origin, timeout);
   return attempt;
 }

@@ -1,0 +1,151 @@
+// The choice between io_uring and epoll, and the places where the two could differ.
+#include <fcntl.h>
+#include <sys/socket.h>
+
+#include <cstdlib>
+#include <thread>
+
+#include "platform/io/linux/file_lock.h"
+#include "real_rig.h"
+#include "refused_calls.h"
+
+namespace sp::io::test {
+
+namespace {
+
+// Sets SP_REACTOR while it lives.
+class ReactorVariable {
+ public:
+  explicit ReactorVariable(const char* value) {
+    if (const char* before = std::getenv("SP_REACTOR")) before_ = before;
+    setenv("SP_REACTOR", value, 1);
+  }
+  ~ReactorVariable() { setenv("SP_REACTOR", before_.c_str(), 1); }
+
+ private:
+  std::string before_;
+};
+
+void with_refused(const std::vector<unsigned>& calls, unsigned error_number,
+                  const std::function<void()>& work) {
+  std::thread([&] {
+    for (const unsigned call : calls) REQUIRE(sp::test::refuse_call(call, error_number));
+    work();
+  }).join();
+}
+
+Status write_page(RealRig& rig, Disk& disk, Durable durable) {
+  const Buffer page = pattern(4096, 1);
+  const Bytes pieces[] = {page.bytes()};
+  return finish(rig,
+                [&](DiskDone done) { disk.write_gathered(0, pieces, durable, std::move(done)); });
+}
+
+}  // namespace
+
+TEST_CASE("a host takes io_uring where it can") {
+  const ReactorVariable unset("");
+  if (!RealHost::create({.reactor = ReactorKind::io_uring}).ok()) {
+    MESSAGE("needs io_uring: not run");
+    return;
+  }
+  CHECK(RealHost::create().value()->why_epoll().empty());
+}
+
+TEST_CASE("a host takes epoll if any call of io_uring is refused, unless io_uring is demanded") {
+  const ReactorVariable unset("");
+  for (const unsigned call : sp::test::io_uring_calls) {
+    for (const unsigned error_number : {EPERM, ENOSYS, EINVAL}) {
+      with_refused({call}, error_number, [] {
+        RealRig rig;
+        const std::string& why = rig.real().why_epoll();
+        CHECK(why.find("io_uring") != std::string::npos);
+        CHECK(make_pair(rig).socket[1] != nullptr);
+        const auto demanded = RealHost::create({.reactor = ReactorKind::io_uring});
+        CHECK((!demanded.ok() && demanded.error().message().starts_with(why)));
+      });
+    }
+  }
+}
+
+TEST_CASE("SP_REACTOR overrides the setting, and a wrong value is named") {
+  const ReactorVariable epoll("epoll");
+  CHECK(RealHost::create({.reactor = ReactorKind::io_uring}).value()->why_epoll() ==
+        "SP_REACTOR selects it");
+  const ReactorVariable wrong("uring");
+  CHECK(RealHost::create().error().message() ==
+        "SP_REACTOR is 'uring': set it to auto, io_uring or epoll");
+}
+
+TEST_CASE("with epoll, a durable write and a flush fail if the kernel cannot make them durable") {
+  const ReactorVariable epoll("epoll");
+  with_refused({SYS_pwritev2, SYS_fdatasync}, EIO, [] {
+    RealRig rig(std::filesystem::current_path());
+    const auto disk = make_disk(rig, "file", 1 << 20);
+    if (!disk->traits().volatile_cache) {
+      MESSAGE("needs a build folder outside tmpfs: not run");
+      return;
+    }
+    CHECK(write_page(rig, *disk, Durable::no).ok());
+    CHECK_FALSE(write_page(rig, *disk, Durable::yes).ok());
+    CHECK_FALSE(finish(rig, [&](DiskDone done) { disk->flush(std::move(done)); }).ok());
+  });
+}
+
+TEST_CASE("with epoll, a disk works although the process may start no thread") {
+  const ReactorVariable epoll("epoll");
+  with_refused({SYS_clone, SYS_clone3}, EAGAIN, [] {
+    RealRig rig(std::filesystem::current_path());
+    const auto disk = make_disk(rig, "file", 1 << 20);
+    const Buffer back = Buffer::zeroed(4096);
+    CHECK(write_page(rig, *disk, Durable::yes).ok());
+    CHECK(read_all(rig, *disk, 0, back).ok());
+    CHECK(same(back.bytes(), pattern(4096, 1).bytes()));
+  });
+}
+
+TEST_CASE("a last message arrives, and data that nobody receives does not keep a reactor awake") {
+  RealRig rig;
+  Pair pair = make_pair(rig, {rig.unix_path("socket")});
+  const Buffer data = pattern(100, 1);
+  const Bytes parts[] = {data.bytes()};
+  pair.socket[0]->send(parts, [](const Status&) { FAIL("the socket is closed"); });
+  pair.socket[0].reset();
+  std::byte first{};
+  bool has_first = false;
+  pair.socket[1]->receive({&first, 1}, [&](const Result<size_t>& size) { has_first = size.ok(); });
+  REQUIRE(rig.run_until([&] { return has_first; }));
+
+  int turns = 0;
+  rig.real().run_until([&] { return ++turns < 0; }, 20ms);
+  CHECK(turns <= 4);
+  const Receiver rest(*pair.socket[1], 99);
+  REQUIRE(rig.run_until([&] { return rest.over(); }));
+  CHECK(same(rest.data(), data.bytes().subspan(1)));
+}
+
+TEST_CASE("two watches share a descriptor, and the end of one leaves the other") {
+  RealRig rig;
+  int ends[2];
+  REQUIRE(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0);
+  const OwnedFd near(ends[0]), far(ends[1]);
+  bool is_readable = false, is_writable = false;
+  FdWatcher& watcher = rig.real().watcher();
+  const auto reading = watcher.watch_readable(near.get(), [&] { is_readable = true; });
+  auto writing = watcher.watch_writable(near.get(), [&] { is_writable = true; });
+  REQUIRE(rig.run_until([&] { return is_writable; }));
+  CHECK_FALSE(is_readable);
+  writing.reset();
+  REQUIRE(write(far.get(), "x", 1) == 1);
+  CHECK(rig.run_until([&] { return is_readable; }));
+}
+
+TEST_CASE("a descriptor that cannot be polled is always ready") {
+  RealRig rig;
+  const OwnedFd null(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  int calls = 0;
+  const auto watch = rig.real().watcher().watch_readable(null.get(), [&] { ++calls; });
+  CHECK(rig.run_until([&] { return calls >= 3; }));
+}
+
+}  // namespace sp::io::test
