@@ -55,5 +55,5 @@ fi
 cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
 install -d "$root/share/doc/sp"
 install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"
-cp -r examples "$root/share/doc/sp/"
+cp -r docs examples "$root/share/doc/sp/"
 echo "installed under ${root:-/}"

@@ -114,7 +114,7 @@ Status check_not_in_doubt(const Draft& draft, const std::string& who, VolumeId v
 Status begin_trim(Draft& draft, const std::string& who, VolumeId volume) {
   if (draft.map().cluster.feature_level < level_of_moves)
     return Error(Code::refused, who + " can only become smaller from feature level " +
-                                    std::to_string(level_of_moves) + " on; see sp-node(8)");
+                                    std::to_string(level_of_moves) + " on; see sp-upgrade(7)");
   draft.edit<Trim>(volume) = {volume, draft.edit_cluster().volume_last += 1};
   return {};
 }

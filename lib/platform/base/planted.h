@@ -1,5 +1,5 @@
 // Planted bugs: mistakes that a careless version of this store would make, each behind a switch, so
-// that the simulator can prove that it would notice (`make planted`, sp-guarantees(7)).
+// that the simulator can prove that it would notice (`make planted`, docs/testing.md).
 //
 // Only a build with -DSP_PLANTED=ON has them; `sp-sim --plant NAME` chooses one before anything
 // runs, and it stays. In all other builds SP_PLANTED_BUG(name) is the constant false: no code, no

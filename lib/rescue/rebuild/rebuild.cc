@@ -462,7 +462,8 @@ class Work {
     if (map_.system_members.size() > 1)
       remark("system",
              "volumes that have moved since this state are listed here until their owners have "
-             "answered: see REBUILDING A MEMBER in sp-system(7) before you start sp-block");
+             "answered: see REBUILDING A MEMBER in sp-system-failures(7) before you start "
+             "sp-block");
   }
 
   // The state may be from before a revocation or a rotation.
