@@ -24,7 +24,8 @@ int main(int argc, char** argv) {
                  "cross the network in clear text");
   });
   options.run([&] {
-    return cli::run_daemon("sp-api-proxy", {}, [&](cli::Daemon& daemon) {
+    const auto service = cli::DaemonOptions().on_node(cluster);
+    return cli::run_daemon("sp-api-proxy", service, [&](cli::Daemon& daemon) {
       return https::start_proxy(daemon, cluster, *io::Address::parse(listen), state);
     });
   });

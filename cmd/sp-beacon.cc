@@ -123,7 +123,7 @@ int main(int argc, char** argv) {
   options.flag("--bootstrap", bootstrap,
                "Create a new cluster with this node as first voter. Use it once, on one node.");
   options.run([&] {
-    return cli::run_daemon("sp-beacon", service,
+    return cli::run_daemon("sp-beacon", service.on_node(cluster),
                            [&](cli::Daemon& daemon) { return start(daemon, cluster, bootstrap); });
   });
   return options.execute(argc, argv);

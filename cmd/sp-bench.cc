@@ -87,14 +87,14 @@ int main(int argc, char** argv) {
   options.run([&] {
     service.once = true;
     if (!v.vhost.empty()) {
-      return cli::run_daemon("sp-bench", service, [&](cli::Daemon& daemon) {
+      return cli::run_daemon("sp-bench", service.on_node(cluster), [&](cli::Daemon& daemon) {
         return bench::start_vhost_run(daemon, v.vhost, v.run, output);
       });
     }
     const auto config = cluster.load();
     const auto node = config.ok() ? cluster.own(*config) : Result<cli::NodeConfig>(config.error());
     if (!node.ok()) return cli::fail("sp-bench", node.error());
-    return cli::run_daemon("sp-bench", service, [&](cli::Daemon& daemon) {
+    return cli::run_daemon("sp-bench", service.on_node(cluster), [&](cli::Daemon& daemon) {
       return bench::start_run(daemon, *config, *node, v.run, output);
     });
   });

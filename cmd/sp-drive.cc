@@ -164,7 +164,7 @@ int main(int argc, char** argv) {
       .check([&] { return check_duration("--interval", v.health.pace.interval); })
       .check([&] { return check_duration("--smartctl-interval", v.health.pace.smartctl_interval); })
       .run([&] {
-        return cli::run_daemon("sp-drive", v.daemon,
+        return cli::run_daemon("sp-drive", v.daemon.on_node(v.cluster),
                                [&](cli::Daemon& daemon) { return serve(daemon, v); });
       });
   options.verb("release", "Return a direct drive to the kernel. Stop its servers first.")

@@ -225,7 +225,7 @@ int main(int argc, char** argv) {
       const Status active = cli::check_active_mgmt(cluster);
       return active.ok() ? int{cli::exit_done} : cli::fail("sp-mgmt", active.error());
     }
-    return cli::run_daemon("sp-mgmt", service,
+    return cli::run_daemon("sp-mgmt", service.on_node(cluster),
                            [&](cli::Daemon& daemon) { return start(daemon, cluster); });
   });
   return options.execute(argc, argv);

@@ -67,7 +67,7 @@ int main(int argc, char** argv) {
     service.once = release;
     std::vector<std::string> missing;
     if (!release) missing = os::protect_from_memory_pressure();  // before threads are started
-    return cli::run_daemon("sp-nfs", service, [&](cli::Daemon& daemon) {
+    return cli::run_daemon("sp-nfs", service.on_node(cluster), [&](cli::Daemon& daemon) {
       for (const std::string& why : missing)
         daemon.host().log.warning("shares may hang when memory runs out", {{"why", why}});
       return start(daemon, cluster, way, release);

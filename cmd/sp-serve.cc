@@ -121,10 +121,11 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   events.map_changed = [raw = service.get()](const std::vector<map::Change>& changes) {
     if (raw->server) raw->server->map_changed(changes);
   };
-  events.make_report = [raw = service.get()] {
+  events.make_report = [&daemon, raw = service.get()] {
     if (!raw->server) return member::Report();
     member::Report report = raw->server->make_report();
     raw->drives->add_to(report, raw->member->map());
+    report.news.reactor.why_epoll = daemon.real().why_epoll();
     return report;
   };
   service->member = member::Member::start(daemon.host(), std::move(membership), std::move(events));
@@ -160,7 +161,7 @@ int main(int argc, char** argv) {
 #ifdef SP_TCMALLOC
     os::put_heap_on_huge_pages();
 #endif
-    return cli::run_daemon("sp-serve", service, [&](cli::Daemon& daemon) {
+    return cli::run_daemon("sp-serve", service.on_node(cluster), [&](cli::Daemon& daemon) {
       return start(daemon, cluster, instance.value_or(1));
     });
   });

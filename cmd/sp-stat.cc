@@ -37,7 +37,8 @@ int main(int argc, char** argv) {
   options.duration("--refresh", v.refresh,
                    "Interval for reading the parts space and care, 1s to 1h (default 1m).");
   options.verb_optional().check([&] { return check_values(v); }).run([&] {
-    return cli::run_daemon("sp-stat", {}, [&](cli::Daemon& daemon) {
+    const auto service = cli::DaemonOptions().on_node(remote.cluster_options());
+    return cli::run_daemon("sp-stat", service, [&](cli::Daemon& daemon) {
       return stats::start_service(daemon, remote, v.address, v.refresh);
     });
   });

@@ -37,9 +37,9 @@ take_turns() {
   done
 }
 # Prints the turns since the last report.
-report() { # title
+report() { # title, name of the first figure (latency)
   local row
-  printf '| %s | latency | CPU |\n|---|---|---|\n' "$1"
+  printf '| %s | %s | CPU |\n|---|---|---|\n' "$1" "${2:-latency}"
   for row in "${!pair_loads[@]}"; do
     echo "| ${pair_loads[row]%:*} |$(awk '{ print $1 / $3 }' "$work/turns$row" | quartiles)$(awk '{ print $2 / $4 }' "$work/turns$row" | quartiles)"
     rm "$work/turns$row"

@@ -36,7 +36,7 @@ done
 [ "$size" -ge 64 ] || refuse "SIZE_MIB=$size: give at least 64"
 [[ -d $medium && -w $medium ]] || refuse "DISK_DIR: $medium is not a writable folder"
 [ -x "$build/bin/sp-bench" ] || refuse "there is no sp-bench in $build/bin: run make, or give BUILD=FOLDER"
-command -v fio >/dev/null || refuse "fio is missing: run make deps-test"
+command -v fio >/dev/null || refuse "fio is missing: run make deps-test-all"
 
 work=$(realpath "$(mktemp -d "$medium/sp-kernel.XXXXXX")")
 cluster() { "$root/examples/local-cluster.sh" "${@:2}" --dir "$work/$1" >/dev/null; } # kind, verb and options

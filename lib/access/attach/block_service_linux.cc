@@ -83,7 +83,7 @@ Result<Drivers> BlockService::start_drivers(io::RealHost& real,
 
   DriverOptions shared = options.drivers;
   shared.store = make_store(shared);
-  WorkerOptions worker{.poll = options.poll};
+  WorkerOptions worker{.poll = options.poll, .reactor = real.reactor_setting()};
   if (worker.poll == io::Duration(0)) worker.poll = real.pollers().spin();  // that of --spin
   worker.make_drivers = [&](io::RealHost& host, uint8_t lane) {
     shared.lane = lane;

@@ -34,7 +34,7 @@ Status Worker::run(const Log& log, const WorkerOptions& options,
     if (Status pinned = io::pin_to_cpu(*options.cpu); !pinned.ok())
       return std::move(pinned).error().with("block_cpus");
   }
-  SP_TRY(const auto host, io::RealHost::create({.spin = options.poll}));
+  SP_TRY(const auto host, io::RealHost::create({.spin = options.poll, .reactor = options.reactor}));
   host->host().log = log;
   Parts parts{LocalVolumes(host->host())};
   SP_TRY(parts.drivers, options.make_drivers(*host, options.lane));

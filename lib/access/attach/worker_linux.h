@@ -13,6 +13,7 @@
 #include "access/attach/driver.h"
 #include "access/attach/map_copy.h"
 #include "access/attach/volumes.h"
+#include "platform/io/reactor_kind.h"
 
 namespace sp::io {
 class RealHost;
@@ -26,6 +27,7 @@ struct WorkerOptions {
   uint8_t lane = 0;
   std::optional<uint32_t> cpu;
   io::Duration poll{0};
+  io::ReactorKind reactor = io::ReactorKind::automatic;
   std::function<Result<Drivers>(io::RealHost&, uint8_t lane)> make_drivers;
 };
 

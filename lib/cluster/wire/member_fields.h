@@ -91,10 +91,12 @@ SP_FIELDS(OpenRequest) {
 
 SP_FIELDS(RequestNews) { c(m.is_told), c(m.count), c.list(m.oldest, report_requests_max); }
 
+SP_FIELDS(ReactorNews) { c.text(m.why_epoll, report_text_max); }
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
-  c(m.target), c(m.coding), c.since(10, m.drives), c.since(10, m.requests);
+  c(m.target), c(m.coding), c.since(10, m.drives), c.since(10, m.requests), c.since(11, m.reactor);
 }
 
 constexpr uint32_t address_max = 300;

@@ -73,6 +73,7 @@ void trim(Report& report) {
   cut(report.requests_waiting, report_waiting_max);
   cut(report.news.drives.all, report_drives_max);
   for (DriveNews& drive : report.news.drives.all) cut(drive.disks, report_disks_max);
+  report.news.reactor.why_epoll = report.news.reactor.why_epoll.substr(0, report_text_max);
   CodingNews& coding = report.news.coding;
   cut(coding.groups, report_codings_max);
   if (coding.columns.size() > report_columns_max) {

@@ -68,6 +68,9 @@ struct LostRange {  // no copy that could be asked has it whole
   VolumeId layer = 0;
   uint64_t offset = 0, length = 0;  // in bytes
 };
+struct ReactorNews {
+  std::string why_epoll;  // empty: it uses io_uring
+};
 struct ServerNews {  // from protocol version 9 on
   std::vector<Stranger> strangers;
   std::vector<DiskNews> disks;
@@ -76,6 +79,7 @@ struct ServerNews {  // from protocol version 9 on
   CodingNews coding;
   DrivesNews drives;     // from protocol version 10 on
   RequestNews requests;  // likewise
+  ReactorNews reactor;   // from protocol version 11 on
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older

@@ -130,6 +130,22 @@ void add_lowered_templates(const map::Map& map, Findings& findings) {
   }
 }
 
+void add_epoll_servers(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                       Findings& findings) {
+  std::map<std::string, std::vector<std::string>> servers_by_reason;
+  for (const member::ServiceReport& one : reports) {
+    const std::string& why = one.report.news.reactor.why_epoll;
+    const auto row = map.services.find(one.service);
+    if (why.empty() || row == map.services.end() || !row->second.up) continue;
+    servers_by_reason[why].push_back(
+        fmt::format("server {} on node {}", one.service.instance, one.service.node));
+  }
+  for (const auto& [why, servers] : servers_by_reason)
+    findings.note(FindingCode::no_io_uring,
+                  fmt::format("{} {} epoll, which is slower: {}", some_of(servers),
+                              servers.size() == 1 ? "uses" : "use", why));
+}
+
 }  // namespace
 
 void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
@@ -138,6 +154,7 @@ void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>
   add_doubles(reports, findings);
   add_crowded_sets(map, findings);
   add_lowered_templates(map, findings);
+  add_epoll_servers(map, reports, findings);
 }
 
 }  // namespace sp::api

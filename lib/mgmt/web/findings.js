@@ -22,6 +22,7 @@ export const firstCommands = {
   'MAINTENANCE': 'sp-node list',
   'UPGRADE': 'sp-node list',
   'CERTIFICATE': 'sp-cert list',
+  'NO-IO-URING': 'sysctl kernel.io_uring_disabled',
   'DISK-DOWN': 'sp-disk list',
   'DISK-RETIRED': 'sp-disk list',
   'DISK-TESTED': 'sp-disk list',

@@ -60,6 +60,8 @@ std::string show_client(const NodeConfig& node) {
     out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
   if (node.direct_writes != usual.direct_writes)
     out += fmt::format("direct_writes = {}\n", node.direct_writes);
+  if (node.reactor != usual.reactor)
+    out += fmt::format("reactor = \"{}\"\n", io::reactor_name(node.reactor));
   return out + fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
 }
 

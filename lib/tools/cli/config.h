@@ -15,6 +15,7 @@
 #include "platform/base/result.h"
 #include "platform/io/clock.h"
 #include "platform/io/net.h"
+#include "platform/io/reactor_kind.h"
 
 namespace sp::cli {
 
@@ -52,6 +53,7 @@ struct NodeConfig {
   std::map<uint8_t, ServerConfig> servers;
   std::vector<std::string> other_addresses;  // on networks 2 to 4; empty where it has none
   std::string disk_secret{};                 // where it comes from; empty: the default file
+  io::ReactorKind reactor = io::ReactorKind::automatic;
 };
 
 struct Config {

@@ -456,6 +456,12 @@ void read_client(Section& section, const toml::table& table, NodeConfig& node) {
       section.wrong(*table.get("wait_for_room"), "wait_for_room",
                     "\"forever\", or a duration as \"60s\"");
   }
+  if (std::string name; section.text("reactor", name)) {
+    if (const auto kind = io::parse_reactor(name))
+      node.reactor = *kind;
+    else
+      section.wrong(*table.get("reactor"), "reactor", R"("auto", "io_uring" or "epoll")");
+  }
   read_block_threads(section, table, node);
   read_vhost(section, table, node);
 }

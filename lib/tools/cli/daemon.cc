@@ -50,6 +50,14 @@ void DaemonOptions::add(Options& options) {
   });
 }
 
+DaemonOptions DaemonOptions::on_node(const ClusterOptions& cluster) const {
+  DaemonOptions options = *this;
+  if (const auto config = cluster.load(); config.ok()) {
+    if (const auto node = cluster.own(*config); node.ok()) options.reactor = node->reactor;
+  }
+  return options;
+}
+
 void let_signals_end() {
   sigset_t ending;
   sigemptyset(&ending);
@@ -110,10 +118,13 @@ int run_daemon(const std::string& name, const DaemonOptions& options,
                            : options.once  ? LogLevel::warning
                                            : LogLevel::info;
   host_options.spin = options.spin;
+  host_options.reactor = options.reactor;
   if (!options.once && nobody_adds_times()) host_options.log_sink = log_with_time;
   auto real = io::RealHost::create(std::move(host_options));
   if (!real.ok()) return fail(name, real.error());
   Daemon daemon(**real, name, options.once);
+  if (const std::string& why = (*real)->why_epoll(); !why.empty())
+    daemon.host().log.info("using epoll instead of io_uring", {{"why", why}});
   const Status signals =
       (*real)->on_signal(ending_signals, [&daemon](int signal) { daemon.signalled(signal); });
   if (!signals.ok()) return fail(name, signals.error());

@@ -34,7 +34,10 @@ struct DaemonOptions {
   bool verbose = false;
   bool once = false;  // ends by itself, used like a command: logs warnings only
   std::chrono::microseconds spin{0};
+  io::ReactorKind reactor = io::ReactorKind::automatic;
   void add(Options& options);
+  // These options with what sp.toml sets for this node. Errors are left to the service's start.
+  DaemonOptions on_node(const ClusterOptions& cluster) const;
 };
 
 class Daemon {

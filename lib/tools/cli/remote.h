@@ -102,6 +102,7 @@ class Remote {
   int failed(const Error& error) const;
   Result<Config> config() const;  // fails as check_own_cluster() does
   Result<NodeConfig> own(const Config& config) const { return cluster_.own(config); }
+  const ClusterOptions& cluster_options() const { return cluster_; }
 
   OutputOptions output;
   std::chrono::milliseconds timeout{60'000};

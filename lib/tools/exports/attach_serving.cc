@@ -165,7 +165,7 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
     return serve(running, *this, std::move(options),
                  fmt::format("{}", fmt::join(asked.names, ", ")));
   };
-  const int code = cli::run_daemon("sp-attach", daemon, start);
+  const int code = cli::run_daemon("sp-attach", daemon.on_node(remote.cluster_options()), start);
   // By force: nothing of this process is left that could confirm. Without it they are free as well.
   cli::let_signals_end();
   asked.force = true;

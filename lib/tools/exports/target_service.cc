@@ -54,9 +54,10 @@ int run_target_service(cli::Options& options, map::Protocol protocol,
       "Time that the service must be up before it takes its own portals back (default 30s).");
   options.run([&] {
     service.home_after = home_after;
-    return cli::run_daemon(options.program(), daemon_options, [&](cli::Daemon& daemon) {
-      return start(daemon, cluster, service, static_cast<uint8_t>(number.value_or(1)));
-    });
+    return cli::run_daemon(
+        options.program(), daemon_options.on_node(cluster), [&](cli::Daemon& daemon) {
+          return start(daemon, cluster, service, static_cast<uint8_t>(number.value_or(1)));
+        });
   });
   return options.execute(argc, argv);
 }

@@ -107,7 +107,9 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
                                     .room_wait = std::chrono::seconds(5)};
   SP_TRY(options.key, cli::load_credentials(config, node));
   SP_TRY(options.instance, cli::claim_client_instance(config, node.id));
-  SP_TRY(station->real_, io::RealHost::create({.name = program, .log_least = LogLevel::warning}));
+  SP_TRY(station->real_,
+         io::RealHost::create(
+             {.name = program, .log_least = LogLevel::warning, .reactor = node.reactor}));
   std::signal(SIGPIPE, SIG_IGN);  // a link that is gone is an error of the write
   station->api_ = std::make_unique<ApiThreads>(
       *station->real_, api::ClientOptions{.addresses = cli::mgmt_addresses(config),

@@ -926,6 +926,17 @@ groups:
           when: 'sp.toml names a disk by its serial number, which selects the direct driver. That user-space NVMe driver needs vfio, which is not available for the drive. So the server accesses the drive through the kernel.'
           fix: 'sp-status'
           see: 'DRIVE-BY-KERNEL'
+      - alert: ServerWithoutIoUring
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="NO-IO-URING"}[30s])) > 0
+          unless max by (cluster) (max_over_time(sp_findings{code="NO-IO-URING"}[1d] offset 6h)) > 0
+        for: 1h
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a server has begun to use epoll, which is slower than io_uring'
+          when: 'A server works without io_uring, and no server did so the day before. The alarm ends by itself after five hours, because some sites forbid io_uring on purpose.'
+          fix: 'sp-status'
+          see: 'NO-IO-URING'
 
   # Of prometheus-node-exporter; drives also need prometheus-node-exporter-collectors. The alarms of
   # drives leave out those for which an alarm of the group above fires.

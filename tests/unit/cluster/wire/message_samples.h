@@ -74,6 +74,7 @@ inline ServerNews news() {
       {"S6EX", {1, 2}, DriveWay::direct, true, uint16_t{91}, int16_t{-5}, "a", "b", "c", "d"});
   news.requests.is_told = true;
   news.requests.count = 16;
+  news.reactor.why_epoll = "forbidden";
   news.requests.oldest.push_back({RequestKind::discard, 3, 4, 5, 6, 7, 8, {9, 10}, "a copy"});
   return news;
 }

@@ -87,8 +87,14 @@ constexpr uint8_t first_protocol = 8;
 struct BodyDigests {
   unsigned number;
   std::string_view name;
-  // CRC-64 of the sample at each protocol from first_protocol on; 0 before protocol_of.
+  // CRC-64 of the sample at each protocol from first_protocol on; 0 before protocol_of. The last
+  // one holds for all later protocols.
   std::array<uint64_t, protocol_newest - first_protocol + 1> digests;
+
+  uint64_t at(uint8_t protocol) const {
+    const uint64_t digest = digests.at(protocol - first_protocol);
+    return digest != 0 || protocol == first_protocol ? digest : at(protocol - 1);
+  }
 };
 constexpr BodyDigests body_digests[] = {
     {3, "detour_open", {0, 0x2dd78a406e7b47f5, 0x2dd78a406e7b47f5}},
@@ -196,7 +202,7 @@ TEST_CASE("each message keeps its number, its name and its bytes at each protoco
       if (protocol < protocol_of(sample.type)) continue;
       CAPTURE(unsigned{protocol});
       const Body bytes = sample.bytes(protocol);
-      CHECK_EQ(crc64(bytes), expected.digests.at(protocol - first_protocol));
+      CHECK_EQ(crc64(bytes), expected.at(protocol));
       const bool comes_back = sample.again(bytes, protocol) == bytes;
       CHECK(comes_back);
     }

@@ -111,11 +111,23 @@ TEST_CASE("the effective configuration reads back as itself") {
   const auto again = parse_config(shown, "sp.toml");
   REQUIRE_MESSAGE(again.ok(), shown);
   CHECK(show_config(*again) == shown);
-  for (const char* refused_by_0_1_0 :
-       {"block_devices", "block_poll", "vhost_dir", "direct_writes", "spin", "sums_memory"})
+  for (const char* refused_by_0_1_0 : {"block_devices", "block_poll", "vhost_dir", "direct_writes",
+                                       "spin", "sums_memory", "reactor"})
     CHECK_FALSE(contains(shown, refused_by_0_1_0));
   CHECK(contains(shown, "port = 4711"));
   CHECK(contains(shown, "table_memory = \"67108864\""));
+}
+
+TEST_CASE("the reactor is one of three words, and is shown as it was set") {
+  const std::string text = std::string(three_nodes) + "\n[host]\nreactor = ";
+  const auto config = parse_config(text + "'epoll'", "sp.toml");
+  REQUIRE(config.ok());
+  CHECK(config->host->reactor == io::ReactorKind::epoll);
+  CHECK(config->nodes.at(1).reactor == io::ReactorKind::automatic);
+  CHECK(contains(show_config(*config), "reactor = \"epoll\""));
+  const auto refused = parse_config(text + "'uring'", "sp.toml");
+  REQUIRE_FALSE(refused.ok());
+  CHECK(contains(refused.error().message(), R"("auto", "io_uring" or "epoll")"));
 }
 
 TEST_CASE("the page is served, and metrics and series have their places, unless it is said") {
