@@ -1,0 +1,227 @@
+#!/usr/bin/env bash
+# guide_test.sh: runs every code block of docs/guide.md against a local cluster, in order, and checks the effects. It needs no root.
+#   GUIDE=FILE  another copy of the page
+# `localize` replaces paths, addresses, sizes and timeouts. These commands have stand-ins, and all others are real:
+#   apt-get    checks its options, and that the package is the file of sp, or one that sp-watch asks for
+#   ssh, scp   act on this computer, as the node of that name. Only delta has its own /etc/sp
+#   systemctl  checks that sp ships the units, and starts or restarts the processes of the node
+#   sp-setup   checks its options with the real program. local-cluster.sh creates the cluster (the real one: install_test.sh)
+#   sp-watch   checks its verb and options with the real program (the real one: watch_test.sh)
+#   sp-attach  serves a socket. mkfs.ext4 writes a real file system through it, and mount checks that file system
+#   sp-node raise-level  is real, but a new cluster has the newest level, and must say that it has this level already
+# shellcheck disable=SC1090,SC1091,SC2016,SC2154 # what one_cluster.sh sets
+set -Eeuo pipefail
+guide=$(realpath "${GUIDE:-$(dirname "$0")/../../docs/guide.md}")
+. "$(dirname "$0")/one_cluster.sh"
+PATH=$PATH:/usr/sbin:/sbin
+kept=$dir/cluster attach_pid='' blocks_run=0
+declare -A node_of=([beta]=2 [gamma]=3 [delta]=4)
+leave() { [ -z "$attach_pid" ] || kill -9 "$attach_pid"; }
+mkdir "$dir"/{blocks,backup,drives,home{1,2,3,4}}
+cd "$dir/home1"
+
+# --- the page ----------------------------------------------------------------------------------------
+# Block N goes into blocks/N, and its section into line N of `sections`. Code in another form is an error.
+awk -v to="$dir/blocks/" '
+  code && /^```$/ { code = 0; next }
+  code { print >(to count); next }
+  /^```sh$/ { code = 1; count++; print section; next }
+  /^( *```| *~~~|    |\t)/ { print FILENAME ":" FNR ": code outside a block of sh" >"/dev/stderr"; exit 1 }
+  sub(/^## /, "") { section = $0 }' "$guide" >"$dir/sections"
+
+localize() {
+  sed -E 's,/etc/sp,${SP_CONFIG%/*},g; s,/dev/(disk/by-id/)?nvme,$dir/drives/nvme,g; s,/(backup|srv|dev/storpool)/,$dir&,g
+    s/10\.0\.0\./127.0.0./g; s/:4700/:$port/; s/--size 10G/--size 16M/; s/--timeout [0-9]+h/--timeout 60s/
+    s,^\[node\.4\]$,&\nbeacon_port = $port\nstate_dir = "$kept/state4"\nblock_dir = "$dir/dev-node4",
+    s,^\[node\.4\.server\.1\]$,&\nport = $((port + 11)),' "$1"
+}
+
+run_block() { # the section of the next block
+  blocks_run=$((blocks_run + 1))
+  [ "$(sed -n "${blocks_run}p" "$dir/sections")" = "$1" ] || fail "block $blocks_run of the guide is not in the section $1"
+  localize "$dir/blocks/$blocks_run" >"$dir/block.sh"
+  ! grep -E "(^|[ <>=:,'\"])/" "$dir/block.sh" || fail "$1: this path has no local replacement"
+  echo "$SECONDS s: $1: $(head -n 1 "$dir/blocks/$blocks_run")"
+  . "$dir/block.sh" >"$dir/block.log"
+}
+trap 'echo "$name: in or after block $blocks_run, this failed: $BASH_COMMAND" >&2' ERR
+printed() { grep -qE "$1" "$dir/block.log" || fail "block $blocks_run did not print '$1'"; }
+
+# --- stand-ins ---------------------------------------------------------------------------------------
+apt-get() {
+  local word
+  [ "$1" = install ] || fail "apt-get $1 has no stand-in"
+  for word in "${@:2}"; do
+    case $word in
+      -y | --reinstall | --no-install-recommends) ;;
+      ./*.deb) cp "$word" "$dir/installed$SP_NODE" ;;
+      *) grep -qE "^need_all.*:${word}[ ;]" "$root/cmd/sp-watch.sh" || fail "apt-get: '$word' is unknown" ;;
+    esac
+  done
+}
+
+ssh() (
+  SP_NODE=${node_of[$1]}
+  [ "$1" != delta ] || SP_CONFIG=$dir/etc4/sp.toml
+  cd "$dir/home$SP_NODE"
+  eval "${*:2}"
+)
+
+scp() {
+  [ "$1" != -p ] || shift
+  case $2 in
+    *:) cp "$1" "$dir/home${node_of[${2%:}]}/" ;;
+    "beta:$kept/" | "gamma:$kept/") cmp "$1" "$SP_CONFIG" ;;
+    "delta:$kept/") sed "/_file = /s,$kept,$dir/etc4," "$1" >"$dir/etc4/${1##*/}" ;;
+    *) fail "scp to $2 has no stand-in" ;;
+  esac
+}
+
+systemctl() {
+  local verb=$1 unit service services=()
+  [[ $verb =~ ^(restart|try-restart|enable|start)$ ]] || fail "systemctl $verb has no stand-in"
+  for unit in "${@:2}"; do
+    [ -e "$root/packaging/systemd/${unit/@*/@}.service" ] || fail "there is no unit $unit"
+    [ "$verb" != enable ] || continue
+    service=${unit#sp-} service=${service%@*}
+    if [ -e "$kept/run/$service$SP_NODE.pid" ]; then
+      cluster stop "$SP_NODE" --only "$service"
+    elif [ "$verb" = try-restart ] || [ "$service" = block ]; then # sp-block needs root
+      continue
+    fi
+    services+=("$service")
+  done
+  for service in "${services[@]}"; do
+    setsid "sp-$service" >>"$kept/log/$service$SP_NODE.log" 2>&1 </dev/null &
+    echo $! >"$kept/run/$service$SP_NODE.pid"
+  done
+}
+
+# Both scripts refuse an unknown option before they reach --help.
+sp-watch() { [[ $("$root/cmd/sp-watch.sh" "$@" --help) == *$'\n'"  $1  "* ]] || fail "sp-watch refuses: $*"; }
+sp-setup() {
+  "$root/cmd/sp-setup.sh" "$@" --help >/dev/null
+  [[ $* =~ ^--hardened\ --encrypt\ --recovery-key\ ([^ ]+)\ [a-z]+(\ [0-9.]+,[^ ,]+){3}$ ]] || fail "sp-setup $* has no stand-in"
+  local key=${BASH_REMATCH[1]}
+  cluster up --nodes 3 --disks 1 --size 128M --encrypt
+  sp-placement rename demo all
+  sp-template update demo --rename default
+  sp-encrypt set-recovery-key --recovery-key "$key" --replace --wait
+  sp-encrypt start --all --wait
+  wait_for 'sp-security require wire 2>"$dir/require.log"'
+  sp-security require api
+  sp-token create node-1 --role admin >"$dir/token"
+  cat "$dir/token" >"$kept/token"
+  sp-token revoke first --yes
+  rm "$kept/key"
+  sp-security require secrets
+  wait_for 'sp-security check'
+  sp-status --wait healthy
+} >"$dir/setup.log"
+
+sp-node() {
+  if [ "$1" = raise-level ]; then
+    [[ $(command sp-node "$@" 2>&1 || true) == *"level is $2 already" ]] || fail "sp-node $*: that is not the newest level"
+  else
+    command sp-node "$@"
+  fi
+}
+
+sp-attach() {
+  mkdir -p "$dir/dev/storpool"
+  "$build/bin/sp-attach" "$@" --socket "$dir/dev/storpool/$1" >"$dir/attach.log" 2>&1 &
+  attach_pid=$!
+  wait_for "nbdinfo --size '$(uri "$dir/dev/storpool/$1")' >/dev/null 2>&1"
+}
+uri() { echo "nbd+unix:///${1##*/}?socket=$1"; }
+mkfs.ext4() {
+  command mkfs.ext4 -q "${@:1:$#-1}" "$dir/monday" 16M
+  nbdcopy "$dir/monday" "$(uri "${!#}")"
+}
+mount() {
+  command mount "${@:1:$#-2}" --version
+  nbdcopy "$(uri "${*: -2:1}")" "$dir/mounted"
+  e2fsck -fn "$dir/mounted" 2>&1
+}
+
+# --- the blocks, and their effects -------------------------------------------------------------------
+holds() { sp-volume export "$1" - | cmp - "$dir/$2" || fail "$1 does not have the data of $2"; }
+is_up() { sp-disk list --format=tsv --no-header | awk -F'\t' -v disk="$1" '$1 == disk && $3 == -1 { up = 1 } END { exit !up }'; }
+
+run_block Plan
+printed read-write
+
+echo old >sp_1_amd64.deb
+run_block Install
+for node in 1 2 3; do cmp sp_1_amd64.deb "$dir/installed$node"; done
+run_block Install
+printed 301
+[ "$(stat -c %a recovery.key)" = 600 ]
+
+run_block Harden
+run_block Harden
+printed anna
+[[ $(SP_TOKEN_FILE=$PWD/anna.token sp-token whoami) == *viewer* ]]
+
+run_block Connect
+holds web1 monday
+
+run_block Watch
+printed 'health +ok'
+printed default
+run_block Watch
+
+run_block 'Back up'
+[ "$(stat -c %a "$dir/backup/web1.mon")" = 600 ]
+cp "$dir/monday" "$dir/tuesday"
+seq -f '%4095g' 1 >"$dir/change"
+dd if="$dir/change" of="$dir/tuesday" conv=notrunc status=none
+nbdcopy "$dir/change" "$(uri "$dir/dev/storpool/web1")"
+run_block 'Back up'
+[ "$(stat -c %s "$dir/backup/web1.tue")" -lt "$(stat -c %s "$dir/backup/web1.mon")" ]
+run_block 'Back up'
+sp-state show "$dir/backup/state" >/dev/null
+
+sp-disk eject 201 >/dev/null
+wait_for '! is_up 201'
+rm "$kept/disks/201"
+truncate -s 128M "$dir"/drives/nvme-{NEW,DELTA}
+sed -i "s,$kept/disks/201,$dir/drives/nvme-NEW," "$SP_CONFIG"
+run_block 'Replace a disk'
+is_up 201
+cp "$dir/drives/nvme-NEW" "$dir/copy"
+sp-disk-read --recovery-key recovery.key web1 "$dir/copy" | cmp - "$dir/tuesday"
+
+mkdir "$kept/state4"
+sp-volume create wide --size 256M --template default >/dev/null # web1 has too few objects to be on every disk
+run_block Grow
+cmp sp_1_amd64.deb "$dir/installed4"
+run_block Grow
+wait_for 'is_up 401'
+run_block Grow
+wait_for '[[ $(sp-volume info wide --format=tsv | cut -f2) == *401* ]]'
+wait_for 'sp-security check >"$dir/open.log"'
+
+echo new >sp_1_amd64.deb
+wait_for 'sp-node check-stop 2 >"$dir/stop.log" 2>&1'
+run_block Upgrade
+cmp sp_1_amd64.deb "$dir/installed2"
+printed 'may be stopped'
+cat "$kept"/run/*2.pid >"$dir/pids"
+run_block Upgrade
+! grep -xFf "$dir/pids" "$kept"/run/*2.pid || fail "a service of beta was not restarted"
+run_block Upgrade
+
+kill "$attach_pid"
+wait "$attach_pid" || true
+attach_pid=''
+sp-volume delete web1 --yes >/dev/null
+run_block Recover
+holds web1 tuesday
+run_block Recover
+holds web1-monday monday
+run_block Recover
+holds restored tuesday
+
+[ "$blocks_run" -eq "$(wc -l <"$dir/sections")" ] || fail "the guide has blocks after block $blocks_run, which this test does not run"
+echo "all $blocks_run blocks of the guide work"
