@@ -51,7 +51,7 @@ while [ $# -gt 0 ]; do
 done
 [ "${#words[@]}" -ge 2 ] || fail 2 "name the cluster and its servers, as in: sp-setup berlin 10.0.0.1,/dev/sdb 10.0.0.2,/dev/sdb 10.0.0.3,/dev/sdb"
 [ -z "$encrypt" ] || [ -n "$recovery_key" ] ||
-  fail 2 "--encrypt needs --recovery-key FILE. Run '(umask 077; sp-encrypt new-recovery-key >FILE)', and keep a copy of FILE outside the cluster"
+  fail 2 "--encrypt needs --recovery-key FILE. Run '(umask 077; sp-encrypt new-recovery-key >>FILE)', and keep a copy of FILE outside the cluster"
 [ -z "$recovery_key" ] || [ -n "$encrypt" ] || fail 2 "--recovery-key needs --encrypt"
 cluster=${words[0]} nodes=$((${#words[@]} - 1))
 plain='^[A-Za-z0-9][A-Za-z0-9_.-]*$'
