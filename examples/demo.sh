@@ -1,38 +1,180 @@
 #!/usr/bin/env bash
-# demo.sh: the main job in three minutes. A local cluster on loopback (three nodes with two disks each, and a fourth beacon that only votes), a volume, a real file
-# system on it; then a server is killed under load, all processes are killed at once, and bytes are flipped on a disk. Every step prints what was shown and
-# how long it took. Needs root for the block device. Leaves nothing behind; KEEP=1 leaves the cluster running.
+# demo.sh: the main job in a few minutes. It starts a cluster on loopback, and puts a file system
+# with real files on a volume. Then a server is killed under load, all processes are killed at
+# once, and bytes are flipped on a disk. Each step prints what it showed and how long it took.
+#
+# The volume is a mounted block device where that is possible. Otherwise the demo reaches it through
+# an NBD socket, which needs no privileges. It leaves nothing behind; KEEP=1 keeps the cluster.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$here/.." && cd "${BUILD:-build}" && pwd)
-export PATH=$build/bin:$PATH
+export PATH=$build/bin:$PATH:/usr/sbin:/sbin
 
-dir=${DEMO_DIR:-$(mktemp -d "${TMPDIR:-/tmp}/sp-demo.XXXXXX")}
-mnt=$dir/mnt
-cluster() { "$here/local-cluster.sh" "$@" --dir "$dir/cluster"; }
+dir=$(realpath -m "${DEMO_DIR:-$(mktemp -d "${TMPDIR:-/tmp}/sp-demo.XXXXXX")}")
 export SP_CONFIG=$dir/cluster/sp.toml SP_NODE=1
-step_started=$SECONDS
-started=$SECONDS
+files=$dir/files # the originals
+mnt=$dir/mnt     # the files as read from the volume
+wanted_mb=200
+way='' step_started=$SECONDS
 
+cluster() { "$here/local-cluster.sh" "$@" --dir "$dir/cluster"; }
 say() { printf '%-86s %4s s\n' "$1" "$((SECONDS - step_started))"; step_started=$SECONDS; }
 fail() { echo "demo: $1" >&2; exit 1; }
 
-cleanup() {
-  status=$?
-  set +e
-  if [ "$status" -ne 0 ]; then
-    echo "demo: stopped with status $status; the last lines of the services:" >&2
-    tail -n 5 "$dir"/cluster/log/*.log >&2 2>/dev/null
+await() { # what, command...
+  local deadline=$((SECONDS + 60))
+  until "${@:2}"; do
+    [ "$SECONDS" -lt "$deadline" ] || fail "waited 60 s in vain for $1"
+    sleep 0.1
+  done
+}
+
+# There are two ways to the volume, "device" and "socket". Each has these functions:
+#   attach  attaches the volume               format  creates the file system
+#   pack    prints the files as a stream      write   stores that stream on the volume
+#   sums    checksums the stored files        fsck    checks the stored file system
+#   drop    lets go of the volume at once
+
+device=/dev/storpool/demo
+device_attach() {
+  sp-attach demo >/dev/null
+  [ -b "$device" ] || fail "$device is not a block device"
+  attached_as=$device
+}
+device_format() {
+  mkfs.ext4 -q -F "$device"
+  mount "$device" "$mnt"
+  say "ext4 made and mounted"
+}
+device_pack() { tar -c -C "$files" .; }
+device_write() {
+  # Without a sync every 4 MB, the load would reach only the page cache.
+  MNT=$mnt tar -x -C "$mnt" --checkpoint=400 --checkpoint-action='exec=sync -f "$MNT"' &&
+    sync -f "$mnt"
+}
+device_sums() {
+  # Unmounting drops the cached files.
+  if mountpoint -q "$mnt"; then umount "$mnt"; fi
+  mount "$device" "$mnt"
+  sums "$mnt"
+}
+device_fsck() { check_file_system "$device"; }
+device_drop() { umount -l "$mnt" 2>/dev/null || true; }
+
+# Tools of e2fsprogs take the kernel's place, and work on an image of the volume.
+image=$dir/image uri='nbd+unix:///demo?socket=demo.sock' client=''
+nbd() { env -C "$dir" "$@"; } # a relative path needs no escapes in the URI
+socket_answers() {
+  kill -0 "$client" 2>/dev/null || fail "sp-attach has ended"
+  nbd nbdinfo --size "$uri" >/dev/null 2>&1
+}
+socket_attach() {
+  sp-attach demo --socket "$dir/demo.sock" --force >>"$dir/cluster/log/attach.log" 2>&1 &
+  client=$!
+  await "the socket of the volume" socket_answers
+  attached_as="an NBD socket"
+}
+socket_format() {
+  local count
+  count=$(find "$files" | wc -l)
+  mkfs.ext4 -q -b 4096 -N $((count + 100)) -d "$files" "$image" \
+    "$((files_mb + count / 200 + 32))M" >/dev/null
+  say "ext4 made as an image, with real files in it"
+}
+socket_pack() { cat "$image"; }
+socket_write() { nbd nbdcopy --flush - "$uri"; }
+socket_fetch() {
+  rm -f "$image"
+  nbd nbdcopy "$uri" "$image"
+}
+socket_sums() {
+  socket_fetch
+  env -C "$mnt" debugfs -R 'rdump usr .' "$image" 2>"$dir/cluster/log/debugfs.log"
+  sums "$mnt"
+  rm -rf "${mnt:?}/usr" "$image"
+}
+socket_fsck() {
+  socket_fetch
+  check_file_system "$image"
+}
+socket_drop() { # [signal]
+  [ -n "$client" ] || return 0
+  { kill -s "${1:-KILL}" "$client" && wait "$client"; } 2>/dev/null || true
+  client=''
+}
+
+can_mount() { mount -t tmpfs probe "$mnt" 2>/dev/null && umount "$mnt"; }
+choose_way() {
+  local reason
+  command -v mkfs.ext4 >/dev/null || fail "mkfs.ext4 is missing: install e2fsprogs"
+  command -v sp-attach >/dev/null || fail "the programs are not in $build/bin: run make demo"
+  if reason=$(cluster check-devices) && can_mount; then
+    way=device
+    return
   fi
-  if [ -n "${KEEP:-}" ] && [ "$status" -eq 0 ]; then
-    echo "KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1 SP_CLUSTER_DIR=$dir/cluster"
-    echo "stop it with: umount $mnt; PATH=$build/bin:\$PATH $here/local-cluster.sh down --dir $dir/cluster && rm -r $dir"
-    cat <<END
+  command -v nbdcopy >/dev/null || fail "nbdcopy is missing: install libnbd-bin"
+  way=socket
+  echo "left out: the block device and its mount, because ${reason:-mounting is forbidden here};" \
+    "using a socket"
+}
+
+sums() { (cd "$1" && find . -type f -print0 | LC_ALL=C sort -z | xargs -0r sha256sum); }
+
+# Copies real files of this machine, so that they cannot change during the demo.
+collect_files() {
+  { find /usr/{share/doc,include,lib,bin,share} -type f -readable -size -40M ! -path $'*\n*' \
+    -printf '%s %p\n' 2>/dev/null || true; } |
+    awk -v left=$((wanted_mb << 20)) '
+      !seen[$0]++ { left -= $1; sub(/^[0-9]+ \//, ""); print; if (left <= 0) exit }' |
+    tar -c -C / --verbatim-files-from --ignore-failed-read --hard-dereference --mode=u=rw -T - |
+    tar -x -C "$files" --no-same-owner
+  files_mb=$(du -sm --apparent-size "$files" | cut -f1)
+  [ "$files_mb" -ge 30 ] || fail "found only $files_mb MB of files to copy under /usr"
+  sums "$files" >"$dir/sums"
+}
+
+# Passes a stream on. Node 2 dies after the first quarter, and before the second half.
+kill_node_midway() {
+  head -c "$((files_mb / 4))M"
+  cluster kill 2 >&2 &
+  head -c "$((files_mb / 4))M"
+  wait $! && cat
+}
+
+compare_files() { # after what
+  "${way}_sums" >"$dir/stored-sums"
+  diff "$dir/sums" "$dir/stored-sums" | head >&2 || fail "files differ after $1"
+}
+
+# The first run replays the journal, and then exits with 1.
+check_file_system() { # device or image
+  { e2fsck -p -E journal_only "$1" || [ $? -eq 1 ]; } >"$dir/fsck" 2>&1 &&
+    e2fsck -f -n "$1" >"$dir/fsck" 2>&1 || fail "e2fsck found damage: $(cat "$dir/fsck")"
+}
+
+healthy() {
+  sp-status --wait healthy --timeout 120s >/dev/null && return
+  sp-status || true
+  fail "the cluster did not become healthy"
+}
+
+keep_cluster() {
+  local unmount="umount $mnt; " load="dd if=$device of=/dev/null bs=64k count=30000 iflag=direct"
+  if [ "$way" = socket ]; then
+    socket_drop TERM
+    unmount='' load="sp-volume export demo - | cksum"
+  fi
+  rm -rf "$files"
+  cat <<END
+KEEP=1: the cluster runs on; export PATH=$build/bin:\$PATH SP_CONFIG=$SP_CONFIG SP_NODE=1 \
+SP_CLUSTER_DIR=$dir/cluster
+stop it with: ${unmount}PATH=$build/bin:\$PATH $here/local-cluster.sh down --dir $dir/cluster \
+&& rm -r $dir
 After that export, see it as sp-monitoring(7) says:
   make -C ${here%/*} deps-watch    # installs Debian's packages for series and alarms
   $here/local-cluster.sh watch    # series and alarms; prints the address of the page
   sp-volume update demo --tag tenant=acme
-  dd if=$device of=/dev/null bs=64k count=30000 iflag=direct &    # for the curves
+  $load &    # for the curves
   sp-top --count 3
   $here/local-cluster.sh break 201    # kills a disk
   sp-check    # it and the page tell of the disk at once, and mail within three minutes:
@@ -41,93 +183,68 @@ After that export, see it as sp-monitoring(7) says:
 sp-status, sp-node, sp-disk and sp-snap are there too; make builds all other commands.
 Read a page with: mandoc -a ${here%/*}/man/sp-monitoring.7
 END
-    exit 0
+}
+
+cleanup() {
+  local status=$?
+  set +e
+  if [ "$status" -ne 0 ] && [ -d "$dir/cluster/log" ]; then
+    echo "demo: stopped with status $status; the last lines of the services:" >&2
+    tail -n 5 "$dir"/cluster/log/*.log >&2 2>/dev/null
   fi
-  mountpoint -q "$mnt" && umount -l "$mnt"
+  [ -z "$way" ] || "${way}_drop"
   cluster down >/dev/null 2>&1
   rm -rf "$dir"
   exit "$status"
 }
 trap cleanup EXIT
 
-[ "$(id -u)" -eq 0 ] || fail "needs root for the block device (the cluster itself does not: examples/local-cluster.sh up)"
-mkdir -p "$mnt"
+mkdir -p "$mnt" "$files"
+choose_way
+collect_files
 
-# A real tree of at least 200 MB, of whatever this machine has.
-pick_tree() {
-  local total=0 path size
-  tree=()
-  for path in /usr/share/doc /usr/share/locale /usr/include /usr/share/perl /usr/lib/python3 /usr/lib/gcc /usr/lib/llvm-14 "/usr/lib/$(uname -m)-linux-gnu"; do
-    [ -d "$path" ] || continue
-    size=$(du -sm --apparent-size "$path" 2>/dev/null | cut -f1)
-    [ "$size" -gt 0 ] && [ "$size" -lt 700 ] || continue
-    tree+=("$path")
-    total=$((total + size))
-    [ "$total" -lt 220 ] || break
-  done
-  [ "$total" -ge 200 ] || fail "found only $total MB of files to copy under /usr"
-  tree_mb=$total
-}
-sums() { (cd "$1" && find . -type f -print0 | sort -z | xargs -0 sha256sum); }
-healthy() { sp-status --wait healthy --timeout "${1:-60s}" >/dev/null || { sp-status; fail "the cluster did not become healthy"; }; }
-
-pick_tree
-
-cluster up --nodes 3 --disks 2 --size 2G --witness --port-base $((20000 + RANDOM % 12000)) >/dev/null
+cluster up --nodes 3 --disks 2 --size 2G --witness --port-base $((20000 + RANDOM % 12000)) \
+  >/dev/null
 healthy
 say "cluster: 3 nodes with 2 disks each and a voting-only beacon, all healthy"
 
 sp-volume create demo --size 3G --template demo >/dev/null
-sp-attach demo >/dev/null
-device=/dev/storpool/demo
-[ -b "$device" ] || fail "$device is not a block device"
-say "volume demo (3 GiB, thin, three copies) attached as $device"
+"${way}_attach"
+say "volume demo (3 GiB, thin, three copies) attached as $attached_as"
 
-mkfs.ext4 -q -F "$device"
-mount "$device" "$mnt"
-say "ext4 made and mounted"
+"${way}_format"
 
-touch "$dir/began"
-unchanged() { [ -z "$(find "${tree[@]}" -cnewer "$dir/began" -print -quit)" ] || fail "the files to copy have changed meanwhile, as when packages are installed: run it again"; }
-cp -a "${tree[@]}" "$mnt/" &
-copy=$!
-sleep 1
-cluster kill 2
-wait "$copy" || { unchanged; fail "copying failed while a server was dead"; }
-sync -f "$mnt"
-say "$tree_mb MB copied while the server of node 2 was killed with -9 under load"
+"${way}_pack" | kill_node_midway | "${way}_write" || fail "copying failed while a server was killed"
+say "$files_mb MB copied while the server of node 2 was killed with -9 under load"
 
-for path in "${tree[@]}"; do (cd "$(dirname "$path")" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/before"
-echo 3 >/proc/sys/vm/drop_caches
-for path in "${tree[@]}"; do (cd "$mnt" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/after"
-cmp -s "$dir/before" "$dir/after" || { unchanged; diff "$dir/before" "$dir/after" | head >&2 || true; fail "files differ after the death of a server"; }
-say "all $(wc -l <"$dir/before") files have the right checksum, read from two copies' servers"
+compare_files "the death of a server"
+say "all $(wc -l <"$dir/sums") files have the right checksum, read from two copies' servers"
 
 cluster start 2
-healthy 120s
+healthy
 say "node 2 is back; only what it missed was copied; three copies again"
 
 cluster kill all
-umount -l "$mnt" 2>/dev/null || true
+"${way}_drop"
 say "every process of every node killed with -9 at once: power loss"
 
 cluster start all
-healthy 120s
-sp-attach demo >/dev/null
+healthy
+"${way}_attach"
 say "started again from the disks; attached again"
 
-e2fsck -f -p "$device" >"$dir/fsck" 2>&1 || [ $? -eq 1 ] || { cat "$dir/fsck"; fail "e2fsck found damage"; }
-e2fsck -f -n "$device" >"$dir/fsck" 2>&1 || { cat "$dir/fsck"; fail "e2fsck is not clean"; }
-mount "$device" "$mnt"
-for path in "${tree[@]}"; do (cd "$mnt" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/after"
-cmp -s "$dir/before" "$dir/after" || fail "files differ after the power loss"
-say "e2fsck -f clean after journal replay; all files compare equal"
+"${way}_fsck"
+compare_files "the power loss"
+say "e2fsck -f clean; all files compare equal"
 
 flipped=$(cluster flip demo)
-echo 3 >/proc/sys/vm/drop_caches
-for path in "${tree[@]}"; do (cd "$mnt" && find "$(basename "$path")" -type f -print0 | sort -z | xargs -0 sha256sum); done >"$dir/after"
-cmp -s "$dir/before" "$dir/after" || fail "files differ after bytes were flipped on a disk"
-grep -hq 'repaired' "$dir"/cluster/log/serve*.log || fail "flipped bytes were not noticed"
+compare_files "bytes were flipped on a disk"
+await "the repair of the flipped bytes" grep -q repaired "$dir"/cluster/log/serve*.log
 say "$flipped; noticed by checksum, answered from another copy, repaired"
 
-echo "done in $((SECONDS - started)) s. Next: KEEP=1 make demo, then sp-status, sp-volume list, sp-disk list, mandoc -a man/sp.7"
+echo "done in $SECONDS s. Next: KEEP=1 make demo, then sp-status, sp-volume list, sp-disk list," \
+  "mandoc -a man/sp.7"
+if [ -n "${KEEP:-}" ]; then
+  keep_cluster
+  trap - EXIT
+fi

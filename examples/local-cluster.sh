@@ -4,6 +4,7 @@
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N] [--clear-data]
 #                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--spin US] [--encrypt] [--networks N] [--netns P] [--dir D]
 #   local-cluster.sh watch  [--dir D]
+#   local-cluster.sh check-devices
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
 #
 # up       makes key, token, sp.toml and disks in D (once), starts all services, waits until all is well, makes placement group and template "demo"
@@ -26,7 +27,9 @@
 # flip     damages blocks of one disk that holds the volume's data, and says how many
 # break    kills a disk under its server: its file loses all it holds, and cannot be read. Waits until the server has given it up
 # down     stops everything and removes D
-# As root a block device service runs on the nodes with disks; without root use sp-attach --socket. Exit codes: 0 done, 1 failed, 2 usage.
+# check-devices  succeeds if this process can create block devices, and otherwise prints why not
+# If it can, a block device service runs on the nodes with disks. Otherwise use sp-attach --socket.
+# Exit codes: 0 done, 1 failed, 2 usage.
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
@@ -99,6 +102,24 @@ alive() { [ -f "$run/$1.pid" ] && runs "$(cat "$run/$1.pid")"; }
 # shellcheck disable=SC2062 # a path, not a pattern
 holders() { (grep -lzxF --file=- /proc/[0-9]*/cmdline 2>/dev/null || true) <<<"$1" | cut -d/ -f3; }
 
+can_open() { [ -c "$1" ] && { true <>"$1"; } 2>/dev/null; }
+# Prints nothing if block devices can be created. In a container, being root is not enough.
+why_no_devices() {
+  local cap_sys_admin=21 capabilities
+  capabilities=0x$(sed -n 's/^CapEff:\s*//p' /proc/self/status)
+  if [ "$(id -u)" -ne 0 ]; then
+    echo "this user is not root"
+  elif ((!(capabilities >> cap_sys_admin & 1))); then
+    echo "root lacks CAP_SYS_ADMIN here"
+  elif grep -qsvw 4294967295 /proc/self/uid_map; then
+    echo "root is confined to a user namespace"
+  elif ! { can_open /dev/fuse && can_open /dev/loop-control; } &&
+    ! can_open /dev/ublk-control && [ ! -b /dev/nbd0 ]; then
+    echo "there is no ublk, no NBD, and no FUSE with loop devices"
+  fi
+}
+has_devices() { [ -z "$netns" ] && [ -z "$(why_no_devices)" ]; }
+
 # Fails when a service that was started has ended.
 all_run() {
   local file name
@@ -139,7 +160,7 @@ start_node() {
   has_disks "$node" || return 0
   launch serve "$node" sp-serve --node "$node"
   launch mgmt "$node" sp-mgmt --node "$node"
-  if [ "$(id -u)" -eq 0 ] && [ -z "$netns" ]; then launch block "$node" sp-block --node "$node"; fi
+  if has_devices; then launch block "$node" sp-block --node "$node"; fi
   [ ! -e "$dir/shares" ] || launch nfs "$node" sp-nfs --node "$node"
   [ -e "$dir/targets" ] || return 0
   launch nvmf "$node" sp-nvmf --node "$node" --home-after "${SP_HOME_AFTER:-30s}"
@@ -352,7 +373,7 @@ release_devices() {
   for node in $(all_nodes); do
     [ ! -d "$dir/state$node/nfs" ] || timeout 60 sp-nfs --node "$node" --release || true
   done
-  if [ "$(id -u)" -ne 0 ] || [ -n "$netns" ]; then return 0; fi
+  has_devices || return 0
   for node in $(all_nodes); do
     has_disks "$node" || continue
     timeout 60 sp-block --node "$node" --release >/dev/null 2>"$run/release$node.log" || cat "$run/release$node.log" >&2
@@ -370,6 +391,7 @@ down() {
 case $verb in
   up) up ;;
   down) down ;;
+  check-devices) if why_no_devices | grep .; then exit 1; fi ;;
   status | watch | kill | stop | start | flip | break)
     [ -e "$SP_CONFIG" ] || fail "there is no cluster in $dir: run up first"
     case $verb in
