@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_direct.sh: the direct driver on vfio, in a machine with two NUMA nodes, and three emulated NVMe drives behind an IOMMU.
+# [GUEST=RUNNER] guest_direct.sh: the direct driver on vfio, in a machine with two NUMA nodes, and three emulated NVMe drives behind an IOMMU.
 # guest_direct_host.sh is what happens there. RUNNER: see guest.sh.
 set -euo pipefail
-: "${GUEST:?name the runner of a virtual machine: see guest.sh}"
+GUEST=${GUEST:-$(dirname "$0")/../guest/run.sh}
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-guest-direct.XXXXXX")

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_erasure.sh: coded volumes under a stock Linux host. Four nodes, 2+2, and one file system with checksummed files over each of NVMe/TCP and
+# [GUEST=RUNNER] guest_erasure.sh: coded volumes under a stock Linux host. Four nodes, 2+2, and one file system with checksummed files over each of NVMe/TCP and
 # iSCSI. They are coded while mounted, and partly trimmed; the node that serves them is killed, files are written without it, and it comes back. After each step
 # the host reads all files and runs fsck, and its disks equal what the cluster exports. RUNNER: see guest.sh.
 # shellcheck disable=SC2016,SC2154 # wait_for and the guest expand their words; what target_cluster.sh sets
 set -euo pipefail
-: "${GUEST:?name the runner of a virtual machine: see guest.sh}"
+GUEST=${GUEST:-$(dirname "$0")/../guest/run.sh}
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"
 # shellcheck source=tests/system/guest_machine.sh

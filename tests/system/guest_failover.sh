@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_failover.sh [nvmf] [iscsi]: how long a stock Linux host waits when a target goes away. Three nodes in network namespaces and a virtual
+# [GUEST=RUNNER] guest_failover.sh [nvmf] [iscsi]: how long a stock Linux host waits when a target goes away. Three nodes in network namespaces and a virtual
 # machine are on one bridge. The machine gets a file system by the scripts of examples/, and keeps files with checksums on it; fio writes to a second
 # volume. Prints the longest wait of a write for each event. Fails on an I/O error, a complaint of fsck or a wrong checksum. RUNNER: see guest.sh.
 # shellcheck disable=SC2016,SC2154 # wait_for and the guest expand their words; what target_cluster.sh sets
 set -euo pipefail
-: "${GUEST:?name the runner of a virtual machine: see guest.sh}"
+GUEST=${GUEST:-$(dirname "$0")/../guest/run.sh}
 export SP_HOME_AFTER=1s
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_iscsi.sh: open-iscsi and the stock kernel of a virtual machine against sp-iscsi on three nodes, all on one bridge. The checks are in
+# [GUEST=RUNNER] guest_iscsi.sh: open-iscsi and the stock kernel of a virtual machine against sp-iscsi on three nodes, all on one bridge. The checks are in
 # guest_iscsi_host.sh, which runs in there. Needs root. RUNNER: see guest.sh.
 # shellcheck disable=SC2016,SC2154 # wait_for expands its words; what target_cluster.sh sets
 set -euo pipefail
-runner=${GUEST:?name the runner of a virtual machine: see guest.sh}
+runner=${GUEST:-$(dirname "$0")/../guest/run.sh}
 # shellcheck source=tests/system/target_cluster.sh
 . "$(dirname "$0")/target_cluster.sh"
 # shellcheck source=tests/system/guest_asks.sh

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_nfs.sh: the NFS 4.1 client of a stock Linux while its share is moved, its ganesha is killed, its node falls silent, and that node wakes
+# [GUEST=RUNNER] guest_nfs.sh: the NFS 4.1 client of a stock Linux while its share is moved, its ganesha is killed, its node falls silent, and that node wakes
 # up. Three nodes in network namespaces and a virtual machine are on one bridge. guest_nfs_host.sh runs in there, and prints the longest waits.
 # RUNNER: see guest.sh. It needs nfs-common, which the machine takes from this one.
 # shellcheck disable=SC2016,SC2317 # wait_for expands its words; answer_requests calls on_*
 set -euo pipefail
-runner=${GUEST:?name the runner of a virtual machine: see guest.sh}
+runner=${GUEST:-$(dirname "$0")/../guest/run.sh}
 # shellcheck source=tests/system/share_cluster.sh
 . "$(dirname "$0")/share_cluster.sh"
 : "${root:?}" "${dir:?}" "${net:?}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make guest-test GUEST=RUNNER: a stock kernel's NVMe/TCP host, in a virtual machine, against sp-nvmf on two nodes of a cluster on loopback.
-#   GUEST=RUNNER guest_nvmf.sh [SCRIPT]   guest.sh says what a RUNNER is. SCRIPT runs inside; without one guest_nvmf_host.sh does.
+# guest_nvmf.sh: a stock kernel's NVMe/TCP host, in a virtual machine, against sp-nvmf on two nodes of a cluster on loopback.
+#   [GUEST=RUNNER] guest_nvmf.sh [SCRIPT]   guest.sh says what a RUNNER is. SCRIPT runs inside; without one guest_nvmf_host.sh does.
 # It finds guest_asks.sh and blktests_control.sh in /share, and may ask for what the functions on_* below do. $VOLUME_SIZE: 64M.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
@@ -34,7 +34,7 @@ on_second_path() { sp-target add-portal group "127.0.0.1:$second" --node 2 --fix
 on_open
 mkdir "$dir/share"
 cp "$here/guest_asks.sh" "$here/blktests_control.sh" "$dir/share/"
-SHARE=$dir/share MODULES="crc32c_generic nvme-tcp ext4" TIME_LIMIT=${TIME_LIMIT:-600} "${GUEST:?}" "${1:-$here/guest_nvmf_host.sh}" &
+SHARE=$dir/share MODULES="crc32c_generic nvme-tcp ext4" TIME_LIMIT=${TIME_LIMIT:-600} "${GUEST:-$root/tests/guest/run.sh}" "${1:-$here/guest_nvmf_host.sh}" &
 guest=$!
 leave() { kill "$guest" 2>/dev/null; }
 answer_requests "$dir/share" "$guest"

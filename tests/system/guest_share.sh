@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_share.sh [ublk] [nbd]: share_test.sh, cluster and all, in a virtual machine whose kernel has the drivers that this machine may lack.
+# [GUEST=RUNNER] guest_share.sh [ublk] [nbd]: share_test.sh, cluster and all, in a virtual machine whose kernel has the drivers that this machine may lack.
 # RUNNER: see guest.sh. The machine takes the packages of that test from this one.
 set -euo pipefail
-runner=${GUEST:?name the runner of a virtual machine: see guest.sh}
+runner=${GUEST:-$(dirname "$0")/../guest/run.sh}
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
 [ $# -gt 0 ] || set -- ublk nbd

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER guest_threads.sh: ublk and NBD devices with sockets beside them, on two pinned threads of sp-block, under a stock kernel. The script runs
+# [GUEST=RUNNER] guest_threads.sh: ublk and NBD devices with sockets beside them, on two pinned threads of sp-block, under a stock kernel. The script runs
 # itself in the machine. RUNNER: see guest.sh.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
@@ -7,7 +7,7 @@ if [ "${1:-}" != --inside ]; then
   script=$(mktemp)
   trap 'rm -f "$script"' EXIT
   printf 'BUILD=%q exec %q --inside\n' "${BUILD:-build}" "$(realpath "$0")" >"$script"
-  MODULES=nbd APPEND=no_timer_check TIME_LIMIT=${TIME_LIMIT:-900} "${GUEST:?name the runner of a virtual machine: see guest.sh}" "$script"
+  MODULES=nbd APPEND=no_timer_check TIME_LIMIT=${TIME_LIMIT:-900} "${GUEST:-$(dirname "$0")/../guest/run.sh}" "$script"
   exit
 fi
 . "$(dirname "$0")/one_cluster.sh"
