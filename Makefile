@@ -8,18 +8,24 @@ TIME ?= 600
 Q := $(if $(V),,@)
 # $(COMPILE) FOLDER [TARGET...]
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
-DEPS := $(addprefix deps-,build demo deb watch format tidy test)
+DEPS := $(addprefix deps-,build demo deb watch format tidy test test-all html)
+# Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
+RELEASE := $(BUILD)-release
+RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
-.DEFAULT_GOAL := build
-.PHONY: build configure programs deb install-compat demo test tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.DEFAULT_GOAL := programs
+.PHONY: build configure programs deb install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
 help:
-	@echo "make            build everything into $(BUILD)/ (programs in $(BUILD)/bin)"
-	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (root; KEEP=1 leaves it)"
-	@echo "make test       all tests"
-	@echo "make tidy       style: include direction, lengths, banned words, pages and completions, linters on newer C++, JavaScript and Python (ALL=1: clang-tidy on all)"
+	@echo "make            build the programs into $(BUILD)/bin (make build: the test programs too)"
+	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (KEEP=1 leaves it running)"
+	@echo "make test       the quick tests: units, commands, some simulator seeds, and two real clusters"
+	@echo "make test-all   all tests (root; make test-rest: only those that make test leaves out)"
+	@echo "make check      style and nearest tests of what you have just changed (SINCE=COMMIT)"
+	@echo "make tidy       the rules of STYLE.md, and linters on the files that have changed since release 0.2.0 (ALL=1: on all)"
+	@echo "make html       the man pages as web pages, into $(BUILD)/html"
 	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: the quicker unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
 	@echo "make bench      benchmarks, as ratios to floors of the same run (VITASTOR=FOLDER, PEER=\"ceph nbdkit tgt\": and beside these; SKIP_OURS=1: only these)"
@@ -27,10 +33,11 @@ help:
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
 	@echo "make seeds      SEEDS=$(SEEDS) fresh simulator seeds (FIRST=N: from this seed on), with a simulator that is optimised for long runs"
 	@echo "make system-seeds  SEEDS=$(SEEDS) fresh seeds of systems of several clusters (FIRST=N; CASE='a cloud*': small members, which is quicker)"
-	@echo "make soak       all tests with sanitizers, SEEDS=$(SEEDS) fresh simulator seeds, then long runs on real processes (FAULTS=60 of links and processes; OLD=FOLDER: an upgrade from these programs)"
-	@echo "make guest-test a booted Debian 12 in an emulated machine: mounts over restarts, reboots and power-offs; migrations under libvirt (GUEST=RUNNER: kernel drivers in another one)"
+	@echo "make soak       the long checks of tests/soak/checks.tsv; a later run continues (BUDGET=30m, ONLY=\"NAME...\", LIST=1)"
+	@echo "make guest-test stock kernels in emulated machines: drivers, initiators, reboots, migrations under libvirt (root)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
 	@echo "make cross-arm64  compile the programs and the tests for arm64 (EMULATE=1: and run some unit tests in an emulator)"
+	@echo "make release    the programs, fully optimised, into $(RELEASE)/: what install, deb and bench use"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
 	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
@@ -49,6 +56,7 @@ configure: deps-build
 	$(Q)test -f $(BUILD)/build.ninja || cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD_TYPE=Release >/dev/null
 
 build: configure
+	$(Q)packaging/deps.sh --for libraries
 	@echo "building into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD)
 
@@ -56,13 +64,34 @@ programs: configure
 	@echo "building the programs into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD) programs
 
+release: deps-build
+	$(Q)test -f $(RELEASE)/build.ninja || cmake -S . -B $(RELEASE) -G Ninja -DCMAKE_BUILD_TYPE=Release -DSP_OPTIMISE_ALL=ON >/dev/null
+	@echo "building the fully optimised programs into $(RELEASE)/ ..."
+	$(Q)$(COMPILE) $(RELEASE) programs
+
 demo: deps-demo configure
 	@echo "building what the demo runs into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD) demo_programs
 	$(Q)BUILD=$(BUILD) examples/demo.sh
 
-test: deps-test build
-	$(Q)ctest --test-dir $(BUILD) --output-on-failure -j$(JOBS) --schedule-random --no-tests=error
+test: deps-test configure
+	@echo "building the quick tests into $(BUILD)/ ..."
+	$(Q)$(COMPILE) $(BUILD) quick_tests
+	$(Q)$(RUN_TESTS) $(BUILD) -L quick
+	@echo "make test-all adds the models, the crash tests, the fuzz inputs, the simulator's scenarios, and the tests of block"
+	@echo "devices, targets, monitoring and the web page. It needs root, and installs Chromium, Prometheus and an ssh server."
+
+test-all: deps-test-all build
+	$(Q)$(RUN_TESTS) $(BUILD) --schedule-random
+
+test-rest: deps-test-all build
+	$(Q)$(RUN_TESTS) $(BUILD) --schedule-random -LE quick
+
+check: deps-test deps-tidy configure
+	$(Q)BUILD=$(BUILD) JOBS=$(JOBS) SINCE=$(SINCE) tests/check.sh
+
+html: deps-html
+	$(Q)packaging/html.sh $(BUILD)/html
 
 tidy: deps-tidy
 	$(Q)BUILD=$(BUILD) ALL=$(ALL) tests/style/tidy.sh
@@ -70,7 +99,7 @@ tidy: deps-tidy
 format: deps-format
 	$(Q)git ls-files '*.cc' '*.h' | xargs clang-format -i
 
-sanitize-build: deps-test
+sanitize-build: deps-test-all
 	$(Q)test -f $(BUILD)-sanitize/build.ninja || cmake -S . -B $(BUILD)-sanitize -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined -DSP_OPTIMISE_CONTROL=OFF >/dev/null
 	@echo "building with clang++ and sanitizers into $(BUILD)-sanitize/ ..."
@@ -80,20 +109,20 @@ sanitize: sanitize-build
 	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|fuzz$(if $(SHORT),,|model|sim)' $(if $(SHORT),-LE slow) --no-tests=error
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 
-fuzz: deps-test
+fuzz: deps-test-all
 	$(Q)test -f $(BUILD)-fuzz/build.ninja || cmake -S . -B $(BUILD)-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined >/dev/null
 	@echo "building the fuzz targets with clang++ and sanitizers into $(BUILD)-fuzz/ ..."
 	$(Q)$(COMPILE) $(BUILD)-fuzz fuzzers
 	$(Q)BUILD=$(BUILD)-fuzz TIME=$(TIME) TARGETS="$(TARGETS)" KEEP=$(KEEP) tests/fuzz/run.sh
 
-profile: deps-test build
-	$(Q)BUILD=$(BUILD) tests/bench/profile.sh
+profile: deps-test-all release
+	$(Q)BUILD=$(RELEASE) tests/bench/profile.sh
 
-bench: deps-test build
-	$(Q)BUILD=$(BUILD) tests/bench/run.sh
+bench: deps-test-all release
+	$(Q)BUILD=$(RELEASE) tests/bench/run.sh
 
-planted: deps-test
+planted: deps-test-all
 	$(Q)test -f $(BUILD)-planted/build.ninja || cmake -S . -B $(BUILD)-planted -G Ninja -DCMAKE_BUILD_TYPE=Release -DSP_PLANTED=ON >/dev/null
 	@echo "building with planted bugs into $(BUILD)-planted/ ..."
 	$(Q)$(COMPILE) $(BUILD)-planted \
@@ -104,14 +133,14 @@ seeds: deps-build
 	$(Q)JOBS=$(JOBS) V=$(V) tests/sim/fast_build.sh $(BUILD)-seeds
 	$(Q)$(BUILD)-seeds/bin/sp-sim --seeds $(SEEDS) --first-seed $(or $(FIRST),$$(shuf -i 1000000-999999999 -n 1)) --jobs $(JOBS) --require-probes
 
-system-seeds: deps-test configure
+system-seeds: deps-test-all configure
 	$(Q)$(COMPILE) $(BUILD) sim_system
 	$(Q)JOBS=$(JOBS) tests/sim/system_seeds.sh $(BUILD)/tests/sim_system $(or $(FIRST),$$(shuf -i 1000000-999999999 -n 1)) $(SEEDS)
 
-soak: deps-test build sanitize
-	$(Q)BUILD=$(BUILD) SEEDS=$(SEEDS) FAULTS=$(FAULTS) tests/system/soak.sh
+soak: $(if $(LIST),,deps-test-all build)
+	$(Q)BUILD=$(BUILD) SEEDS=$(SEEDS) tests/soak/run.sh
 
-guest-test: deps-test build
+guest-test: deps-test-all build
 	$(Q)BUILD=$(BUILD) GUEST=$(GUEST) tests/system/guest.sh
 
 debian13:
@@ -120,14 +149,14 @@ debian13:
 cross-arm64:
 	$(Q)BUILD=$(BUILD) JOBS=$(JOBS) packaging/cross-arm64.sh
 
-install: programs
-	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) packaging/install.sh
+install: release
+	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(RELEASE) packaging/install.sh
 
-install-compat: programs
-	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(BUILD) packaging/install-compat.sh
+install-compat: release
+	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(RELEASE) packaging/install-compat.sh
 
-deb: deps-deb programs
-	$(Q)BUILD=$(BUILD) packaging/deb.sh
+deb: deps-deb release
+	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/deb.sh
 
 completions: programs
 	$(Q)completions/table.sh $(BUILD)/bin >$(BUILD)/commands.tsv
@@ -135,4 +164,4 @@ completions: programs
 	$(Q)completions/generate.sh
 
 clean:
-	$(Q)rm -rf $(BUILD) $(BUILD)-sanitize $(BUILD)-planted $(BUILD)-fuzz $(BUILD)-tidy $(BUILD)-debian13 $(BUILD)-arm64
+	$(Q)rm -rf $(BUILD) $(BUILD)-sanitize $(BUILD)-planted $(BUILD)-fuzz $(BUILD)-seeds $(RELEASE) $(BUILD)-debian13 $(BUILD)-arm64

@@ -48,3 +48,13 @@ function(sp_require_all_built folder)
     message(FATAL_ERROR "Nothing builds these sources. Name them, or their folder, in a CMakeLists.txt of ${folder}:\n  ${names}")
   endif()
 endfunction()
+
+# sp_export_compile_commands(): compile_commands.json gets a plain command for each source, for editors and linters. The real commands would not do,
+# because they compile many sources at once, with a parsed header that only their compiler can read. Nothing builds this target.
+function(sp_export_compile_commands)
+  file(GLOB_RECURSE sources ${CMAKE_SOURCE_DIR}/lib/*.cc ${CMAKE_SOURCE_DIR}/cmd/*.cc ${CMAKE_SOURCE_DIR}/tests/*.cc)
+  add_library(each_source OBJECT EXCLUDE_FROM_ALL ${sources})
+  target_include_directories(each_source PRIVATE ${CMAKE_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/tests)
+  set_target_properties(each_source PROPERTIES EXPORT_COMPILE_COMMANDS ON CXX_COMPILER_LAUNCHER ""
+    COMPILE_OPTIONS "-Wall;-Wextra;-Wno-missing-field-initializers;${HTTPLIB_CFLAGS}")
+endfunction()

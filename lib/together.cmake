@@ -6,6 +6,7 @@
 # collide with headers of others. OVERLOADS: functions of which a header declares all overloads, so that their definitions may meet.
 # After a name was added that a neighbour has, cmake has to run again.
 option(SP_TOGETHER "compile the sources of a folder some at a time" ON)
+set(SP_EDITED "" CACHE STRING "sources to compile by themselves, so that each further edit is quick: make check sets it")
 set(sp_sources_per_unit 48)
 
 function(sp_own_names source result)
@@ -56,6 +57,10 @@ function(sp_together target)
       endif()
     endforeach()
     list(APPEND names_${unit} ${names})
+    # An edited source keeps its names in the unit, so that no other source changes its unit.
+    if(source IN_LIST SP_EDITED)
+      continue()
+    endif()
     # Unlike UNITY_BUILD this names sources by relative paths: ccache then serves other checkouts, too.
     file(RELATIVE_PATH path ${CMAKE_CURRENT_BINARY_DIR} ${source})
     string(APPEND text_${unit} "#include \"${path}\"\n")

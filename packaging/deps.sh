@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# deps.sh [--for GROUP] [PACKAGE...]: installs a group of Debian's packages (default: test), and what one long test needs beside. Says what it does, and
+# deps.sh [--for GROUP] [PACKAGE...]: installs a group of Debian's packages (default: test-all), and what one long test needs beside. Says what it does, and
 # does nothing when all is there. With --list first, it only prints the names. It knows Debian 12 and 13.
+# Without root or apt it installs nothing, and fails only if something that is needed cannot be found.
 set -euo pipefail
 
 # shellcheck source=/dev/null
@@ -12,34 +13,38 @@ esac
 tools=(cmake ninja-build make pkg-config ccache mold)
 libraries=(
   libfmt-dev libisal-dev liburing-dev libblkid-dev libfdisk-dev libnvme-dev libsqlite3-dev libssl-dev libcli11-dev
-  libgoogle-perftools-dev robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev doctest-dev libiscsi-dev
+  libgoogle-perftools-dev robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev
 )
+test_libraries=(doctest-dev libiscsi-dev)
 build=(g++ "${tools[@]}" "${libraries[@]}")
 # What debian13.sh and cross-arm64.sh need on this machine.
 debian13=(mmdebstrap debian-archive-keyring mount util-linux)
 cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user "${tools[@]}")
-demo=(e2fsprogs mount util-linux mandoc)
+demo=(e2fsprogs mount util-linux mandoc libnbd-bin)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
 deb=(dpkg-dev)
 format=(git clang-format)
-tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy)
+tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${test_libraries[@]}")
 test=(
-  git clang "$sanitizers"
-  bats bats-assert bats-support bats-file shellcheck systemd
-  faketime strace tcpdump acl
+  doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd
+  "${demo[@]}" "${deb[@]}"
+)
+test_all=(
+  clang "$sanitizers"
+  faketime strace tcpdump
   openssh-client openssh-server
-  fio qemu-utils libnbd-bin zstd sqlite3 fdisk procps psmisc iproute2 nftables
-  confget keepalived
+  fio qemu-utils sqlite3 psmisc nftables
+  keepalived
   libiscsi-bin libmonitoring-plugin-perl
   bird2 qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
   prometheus prometheus-node-exporter
   chromium chromium-driver
-  "${demo[@]}" "${watch[@]}" "${deb[@]}"
+  "${test[@]}" "${test_libraries[@]}" "${watch[@]}"
 )
 
-group='test' only_list=''
+group=test-all only_list=''
 if [ "${1:-}" = --list ]; then
   only_list=1
   shift
@@ -56,11 +61,14 @@ case $group in
   format) packages=("${format[@]}") ;;
   tidy) packages=("${build[@]}" "${tidy[@]}") ;;
   test) packages=("${build[@]}" "${test[@]}") ;;
-  libraries) packages=("${libraries[@]}") ;;
+  test-all) packages=("${build[@]}" "${test_all[@]}") ;;
+  html) packages=(mandoc) ;;
+  libraries) packages=("${libraries[@]}" "${test_libraries[@]}") ;;
+  none) packages=() ;;
   debian13) packages=("${debian13[@]}") ;;
   cross-arm64) packages=("${cross_arm64[@]}") ;;
-  all) packages=("${build[@]}" "${test[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
+  all) packages=("${build[@]}" "${test_all[@]}" "${tidy[@]}" "${format[@]}") ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 if [ -n "$only_list" ]; then
@@ -78,8 +86,35 @@ for package in "${packages[@]}"; do
 done
 [ "${#missing[@]}" -gt 0 ] || exit 0
 
-if [ "$(id -u)" -ne 0 ]; then
-  echo "missing packages; as root run: apt-get install ${missing[*]}" >&2
+# What shows that a package of `make`, `make demo` or `make test` was installed in another way: a header or a command. Other packages have the name
+# of their command.
+declare -A proof=(
+  [libfmt-dev]=fmt/format.h [libisal-dev]=isa-l/crc64.h [liburing-dev]=liburing.h [libblkid-dev]=blkid/blkid.h [libfdisk-dev]=libfdisk/libfdisk.h
+  [libnvme-dev]=libnvme.h [libsqlite3-dev]=sqlite3.h [libssl-dev]=openssl/ssl.h [libcli11-dev]=CLI/CLI.hpp [robin-map-dev]=tsl/robin_map.h
+  [libgoogle-perftools-dev]=gperftools/malloc_extension.h [libtomlplusplus-dev]=toml++/toml.h [libcpp-httplib-dev]=httplib.h
+  [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h
+  [g++]=${CXX:-c++} [ninja-build]=ninja [e2fsprogs]=mke2fs [util-linux]=setsid [libnbd-bin]=nbdcopy [procps]=pgrep [acl]=setfacl [dpkg-dev]=dpkg-shlibdeps
+  [iproute2]=ip [systemd]=systemd-analyze
+)
+can_go_without() { # package
+  local sign=${proof[$1]:-$1}
+  case $group:$sign in
+    *:ccache | *:mold | demo:mandoc) ;;
+    *:bats-*) [ -d "/usr/lib/bats/$1" ] ;;
+    *.h | *.hpp) printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$sign" | "${CXX:-c++}" -E -xc++ - >/dev/null 2>&1 ;;
+    *) PATH=$PATH:/usr/sbin:/sbin command -v "$sign" >/dev/null ;;
+  esac
+}
+
+if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+  needed=()
+  for package in "${missing[@]}"; do can_go_without "$package" || needed+=("$package"); done
+  [ "${#needed[@]}" -gt 0 ] || exit 0
+  if command -v apt-get >/dev/null; then
+    echo "missing packages; as root run: apt-get install ${needed[*]}" >&2
+  else
+    echo "missing packages; install what Debian calls: ${needed[*]}" >&2
+  fi
   exit 1
 fi
 echo "installing from Debian: ${missing[*]}"

@@ -7,6 +7,9 @@ target_compile_definitions(sp_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS
 # For source_tree.h.
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/source_tree.txt "${CMAKE_SOURCE_DIR}\n")
 
+# What `make test` runs has the label "quick". It needs no privileges, and only the packages of `packaging/deps.sh --for test`.
+add_custom_target(quick_tests DEPENDS programs)
+
 # What `make sanitize` runs, and so all that it has to build.
 # With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest,
 # and the unit tests that are marked SLOW. `make soak` runs all of them.
@@ -50,6 +53,10 @@ function(sp_test kind folder)
   set_tests_properties(${kind}_${name} PROPERTIES LABELS ${kind} TIMEOUT 600)
   if(T_SLOW)
     set_property(TEST ${kind}_${name} APPEND PROPERTY LABELS slow)
+  endif()
+  if(kind STREQUAL "unit")
+    set_property(TEST ${kind}_${name} APPEND PROPERTY LABELS quick)
+    add_dependencies(quick_tests ${kind}_${name})
   endif()
   # The limit only ends a hang. With sanitizers the same work takes several times as long.
   if(SP_SANITIZE)
@@ -114,6 +121,15 @@ sp_test(sim data_path USES sim extract APART coding_test.cc)
 sp_test(sim scale USES sim)
 sp_test(sim sites USES sim sites)
 sp_test(sim system USES sim)
+
+# These use a real host. Without the variable they get io_uring, where the machine allows it.
+foreach(name io vhost)
+  add_test(NAME unit_${name}_epoll COMMAND unit_${name} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+  set_tests_properties(unit_${name}_epoll PROPERTIES LABELS "unit;quick" TIMEOUT 600 ENVIRONMENT SP_REACTOR=epoll)
+endforeach()
+
+add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
+set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)
 
 foreach(directory fuzz bench cli system)
   add_subdirectory(${directory})

@@ -7,6 +7,6 @@ endif()
 foreach(suite ${suites})
   get_filename_component(name ${suite} NAME_WE)
   add_test(NAME cli_${name} COMMAND bats ${suite})
-  set_tests_properties(cli_${name} PROPERTIES LABELS cli TIMEOUT 300
+  set_tests_properties(cli_${name} PROPERTIES LABELS "cli;quick" TIMEOUT 300
     ENVIRONMENT "SP_BIN=${CMAKE_BINARY_DIR}/bin;SP_SOURCE=${CMAKE_SOURCE_DIR}")
 endforeach()

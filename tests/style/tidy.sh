@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # make tidy: the rules of STYLE.md that a program can check. Prints each fault with what to do instead; exit 1 when there is one.
-# Linters run over the newer sources (tidy_newer.sh, tidy_scripts.sh); ALL=1 also runs clang-tidy in depth over all of lib and cmd (minutes).
+# The rules on text and structure cover the whole tree. Linters and compilers cover the files that are new or changed since the commit SINCE, by
+# default release 0.2.0. ALL=1 lets them cover all files, and also runs clang-tidy in depth over all of lib and cmd.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 build=${BUILD:-build}
@@ -16,6 +17,10 @@ unmatched=$(mktemp)
 trap 'rm -f "$unmatched"' EXIT
 listed() { git ls-files --cached --others --exclude-standard "$@"; }
 all_files=$(listed)
+since=${SINCE:-398680a0}
+[ -z "${ALL:-}" ] || since=''
+changed_files=$(tests/style/changed.sh "$since") || exit 1
+only_changed() { grep -xFf <(echo "$changed_files"); }
 
 sources() { # pathspec...
   local pattern
@@ -110,7 +115,7 @@ only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
-seam=$(any_of ^lib/platform/io/linux/{real,uring,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
+seam=$(any_of ^lib/platform/io/linux/{real,kernel,uring,epoll,disk_threads,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
   ^lib/api/{http,client} ^lib/mgmt/{http/,gate} ^lib/tools/{cli,volume,admin,drive,offline}/ ^lib/tools/bench/bench_ \
   ^lib/tools/exports/{attach_serving,share_verbs,target_service} '^lib/[a-z/]+/[a-z_]+_linux')
 banned() { # pattern, replacement
@@ -212,7 +217,7 @@ while read -r difference; do fault "lib/platform/io/buggify.def: $difference"; d
 # --- shell ------------------------------------------------------------------------------------------
 while read -r script; do
   shellcheck -S warning "$script" >/dev/null || fault "$script: shellcheck -S warning $script"
-done < <(sources '*.sh' '.ci/run')
+done < <(sources '*.sh' '.ci/run' | only_changed)
 while read -r place; do
   fault "$place: set -e ignores a failure of '! A', and of A in 'A && B': add '|| fail ...', or write two commands"
 done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs awk -f tests/style/idle_checks.awk)
@@ -228,20 +233,20 @@ while read -r text; do fault "$text"; done < <(
   while read -r header; do
     own=${header%.h}.cc
     [ -f "$own" ] && [[ $(grep -m1 '^#include' "$own") == "#include \"${header#lib/}\"" ]] || echo "$header"
-  done < <(sources 'lib/*.h') | xargs -r -P "$(nproc)" -n 1 bash -c 'compile_alone "$1"' bash
+  done < <(sources 'lib/*.h' | only_changed) | xargs -r -P "$(nproc)" -n 1 bash -c 'compile_alone "$1"' bash
 )
 
 # --- linters of newer files -------------------------------------------------------------------------
 while read -r file; do
   [ -e "$file" ] || fault "tests/style/older_sources.txt: $file does not exist: remove the line, or write the path that the file was moved to"
 done < <(grep -v '^#' tests/style/older_sources.txt)
-tests/style/tidy_scripts.sh || fault "eslint, flake8 or mypy: see above"
+SINCE=$since tests/style/tidy_scripts.sh || fault "eslint, flake8 or mypy: see above"
 
 # --- clang-tidy -------------------------------------------------------------------------------------
-tests/style/tidy_newer.sh || fault "clang-tidy: see above"
+SINCE=$since tests/style/tidy_newer.sh || fault "clang-tidy: see above"
 if [ -n "${ALL:-}" ]; then
-  cmake -S . -B "$build-tidy" -G Ninja -DSP_TOGETHER=OFF >/dev/null # for the command of each source
-  sources 'lib/*.cc' 'cmd/*.cc' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build-tidy" 2>/dev/null ||
+  cmake -S . -B "$build" -G Ninja >/dev/null # for the command of each source
+  sources 'lib/*.cc' 'cmd/*.cc' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build" 2>/dev/null ||
     fault "clang-tidy: see above"
 fi
 

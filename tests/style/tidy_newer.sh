@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # tidy_newer.sh [FILE...]: clang-tidy over these C++ files, or over all that tests/style/older_sources.txt does not list. Exit 1 on a fault.
+# SINCE=COMMIT: only those that have changed since then.
 # It needs no build and no history. Parsing headers is most of the time, so the files of a folder are checked as one unit.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -9,10 +10,10 @@ trap 'rm -rf "$work"' EXIT
 
 newer_files() {
   if [ -e .git ]; then
-    git ls-files --cached --others --exclude-standard '*.h' '*.cc'
+    tests/style/changed.sh "${SINCE:-}" | grep -E '\.(h|cc)$'
   else
     find lib cmd tests -name '*.h' -o -name '*.cc'
-  fi | grep -vxFf tests/style/older_sources.txt
+  fi | grep -vxFf tests/style/older_sources.txt || true
 }
 
 run_clang_tidy() { # files of one folder

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # tidy_scripts.sh [FILE...]: linters over these files, or over all that tests/style/older_sources.txt does not list. Exit 1 on a fault.
+# SINCE=COMMIT: only those that have changed since then.
 # JavaScript gets eslint. Python gets flake8, and outside tests/ also mypy.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -8,7 +9,7 @@ newer_files() {
   {
     git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.py'
     git grep --untracked -InE '^#!.*(python|node)' | sed -nE 's/^([^:]+):1:.*/\1/p'
-  } | sort -u | grep -vxFf tests/style/older_sources.txt
+  } | sort -u | grep -vxFf tests/style/older_sources.txt | grep -xFf <(tests/style/changed.sh "${SINCE:-}")
 }
 
 javascript=() python=() shipped=()

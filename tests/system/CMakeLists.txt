@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 8200)
+set(port 7180)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -78,13 +78,24 @@ set_tests_properties(system_member_exports PROPERTIES SKIP_RETURN_CODE 77)
 sp_system(terminal terminal_test)
 sp_system(networks networks_test)
 set_tests_properties(system_networks PROPERTIES SKIP_RETURN_CODE 77)
+sp_system(guide guide_test)
+sp_system(reactors reactors_test)
+set_tests_properties(system_reactors PROPERTIES SKIP_RETURN_CODE 77)
+add_executable(without_io_uring without_io_uring.cc)
+target_include_directories(without_io_uring PRIVATE ..)
+sp_system(basics basics_test)
+set_property(TEST system_basics APPEND PROPERTY LABELS quick)
 
-# Each NAME_test.sh is a test above, or one of the long ones that soak.sh runs.
+get_property(tools DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
+add_custom_target(system_tools)
+add_dependencies(system_tools ${tools})
+
+# Each NAME_test.sh is a test above, or one of the long ones in tests/soak/checks.tsv.
 file(GLOB_RECURSE unused RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *_test.sh)
 get_property(scripts DIRECTORY PROPERTY SP_SCRIPTS)
-file(READ soak.sh soak)
+file(READ ../soak/checks.tsv soak)
 string(REGEX MATCHALL "[a-z_]+_test\\.sh" long_scripts "${soak}")
 list(REMOVE_ITEM unused ${scripts} ${long_scripts})
 if(unused)
-  message(FATAL_ERROR "Nothing runs these tests. Name them with sp_system, or in soak.sh: ${unused}")
+  message(FATAL_ERROR "Nothing runs these tests. Name them with sp_system, or in tests/soak/checks.tsv: ${unused}")
 endif()
