@@ -92,8 +92,12 @@ DiskThreads::~DiskThreads() {
 
 void DiskThreads::submit(KernelOperation& operation, const DiskCall& call) {
   if (open_count_ >= threads_.size() && threads_.size() < threads_max_) add_thread();
-  // The process is at its limit of tasks. An error would retire a healthy disk.
-  if (threads_.empty()) return reactor_.complete_later(operation, run_blocking(fd_, call));
+  if (threads_.empty()) {
+    // The process is at its limit of tasks. An error would retire a healthy disk, so the reactor
+    // makes the call itself. A discard may take seconds, and is only a hint.
+    const bool is_hint = call.size_bytes > 0;
+    return reactor_.complete_later(operation, is_hint ? -EOPNOTSUPP : run_blocking(fd_, call));
+  }
   ++open_count_;
   {
     const std::lock_guard guard(lock_);

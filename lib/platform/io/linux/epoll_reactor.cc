@@ -97,7 +97,8 @@ class EpollReactor final : public KernelReactor {
 
   void collect() override { collect_or_wait(0); }
   void collect_or_wait(int64_t until_ns) override;
-  bool kernel_has_news() const override { return false; }
+  // After a long turn or a stop of the process, heartbeats are read before timeouts fire.
+  bool kernel_has_news() const override { return clock_ns() - polled_ns_ > unpolled_ns_max; }
   void cancel(std::span<KernelOperation* const> operations) override;
 
   Descriptor& descriptor(int fd) { return descriptors_[static_cast<size_t>(fd)]; }
@@ -111,11 +112,13 @@ class EpollReactor final : public KernelReactor {
 
   static constexpr size_t disk_threads_max = 32;  // and so the queue depth of one disk
   static constexpr int events_per_wait_max = 256;
+  static constexpr int64_t unpolled_ns_max = 1'000'000;
 
   OwnedFd epoll_;
   // The timeout of epoll_wait has whole milliseconds, and epoll_pwait2 needs Linux 5.11.
   OwnedFd alarm_;
   int64_t alarm_ns_ = INT64_MAX;
+  int64_t polled_ns_ = 0;
   std::vector<Descriptor> descriptors_;  // by number
   std::vector<int> started_;             // descriptors with new waiters
   std::array<epoll_event, events_per_wait_max> events_{};
@@ -223,6 +226,7 @@ void EpollReactor::collect_or_wait(int64_t until_ns) {
   const bool sleeps = until_ns > 0 && !has_ready() && set_alarm(until_ns);
   const int count = epoll_wait(epoll_.get(), events_.data(), events_per_wait_max, sleeps ? -1 : 0);
   SP_ASSERT(count >= 0 || errno == EINTR);
+  if (count >= 0) polled_ns_ = clock_ns();
   for (const epoll_event& event : std::span(events_.data(), std::max(count, 0))) {
     if (event.data.fd == alarm_.get())
       alarm_ns_ = INT64_MAX;

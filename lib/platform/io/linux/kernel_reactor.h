@@ -94,7 +94,7 @@ class KernelReactor : public Reactor, public FdWatcher, public PollingReactor {
   virtual void collect() = 0;
   // The same, but sleeps until there is a completion, or until that time. It may return early.
   virtual void collect_or_wait(int64_t until_ns) = 0;
-  // Whether collect() is known to find something, without a system call.
+  // Whether another collect() is worth its system call before timers fire.
   virtual bool kernel_has_news() const = 0;
   // Afterwards none of them is in the kernel.
   virtual void cancel(std::span<KernelOperation* const> operations) = 0;

@@ -1,5 +1,6 @@
 // The choice between io_uring and epoll, and the places where the two could differ.
 #include <fcntl.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 
 #include <cstdlib>
@@ -138,6 +139,22 @@ TEST_CASE("two watches share a descriptor, and the end of one leaves the other")
   writing.reset();
   REQUIRE(write(far.get(), "x", 1) == 1);
   CHECK(rig.run_until([&] { return is_readable; }));
+}
+
+TEST_CASE("after a long callback, a heartbeat that has arrived comes before its timeout") {
+  RealRig rig;
+  const OwnedFd work(eventfd(1, EFD_CLOEXEC)), heartbeat(eventfd(0, EFD_CLOEXEC));
+  FdWatcher& watcher = rig.real().watcher();
+  Timer timeout(rig.host(0).reactor);
+  std::string order;
+  const auto hearing = watcher.watch_eventfd(heartbeat.get(), [&] { order += "heartbeat "; });
+  const auto working = watcher.watch_eventfd(work.get(), [&] {
+    timeout.arm(1ms, [&] { order += "timeout "; });
+    eventfd_write(heartbeat.get(), 1);
+    std::this_thread::sleep_for(5ms);
+  });
+  REQUIRE(rig.run_until([&] { return std::ranges::count(order, ' ') == 2; }));
+  CHECK(order == "heartbeat timeout ");
 }
 
 TEST_CASE("a descriptor that cannot be polled is always ready") {
