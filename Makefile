@@ -78,8 +78,9 @@ test: deps-test configure
 	@echo "building the quick tests into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD) quick_tests
 	$(Q)$(RUN_TESTS) $(BUILD) -L quick
-	@echo "make test-all adds the models, the crash tests, the fuzz inputs, the simulator's scenarios, and the tests of block"
-	@echo "devices, targets, monitoring and the web page. It needs root, and installs Chromium, Prometheus and an ssh server."
+	@echo "make test-all adds the slow unit tests of store, state and beacon, the models, the crash tests, the fuzz"
+	@echo "inputs, the simulator's scenarios, and the tests of block devices, targets, monitoring and the web page."
+	@echo "It needs root, and installs Chromium, Prometheus and an ssh server."
 
 test-all: deps-test-all build
 	$(Q)$(RUN_TESTS) $(BUILD) --schedule-random

@@ -9,12 +9,8 @@ install -d "$root/sbin" "$root/lib/systemd/system" "$root/share/bash-completion/
 # The library comes first, so that each program that is installed can start.
 release=$(sed -nE 's/^project\(sp VERSION ([0-9.]+) .*/\1/p' CMakeLists.txt)
 install -D -m 644 -t "$root/lib/sp" "$build/lib/sp/libsp-$release.so"
-for program in "$build"/bin/sp-*; do
-  install -m 755 "$program" "$root/sbin/"
-done
-for unit in packaging/systemd/*.{service,socket,timer}; do
-  install -m 644 "$unit" "$root/lib/systemd/system/"
-done
+install -m 755 "$build"/bin/sp-* "$root/sbin/"
+install -m 644 packaging/systemd/*.{service,socket,timer} "$root/lib/systemd/system/"
 install -D -m 644 packaging/systemd/90-storpool.rules "$root/lib/udev/rules.d/90-storpool.rules"
 install -D -m 644 packaging/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
 install -D -m 644 packaging/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
@@ -32,13 +28,9 @@ fi
 install -D -m 644 packaging/systemd/devices.conf "$root/lib/systemd/system/dev-storpool-.device.d/40-storpool.conf"
 install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-block-fuse-.mount.d/50-storpool.conf"
 install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-nfs-.mount.d/50-storpool.conf"
-for page in man/sp*.[1578]; do
-  section=${page##*.}
-  install -d "$root/share/man/man$section"
-  install -m 644 "$page" "$root/share/man/man$section/"
-done
+for section in 1 5 7 8; do install -D -m 644 -t "$root/share/man/man$section" man/sp*."$section"; done
 for program in "$build"/bin/sp-*; do
-  install -m 644 completions/sp.bash "$root/share/bash-completion/completions/$(basename "$program")"
+  install -m 644 completions/sp.bash "$root/share/bash-completion/completions/${program##*/}"
 done
 install -m 755 cmd/sp.sh "$root/sbin/sp"
 install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# GUEST=RUNNER drive_instructions.sh: the instructions for a read of 4 KiB from an emulated NVMe drive, through the kernel and by the direct driver.
+# [GUEST=RUNNER] drive_instructions.sh: the instructions for a read of 4 KiB from an emulated NVMe drive, through the kernel and by the direct driver.
 # They include the kernel and interrupts. Prints Markdown. Exit 1 if the direct driver needs more than 0.15 of the kernel's way at depth 32.
 # RUNNER: see tests/system/guest.sh. It must run QEMU without KVM and with thread=single, because -icount then makes each instruction take 1 ns.
 set -euo pipefail
-: "${GUEST:?name the runner of a virtual machine: see tests/system/guest.sh}"
+GUEST=${GUEST:-$(dirname "$0")/../guest/run.sh}
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-drive-instructions.XXXXXX")
