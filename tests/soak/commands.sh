@@ -15,10 +15,6 @@ part() { sed -n "$1~$2p" | xargs; } # number of the part, count of parts
 planted_bugs() { grep '^[a-z]' tests/planted/bugs.tsv | cut -f1 | sort -u; }
 fuzz_targets() { basename -s _fuzz.cc tests/fuzz/*_fuzz.cc; }
 
-feature_level() { # [commit]
-  git grep -hoE 'feature_level_newest = [0-9]+' "$@" -- '*/base/versions.h' | tr -dc 0-9
-}
-
 # An interrupted build continues where it stopped.
 build_release() { # commit, folder
   [ ! -e "$2/built" ] || return 0
@@ -37,10 +33,6 @@ with_release() { # commit, command...
   local folder=$BUILD/soak/release-$1
   if ! git cat-file -e "$1^{commit}" 2>/dev/null; then
     echo "the git history lacks $1; use a full clone"
-    return 77
-  fi
-  if [ "$(feature_level "$1")" -ge "$(feature_level)" ]; then
-    echo "the test raises the feature level, and $1 has the newest one"
     return 77
   fi
   build_release "$1" "$folder"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# OLD=FOLDER rolling_upgrade.sh: the upgrade of sp-install(7) with real programs of an earlier release, under a load that verifies. `make soak OLD=FOLDER` runs it.
+# OLD=FOLDER rolling_upgrade.sh: the upgrade of sp-upgrade(7) with real programs of an earlier release, under a load that verifies. `make soak OLD=FOLDER` runs it.
 # FOLDER has these programs, or has them in bin: sp-beacon, sp-serve, sp-mgmt, sp-block, sp-attach, sp-disk-init, sp-disk-check, sp-status, sp-disk,
 # sp-placement, sp-template, sp-volume and sp-snap.
 #
@@ -72,14 +72,14 @@ fill() {
 with "$old_programs" fill
 disks=("$dir"/cluster/disks/*)
 old_level=$(level) old_minor=$(minors "${disks[@]}") steps_done=0
-[ "$old_level" -lt "$newest_level" ] || fail "the programs of OLD know level $old_level already: name those of an earlier release"
+[ "$("$old_programs/sp-serve" --version)" != "$(sp-serve --version)" ] || fail "the programs of OLD have this version: name those of an earlier release"
 
 replace_all "$new_programs" new
 replace_all "$old_programs" old
-! sp-node raise-level "$newest_level" >/dev/null 2>&1 || fail "the level was raised over old nodes"
+[ "$old_level" -eq "$newest_level" ] || ! sp-node raise-level "$newest_level" >/dev/null 2>&1 || fail "the level was raised over old nodes"
 replace_all "$new_programs" new with-client
 
-wait_for 'sp-node raise-level "$newest_level" >"$dir/raise.log" 2>&1'
+[ "$old_level" -eq "$newest_level" ] || wait_for 'sp-node raise-level "$newest_level" >"$dir/raise.log" 2>&1'
 looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
 load_goes_on
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # upgrade_test.sh: a cluster that an earlier release made and left in the middle of its work opens whole: each file tests/data/cluster-*.tar.xz, by the programs
 # of today. What is kept with it says what it holds. Its disks keep their format until the feature level is raised. Then the servers raise them under a load.
-# The newest cluster goes through this a second time, and everything is killed while some disks are raised and others are not.
+# The cluster of level 8 goes through this a second time, and everything is killed while some disks are raised and others are not.
 #   upgrade_test.sh make FILE   makes one, with the programs of that release in front in PATH
 # Each node has one disk. Volumes and snapshots have content, shared and discarded parts, and tags. Everything was killed at once, with writes in the logs.
 # The cluster of level 7 has three nodes; it gets a fourth one here, and erasure coding. That of level 8 has four nodes, stripes, copies of the state, saved
-# indexes, a saved state, and a volume and a snapshot in the trash.
+# indexes, a saved state, and a volume and a snapshot in the trash. That of level 9 has the same, with node keys and disks of format 1.3.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 make=''
@@ -138,7 +138,7 @@ raise_in_place() {
   cluster start 2
   healthy
   [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "a server that was started again has changed the format of its disk at level $(level)"
-  sp-node raise-level "$newest_level" >/dev/null
+  [ "$(level)" -eq "$newest_level" ] || sp-node raise-level "$newest_level" >/dev/null
   looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
   load_goes_on
   for server in "$kept"/run/serve*.pid; do kill -0 "$(cat "$server")" || fail "a server has ended while it raised its disk"; done
@@ -179,9 +179,9 @@ for archive in "${archives[@]}"; do
   echo "$(basename "$archive"): whole, and raised under load"
 done
 
-open_under_load "${archives[-1]}"
+open_under_load "$root/tests/data/cluster-level-8.tar.xz"
 raise_and_kill
 start_again "killed while it was raised"
 check_trash
 check_and_stop
-echo "$(basename "${archives[-1]}"): whole after everything was killed while it was raised"
+echo "cluster-level-8.tar.xz: whole after everything was killed while it was raised"
