@@ -137,6 +137,7 @@ Forecast::Forecast(const map::Map& map, const Reports& reports, const Usage* usa
       if (disk.blocks_total > 0 && map.disk_serves(disk.disk)) disks_[disk.disk] = disk;
   if (usage != nullptr) estimate_sets();
   add_copies_and_columns();
+  if (usage != nullptr) add_absent_disks();
   undoing_ = undone(0);
   add_moves(map::hole_bit);
 }
@@ -190,6 +191,23 @@ void Forecast::add_copies_and_columns() {
   }
   for (const auto& [id, disk] : disks_)
     copies_[id] = less_by(copies_[id], std::min(filled[id], less_by(used_on(disk), complete[id])));
+}
+
+// A disk that is down gets its whole share when it returns, so it counts as holding that share.
+void Forecast::add_absent_disks() {
+  ByDisk shares;
+  for (const auto& [id, set] : map_.sets)
+    for (const DiskId disk : map::final_target(map_, set))
+      shares[disk] += amount_at(set_bytes_, id);
+  for (const auto& [id, band] : map_.bands)
+    for (const DiskId disk : band.wanted) shares[disk] += column_bytes(id.group);
+  for (const auto& [id, disk] : map_.disks) {
+    if (disks_.contains(id) || disk.capacity_bytes < limits::block_bytes) continue;
+    disks_[id] = {.disk = id,
+                  .blocks_total = disk.capacity_bytes / limits::block_bytes,
+                  .blocks_used = shares[id] / limits::block_bytes};
+    copies_.erase(id);
+  }
 }
 
 Forecast::ByDisk Forecast::undone(GroupId also) const {
@@ -319,8 +337,9 @@ Status Forecast::judge(const Shift& shift, bool is_relief) {
   uint64_t percent_max = fill_percent_planned;
   if (is_relief)
     for (const auto& [id, disk] : disks_)
-      percent_max =
-          std::max(percent_max, (used_on(disk) + under_way(id)) * 100 / capacity_of(disk) + 1);
+      if (map_.disk_serves(id))
+        percent_max =
+            std::max(percent_max, (used_on(disk) + under_way(id)) * 100 / capacity_of(disk) + 1);
   for (const auto& [id, comes] : shift.comes) {
     const auto disk = disks_.find(id);
     const uint64_t spared = amount_at(shift.stays_away, id);

@@ -71,6 +71,7 @@ class Forecast {
   };
   void estimate_sets();
   void add_copies_and_columns();
+  void add_absent_disks();
   void add_moves(VolumeId before_copy);
   uint64_t left_of(const map::Move& move) const;
   uint64_t content_of(const map::Volume& volume, VolumeId shared) const;
@@ -87,7 +88,7 @@ class Forecast {
   const map::Map& map_;
   const Usage* usage_;
   Codings codings_;
-  DiskUsage disks_;                      // that serve, and have reported
+  DiskUsage disks_;                      // as reported, or else as estimated
   std::map<SetId, uint64_t> set_bytes_;  // that a copy takes along
   ByDisk copies_, undoing_, moves_;      // under way
   std::map<GroupId, uint64_t> moving_;   // what moves_ is made of, of one copy

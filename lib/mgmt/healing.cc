@@ -53,7 +53,7 @@ std::string why_not_spread(const map::Map& map, const std::vector<DiskId>& disks
   return why;
 }
 
-// A Forecast passes over a disk that has not reported, and over columns of unknown size.
+// A Forecast only estimates a disk that has not reported, and passes over columns of unknown size.
 std::string why_uncounted(const map::Map& map, const Forecast& forecast,
                           const Forecast::Reports& reports, const Rearrangement& change) {
   std::set<DiskId> reported;

@@ -152,6 +152,20 @@ TEST_CASE_FIXTURE(RoomBench,
   post("DiskForget/41", R"({"force":true})");
 }
 
+TEST_CASE_FIXTURE(RoomBench, "a disk that is down counts, by its size and its disk sets") {
+  agree(map::UpdatePlacementGroup{.name = "pair", .add = {10, 20, 40, 41}});
+  map::PutTemplate pair = state::test::put_template("pair", 64);
+  pair.row.place_all = "pair";
+  agree(pair);
+  activate_sets();
+  fill("big", "pair", 800);
+  agree(map::ServiceDown{state::test::server(4), 4});
+  member.row.disks.at(40).capacity_bytes = 800 * mib;
+  CHECK(is_too_full("DiskForget/41", ""));
+  member.row.disks.at(40).capacity_bytes = 1000 * mib;
+  post("DiskForget/41");
+}
+
 TEST_CASE_FIXTURE(RoomBench, "a disk that is added may not become the fullest one") {
   fill("big", "small", 850);
   fill("wide", "t", 160);
