@@ -20,10 +20,11 @@ struct OrderedWrite {
   uint64_t link = 0, request = 0;
   bool answers_direct = false;  // that request is answered when the primary's own disk has it
   GrantNumber grant = 0;        // for the answer to that request
+  uint64_t idle_link = 0;       // of the end of an idle grant: reads over this link need not wait
   io::Instant since;
   Ticket ticket;
   void forget_client() {
-    link = 0;
+    link = idle_link = 0;
     ticket = {};
     answers_direct = false;
     grant = 0;

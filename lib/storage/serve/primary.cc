@@ -227,9 +227,7 @@ void Primary::pass_tombstones() {
       now >= tombstones_next_ || SP_BUGGIFY(serve_passes_tombstones_soon, context_.host);
   if (phase_ != Phase::active || !due) return;
   tombstones_next_ = now + context_.tuning.tombstone_interval;
-  end_grants([&](VolumeId, const Grant& grant) {
-    return now - grant.used >= context_.tuning.grant_idle_max;
-  });
+  end_idle_grants();
   // As seldom: or each set would keep the records of its longest queue for ever.
   if (writes_.in_use() == 0) writes_ = {};
   const auto acts = [&](DiskId id) {

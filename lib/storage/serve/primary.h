@@ -151,7 +151,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void order_direct(const ClientRequest& request, Write& write);
   bool may_grant(const VolumeFacts& volume);
   void open_grant(const ClientRequest& request, Write& write);
-  void end_grant(VolumeId volume);
+  void end_grant(VolumeId volume, uint64_t idle_link = 0);
+  void end_idle_grants();
   void end_grants(const std::function<bool(VolumeId, const Grant&)>& is_over);
   void end_outdated_grants();
   bool is_ending_grant() const { return ended_to_ > decided_to_; }

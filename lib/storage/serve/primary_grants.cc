@@ -46,6 +46,7 @@ void Primary::admit_direct(ClientRequest request) {
                        request.early == early_version(number, found->second.writes).next();
   if (!is_next || SP_BUGGIFY(serve_declines_direct_write, context_.host)) {
     SP_PROBE(serve_direct_write_without_grant);
+    for (Write* const write : undecided_) write->idle_link = 0;  // the copies may hold this one
     if (is_open && !SP_PLANTED_BUG(declined_write_leaves_grant)) end_grant(volume);
     request.early = {};
     return serve(std::move(request));
@@ -125,12 +126,13 @@ void Primary::open_grant(const ClientRequest& request, Write& write) {
 }
 
 // The end changes no block, so it needs neither a lease nor free space.
-void Primary::end_grant(VolumeId volume) {
+void Primary::end_grant(VolumeId volume, uint64_t idle_link) {
   const auto ended = grants_.extract(volume);
   if (ended.empty()) return;
   SP_PROBE(serve_grant_ended);
   Write& end = new_write(true, ended.mapped().object, 0, 0);
   end.prepare.record.operation = early_version(ended.mapped().number, 0).packed();
+  end.idle_link = idle_link;
   ended_to_ = end.prepare.record.version;
   send_ordered(end);
 }
@@ -141,6 +143,17 @@ void Primary::end_grants(const std::function<bool(VolumeId, const Grant&)>& is_o
     if (is_over(volume, grant)) over.push_back(volume);
   }
   for (const VolumeId volume : over) end_grant(volume);
+}
+
+// The holder's reads follow all its direct writes on one connection. While the primary has ordered
+// each of these, no read of the holder can be overtaken by one, and so none waits for the end.
+void Primary::end_idle_grants() {
+  std::vector<std::pair<VolumeId, uint64_t>> idle;
+  for (const auto& [volume, grant] : grants_) {
+    if (context_.now() - grant.used >= context_.tuning.grant_idle_max)
+      idle.emplace_back(volume, grant.link);
+  }
+  for (const auto& [volume, link] : idle) end_grant(volume, link);
 }
 
 // After each change of the map, before anything is reported or ordered under it.
@@ -169,6 +182,7 @@ bool Primary::waits_for_direct(ClientRequest& request) {
     const wire::CopyRecord& record = write->prepare.record;
     if (record.version > request.direct_before) break;
     if (write->early.is_zero() && ended_grant(record) == 0) continue;
+    if (write->idle_link != 0 && write->idle_link == request.link) continue;
     if (may_change_read(record, request.read, stand)) {
       SP_PROBE(serve_read_waits_for_order);
       return true;

@@ -249,5 +249,18 @@ TEST_CASE_FIXTURE(DirectRig,
   CHECK(world.run_until([&] { return early_on(second) + early_on(third) == 0; }, seconds(80)));
 }
 
+TEST_CASE_FIXTURE(DirectRig, "grant: its holder reads on while an idle end cannot be decided") {
+  kill({third});
+  get_grant();
+  hide_orders_from({second});
+  REQUIRE(world.run_until([&] { return !undecided_on(primary).empty(); }, seconds(80)));
+  SUBCASE("nobody writes") { CHECK(begin_read().outcome.has_value()); }
+  SUBCASE("a direct write has crossed the end") {
+    begin_write(2);
+    REQUIRE_EQ(early_on(second), 1);
+    CHECK_FALSE(begin_read().outcome.has_value());
+  }
+}
+
 }  // namespace
 }  // namespace sp::sim
