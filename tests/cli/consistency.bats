@@ -98,7 +98,7 @@ common_options() {
 }
 
 @test "sp-protocol(7) describes exactly the messages of messages.def, with their numbers" {
-  rows=$(sed -nE '/, UNUSED\)/d; s/^SP_MESSAGE\(([a-z_]*[a-z])_?, ([0-9]+),.*/\1 \2/p' "$SP_SOURCE/lib/cluster/wire/messages.def" | sort)
+  rows=$(sed -nE 's/^SP_MESSAGE\(([a-z_]*[a-z])_?, ([0-9]+),.*/\1 \2/p' "$SP_SOURCE/lib/cluster/wire/messages.def" | sort)
   entries=$(sed -nE '/^\.Sh MESSAGES/,/^\.Sh /s/^\.It Sy ([a-z_]+) Pq ([0-9]+)$/\1 \2/p' "$SP_SOURCE/man/sp-protocol.7" | sort)
   [ -n "$rows" ]
   assert_equal "$entries" "$rows"

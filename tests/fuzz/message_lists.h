@@ -61,7 +61,9 @@
   X(PathMove) \
   X(PathProgress) \
   X(DigestPart) \
-  X(DigestPartReply)
+  X(DigestPartReply) \
+  X(ListLost) \
+  X(ListLostReply)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \
@@ -100,7 +102,6 @@ enum class ListedBody : uint8_t {
 #define SP_LISTED_SHARED(Name)
 #define SP_LISTED_OWN
 #define SP_LISTED_EMPTY
-#define SP_LISTED_UNUSED
 #define SP_MESSAGE(name, number, protocol, between, reply, body) SP_LISTED_##body
 #include "cluster/wire/messages.def"
 #undef SP_MESSAGE

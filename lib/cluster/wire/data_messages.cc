@@ -3,6 +3,7 @@
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/codec.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/lost_messages.h"
 #include "cluster/wire/usage_messages.h"
 
 namespace sp::wire {
@@ -130,6 +131,13 @@ SP_BODY(RecoverObject) {
 }
 
 SP_BODY(RecoverObjectReply) { c(m.ok), c.text(m.text, text_max); }
+
+SP_BODY(ListLost) {
+  c(m.set), c(m.disk), c(m.former), c(m.revision), c(m.after);
+  c.list(m.offered, offered_blocks_max);
+}
+
+SP_BODY(ListLostReply) { c(m.ok), c(m.object), c.list(m.blocks, limits::blocks_per_object); }
 
 SP_BODY(FetchBlock) {
   c(m.set), c(m.disk), c(m.epoch), c(m.object);

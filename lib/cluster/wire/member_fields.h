@@ -116,7 +116,7 @@ SP_FIELDS(NetworkNews) {
 
 SP_FIELDS(NodeReport) {
   c(m.clock_ahead_ms), c(m.dates_wait_ms), c.list(m.doubles, report_doubles_max);
-  c.since(10, m.networks);
+  c.since(10, m.networks), c.since(11, m.is_stuck);
 }
 
 SP_FIELDS(ServiceReport) {

@@ -108,6 +108,7 @@ struct NodeReport {             // of a node as a whole, with the report of its 
   uint64_t dates_wait_ms = 0;   // so long nothing goes because its date is over: clocks have leapt
   std::vector<Double> doubles;  // that the node sees
   NetworkNews networks{};       // from protocol version 10 on
+  bool is_stuck = false;        // it does not store the agreed log; from protocol version 11 on
 };
 struct ServiceReport {
   ServiceId service;

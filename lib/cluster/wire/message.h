@@ -103,7 +103,6 @@ std::optional<T> decode(Bytes body) {
 #define SP_DECLARE_SHARED(Name)
 #define SP_DECLARE_OWN
 #define SP_DECLARE_EMPTY
-#define SP_DECLARE_UNUSED
 #define SP_MESSAGE(name, number, protocol, between, reply, body) SP_DECLARE_##body
 #include "cluster/wire/messages.def"
 #undef SP_MESSAGE

@@ -12,6 +12,7 @@
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/detour.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/lost_messages.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/path_messages.h"
 #include "cluster/wire/stripe_messages.h"
@@ -100,7 +101,7 @@ inline NetworkNews network_news() {
 }
 
 inline std::vector<ServiceReport> service_reports() {
-  return {ServiceReport{client, report(), 40, {-5, 6, doubles(), network_news()}}};
+  return {ServiceReport{client, report(), 40, {-5, 6, doubles(), network_news(), true}}};
 }
 
 inline void add_of_clients(std::vector<Sample>& to) {
@@ -151,6 +152,8 @@ inline void add_of_copies(std::vector<Sample>& to) {
   add(to, T::decided, Decided{{1, 2}, 3, 4, Version(5, 6), Version(7, 8), 9});
   add(to, T::fetch_undecided, FetchUndecided{{1, 2}, 3, 4, Version(5, 6)});
   add(to, T::fetch_undecided_reply, FetchUndecidedReply{true, {2, 3}, "text"});
+  add(to, T::list_lost, ListLost{{1, 2}, 3, 4, 5, {6, 7}, {8, 9}});
+  add(to, T::list_lost_reply, ListLostReply{true, ObjectId{1, 2}, {block}});
   add(to, T::recover_object,
       RecoverObject{
           {1, 2}, 3, 4, 5, {6, 7}, Version(8, 9), {block}, {9, 10}, true, Version(11, 12)});
