@@ -99,6 +99,8 @@ struct Context {
   Space space;                 // of disks of other servers
   uint32_t other_servers = 1;  // with disks
   MapFacts facts;
+  // Disks outside the row of a set that have a copy of it, and until when repairs ask them.
+  std::map<std::pair<SetId, DiskId>, io::Instant> former_copies;
   uint32_t recoveries = 0;
   uint32_t merging = 0;        // sets with blocks of ghosts on their way
   size_t upkeep = 0;           // records of what is given back and merged that are not decided yet

@@ -161,7 +161,18 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
         }
       }
     }
+    if (!comparing) add_former_copies();
     ask_next();
+  }
+
+  void add_former_copies() {
+    const auto& formers = context.former_copies;
+    for (auto at = formers.lower_bound({set, 0}); at != formers.end() && at->first.first == set;
+         ++at) {
+      const DiskId id = at->first.second;
+      if (id != disk.id && context.map().disk_serves(id) && std::ranges::count(others, id) == 0)
+        others.push_back(id);
+    }
   }
 
   void ask_next() {
@@ -238,7 +249,12 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
     std::memcpy(slice().data(), data.data(), limits::block_bytes);
     reads.push_back({wanted.version, wanted.crc});
     note_repaired(context, disk, object, wanted.block);
-    disk.store->repair(object, wanted.block, wanted.version, wanted.crc, data, [](Status) {});
+    const auto stored = [weak = disk.weak_from_this(), object = object,
+                         block = wanted.block](const Status& status) {
+      const auto own = weak.lock();
+      if (status.ok() && own && own->scrubber) own->scrubber->repaired(object, block);
+    };
+    disk.store->repair(object, wanted.block, wanted.version, wanted.crc, data, stored);
     advance();
   }
 
@@ -267,6 +283,9 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
 
   // `changed`: since it was asked for.
   void give_up(const std::string& text, bool changed) {
+    // The set may have a newer version, so this is no loss.
+    if (const map::DiskSet* row = context.row(set); row != nullptr && !is_in_row(*row, disk.id))
+      return finish(Error(Code::transient, "a block of a former copy is damaged"));
     if (changed || (unasked && (lost == nullptr || lost->wait_for_absent || leaving)))
       return finish(Error(Code::transient, place_text(context, set, object, first_block + index) +
                                                " is damaged here, and copies that may have it do "
@@ -350,6 +369,12 @@ struct TakeBlock : std::enable_shared_from_this<TakeBlock> {
 };
 
 }  // namespace
+
+bool is_in_row(const map::DiskSet& row, DiskId disk) {
+  const auto lists = {&row.acting, &row.recovering, &row.base, &row.target};
+  return std::ranges::any_of(
+      lists, [disk](const auto* list) { return std::ranges::count(*list, disk) > 0; });
+}
 
 void careful_read(Context& context, LocalDisk& disk, SetId set, ObjectId object,
                   uint16_t first_block, uint16_t block_count, MutableBytes into, bool compare,

@@ -23,6 +23,9 @@ struct LostBlocks {
   std::vector<uint16_t> blocks;  // within the object, ascending; of these `into` says nothing
 };
 
+// If not, what the disk has of the set is a former copy (upkeep/former_copies.h).
+bool is_in_row(const map::DiskSet& row, DiskId disk);
+
 // As Store::read, but with repair. Code::damaged only when no copy has a block whole; the message
 // names the block. `compare`: every block is also held against another copy, for a reader whose own
 // checksum has failed. With `lost`, such a block is noted there, and no error.

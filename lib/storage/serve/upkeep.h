@@ -10,6 +10,10 @@
 #include "cluster/wire/member_messages.h"
 #include "platform/base/ids.h"
 
+namespace sp::store {
+struct LostBlock;
+}
+
 namespace sp::upkeep {
 class SetWork;
 class Orders;
@@ -54,8 +58,10 @@ class Scrubbing {
   virtual uint64_t bytes_per_second() const = 0;  // 0: no pass is under way
   // Somebody has read this block, and no copy that could be asked has it whole.
   virtual void found_lost(SetId set, ObjectId object, uint16_t block) = 0;
+  virtual void repaired(ObjectId object, uint16_t block) = 0;  // durably
   // Damaged here, and no other copy that could be asked has it: at most so many.
   virtual std::vector<wire::LostRange> lost(size_t count_max) const = 0;
+  virtual void add_lost_blocks(std::vector<store::LostBlock>& blocks) const = 0;  // all of them
 };
 
 }  // namespace sp::serve

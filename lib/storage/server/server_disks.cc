@@ -9,6 +9,7 @@
 #include "storage/disk/unlock.h"
 #include "storage/serve/columns.h"
 #include "storage/serve/kept_sums.h"
+#include "storage/serve/repair.h"
 #include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
 #include "storage/upkeep/scrubber.h"
@@ -283,6 +284,7 @@ void ServerImpl::tell_failure(LocalDisk& disk) {
 void ServerImpl::sweep() {
   if (context_.map().index == 0) return;
   const std::vector<VolumeId> deleted = std::exchange(deleted_, {});
+  former_copies_.tick();
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed || !context_.holds(id)) continue;
     if (!disk->keeper || !disk->keeper->holds_back_sets()) sweep_sets(*disk);
@@ -310,25 +312,27 @@ void ServerImpl::sweep_sets(LocalDisk& disk) {
       }
       continue;
     } else {
-      const auto lists = {&row->acting, &row->recovering, &row->base, &row->target};
-      const bool member = std::any_of(lists.begin(), lists.end(), [&](const auto* list) {
-        return std::find(list->begin(), list->end(), disk.id) != list->end();
-      });
       // A primary may know a newer row than we do, which has us in again. What earlier processes
       // were told is older than the row that knows of this one.
-      if (member || row->revision <= replica.revision()) continue;
-      // It may be the best copy that is left (map/loss.h).
-      const auto serves = [this](DiskId id) { return context_.map().disk_serves(id); };
-      if (std::none_of(row->base.begin(), row->base.end(), serves)) continue;
+      if (!is_in_row(*row, disk.id) && row->revision > replica.revision() &&
+          !removing_sets_.contains({disk.id, record.set}))
+        former_copies_.consider(disk, *row);
+      continue;
     }
-    if (!removing_sets_.emplace(disk.id, record.set).second) continue;
-    host_.log.info("set is removed from a disk",
-                   {{"disk", disk.id}, {"group", record.set.group}, {"set", record.set.index}});
-    replica.remove(row == nullptr ? UINT64_MAX : row->revision,
-                   [this, id = disk.id, set = record.set](Status) {
-                     removing_sets_.erase({id, set});
-                   });
+    remove_set(disk, record.set);
   }
+}
+
+void ServerImpl::remove_set(LocalDisk& disk, SetId set) {
+  const map::DiskSet* const row = context_.row(set);
+  const uint64_t revision = row == nullptr ? UINT64_MAX : row->revision;
+  if (!context_.holds(disk.id)) return;
+  if (!removing_sets_.emplace(disk.id, set).second) return;
+  host_.log.info("set is removed from a disk",
+                 {{"disk", disk.id}, {"group", set.group}, {"set", set.index}});
+  disk.replica(host_, set).remove(revision, [this, id = disk.id, set](Status) {
+    removing_sets_.erase({id, set});
+  });
 }
 
 // `deleted`: volumes and layers, just now; and what was deleted while this server was away, some at

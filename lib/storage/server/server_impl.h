@@ -17,6 +17,7 @@
 #include "storage/server/server.h"
 #include "storage/upkeep/coder.h"
 #include "storage/upkeep/encrypter.h"
+#include "storage/upkeep/former_copies.h"
 #include "storage/upkeep/keeper.h"
 
 namespace sp::server {
@@ -63,6 +64,7 @@ class ServerImpl final : public Server {
   void tell_failure(LocalDisk& disk);
   void sweep();  // removes what the map does not want here any more
   void sweep_sets(LocalDisk& disk);
+  void remove_set(LocalDisk& disk, SetId set);
   void sweep_volumes(LocalDisk& disk, const std::vector<VolumeId>& deleted);
   void remove_if_deleted(LocalDisk& disk, VolumeId volume);
   void retry_removals();
@@ -138,6 +140,8 @@ class ServerImpl final : public Server {
   Detours detours_;
   upkeep::Coder coder_;
   upkeep::Keeper keeper_{context_, coder_.pace().moves};
+  upkeep::FormerCopies former_copies_{
+      context_, [this](LocalDisk& disk, SetId set) { remove_set(disk, set); }};
   std::map<SetId, std::shared_ptr<Primary>> primaries_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
   uint32_t opening_ = 0;

@@ -304,8 +304,8 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   if (!cleared && too_old && !SP_PLANTED_BUG(serve_completes_from_any_age)) {
     SP_PROBE(serve_copy_too_old_is_cleared);
     // A copy that never was complete is mostly a new, empty one, whose rebuild should not wait.
-    const bool may_help = lacks_copies() && !reply->complete_to.is_zero();
-    return may_help ? check_source(true) : take_lost(0);
+    // A set with all its copies needs the check too: they may all stem from one damaged block.
+    return reply->complete_to.is_zero() ? take_lost(0) : check_source(true);
   }
   // Never two in a row, however long the wait for a place was.
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;

@@ -267,6 +267,18 @@ void Scrubber::found_lost(SetId set, ObjectId object, uint16_t block) {
   leave({set, object, block, 1, 1}, true);
 }
 
+void Scrubber::repaired(ObjectId object, uint16_t block) {
+  const auto found = left_.find({object, block});
+  if (found != left_.end() && found->second.lost) left_.erase(found);
+}
+
+void Scrubber::add_lost_blocks(std::vector<store::LostBlock>& blocks) const {
+  for (const auto& [at, left] : left_) {
+    if (left.lost)
+      blocks.push_back({.object = at.first, .set = left.piece.set, .block = at.second});
+  }
+}
+
 uint64_t Scrubber::blocks_lost() const {
   return static_cast<uint64_t>(
       std::count_if(left_.begin(), left_.end(), [](const auto& row) { return row.second.lost; }));

@@ -28,7 +28,9 @@ class Scrubber final : public Scrubbing {
   void tick() override;
   uint64_t bytes_per_second() const override;
   void found_lost(SetId set, ObjectId object, uint16_t block) override;
+  void repaired(ObjectId object, uint16_t block) override;
   std::vector<wire::LostRange> lost(size_t count_max) const override;
+  void add_lost_blocks(std::vector<store::LostBlock>& blocks) const override;
 
  private:
   struct Piece {  // of one object

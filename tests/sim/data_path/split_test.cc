@@ -111,8 +111,11 @@ TEST_CASE("split: a disk that has left one half while it was offline keeps the o
   rig.wait([&] { return returned.server->store(away) != nullptr; });
   const store::Store& store = *returned.server->store(away);
   rig.wait([&] { return store.set_record({rig.group, 1}).has_value(); });
-  // The half that it has left goes when a complete copy of that is back.
+  // The half that it has left goes when two complete copies of that are back.
   rig.start_server(rig.servers[spare - 1U]);
+  rig.world.run_for(seconds(10));
+  CHECK(store.set_record({rig.group, 0}).has_value());
+  rig.start_server(rig.servers[disks[0] - 1U]);
   rig.wait([&] { return !store.set_record({rig.group, 0}); });
   CHECK(store.changed_objects({rig.group, 1}, {}, {}, SIZE_MAX).size() == split_objects / 2);
 }
