@@ -66,6 +66,13 @@ class Leader {
     wire::Report report;
     io::Instant reported;
   };
+  struct LogWatch {
+    raft::Index awaited = 0;  // a committed entry that the node has to store
+    io::Instant awaited_since;
+    bool is_stuck = false;
+    bool is_taken_out = false;  // it counts as silent
+    io::Instant check_at;       // whether it may be taken out
+  };
   struct NodeWatch {
     io::Instant heard;
     std::map<ServiceId, Service> services;
@@ -73,6 +80,7 @@ class Leader {
     uint32_t feature_level = 0;           // that it says it supports, 0: has not said
     std::vector<wire::Double> doubles;    // that it sees
     wire::NetworkNews networks;
+    LogWatch log;
   };
   struct LeaseAsk {
     NodeId node = 0;
@@ -158,6 +166,9 @@ class Leader {
   void keep_members();
   std::optional<raft::MemberChange> wanted_change() const;
   bool hand_over();
+  // leader_stuck.cc
+  void watch_log(const map::Node& node, NodeWatch& watch);
+  bool is_taken_out(NodeId node) const;
   // leader_nodes.cc
   std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
   std::optional<Verdict> admit_leaving(const Held& held, NodeId node, std::string& why);

@@ -126,7 +126,7 @@ Leader::Verdict Leader::admit(Held& held) {
   }
   if (const auto* down = held.command.get_if<map::NodeDown>()) {
     const auto watch = nodes_.find(down->node);
-    if (watch != nodes_.end() &&
+    if (watch != nodes_.end() && !is_taken_out(down->node) &&
         host_.clock.now() - watch->second.heard < limits::node_silent_after) {
       refuse(held.from, held.forward, Code::refused, "the node is heard again");
       return Verdict::refused;

@@ -127,7 +127,7 @@ bool Leader::may_serve(ServiceId id, uint64_t start_id) const {
   const auto node = map.nodes.find(id.node);
   if (row == map.services.end() || !row->second.up || row->second.start_id != start_id)
     return false;
-  if (node == map.nodes.end() || !node->second.up) return false;
+  if (node == map.nodes.end() || !node->second.up || is_taken_out(id.node)) return false;
   for (const auto& [key, departing] : departing_) {
     if (departing.node == id.node || departing.service == id) return false;
   }

@@ -30,13 +30,17 @@ void Leader::watch_nodes() {
         nodes_
             .try_emplace(id, NodeWatch{io::Instant{INT64_MIN / 2}, {}, io::Instant{INT64_MIN / 2}})
             .first->second;
+    watch_log(node, watch);
     if (now - watch.proposed < propose_again_after) continue;
     const bool silent = now - watch.heard > limits::node_silent_after;
-    if (node.up && silent) {
-      host_.log.warning("a node is silent: declared down", {{"node", id}});
+    const bool is_out = silent || watch.log.is_taken_out;
+    if (node.up && is_out) {
+      host_.log.warning(
+          silent ? "a node is silent: declared down" : "a node is stuck: declared down",
+          {{"node", id}});
       watch.proposed = now;
       events_.propose(map::NodeDown{id});
-    } else if (!node.up && !silent) {
+    } else if (!node.up && !is_out) {
       host_.log.info("a node is heard", {{"node", id}});
       watch.proposed = now;
       events_.propose(map::NodeUp{id});

@@ -47,6 +47,7 @@ wire::ServiceReport Leader::report_of_node(NodeId node, const NodeWatch& watch) 
   report.node.clock_ahead_ms = clock_.ahead_ms(node);
   report.node.doubles = watch.doubles;
   report.node.networks = watch.networks;
+  report.node.is_stuck = watch.log.is_stuck;
   if (node == options_.self)
     report.node.dates_wait_ms = static_cast<uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());

@@ -146,12 +146,26 @@ void add_epoll_servers(const map::Map& map, const std::vector<member::ServiceRep
                               servers.size() == 1 ? "uses" : "use", why));
 }
 
+void add_stuck_nodes(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                     Findings& findings) {
+  for (const member::ServiceReport& one : reports) {
+    const auto node = map.nodes.find(one.service.node);
+    if (!one.node.is_stuck || node == map.nodes.end()) continue;
+    findings.warn(
+        FindingCode::node_stuck,
+        fmt::format("node {} ({}) answers, but does not store the agreed state{}: check "
+                    "the disk of its state directory",
+                    node->first, node->second.name, node->second.up ? "" : ", and was taken out"));
+  }
+}
+
 }  // namespace
 
 void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                    const wire::ClusterTime& time, Findings& findings) {
   add_clocks(map, reports, time, findings);
   add_doubles(reports, findings);
+  add_stuck_nodes(map, reports, findings);
   add_crowded_sets(map, findings);
   add_lowered_templates(map, findings);
   add_epoll_servers(map, reports, findings);

@@ -5,6 +5,7 @@ export const firstCommands = {
   'STATE-LOST': 'man sp-state',
   'STATE-OLD': 'man sp-state',
   'NODE-DOWN': 'sp-node list',
+  'NODE-STUCK': 'journalctl -k -n 20',
   'NODE-TWICE': 'sp-node list',
   'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
   'CLIENT-DOWN': 'sp-attach --list',

@@ -37,7 +37,9 @@ void ClusterFaults::trouble_disk(const Draws& draws) {
     case 1: return disks.stall(path, milliseconds(1 + draws->below(3000)));
     case 2: {
       const std::string log = cluster_.path_prefix + "/log" + std::to_string(any_node(draws).id);
-      const milliseconds time(1 + draws->below(1500));
+      // Some stalls are so long that the leader takes the node out.
+      const uint64_t drawn_ms = 1 + draws->below(1500);
+      const milliseconds time(drawn_ms % 3 == 0 ? 3000 + 3 * drawn_ms : drawn_ms);
       if (disks.exists(log)) disks.stall(log, time);
       return;
     }

@@ -415,6 +415,16 @@ groups:
           when: 'A voting node is down and not in maintenance. The quorum needs all remaining voting nodes.'
           fix: 'sp-node list'
           see: 'NODE-DOWN'
+      - alert: NodeStuck
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="NODE-STUCK", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a node answers, but does not store the agreed state'
+          when: 'The beacon of a node does not store changes that the other beacons have stored. Usually the disk of its state directory hangs.'
+          fix: 'sp-status'
+          see: 'NODE-STUCK'
       - alert: NodeTwice
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="NODE-TWICE", severity="warning"}[30s])) > 0

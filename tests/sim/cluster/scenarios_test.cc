@@ -94,6 +94,43 @@ TEST_CASE("a server process stands still: nobody waits for a second and a half")
   }
 }
 
+void hang_system_disk(Cluster& cluster, NodeId node, io::Duration time) {
+  cluster.world.disks().stall(cluster.path_prefix + "/log" + std::to_string(node), time);
+}
+
+// Gives the beacons something to store, and the disk sets new epochs.
+void restart_server(Rig& rig, NodeId node) {
+  rig.cluster.end_server(rig.cluster.node(node), Death::process);
+  rig.cluster.start_server(rig.cluster.node(node));
+}
+
+TEST_CASE("the system disk of a node hangs: nobody waits for five seconds") {
+  for (NodeId stuck = 1; stuck <= 3; ++stuck) {  // one of them leads
+    CAPTURE(stuck);
+    Rig rig(81);
+    hang_system_disk(rig.cluster, stuck, 12s);
+    restart_server(rig, stuck % 3 + 1);
+    rig.recovers_within(5s);
+    CHECK(rig.watch_until([&] { return !rig.cluster.newest_map()->nodes.at(stuck).up; }, 5s));
+    CHECK_MESSAGE(rig.watch_until([&] { return rig.settled(); }, 30s), rig.cluster.unsettled());
+    CHECK_LT(rig.prober->gap().count(), io::Duration(5s).count());
+  }
+}
+
+TEST_CASE("a node whose system disk hangs stays if writes need it, or if all such disks hang") {
+  Rig rig(82);
+  const NodeId stuck = rig.other_than_leader().id;
+  hang_system_disk(rig.cluster, stuck, 7s);
+  SUBCASE("writes need it") {
+    rig.cluster.end_server(rig.cluster.node(stuck % 3 + 1), Death::process);
+  }
+  SUBCASE("all hang") {
+    for (NodeId node = 1; node <= 3; ++node) hang_system_disk(rig.cluster, node, 7s);
+    restart_server(rig, stuck % 3 + 1);
+  }
+  CHECK_FALSE(rig.watch_until([&] { return !rig.cluster.newest_map()->nodes.at(stuck).up; }, 9s));
+}
+
 TEST_CASE("a firewall rule hides a server from a client host: nobody waits for two seconds") {
   for (uint64_t seed = 71; seed <= 73; ++seed) {
     CAPTURE(seed);

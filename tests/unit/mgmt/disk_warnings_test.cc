@@ -110,3 +110,12 @@ TEST_CASE("administrators eject disks, have them tested, and ask for a scrub") {
   bench.data("POST", "DiskScrubContinue/201");
   CHECK(last().get<map::CareForDisk>().scrub_paused == false);
 }
+
+TEST_CASE("a node that does not store the agreed state is named") {
+  Bench bench;
+  member::ServiceReport& report = report_of(bench);
+  report.service.kind = ServiceKind::beacon;
+  CHECK_EQ(text_of(bench, "NODE-STUCK"), "");
+  report.node.is_stuck = true;
+  CHECK(text_of(bench, "NODE-STUCK").starts_with("node 2 "));
+}
