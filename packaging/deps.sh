@@ -27,13 +27,13 @@ deb=(dpkg-dev)
 format=(git clang-format)
 tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${test_libraries[@]}")
 test=(
-  doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd
+  doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd openssh-client
   "${demo[@]}" "${deb[@]}"
 )
 test_all=(
   clang "$sanitizers"
   faketime strace tcpdump
-  openssh-client openssh-server
+  openssh-server
   fio qemu-utils sqlite3 psmisc nftables
   keepalived
   libiscsi-bin libmonitoring-plugin-perl
@@ -94,7 +94,7 @@ declare -A proof=(
   [libgoogle-perftools-dev]=gperftools/malloc_extension.h [libtomlplusplus-dev]=toml++/toml.h [libcpp-httplib-dev]=httplib.h
   [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h
   [g++]=${CXX:-c++} [ninja-build]=ninja [e2fsprogs]=mke2fs [util-linux]=setsid [libnbd-bin]=nbdcopy [procps]=pgrep [acl]=setfacl [dpkg-dev]=dpkg-shlibdeps
-  [iproute2]=ip [systemd]=systemd-analyze
+  [iproute2]=ip [systemd]=systemd-analyze [openssh-client]=ssh-keygen
 )
 can_go_without() { # package
   local sign=${proof[$1]:-$1}

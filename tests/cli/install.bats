@@ -70,6 +70,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) 
 
 @test "at a shutdown file systems are unmounted first, then devices end, then servers, then the beacon" {
   command -v systemd-analyze >/dev/null || skip "systemd-analyze is not here"
+  [ "$(findmnt -no VFS-OPTIONS /sys | tail -n 1 | cut -d, -f1)" = rw ] || skip "systemd ignores the devices of fstab in a container"
   compute_order '/dev/storpool/web1 /srv/web1 ext4 _netdev,nofail 0 2'
   # Stopping goes the other way round. Between a mount and the service stands one target.
   run comm -12 <(order srv-web1.mount After) <(order sp-block.service Before)

@@ -69,6 +69,10 @@ TEST_CASE("a device is told to be the same when it is listed and when it is aske
   const auto devices = discover_devices();
   if (!devices.ok()) return;  // no sysfs here
   for (const Device& device : *devices) {
+    if (!fs::exists(device.path)) {  // a container sees the sysfs of its host
+      MESSAGE("needs " << device.path << ": not run");
+      continue;
+    }
     INFO(device.path);
     const Hardware hardware = hardware_of(device.path);
     CHECK(hardware.model == device.model);
