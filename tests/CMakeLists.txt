@@ -127,6 +127,9 @@ foreach(name io vhost)
   set_tests_properties(unit_${name}_epoll PROPERTIES LABELS "unit;quick" TIMEOUT 600 ENVIRONMENT SP_REACTOR=epoll)
 endforeach()
 
+# The longest quick test starts first, so that it does not run alone at the end.
+set_tests_properties(unit_mgmt PROPERTIES COST 1000)
+
 add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
 set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)
 
