@@ -119,7 +119,7 @@ TEST_CASE("a last message arrives, and data that nobody receives does not keep a
 
   int turns = 0;
   rig.real().run_until([&] { return ++turns < 0; }, 20ms);
-  CHECK(turns <= 4);
+  CHECK(turns < 50);  // a busy loop has thousands; the end of each earlier ring interrupts a wait
   const Receiver rest(*pair.socket[1], 99);
   REQUIRE(rig.run_until([&] { return rest.over(); }));
   CHECK(same(rest.data(), data.bytes().subspan(1)));
