@@ -21,6 +21,9 @@ foreach(source ${sources})
   # The others only ask the library and print.
   if(SP_OPTIMISE_ALL)
     target_compile_options(${name} PRIVATE -Wno-error)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+      target_compile_options(${name} PRIVATE -Wno-maybe-uninitialized) # see lib/CMakeLists.txt
+    endif()
   elseif(NOT SP_OPTIMISE_CONTROL)
     target_compile_options(${name} PRIVATE -O0)
   elseif(NOT name MATCHES "^sp-(serve|block|sim|compare)$")
