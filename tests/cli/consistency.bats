@@ -86,7 +86,7 @@ common_options() {
 }
 
 @test "units are accepted by systemd" {
-  command -v systemd-analyze >/dev/null || skip "no systemd"
+  needs_systemd_analyze
   # systemd before 254 warns of FileDescriptorStorePreserve, and does without it.
   for unit in "$SP_SOURCE"/packaging/systemd/*.{service,socket}; do
     sed "s#/usr/sbin/sp-watch#$SP_SOURCE/cmd/sp-watch.sh#; s#/usr/sbin/#$(cd "$SP_BIN" && pwd)/#; /^FileDescriptorStorePreserve=/d" "$unit" >"$BATS_TEST_TMPDIR/$(basename "$unit")"

@@ -7,6 +7,10 @@ PATH=$SP_BIN:$PATH
 unset SP_CONFIG SP_NODE
 help_options() { "$SP_SOURCE/tests/cli/help_options.sh" "$@"; }
 commands() { for program in "$SP_BIN"/sp-*; do basename "$program"; done; }
+needs_systemd_analyze() {
+  command -v systemd-analyze >/dev/null || skip "systemd-analyze is not here"
+  [ -d /run/systemd ] || [ -w /run ] || skip "systemd-analyze needs /run/systemd"
+}
 
 # A configuration of one node whose services do not run: for what needs no cluster. Port 1 refuses connections.
 make_config() {

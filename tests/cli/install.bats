@@ -32,7 +32,7 @@ setup() {
     program=$(sed -nE 's/^ExecStart=([^ ]+).*/\1/p' "$unit")
     [ -x "$BATS_TEST_TMPDIR/root$program" ] || fail "$(basename "$unit") starts $program, which is not installed"
   done
-  command -v systemd-analyze >/dev/null || skip "systemd-analyze is not here"
+  needs_systemd_analyze
   # Verified with programs in their place, for the time of the test seen in a copy. systemd before 254 warns of FileDescriptorStorePreserve, and does without it.
   mkdir "$BATS_TEST_TMPDIR/units"
   for unit in "$root"/lib/systemd/system/*.service; do
@@ -69,7 +69,7 @@ compute_order() {
 order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) } inside && $1 == list { print $2 }' "$BATS_TEST_TMPDIR/order/computed" | sort -u; }
 
 @test "at a shutdown file systems are unmounted first, then devices end, then servers, then the beacon" {
-  command -v systemd-analyze >/dev/null || skip "systemd-analyze is not here"
+  needs_systemd_analyze
   [ "$(findmnt -no VFS-OPTIONS /sys | tail -n 1 | cut -d, -f1)" = rw ] || skip "systemd ignores the devices of fstab in a container"
   compute_order '/dev/storpool/web1 /srv/web1 ext4 _netdev,nofail 0 2'
   # Stopping goes the other way round. Between a mount and the service stands one target.
