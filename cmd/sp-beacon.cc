@@ -16,6 +16,7 @@
 #include "tools/cli/node_keys.h"
 #include "tools/cli/own_host.h"
 #include "tools/cli/sandbox.h"
+#include "tools/cli/space_watch.h"
 
 using namespace sp;
 
@@ -81,6 +82,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                              std::function<Status()> work, Callback<void(Status)> done) {
     jobs->run(std::move(work), std::move(done));
   };
+  options.state_dir_space = cli::watch_space(daemon.real(), node.state_dir);
   options.log_path = node.state_dir + "/beacon.log";
   options.snapshot_path = node.state_dir + "/beacon.snapshot";
   options.state_path = node.state_dir + "/state.db";

@@ -1,6 +1,6 @@
 // sp-disk: the disks of the cluster.
 //   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
-//   sp-disk drain [DISK] | healing
+//   sp-disk drain [DISK] | healing | allow-reads DISK
 //   sp-disk forget DISK DISK [--accept-loss [--keep DISK]]
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
@@ -78,6 +78,11 @@ int main(int argc, char** argv) {
   verb("retest", "Test a disk that is out of use, and return it to use if it passes.").run([&] {
     return remote.change(v.call("SpDiskRetest"), "",
                          fmt::format("disk {} is being tested", v.disk));
+  });
+  verb("allow-reads", "Let a disk answer reads alone, although its data may be stale.").run([&] {
+    return remote.change(
+        v.call("SpDiskAllowReads"), "",
+        fmt::format("disk {} answers reads until the other copies return", v.disk));
   });
   verb("retrim", "Discard (TRIM) all free space of a disk now.").run([&] {
     return remote.change(v.call("DiskRetrim"), "",

@@ -25,6 +25,7 @@ struct Values {
   std::string call(const char* name_of_call) const {
     return std::string(name_of_call) + "/" + api::path_part(node);
   }
+  bool no_healing = false, no_splitting = false;
 };
 
 int add_node(cli::Remote& remote, const Values& v) {
@@ -51,8 +52,10 @@ int set_voting(cli::Remote& remote, const Values& v) {
 
 int raise_level(cli::Remote& remote, const Values& v) {
   api::Json json;
-  json.begin_object().put_number("level", *parse_number(v.level, UINT32_MAX)).end_object();
-  return remote.change("SpFeatureLevelRaise", json.take(),
+  json.begin_object().put_number("level", *parse_number(v.level, UINT32_MAX));
+  if (v.no_healing) json.put_boolean("healing", false);
+  if (v.no_splitting) json.put_boolean("splitting", false);
+  return remote.change("SpFeatureLevelRaise", json.end_object().take(),
                        fmt::format("the feature level is {}", v.level));
 }
 
@@ -98,6 +101,9 @@ int main(int argc, char** argv) {
   auto& raising =
       options.verb("raise-level", "Raise the feature level, after all nodes have been upgraded.");
   raising.argument("LEVEL", v.level, "New feature level. The level cannot be lowered again.");
+  raising.flag("--no-healing", v.no_healing, "Turn healing off in the same step.");
+  raising.flag("--no-splitting", v.no_splitting,
+               "Turn the splitting of disk sets off in the same step.");
   raising.check([&] { return is_number("LEVEL", v.level, UINT32_MAX); });
   raising.run([&] { return raise_level(remote, v); });
   cli::add_planned_verbs(options, remote, planned);

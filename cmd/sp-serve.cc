@@ -61,10 +61,9 @@ std::unique_ptr<cli::DiskSecretWatch> watch_secret(cli::Daemon& daemon, const cl
       });
 }
 
-// After `options.store` is complete.
 void open_disks_by(nvme::ServerDisks& disks, server::ServerOptions& options) {
-  options.open_disk = [&disks, store = options.store, keys = options.disk_keys](
-                          io::Host&, const std::string& path,
+  options.open_disk = [&disks, keys = options.disk_keys](
+                          io::Host&, const std::string& path, const store::Options& store,
                           const std::function<void(Result<server::OpenedDisk>)>& done) {
     disks.prepare(path, [path, store, done, keys](io::Host& host) {
       server::open_formatted_disk(host, path, store, done, *keys);

@@ -14,6 +14,7 @@
 #include <cstdio>
 
 #include "platform/base/planted.h"
+#include "sim/focus.h"
 #include "sim/report.h"
 #include "sim/scale/scale_batch.h"
 #include "tools/cli/exit_code.h"
@@ -50,7 +51,7 @@ int main(int argc, char** argv) {
   std::string plant, without, watch;
   std::vector<std::string> set, compare;
   bool verbose = false, list_planted = false, list_knobs = false, probes = false, shrink = false,
-       drawn = false, scale = false;
+       drawn = false, scale = false, list_focuses = false;
   sim::ScaleBatch at_scale;
   sim::BatchOptions batch;
   options
@@ -77,6 +78,9 @@ int main(int argc, char** argv) {
       .flag("--shrink", shrink, "Reduce the first failed run to a smaller run that still fails.")
       .list("--set", "NAME=VALUE", set,
             "Set a knob (a setting that the seed normally chooses); see --list-knobs.")
+      .text("--focus", "NAME", batch.focus,
+            "Set the knobs with which few seeds reach one kind of fault.")
+      .flag("--list-focuses", list_focuses, "List the names for --focus, and exit.")
       .text("--without-faults", "NUMBERS", without,
             "Omit the faults with these numbers, such as 3,7-9.")
       .text("--watch", "VOLUME:BLOCK", watch, "Print the last events of this block, such as 2:17.")
@@ -88,8 +92,10 @@ int main(int argc, char** argv) {
       .check([&] { return choose_bug(plant); })
       .check([&]() -> Status {
         if (!scale && !compare.empty()) return Error(Code::invalid, "--compare needs --scale");
+        if (!batch.focus.empty()) SP_CHECK(sim::add_focus(batch.focus, batch.run.pins));
         if (!scale) return sim::choose(batch.run, set, without, watch);
-        if (seeds || jobs || !without.empty() || !watch.empty() || shrink || verbose || probes)
+        if (seeds || jobs || !batch.focus.empty() || !without.empty() || !watch.empty() || shrink ||
+            verbose || probes)
           return Error(Code::invalid,
                        "--scale goes only with --set, --compare, --nodes, --first-seed and "
                        "--list-knobs");
@@ -98,8 +104,8 @@ int main(int argc, char** argv) {
         return {};
       });
   if (auto code = options.parse(argc, argv)) return *code;
-  if (list_planted) {
-    sim::print_planted();
+  if (list_planted || list_focuses) {
+    list_planted ? sim::print_planted() : sim::print_focuses();
     return cli::exit_done;
   }
   if (list_knobs) {

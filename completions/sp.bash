@@ -36,6 +36,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk describe") printf '%s\n' --help ;;
     "sp-disk eject") printf '%s\n' --help ;;
     "sp-disk retest") printf '%s\n' --help ;;
+    "sp-disk allow-reads") printf '%s\n' --help ;;
     "sp-disk retrim") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --force --help '--keep=N' --yes ;;
     "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version ;;
@@ -100,7 +101,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote ;;
     "sp-node remove") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-node voting") printf '%s\n' --help ;;
-    "sp-node raise-level") printf '%s\n' --help ;;
+    "sp-node raise-level") printf '%s\n' --help --no-healing --no-splitting ;;
     "sp-node check-stop") printf '%s\n' --help ;;
     "sp-node maintenance") printf '%s\n' '--description=TEXT' --end '--for=DURATION' --force --help ;;
     "sp-node networks") printf '%s\n' --help ;;
@@ -155,7 +156,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
     "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
     "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
-    "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' --help '--jobs=N' --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
+    "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' '--focus=NAME' --help '--jobs=N' --list-focuses --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
     "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-snap create") printf '%s\n' --bind '--delete-after=DURATION' '--freeze=COMMAND' --help '--tag=NAME=VALUE' ;;
     "sp-snap list") printf '%s\n' --help ;;
@@ -288,7 +289,7 @@ _sp_verbs() { # command: its verbs
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
-    sp-disk) echo drain healing list show describe eject retest retrim forget ;;
+    sp-disk) echo drain healing list show describe eject retest allow-reads retrim forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;

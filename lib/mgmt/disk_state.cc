@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/disk_rules.h"
 #include "platform/base/assert.h"
 
 namespace sp::api {
@@ -81,7 +82,7 @@ void DiskStates::put_state(Json& json, DiskId disk) const {
   const map::DiskCare& care = this->care(disk);
   const map::Disk& row = map_.disks.at(disk);
   json.put("state", disk_state_name(care, row, map_.disk_serves(disk)))
-      .put("stateReason", row.failure)
+      .put("stateReason", map::with_safe_advice(map_, row.id, row.failure))
       .put_number("timesOut", care.times_out)
       .put_number("ioErrors", news.errors)
       .put_number("blocksRepaired", news.blocks_repaired)

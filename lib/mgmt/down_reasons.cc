@@ -2,12 +2,15 @@
 
 #include <fmt/format.h>
 
+#include "cluster/map/disk_rules.h"
+
 namespace sp::api {
 
-DownReason why_down(const map::Map& map, const std::vector<member::ServiceReport>& reports,
-                    DiskId disk) {
+namespace {
+
+DownReason reported_reason(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                           DiskId disk) {
   const map::Disk& row = map.disks.at(disk);
-  if (!row.failure.empty()) return {DownCause::retired, row.failure};
   const auto node = map.nodes.find(row.server.node);
   if (node == map.nodes.end() || !node->second.up)
     return {DownCause::node, fmt::format("node {} is down", row.server.node)};
@@ -34,6 +37,19 @@ DownReason why_down(const map::Map& map, const std::vector<member::ServiceReport
           fmt::format("its server runs, and did not find it: does {} exist, and is it in sp.toml? "
                       "{} opens disks when it starts",
                       row.device.empty() ? "its device" : row.device, unit)};
+}
+
+}  // namespace
+
+// A server that keeps a damaged disk open knows more than it did when the disk failed.
+DownReason why_down(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                    DiskId disk) {
+  const std::string& failure = map.disks.at(disk).failure;
+  DownReason reason = reported_reason(map, reports, disk);
+  if (!failure.empty() && reason.text.find(map::advice_to_format) == std::string::npos)
+    reason = {DownCause::retired, failure};
+  reason.text = map::with_safe_advice(map, disk, std::move(reason.text));
+  return reason;
 }
 
 }  // namespace sp::api

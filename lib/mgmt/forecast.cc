@@ -10,6 +10,7 @@
 #include "cluster/map/balance.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/heal_rules.h"
 #include "cluster/map/split_rules.h"
 #include "platform/base/units.h"
 
@@ -112,6 +113,15 @@ Rearrangement placed_after(const map::Map& map, const std::set<std::string>& pla
     if (!is_affected || !can_be_placed) continue;
     add_placed(change, row.group, map::place_group(then, row.group));
   }
+  return change;
+}
+
+Rearrangement placed_after_healing(const map::Map& map, const map::HealDisks& command) {
+  map::Map then = tables_of_placement(map);
+  for (const DiskId disk : command.disks)
+    then.disk_care[disk] = map::healed_care(map, disk, command);
+  Rearrangement change;
+  add_placed(change, command.group, map::place_healed_group(then, command.group));
   return change;
 }
 

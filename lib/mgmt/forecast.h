@@ -11,6 +11,7 @@
 #include <set>
 #include <vector>
 
+#include "cluster/map/healing.h"
 #include "cluster/map/retarget.h"
 #include "mgmt/erasure.h"
 
@@ -29,6 +30,8 @@ struct Rearrangement {
 // the tables that placement looks at.
 Rearrangement placed_after(const map::Map& map, const std::set<std::string>& placement_groups,
                            const std::function<void(map::Map&)>& edit);
+// What placement makes of the one group that the command heals.
+Rearrangement placed_after_healing(const map::Map& map, const map::HealDisks& command);
 // What placement makes of the group when the number of its sets has doubled.
 Rearrangement placed_after_doubling(const map::Map& map, GroupId group);
 std::set<std::string> placement_groups_with(const map::Map& map, DiskId disk);

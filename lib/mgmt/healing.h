@@ -24,24 +24,28 @@ struct HealingWatch {
   struct Down {
     io::Instant since;
     io::Instant counts_from;  // `since`, or the end of the maintenance of its node
+    io::Instant seen{};       // last
   };
   struct Misfit {  // the last result of misfit_of()
     std::vector<DiskId> disks;
     std::optional<map::Obstacle> obstacle;
   };
-  std::map<DiskId, Down> down;         // map::disks_to_heal()
+  std::map<DiskId, Down> down;         // map::disks_to_heal(), until they have caught up
   std::map<DiskId, io::Instant> back;  // healed disks that serve, and since when
-  Misfit of_down, of_back;
+  std::map<GroupId, Misfit> of_down;
+  Misfit of_back;
+  std::map<GroupId, std::vector<DiskId>> tried;  // the disks that were due last
   uint32_t incarnation = 0;
 
   // To be called with a current map, at least once a second while is_idle() is false.
   void follow(const map::Map& map, io::Instant now, int64_t now_ms);
-  // Cheap, for each change of the map: the count of a disk ends though it is up only for a moment.
+  // Cheap, for each change of the map: a disk that is back may be down for only a moment.
   void forget_changed(const map::Map& map);
   bool is_idle() const { return down.empty() && back.empty(); }
 };
 
 struct HealingVerdict {
+  GroupId group = 0;                      // as in HealDisks
   std::vector<DiskId> disks;              // empty: there is nothing to do
   std::optional<map::Obstacle> obstacle;  // nothing: HealDisks may be proposed, if it fits
   io::Duration longest{};                 // for which one of the disks is down, or back
@@ -52,9 +56,15 @@ struct HealingVerdict {
   }
 };
 
-// Of the disks that are down. `now_ms`: the time of the cluster, for maintenance.
+// One for each template with disks that are down, the most endangered first.
+// `now_ms`: the time of the cluster, for maintenance.
+std::vector<HealingVerdict> judge_templates(const map::Map& map, const HealingWatch& watch,
+                                            io::Instant now, int64_t now_ms);
+// All disks that are down, with the first obstacle of those verdicts.
 HealingVerdict judge_healing(const map::Map& map, const HealingWatch& watch, io::Instant now,
                              int64_t now_ms);
+// What to try for a verdict, in order: all of its disks, and then those of each fault set.
+std::vector<std::vector<DiskId>> choices_of(const map::Map& map, const HealingVerdict& verdict);
 // Of healed disks that are up again: they get their share when they have stayed up for a while.
 HealingVerdict judge_return(const map::Map& map, const HealingWatch& watch, io::Instant now);
 

@@ -132,6 +132,7 @@ class Count final : public UsageCount {
     if (hopeless || now - *trouble_since_ >= limits::usage_patience) {
       usage_.missing =
           fmt::format("disk set {} of group {}: {}", walk.set.index, walk.set.group, why);
+      usage_.sets.erase(walk.set);
       return set_done();
     }
     go_on_after(pause, walk);

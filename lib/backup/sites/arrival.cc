@@ -9,6 +9,7 @@
 #include "backup/stream/catalogue.h"
 #include "cluster/map/loss_rules.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 #include "platform/base/units.h"
 
 namespace sp::sites {
@@ -119,7 +120,10 @@ void Arrival::land() {
     return end(Error(Code::stale,
                      fmt::format("the stream of '{}' begins at {}, and what is here ends at {}",
                                  head.name, format_size(head.start), format_size(marked_))));
-  if (goes_on) return fit_volume();
+  if (goes_on) {
+    SP_PROBE(sites_landing_used_again);
+    return fit_volume();
+  }
   there == nullptr ? make_volume() : home_.remove_volume(there->id, then(&Arrival::make_volume));
 }
 
@@ -179,6 +183,7 @@ void Arrival::step() {
   reader_->next([this](Result<replicate::StreamReader::Record> record) {
     if (!record.ok()) {
       const bool cut = record.error().code() == Code::closed;
+      SP_PROBE(sites_stream_breaks_off);
       return end(cut && SP_PLANTED_BUG(sites_names_what_broke_off) ? Status() : record.error());
     }
     record_ = std::move(record).value();

@@ -56,6 +56,8 @@ struct ReloadAddresses {
 };
 struct RaiseFeatureLevel {
   uint32_t level = 0;
+  // As SetHealing, before the level starts them.
+  bool healing_off = false, splitting_off = false;
 };  // exists when it is as high; never lowered: refused
 struct ServiceUp {
   Service service;

@@ -27,7 +27,8 @@ SP_FIELDS(RemoveNode, F(node))
 SP_FIELDS(SetNodeVoting, F(node), F(voting))
 SP_FIELDS(DrainNetwork, F(network), F(drained))
 SP_FIELDS(ReloadAddresses, F(reloads))
-SP_FIELDS(RaiseFeatureLevel, F(level))
+SP_FIELDS(RaiseFeatureLevel, F(level), v.since(10, "healing_off", c.healing_off),
+          v.since(10, "splitting_off", c.splitting_off))
 SP_FIELDS(ServiceUp, F(service), F(disks))
 SP_FIELDS(ServiceDown, F(service), F(start_id))
 SP_FIELDS(DiskFailed, F(disk), F(start_id), F(why))
@@ -57,8 +58,10 @@ SP_FIELDS(UpdateSnapshot, F(snapshot), F(delete_at_s))
 SP_FIELDS(SpliceLayers, F(layers))
 SP_FIELDS(NoteTime, F(now_ms))
 SP_FIELDS(BeginEra, F(id), F(begun_ms))
-SP_FIELDS(CareForDisk, F(disk), F(drain), F(scrub_paused), F(scrub), F(test), F(now_ms))
-SP_FIELDS(TakeDiskOut, F(disk), F(start_id), F(why), F(retire), F(anyway), F(now_ms))
+SP_FIELDS(CareForDisk, F(disk), F(drain), F(scrub_paused), F(scrub), F(test), F(now_ms),
+          v.since(10, "allow_reads", c.allow_reads))
+SP_FIELDS(TakeDiskOut, F(disk), F(start_id), F(why), F(retire), F(anyway), F(now_ms),
+          v.since(10, "suspend", c.suspend))
 SP_FIELDS(BeginMaintenance, F(row), F(nodes_max))
 SP_FIELDS(EndMaintenance, F(node))
 SP_FIELDS(TrashVolume, F(volume), F(deleted_ms), F(due_ms))
@@ -152,7 +155,7 @@ SP_FIELDS(SetRecoveryKey, F(key), F(replace), F(now_ms))
 SP_FIELDS(EncryptDisks, F(disks), F(all), F(paused))
 SP_FIELDS(ReportDiskEncryption, F(row), F(uuid), F(start_id))
 SP_FIELDS(SetHealing, F(healing_off), F(heal_after_s), F(move_bytes_per_second), F(splitting_off))
-SP_FIELDS(HealDisks, F(disks), F(undo), F(now_ms))
+SP_FIELDS(HealDisks, F(disks), F(undo), F(now_ms), v.since(10, "group", c.group))
 SP_FIELDS(SplitSets, F(group), F(set_count), F(count))
 SP_FIELDS(WantSets, F(group), F(count))
 SP_FIELDS(EnrolKey, F(node), F(key), F(keyless), F(now_ms))
@@ -265,7 +268,8 @@ CommandText describe(const Command& command) {
 std::string_view name(const Command& command) { return command_row(command.number()).name; }
 
 uint32_t feature_level_of(const Command& command) {
-  if (const auto* raise = command.get_if<RaiseFeatureLevel>()) return raise->level;
+  if (const auto* raise = command.get_if<RaiseFeatureLevel>())
+    return std::max(raise->level, level_of_fields(*raise));
   const uint32_t of_fields = visit(command, [](const auto& c) { return level_of_fields(c); });
   return std::max({command_row(command.number()).level, level_of_values(command), of_fields});
 }

@@ -4,6 +4,7 @@
 #include <concepts>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <type_traits>
 
@@ -11,7 +12,7 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_care = 8;
+constexpr uint32_t level_of_care = 8, level_of_allowed_reads = 10;
 
 // Its copies go to other disks while it serves; then it holds nothing.
 enum class Drain : uint8_t { off = 1, on = 2, paused = 3 };
@@ -29,8 +30,13 @@ struct DiskCare {
   uint32_t tests = 0;   // asked for by administrators: a change begins one
   uint32_t scrubs = 0;  // likewise
   bool scrub_paused = false;
-  int64_t scrub_paused_ms = 0;  // since then
-  int64_t healed_ms = 0;        // not 0: the drain is one of HealDisks, and began then
+  int64_t scrub_paused_ms = 0;          // since then
+  int64_t healed_ms = 0;                // not 0: the drain is one of HealDisks, and began then
+  std::set<GroupId> unhealed_groups{};  // for which that drain does not hold yet
+  bool suspended = false;               // why it is out (map/suspension.h)
+  uint32_t suspensions = 0;             // in a row, with less than a day between them
+  // A map index. Its sets that have lacked copies since before then answer reads, even stale ones.
+  uint64_t reads_allowed_at = 0;
 };
 
 template <class V, class R>
@@ -48,6 +54,10 @@ void fields(V& v, R& row) {
   v("scrub_paused", row.scrub_paused);
   v("scrub_paused_ms", row.scrub_paused_ms);
   v.since(9, "healed_ms", row.healed_ms);
+  v.since(10, "unhealed_groups", row.unhealed_groups);
+  v.since(10, "suspended", row.suspended);
+  v.since(10, "suspensions", row.suspensions);
+  v.since(10, "reads_allowed_at", row.reads_allowed_at);
 }
 
 // Commands
@@ -60,6 +70,7 @@ struct CareForDisk {
   bool scrub = false;  // from the beginning, now
   bool test = false;   // a disk that is out or retired
   int64_t now_ms = 0;
+  bool allow_reads = false;  // see DiskCare::reads_allowed_at
 };
 // By the server that holds the disk (start_id says which start of it), or by an administrator (0).
 // Refused where a set would be left with fewer copies than it needs to take writes, unless
@@ -71,6 +82,7 @@ struct TakeDiskOut {
   bool retire = false;  // for good: it is not tested
   bool anyway = false;
   int64_t now_ms = 0;
+  bool suspend = false;  // by any server or beacon, under the rules of map/suspension.h
 };
 
 }  // namespace sp::map

@@ -1,5 +1,10 @@
 #include "cluster/map/disk_rules.h"
 
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/heal_rules.h"
+
 #include "platform/base/planted.h"
 
 namespace sp::map {
@@ -13,6 +18,21 @@ bool may_stand_for(const Map& map, ServiceId server, const Disk& seen) {
     return same || !known.up;
   if (known.up) return false;
   return same || known.server.node == server.node || !known.failure.empty();
+}
+
+std::string with_safe_advice(const Map& map, DiskId disk, std::string failure) {
+  const size_t advice = failure.find(advice_to_format);
+  if (advice == std::string::npos) return failure;
+  const auto has_disk = [disk](const auto& disks) { return std::ranges::count(disks, disk) != 0; };
+  bool is_needed = false;
+  for (const auto& [id, set] : map.sets)
+    is_needed |= (has_disk(set.base) || has_disk(set.target)) && is_down(map, set);
+  for (const auto& [id, band] : map.bands)
+    is_needed |= has_disk(band.columns) && columns_serving(map, band) < data_columns(band);
+  if (!is_needed) return failure;
+  return failure.substr(0, advice) +
+         ". Do not format it: no disk that is up has all of its data. 'sp-disk-read' saves what is "
+         "intact";
 }
 
 }  // namespace sp::map

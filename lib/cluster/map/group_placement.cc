@@ -9,7 +9,9 @@
 #include "cluster/map/bands.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
+#include "cluster/map/heal_rules.h"
 #include "platform/base/checksum.h"
+#include "platform/base/planted.h"
 
 namespace sp::map {
 
@@ -33,16 +35,17 @@ const std::string& placement_group_at(const Template& row, size_t place, size_t 
   return middle || own.empty() ? row.place_all : own;
 }
 
-std::vector<PlacementDisk> candidates(const Map& map, const std::string& placement_group) {
+std::vector<PlacementDisk> candidates(const Map& map, const std::string& placement_group,
+                                      GroupId for_group = 0, bool heals = false) {
   std::vector<PlacementDisk> out;
   const auto group = map.placement_groups.find(placement_group);
   if (group == map.placement_groups.end()) return out;
   for (const DiskId id : group->second.disks) {
     const auto disk = map.disks.find(id);
-    const Drain drain = drain_of(map, id);
+    const Drain drain = drain_for(map, id, for_group);
     if (disk == map.disks.end() || drain == Drain::on) continue;
     out.push_back({id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id),
-                   drain == Drain::paused});
+                   drain == Drain::paused || (heals && !map.disk_serves(id))});
   }
   return out;
 }
@@ -134,6 +137,51 @@ PlacementResult place_coded(const Map& map, const Coding& coding, PlacementReque
   result.columns = std::move(leads.wanted);
   if (!leads.warning.empty())
     result.warning = leads.warning + (result.warning.empty() ? "" : "; " + result.warning);
+  return result;
+}
+
+PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weight,
+                           DiskId columns_to, bool heals) {
+  const AllocationGroup& group = map.groups.at(id);
+  const Template& row = map.templates.at(group.template_name);
+  PlacementRequest request;
+  request.set_count = group.set_count;
+  request.copies = group.copies;
+  request.group = id;
+  request.all = candidates(map, row.place_all, id, heals);
+  const auto disks_of = [&](const std::string& name) {
+    return name.empty() || name == row.place_all ? request.all : candidates(map, name, id, heals);
+  };
+  request.tail = disks_of(row.place_tail);
+  request.head = disks_of(row.place_head);
+  request.wide =
+      is_placed_wide(map.cluster.feature_level, group.set_count, group.first_set_count != 0);
+  request.displaces =
+      map.cluster.feature_level >= level_of_displacing && !SP_PLANTED_BUG(map_crowds_hybrid_copies);
+  request.anew = back;
+  const auto stays = [&](DiskId disk) {
+    return disk == back || drain_of(map, disk) == Drain::paused;
+  };
+  request.current.reserve(group.set_count);
+  for (auto at = map.sets.lower_bound({id, 0});
+       at != map.sets.end() && at->first.group == id && at->first.index < group.set_count; ++at) {
+    const DiskSet& set = at->second;
+    Disks target = final_target(map, set);
+    if (target == set.target || stays(set.target.front()))
+      target = set.acting == set.target ? set.target : without_moves(map, set, stays);
+    request.current.push_back(std::move(target));
+  }
+  const Coding* const coding = coding_of(map, id);
+  if (halves_are_together(map, request, coding)) {
+    request.set_count = std::bit_floor(group.set_count);
+    request.current.resize(request.set_count);
+  }
+  request.keep_shares = !by_weight && is_balanced(map, request);
+  PlacementResult result =
+      coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
+  repeat_to(result.sets, group.set_count);
+  if (coding != nullptr && !result.columns.empty())
+    repeat_to(result.columns, group.set_count / coding->data);
   return result;
 }
 
@@ -229,44 +277,14 @@ std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
 
 PlacementResult place_group(const Map& map, GroupId id, DiskId back, bool by_weight,
                             DiskId columns_to) {
-  const AllocationGroup& group = map.groups.at(id);
-  const Template& row = map.templates.at(group.template_name);
-  PlacementRequest request;
-  request.set_count = group.set_count;
-  request.copies = group.copies;
-  request.group = id;
-  request.all = candidates(map, row.place_all);
-  const auto disks_of = [&](const std::string& name) {
-    return name.empty() || name == row.place_all ? request.all : candidates(map, name);
-  };
-  request.tail = disks_of(row.place_tail);
-  request.head = disks_of(row.place_head);
-  request.wide =
-      is_placed_wide(map.cluster.feature_level, group.set_count, group.first_set_count != 0);
-  request.anew = back;
-  const auto stays = [&](DiskId disk) {
-    return disk == back || drain_of(map, disk) == Drain::paused;
-  };
-  request.current.reserve(group.set_count);
-  for (auto at = map.sets.lower_bound({id, 0});
-       at != map.sets.end() && at->first.group == id && at->first.index < group.set_count; ++at) {
-    const DiskSet& set = at->second;
-    Disks target = final_target(map, set);
-    if (target == set.target || stays(set.target.front()))
-      target = set.acting == set.target ? set.target : without_moves(map, set, stays);
-    request.current.push_back(std::move(target));
-  }
-  const Coding* const coding = coding_of(map, id);
-  if (halves_are_together(map, request, coding)) {
-    request.set_count = std::bit_floor(group.set_count);
-    request.current.resize(request.set_count);
-  }
-  request.keep_shares = !by_weight && is_balanced(map, request);
-  PlacementResult result =
-      coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
-  repeat_to(result.sets, group.set_count);
-  if (coding != nullptr && !result.columns.empty())
-    repeat_to(result.columns, group.set_count / coding->data);
+  return place_sets(map, id, back, by_weight, columns_to, false);
+}
+
+PlacementResult place_healed_group(const Map& map, GroupId group) {
+  PlacementResult result = place_sets(map, group, 0, false, 0, true);
+  for (size_t index = 0; index < result.sets.size(); ++index)
+    if (is_down(map, map.sets.at({group, static_cast<uint16_t>(index)})))
+      result.sets[index].clear();
   return result;
 }
 

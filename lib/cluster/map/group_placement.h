@@ -19,6 +19,10 @@ constexpr bool is_placed_wide(uint32_t feature_level, uint32_t set_count, bool w
   return feature_level >= level_of_wide_placement && (was_split || set_count > narrow_sets_max);
 }
 
+// From these levels on, PlacementRequest::displaces holds, and a disk that returns with another
+// size gets the share of that size.
+constexpr uint32_t level_of_displacing = 10, level_of_resized_disks = 10;
+
 // While the number of sets is being doubled, the halves of a split set move together. So all that
 // is placed has one size, and the first placement after the doubling can tell from the sets alone
 // whether their shares followed the weights.
@@ -28,6 +32,10 @@ constexpr bool is_placed_wide(uint32_t feature_level, uint32_t set_count, bool w
 // `columns_to`: as `only_to` of map/bands.h.
 PlacementResult place_group(const Map& map, GroupId group, DiskId back = 0, bool by_weight = false,
                             DiskId columns_to = 0);
+
+// The same for healing. Disks that are down get no further copies, and a set of which no complete
+// copy is up gets an empty list.
+PlacementResult place_healed_group(const Map& map, GroupId group);
 
 // Whether the disk may have the copy at this place of a set, 0 being the primary's.
 bool may_hold(const Map& map, const AllocationGroup& group, size_t place, DiskId disk);

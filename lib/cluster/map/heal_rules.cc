@@ -22,14 +22,18 @@ bool is_listed(const std::vector<DiskId>& disks, DiskId disk) {
   return std::find(disks.begin(), disks.end(), disk) != disks.end();
 }
 
-bool is_placed_on(const Map& map, DiskId disk) {
-  for (const auto& [name, row] : map.templates) {
-    for (const std::string* used : {&row.place_all, &row.place_tail, &row.place_head}) {
-      const auto group = map.placement_groups.find(*used);
-      if (group != map.placement_groups.end() && group->second.disks.contains(disk)) return true;
-    }
-  }
-  return false;
+bool is_in(GroupId wanted, GroupId group) { return wanted == 0 || wanted == group; }
+
+std::set<DiskId> disks_of_template(const Map& map, const Template& row) {
+  std::set<DiskId> disks;
+  for (const std::string* used : {&row.place_all, &row.place_tail, &row.place_head})
+    if (const auto group = map.placement_groups.find(*used); group != map.placement_groups.end())
+      disks.insert(group->second.disks.begin(), group->second.disks.end());
+  return disks;
+}
+
+std::set<DiskId> disks_of_group(const Map& map, GroupId group) {
+  return disks_of_template(map, map.templates.at(map.groups.at(group).template_name));
 }
 
 bool has_places(const Map& map, DiskId disk) {
@@ -38,16 +42,39 @@ bool has_places(const Map& map, DiskId disk) {
   return !columns_on(map, disk).empty();
 }
 
+// The disk is healed, except for sets that were down at that time.
+bool was_passed_over(const Map& map, DiskId disk, GroupId group) {
+  if (map.cluster.feature_level < level_of_healing_by_template || !is_healed(map, disk) ||
+      map.codings.contains(group))
+    return false;
+  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
+       ++at)
+    if (is_listed(at->second.target, disk)) return true;
+  return false;
+}
+
 std::string disk_on_node(const Map& map, DiskId disk) {
   return "disk " + std::to_string(disk) + " on node " +
          std::to_string(map.disks.at(disk).server.node);
 }
 
-std::string only_copy_among(const Map& map, const std::vector<DiskId>& disks) {
-  if (SP_PLANTED_BUG(heal_gives_up_only_copy)) return {};
-  const auto serves = [&map](DiskId disk) { return map.disk_serves(disk); };
+// The other sets of a replicated template are healed without those that are down.
+bool has_copies_to_rebuild(const Map& map, const std::vector<DiskId>& disks, GroupId group) {
+  if (map.codings.contains(group)) return false;
+  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
+       ++at) {
+    const DiskSet& set = at->second;
+    if (!is_down(map, set) && std::ranges::find_first_of(set.target, disks) != set.target.end())
+      return true;
+  }
+  return false;
+}
+
+std::string only_copy_among(const Map& map, const std::vector<DiskId>& disks, GroupId group) {
+  if (SP_PLANTED_BUG(heal_gives_up_only_copy) || has_copies_to_rebuild(map, disks, group))
+    return {};
   for (const auto& [id, set] : map.sets) {
-    if (std::ranges::any_of(set.base, serves)) continue;
+    if (!is_in(group, id.group) || !is_down(map, set)) continue;
     const auto held = std::ranges::find_first_of(set.base, disks);
     if (held == set.base.end()) continue;
     return "disk " + std::to_string(*held) + " has a complete copy of disk set " +
@@ -55,7 +82,7 @@ std::string only_copy_among(const Map& map, const std::vector<DiskId>& disks) {
            ", and no disk that is up has one";
   }
   for (const auto& [id, band] : map.bands) {
-    if (columns_serving(map, band) >= data_columns(band)) continue;
+    if (!is_in(group, id.group) || columns_serving(map, band) >= data_columns(band)) continue;
     const auto held = std::ranges::find_first_of(band.columns, disks);
     if (held == band.columns.end()) continue;
     return "disk " + std::to_string(*held) + " has a column without which " + band_text(id) +
@@ -83,10 +110,27 @@ std::string other_fault_set(const Map& map, const std::vector<DiskId>& disks) {
   return {};
 }
 
-NodeId node_in_maintenance(const Map& map, int64_t now_ms) {
+std::string mass_outage(const Map& map, GroupId group) {
+  size_t all = 0, down = 0;
+  std::set<std::string> fault_sets;
+  for (const DiskId disk : disks_of_group(map, group)) {
+    if (!map.disks.contains(disk) || drain_for(map, disk, group) == Drain::on) continue;
+    ++all;
+    if (map.disk_serves(disk)) continue;
+    ++down;
+    fault_sets.insert(fault_set_of(map, disk));
+  }
+  if (fault_sets.size() < 2 || 2 * down < all || SP_PLANTED_BUG(heal_ignores_fault_sets)) return {};
+  return "more than one fault set is affected, and " + std::to_string(down) + " of the " +
+         std::to_string(all) + " disks of template " + map.groups.at(group).template_name +
+         " are down";
+}
+
+NodeId node_in_maintenance(const Map& map, int64_t now_ms, GroupId group) {
+  const auto used = group == 0 ? std::set<DiskId>() : disks_of_group(map, group);
   for (const auto& [node, row] : map.maintenance) {
-    const auto is_there = [node = node](const auto& disk) {
-      return disk.second.server.node == node;
+    const auto is_there = [&, node = node](const auto& disk) {
+      return disk.second.server.node == node && (group == 0 || used.contains(disk.first));
     };
     if (is_in_maintenance(row, now_ms) && std::ranges::any_of(map.disks, is_there)) return node;
   }
@@ -133,28 +177,56 @@ bool is_returning(const Map& map, DiskId disk) {
   return care.healed_ms != 0 && care.drain == Drain::off;
 }
 
-std::vector<DiskId> disks_to_heal(const Map& map) {
-  std::vector<DiskId> disks;
-  for (const auto& [id, disk] : map.disks) {
-    if (map.disk_serves(id) || !is_placed_on(map, id)) continue;
-    const Drain drain = care_of_disk(map, id).drain;
-    if (drain == Drain::off || (drain == Drain::paused && has_places(map, id))) disks.push_back(id);
+Drain drain_for(const Map& map, DiskId disk, GroupId group) {
+  const DiskCare& care = care_of_disk(map, disk);
+  return care.unhealed_groups.contains(group) ? Drain::off : care.drain;
+}
+
+DiskCare healed_care(const Map& map, DiskId disk, const HealDisks& command) {
+  DiskCare care = care_of_disk(map, disk);
+  if (care.drain != Drain::on) {
+    care.disk = disk;
+    care.drain = Drain::on;
+    care.healed_ms = std::max<int64_t>(command.now_ms, 1);
+    for (const auto& [name, row] : map.templates)
+      if (disks_of_template(map, row).contains(disk)) care.unhealed_groups.insert(row.group);
   }
-  return disks;
+  std::erase_if(care.unhealed_groups, [&](GroupId group) { return is_in(command.group, group); });
+  return care;
+}
+
+bool is_down(const Map& map, const DiskSet& set) {
+  return std::ranges::none_of(set.base, [&map](DiskId disk) { return map.disk_serves(disk); });
+}
+
+std::vector<DiskId> disks_to_heal(const Map& map, GroupId group) {
+  std::set<DiskId> disks;
+  for (const auto& [name, row] : map.templates) {
+    if (!is_in(group, row.group)) continue;
+    for (const DiskId id : disks_of_template(map, row)) {
+      if (map.disk_serves(id) || !map.disks.contains(id)) continue;
+      const Drain drain = drain_for(map, id, row.group);
+      if (drain == Drain::off || (drain == Drain::paused && has_places(map, id)) ||
+          was_passed_over(map, id, row.group))
+        disks.insert(id);
+    }
+  }
+  return {disks.begin(), disks.end()};
 }
 
 std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<DiskId>& disks,
-                                            int64_t now_ms) {
+                                            int64_t now_ms, GroupId group) {
   if (map.cluster.feature_level < level_of_healing)
     return Obstacle{Hindrance::off,
                     "healing needs feature level " + std::to_string(level_of_healing)};
   if (map.cluster.healing_off) return Obstacle{Hindrance::off, "healing is turned off"};
   if (disks.empty()) return std::nullopt;
-  if (std::string why = only_copy_among(map, disks); !why.empty())
+  if (std::string why = only_copy_among(map, disks, group); !why.empty())
     return Obstacle{Hindrance::only_copy, std::move(why)};
-  if (std::string why = other_fault_set(map, disks); !why.empty())
+  if (std::string why = group == 0 ? other_fault_set(map, disks) : mass_outage(map, group);
+      !why.empty())
     return Obstacle{Hindrance::fault_sets, std::move(why)};
-  if (const NodeId node = node_in_maintenance(map, now_ms); node != 0)
+  if (const NodeId node = node_in_maintenance(map, now_ms, group); node != 0)
     return Obstacle{Hindrance::maintenance, "node " + std::to_string(node) + " is in maintenance"};
   for (const DiskId disk : disks)
     if (care_of_disk(map, disk).drain == Drain::paused)

@@ -3,8 +3,8 @@
 // again when they apply the command. Pure.
 //
 // Healing is a drain of disks that are down. DiskCare::healed_ms tells it from the drain of an
-// administrator. All disks that need healing are healed together or not at all: otherwise placement
-// would give the copies of one of them to another.
+// administrator. Each template is healed by a command of its own. The group 0 stands for all
+// templates, which are healed together or not at all below level_of_healing_by_template.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -28,13 +28,19 @@ bool is_healed(const Map& map, DiskId disk);  // its drain is one of HealDisks
 // Holds only while HealDisks with `undo` computes the placement: the disk keeps its columns.
 bool is_returning(const Map& map, DiskId disk);
 
+// The drain of the disk, as far as it holds for this group.
+Drain drain_for(const Map& map, DiskId disk, GroupId group);
+// The row of one of the command's disks afterwards.
+DiskCare healed_care(const Map& map, DiskId disk, const HealDisks& command);
+bool is_down(const Map& map, const DiskSet& set);  // no complete copy is up
+
 // The disks that are down, and on which placement still counts. Ascending.
-std::vector<DiskId> disks_to_heal(const Map& map);
+std::vector<DiskId> disks_to_heal(const Map& map, GroupId group = 0);
 
 enum class Hindrance : uint8_t {
   off,          // by the setting, or by the feature level
   only_copy,    // some data exists only on these disks
-  fault_sets,   // more than one is affected
+  fault_sets,   // a mass outage
   maintenance,  // of a node with disks
   paused,       // an administrator has paused the drain of one of the disks
   // Found by the management service (mgmt/healing.h):
@@ -48,9 +54,9 @@ struct Obstacle {
   std::string why;  // for people
 };
 
-// What forbids the healing of `disks`, which are disks_to_heal(); nothing: the map allows it.
+// What forbids the healing of `disks`, which are among disks_to_heal(); nothing: the map allows it.
 std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<DiskId>& disks,
-                                            int64_t now_ms);
+                                            int64_t now_ms, GroupId group = 0);
 
 // Why a set or band of the group must not get the disks `after` for the disks `before`, while
 // `healed` leave: one of those stays, or it would have fewer disks, nodes or fault sets.

@@ -9,7 +9,7 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_healing = 9;
+constexpr uint32_t level_of_healing = 9, level_of_healing_by_template = 10;
 
 // Only what is given changes. A number that is 0 means the default.
 struct SetHealing {
@@ -26,6 +26,7 @@ struct HealDisks {
   std::vector<DiskId> disks;
   bool undo = false;
   int64_t now_ms = 0;
+  GroupId group = 0;  // only the data of this template; 0: of all
 };
 
 }  // namespace sp::map

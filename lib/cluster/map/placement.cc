@@ -76,6 +76,7 @@ class Placer {
   bool exchange(uint32_t set, int position, int disk, uint32_t other);
   bool exchange_anywhere(uint32_t set, int position, int disk);
   bool fill_by_exchange(uint32_t set, int position);
+  bool fill_by_displacing(uint32_t set, int position, unsigned fixed);
   int best(uint32_t set, int position, int level, bool within_quota) const;
   int drawn(uint32_t set, int position) const;
   bool has_fault_set(uint32_t set, int position, int fault_set) const;
@@ -537,6 +538,29 @@ bool Placer::fill_by_exchange(uint32_t set, int position) {
   return false;
 }
 
+// Searches an augmenting path between positions and fault sets, so it finds a choice without a
+// conflict if there is one. `fixed` has a bit for each position on the path.
+bool Placer::fill_by_displacing(uint32_t set, int position, unsigned fixed) {
+  const auto put_apart = [&](int place) {
+    int disk = best(set, place, 0, true);
+    if (disk == none) disk = best(set, place, 0, false);
+    if (disk != none) put(set, place, disk);
+    return disk != none;
+  };
+  fixed |= 1u << position;
+  for (int other = 0; other < copies_; ++other) {
+    const int member = sets_[set][other];
+    if (member == none || is_given(other) || (fixed >> other & 1) != 0) continue;
+    take(set, other);
+    if (put_apart(position)) {
+      if (put_apart(other) || fill_by_displacing(set, other, fixed)) return true;
+      take(set, position);
+    }
+    put(set, other, member);
+  }
+  return false;
+}
+
 bool Placer::fill(uint32_t set, int position) {
   for (int level = 0; level < 3; ++level) {
     int disk = request_.wide && level == 0 ? drawn(set, position) : none;
@@ -544,6 +568,9 @@ bool Placer::fill(uint32_t set, int position) {
     if (disk == none && level == 0 && fault_sets_ >= copies_ && fill_by_exchange(set, position))
       return true;
     if (disk == none) disk = best(set, position, level, false);
+    if (disk == none && level == 0 && request_.displaces && classes_.size() > 1 &&
+        fill_by_displacing(set, position, 0))
+      return true;
     if (disk == none) continue;
     worst_level_ = std::max(worst_level_, level);
     put(set, position, disk);

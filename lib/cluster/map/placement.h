@@ -37,6 +37,8 @@ struct PlacementRequest {
   // what disks hold, disks give up first the sets whose partners they have in other sets too, and
   // a vacancy costs the same time however many disks there are.
   bool wide = false;
+  // A copy moves if its fault set is the only one for a copy with other candidates.
+  bool displaces = false;
 };
 
 struct PlacementResult {

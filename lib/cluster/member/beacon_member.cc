@@ -118,8 +118,13 @@ void BeaconMember::refused(const Error& why) {
   try_next();
   if (refusals_ < refusals_believed) return;
   const bool somebody_waits = !commands_.empty() || !reports_.empty() || !confirms_.empty();
-  if (!somebody_waits && !std::exchange(told_refused_, true))
-    host_.log.error("refused by the cluster", {{"beacon", beacon}, {"why", why.message()}});
+  if (!somebody_waits && !std::exchange(told_refused_, true)) {
+    // The key of a guest reaches the owner through the management services of both members.
+    if (options_.is_guest)
+      host_.log.info("the other member has not accepted this guest yet", {{"beacon", beacon}});
+    else
+      host_.log.error("refused by the cluster", {{"beacon", beacon}, {"why", why.message()}});
+  }
   const Error error(Code::not_authorised, "beacon " + beacon + ": " + why.message());
   auto commands = std::exchange(commands_, {});
   auto reports = std::exchange(reports_, {});

@@ -56,6 +56,7 @@ struct NodeNews {
   int64_t wall_ms = 0;  // its clock, since 1970; 0: it does not say
   std::vector<Double> doubles;
   std::optional<NetworkNews> networks{};  // about once a second; from protocol version 10 on
+  FileSystemSpace state_dir{};            // from protocol version 11 on
 };
 // Of hosts that are no nodes, in one request, beside the services of the node.
 constexpr uint32_t host_reports_max = 128;

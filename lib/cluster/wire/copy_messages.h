@@ -115,6 +115,8 @@ struct RecoverObject {  // the primary's decided state of one object, and the co
   std::vector<uint16_t> carried;
   bool last = false;  // nothing more to come: the copy notes complete_to
   Version complete_to;
+  // The copy refuses to let its disk grow beyond this. 0: no limit. From protocol version 11 on.
+  uint64_t blocks_used_max = 0;
 };
 struct RecoverObjectReply {
   bool ok = false;

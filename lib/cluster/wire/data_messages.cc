@@ -3,6 +3,7 @@
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/codec.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/usage_messages.h"
 
@@ -127,7 +128,7 @@ SP_FIELDS(RecoverBlock) {
 SP_BODY(RecoverObject) {
   c(m.set), c(m.disk), c(m.epoch), c(m.revision), c(m.object), c(m.changed);
   c.list(m.blocks, limits::blocks_per_object), c.list(m.carried, limits::io_blocks_max);
-  c(m.last), c(m.complete_to);
+  c(m.last), c(m.complete_to), c.since(11, m.blocks_used_max);
 }
 
 SP_BODY(RecoverObjectReply) { c(m.ok), c.text(m.text, text_max); }
@@ -138,6 +139,20 @@ SP_BODY(ListLost) {
 }
 
 SP_BODY(ListLostReply) { c(m.ok), c(m.object), c.list(m.blocks, limits::blocks_per_object); }
+
+SP_BODY(InspectCopy) {
+  c.ranged(m.what, 1, static_cast<uint64_t>(Inspection::blocks));
+  c(m.set), c(m.span_count), c(m.disk), c(m.uuid), c(m.object);
+}
+
+SP_FIELDS(InspectedObject) { c(m.object), c(m.presence); }
+
+SP_BODY(InspectCopyReply) {
+  c(m.ok), c(m.is_complete), c(m.has_many_tombstones), c(m.decided_to);
+  c.list(m.undecided, limits::set_records_max);
+  c.list(m.orphan_crcs, orphan_crcs_max), c(m.has_unlisted_orphans);
+  c.list(m.objects, inspected_objects_max), c.list(m.blocks, limits::blocks_per_object);
+}
 
 SP_BODY(FetchBlock) {
   c(m.set), c(m.disk), c(m.epoch), c(m.object);

@@ -93,10 +93,13 @@ SP_FIELDS(RequestNews) { c(m.is_told), c(m.count), c.list(m.oldest, report_reque
 
 SP_FIELDS(ReactorNews) { c.text(m.why_epoll, report_text_max); }
 
+SP_FIELDS(SickDisks) { c.list(m.disks, report_disks_max); }
+
 SP_FIELDS(ServerNews) {
   c.list(m.strangers, report_strangers_max), c.list(m.disks, report_disks_max),
       c.list(m.lost, report_lost_max);
   c(m.target), c(m.coding), c.since(10, m.drives), c.since(10, m.requests), c.since(11, m.reactor);
+  c.since(11, m.slow);
 }
 
 constexpr uint32_t address_max = 300;
@@ -114,9 +117,12 @@ SP_FIELDS(NetworkNews) {
   c.text(m.trouble, reply_text_max), c.list(m.ways, limits::nodes_max * limits::networks_max);
 }
 
+SP_FIELDS(FileSystemSpace) { c(m.free_bytes), c(m.total_bytes); }
+
 SP_FIELDS(NodeReport) {
   c(m.clock_ahead_ms), c(m.dates_wait_ms), c.list(m.doubles, report_doubles_max);
   c.since(10, m.networks), c.since(11, m.is_stuck);
+  c.since(11, m.state_dir), c.since(11, m.flapping);
 }
 
 SP_FIELDS(ServiceReport) {

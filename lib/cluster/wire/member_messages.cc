@@ -69,6 +69,7 @@ void trim(Report& report) {
   cut(report.merged.layers, report_merged_max);
   cut(report.news.strangers, report_strangers_max);
   cut(report.news.disks, report_disks_max);
+  cut(report.news.slow.disks, report_disks_max);
   cut(report.news.lost, report_lost_max);
   cut(report.requests_waiting, report_waiting_max);
   cut(report.news.drives.all, report_drives_max);

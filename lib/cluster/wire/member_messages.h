@@ -71,6 +71,9 @@ struct LostRange {  // no copy that could be asked has it whole
 struct ReactorNews {
   std::string why_epoll;  // empty: it uses io_uring
 };
+struct SickDisks {  // that are still in use (map/suspension.h)
+  std::vector<DiskId> disks;
+};
 struct ServerNews {  // from protocol version 9 on
   std::vector<Stranger> strangers;
   std::vector<DiskNews> disks;
@@ -80,6 +83,7 @@ struct ServerNews {  // from protocol version 9 on
   DrivesNews drives;     // from protocol version 10 on
   RequestNews requests;  // likewise
   ReactorNews reactor;   // from protocol version 11 on
+  SickDisks slow{};      // likewise: its writes wait for their copies
 };
 struct Report {
   uint64_t fenced_index = 0;  // changes of the map up to here are in force: requests under older
@@ -103,12 +107,17 @@ struct Double {
   std::string taken, refused;
   auto operator<=>(const Double&) const = default;
 };
+struct FileSystemSpace {  // both 0: not known
+  uint64_t free_bytes = 0, total_bytes = 0;
+};
 struct NodeReport {             // of a node as a whole, with the report of its beacon
   int64_t clock_ahead_ms = 0;   // of the cluster's time
   uint64_t dates_wait_ms = 0;   // so long nothing goes because its date is over: clocks have leapt
   std::vector<Double> doubles;  // that the node sees
   NetworkNews networks{};       // from protocol version 10 on
   bool is_stuck = false;        // it does not store the agreed log; from protocol version 11 on
+  FileSystemSpace state_dir{};  // likewise
+  SickDisks flapping{};         // likewise
 };
 struct ServiceReport {
   ServiceId service;

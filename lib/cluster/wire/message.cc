@@ -29,6 +29,7 @@ constexpr Between between_of_range(size_t number) {
   if (number <= 127) return Between::member;
   if (number <= 159) return Between::beacons;
   if (number <= 191) return Between::management;
+  if (number <= 223) return Between::servers;
   return Between::nobody;
 }
 

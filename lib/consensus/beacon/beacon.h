@@ -16,6 +16,7 @@
 #include "cluster/map/map.h"
 #include "cluster/map/witness.h"
 #include "cluster/wire/connection.h"
+#include "cluster/wire/member_messages.h"
 #include "consensus/raft/bounds.h"
 #include "platform/base/callback.h"
 #include "platform/base/limits.h"
@@ -44,6 +45,8 @@ struct Options {
   std::function<Result<std::vector<map::Node>>()> reload;
   // Runs work that flushes a file on another thread, so that no heartbeat waits. Null: in place.
   std::function<void(std::function<Status()> work, Callback<void(Status)> done)> run_blocking;
+  // The last known space of the state directory. It does not block. Null: not known.
+  std::function<wire::FileSystemSpace()> state_dir_space;
 };
 
 struct View {

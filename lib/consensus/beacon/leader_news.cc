@@ -10,6 +10,7 @@ uint8_t Leader::protocol(NodeId node) const {
 void Leader::take_news(NodeId from, wire::NodeNews news) {
   clock_.heard(from, news.wall_ms, host_.clock.now());
   nodes_[from].doubles = std::move(news.doubles);
+  nodes_[from].state_dir = news.state_dir;
   if (news.networks) nodes_[from].networks = std::move(*news.networks);
 }
 
@@ -48,6 +49,8 @@ wire::ServiceReport Leader::report_of_node(NodeId node, const NodeWatch& watch) 
   report.node.doubles = watch.doubles;
   report.node.networks = watch.networks;
   report.node.is_stuck = watch.log.is_stuck;
+  report.node.state_dir = watch.state_dir;
+  report.node.flapping = watch.flapping;
   if (node == options_.self)
     report.node.dates_wait_ms = static_cast<uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());

@@ -36,8 +36,8 @@ std::string why_restore_is_ambiguous(const map::Map& map, const map::RestoreVolu
 // Nothing: it may be proposed. Verdict::refused: `why` says it.
 std::optional<Leader::Verdict> Leader::admit_node_command(const Held& held, std::string& why) {
   const map::Map& map = consensus_.state().map();
-  if (const auto* raise = held.command.get_if<map::RaiseFeatureLevel>()) {
-    why = unsupported_by(raise->level);
+  if (held.command.is<map::RaiseFeatureLevel>()) {
+    why = unsupported_by(map::feature_level_of(held.command));
     if (why.empty() || SP_PLANTED_BUG(leader_raises_level_unasked)) return std::nullopt;
     return Verdict::refused;
   }

@@ -100,8 +100,12 @@ void place_all_groups(Draft& draft);
 // From this feature level on copies are placed anew when a disk comes in another fault set than it
 // was in, so that two of them do not stay in one.
 constexpr uint32_t level_of_moved_disks = 8;
-using FaultSets = std::map<DiskId, std::string>;
-void place_moved_disks(Draft& draft, const FaultSets& before);
+struct DiskBefore {
+  std::string fault_set;
+  uint64_t capacity_bytes = 0;
+};
+using DisksBefore = std::map<DiskId, DiskBefore>;
+void place_moved_disks(Draft& draft, const DisksBefore& before);
 // Groups that have two copies of a set in one fault set, from before that level.
 void place_crowded_groups(Draft& draft);
 // The placement groups that the template names.

@@ -2,10 +2,12 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/suspension.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
 #include "consensus/state/place.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::state {
 namespace {
@@ -36,12 +38,30 @@ std::string read_by(const Draft& draft, DiskId disk) {
   return {};
 }
 
+Status suspend_disk(Draft& draft, const TakeDiskOut& command) {
+  if (const std::string why = why_not_suspended(draft.map(), command.disk); !why.empty())
+    return Error(Code::refused, disk_text(command.disk) + " is not suspended: " + why);
+  SP_PROBE(state_disk_suspended);
+  take_disk_down(draft, command.disk);
+  DiskCare& row = draft.edit<DiskCare>(command.disk);
+  if (command.now_ms - row.out_ms >= day_ms) row.suspensions = 0;
+  row.disk = command.disk;
+  row.trial = Trial::out;
+  row.suspended = true;
+  ++row.suspensions;
+  row.why = command.why;
+  row.out_ms = command.now_ms;
+  draft.edit<Disk>(command.disk).failure = text_of_trial(row);
+  return {};
+}
+
 }  // namespace
 
 void drop_if_idle(Draft& draft, DiskId disk) {
   const DiskCare& row = *draft.find<DiskCare>(disk);
   const bool idle = row.drain == Drain::off && row.trial == Trial::none && row.times_out == 0 &&
-                    row.tests == 0 && row.scrubs == 0 && !row.scrub_paused;
+                    row.tests == 0 && row.scrubs == 0 && !row.scrub_paused &&
+                    row.suspensions == 0 && row.reads_allowed_at == 0;
   if (idle) draft.erase<DiskCare>(disk);
 }
 
@@ -56,10 +76,12 @@ void end_trial(Draft& draft, DiskId disk, bool is_another) {
   if (draft.find<DiskCare>(disk) == nullptr) return;
   DiskCare& row = draft.edit<DiskCare>(disk);
   row.trial = Trial::none;
+  row.suspended = false;
+  row.reads_allowed_at = 0;
   if (is_another) {
     row.why.clear();
     row.out_ms = row.counted_ms = 0;
-    row.times_out = row.tests = 0;
+    row.times_out = row.tests = row.suspensions = 0;
   }
   if (is_another && draft.map().cluster.feature_level >= level_of_healing) {
     row.scrub_paused = false;
@@ -76,10 +98,15 @@ Status apply_one(Draft& draft, const CareForDisk& command) {
   const Drain drain_before = known == nullptr ? Drain::off : known->drain;
   if (command.drain == Drain::paused && drain_before == Drain::off)
     return Error(Code::refused, disk_text(id) + " is not being drained");
+  if (command.allow_reads && !draft.map().disk_serves(id))
+    return Error(Code::refused, disk_text(id) + " is down; name the disk that is left");
+  const bool drains_more = command.drain && known != nullptr && !known->unhealed_groups.empty();
   const auto room = room_for_columns(draft);
   DiskCare& row = draft.edit<DiskCare>(id);
   row.disk = id;
+  if (command.allow_reads) row.reads_allowed_at = draft.map().index + 1;
   if (command.drain) row.drain = *command.drain;
+  if (command.drain) row.unhealed_groups.clear();
   // From here on the drain is the administrator's, and stays when the disk returns.
   if (command.drain && !SP_PLANTED_BUG(heal_undoes_drain_of_administrator)) row.healed_ms = 0;
   if (draft.map().disk_serves(id))
@@ -98,7 +125,7 @@ Status apply_one(Draft& draft, const CareForDisk& command) {
     ++row.tests;
     draft.edit<Disk>(id).failure = text_of_trial(row);
   }
-  const bool placed_anew = row.drain != drain_before;
+  const bool placed_anew = row.drain != drain_before || drains_more;
   drop_if_idle(draft, id);
   return placed_anew ? place_drained(draft, id) : Status();
 }
@@ -108,6 +135,7 @@ Status apply_one(Draft& draft, const TakeDiskOut& command) {
   const DiskId id = command.disk;
   const Disk* known = draft.find<Disk>(id);
   if (known == nullptr) return Error(Code::not_found, disk_text(id) + " is not known");
+  if (command.suspend) return suspend_disk(draft, command);
   if (command.start_id != 0) SP_CHECK(check_reporter(draft, id, known->server, command.start_id));
   const DiskCare* care = draft.find<DiskCare>(id);
   const Trial trial = care == nullptr ? Trial::none : care->trial;
@@ -129,6 +157,7 @@ Status apply_one(Draft& draft, const TakeDiskOut& command) {
   row.disk = id;
   row.why = command.why;
   row.out_ms = command.now_ms;
+  row.suspended = false;
   const int64_t counted_for = command.now_ms - row.counted_ms;
   if (row.times_out == 0 || counted_for >= day_ms || counted_for < 0) {
     row.times_out = 0;

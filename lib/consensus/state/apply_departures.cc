@@ -16,6 +16,7 @@
 #include "consensus/state/trash.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::state {
 namespace {
@@ -302,6 +303,7 @@ Status apply_one(Draft& draft, const CancelDeparture& command) {
     return Error(Code::refused, "it has moved already; move it back");
   if (!row->is_open())
     for (const VolumeId id : row->volumes) draft.edit<Volume>(id).transit = 0;
+  SP_PROBE(departure_cancelled);
   // Else the move would begin again by itself.
   for (const VolumeId id : row->volumes) {
     for (const Attachment& attachment : attachments_of(draft, id))
@@ -412,6 +414,7 @@ Status apply_one(Draft& draft, const HandOver& command) {
   if (checksum_of(manifest_of(draft.map(), *found, command.snapshots)) != command.checksum &&
       !SP_PLANTED_BUG(departure_ignores_manifest))
     return Error(Code::stale, "a volume has changed meanwhile");
+  SP_PROBE(departure_handed_over);
   hand_rows_over(draft, command.id, command.snapshots);
   // Not after a rebuild, because the data of the images may have been freed by then.
   for (const VolumeId image : images_with_clones_here(draft.map(), command.snapshots))

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/group_placement.h"
 #include "cluster/map/heal_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/place.h"
@@ -22,20 +23,26 @@ void place_groups_of_disks(Draft& draft, const std::vector<DiskId>& disks) {
 // delay and the space.
 Status begin_healing(Draft& draft, const map::HealDisks& command) {
   const map::Map& map = draft.map();
-  if (command.disks != map::disks_to_heal(map))
+  const GroupId group = command.group;
+  const std::vector<DiskId> down = map::disks_to_heal(map, group);
+  if (group == 0
+          ? command.disks != down
+          : !std::ranges::is_sorted(command.disks) || !std::ranges::includes(down, command.disks))
     return Error(Code::stale, "other disks are down by now; read the map again");
-  if (const auto obstacle = map::obstacle_to_healing(map, command.disks, command.now_ms))
+  if (const auto obstacle = map::obstacle_to_healing(map, command.disks, command.now_ms, group))
     return Error(Code::refused, obstacle->why);
   std::map<SetId, std::vector<DiskId>> targets, columns;
-  for (const auto& [id, set] : map.sets) targets[id] = map::final_target(map, set);
-  for (const auto& [id, band] : map.bands) columns[id] = band.wanted;
-  for (const DiskId disk : command.disks) {
-    map::DiskCare& row = draft.edit<map::DiskCare>(disk);
-    row.disk = disk;
-    row.drain = map::Drain::on;
-    row.healed_ms = std::max<int64_t>(command.now_ms, 1);
-  }
-  place_groups_of_disks(draft, command.disks);
+  for (const auto& [id, set] : map.sets)
+    if (group == 0 || (id.group == group && !map::is_down(map, set)))
+      targets[id] = map::final_target(map, set);
+  for (const auto& [id, band] : map.bands)
+    if (group == 0 || id.group == group) columns[id] = band.wanted;
+  for (const DiskId disk : command.disks)
+    draft.edit<map::DiskCare>(disk) = map::healed_care(map, disk, command);
+  if (group == 0)
+    place_groups_of_disks(draft, command.disks);
+  else
+    follow_placement(draft, group, map::place_healed_group(map, group));
   const auto check = [&](SetId id, const auto& before, const auto& after) -> Status {
     std::string why = map::why_not_healed_to(map, id.group, command.disks, before, after);
     return why.empty() ? Status() : Error(Code::refused, std::move(why));
@@ -57,6 +64,7 @@ Status undo_healing(Draft& draft, const std::vector<DiskId>& disks) {
   place_groups_of_disks(draft, disks);
   for (const DiskId disk : std::set(disks.begin(), disks.end())) {
     draft.edit<map::DiskCare>(disk).healed_ms = 0;
+    draft.edit<map::DiskCare>(disk).unhealed_groups.clear();
     drop_if_idle(draft, disk);
   }
   SP_PROBE(state_healing_undone);

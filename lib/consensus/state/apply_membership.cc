@@ -98,11 +98,12 @@ DiskSet with_copy_staying(const Map& map, const DiskSet& set, DiskId lost, const
   return retarget(set, std::move(target), up, map.groups.at(set.id.group).copies).set;
 }
 
-FaultSets fault_sets_of(const Draft& draft, const std::vector<Disk>& disks) {
-  FaultSets sets;
+DisksBefore disks_before(const Draft& draft, const std::vector<Disk>& disks) {
+  DisksBefore before;
   for (const Disk& disk : disks)
-    if (draft.find<Disk>(disk.id) != nullptr) sets[disk.id] = fault_set_of(draft.map(), disk.id);
-  return sets;
+    if (const Disk* const known = draft.find<Disk>(disk.id))
+      before[disk.id] = {fault_set_of(draft.map(), disk.id), known->capacity_bytes};
+  return before;
 }
 
 Status check_disk(const Disk& disk) {
@@ -144,7 +145,7 @@ Status check_service(const Draft& draft, const Service& service) {
 // twice. A disk that it has reported as failed comes back by DiskReturned only.
 Status update_disks(Draft& draft, const ServiceUp& command) {
   const ServiceId id = command.service.id;
-  const FaultSets before = fault_sets_of(draft, command.disks);
+  const DisksBefore before = disks_before(draft, command.disks);
   std::set<DiskId> unnamed = draft.disks_of(id), entered;
   for (const Disk& disk : command.disks) {
     unnamed.erase(disk.id);
@@ -241,7 +242,7 @@ Status apply_one(Draft& draft, const ServiceUp& command) {
     const bool is_out = care != nullptr && care->trial != Trial::none;
     if (!draft.find<Disk>(disk)->failure.empty() && !is_out) draft.edit<Disk>(disk).failure.clear();
   }
-  const FaultSets before = fault_sets_of(draft, disks);
+  const DisksBefore before = disks_before(draft, disks);
   std::set<DiskId> entered;
   for (const Disk& disk : disks)
     if (enter_disk(draft, id, disk)) entered.insert(disk.id);
@@ -289,7 +290,7 @@ Status apply_one(Draft& draft, const DiskReturned& command) {
       care->trial == Trial::retired)
     return Error(Code::refused, disk_text(seen.id) + " is retired: 'sp-disk retest " +
                                     std::to_string(seen.id) + "' has it tested");
-  const FaultSets before = fault_sets_of(draft, {seen});
+  const DisksBefore before = disks_before(draft, {seen});
   take_disk_down(draft, seen.id);
   if (!enter_disk(draft, seen.server, seen, true))
     return Error(Code::refused, disk_text(seen.id) + ": " + draft.find<Disk>(seen.id)->failure);

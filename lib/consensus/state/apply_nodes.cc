@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/group_placement.h"
 #include "cluster/map/node_addresses.h"
 #include "cluster/map/node_roles.h"
 #include "consensus/state/apply.h"
@@ -207,15 +208,19 @@ Status apply_one(Draft& draft, const RaiseFeatureLevel& command) {
   if (command.level < now)
     return Error(Code::refused, "the feature level is " + std::to_string(now) +
                                     " and is never lowered: what it brought may be in use");
+  if (const uint32_t needed = feature_level_of(command); needed > command.level)
+    return Error(Code::invalid, "these settings need feature level " + std::to_string(needed));
   draft.edit_cluster().feature_level = command.level;
+  draft.edit_cluster().healing_off |= command.healing_off;
+  draft.edit_cluster().splitting_off |= command.splitting_off;
   // A new cluster encrypts its data. An upgraded one keeps its speed until an administrator
   // decides.
   if (draft.map().nodes.empty() && command.level >= level_of_node_keys) {
     draft.edit_cluster().data_encrypted = true;
     ++draft.edit_cluster().trust_version;
   }
-  if (now < level_of_moved_disks && command.level >= level_of_moved_disks)
-    place_crowded_groups(draft);
+  const auto passes = [&](uint32_t level) { return now < level && command.level >= level; };
+  if (passes(level_of_moved_disks) || passes(level_of_displacing)) place_crowded_groups(draft);
   return {};
 }
 

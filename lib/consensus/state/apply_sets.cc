@@ -103,6 +103,13 @@ DiskSet with_replaced_copy_last(const Map& map, DiskSet set, DiskId promoted) {
   return set;
 }
 
+// Drives of one nominal size differ a little, which is not worth moving data.
+bool is_resized(const Map& map, DiskId disk, uint64_t bytes_before) {
+  const auto [less, more] = std::minmax(map.disks.at(disk).capacity_bytes, bytes_before);
+  return map.cluster.feature_level >= level_of_resized_disks && more - less > more / 100 &&
+         !SP_PLANTED_BUG(state_keeps_share_of_replaced_disk);
+}
+
 }  // namespace
 
 void disks_went_down(Draft& draft, const std::set<DiskId>& disks) {
@@ -157,8 +164,11 @@ std::set<std::string> placement_groups_of(const Template& row) {
 void place_group(Draft& draft, GroupId id) { place_with(draft, id, 0); }
 
 void place_with(Draft& draft, GroupId id, DiskId back, bool by_weight, DiskId columns_to) {
+  follow_placement(draft, id, map::place_group(draft.map(), id, back, by_weight, columns_to));
+}
+
+void follow_placement(Draft& draft, GroupId id, PlacementResult result) {
   const AllocationGroup group = *draft.find<AllocationGroup>(id);
-  PlacementResult result = map::place_group(draft.map(), id, back, by_weight, columns_to);
   want_columns(draft, id, result.columns);
   const DiskUp up = up_in(draft);
   const bool keeps_copies = draft.map().cluster.feature_level >= level_of_healing;
@@ -212,7 +222,7 @@ void place_all_groups(Draft& draft) {
   for (const GroupId id : groups) place_group(draft, id);
 }
 
-void place_moved_disks(Draft& draft, const FaultSets& before) {
+void place_moved_disks(Draft& draft, const DisksBefore& before) {
   if (draft.map().cluster.feature_level < level_of_moved_disks ||
       SP_PLANTED_BUG(state_leaves_moved_disks))
     return;
@@ -220,7 +230,9 @@ void place_moved_disks(Draft& draft, const FaultSets& before) {
   std::set<std::string> groups;
   for (const auto& [name, group] : draft.map().placement_groups) {
     const auto is_moved = [&, &disks = group.disks](const auto& disk) {
-      return disks.contains(disk.first) && fault_set_of(draft.map(), disk.first) != disk.second;
+      return disks.contains(disk.first) &&
+             (fault_set_of(draft.map(), disk.first) != disk.second.fault_set ||
+              is_resized(draft.map(), disk.first, disk.second.capacity_bytes));
     };
     if (std::any_of(before.begin(), before.end(), is_moved)) groups.insert(name);
   }

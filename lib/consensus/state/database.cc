@@ -11,7 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 7;
+constexpr int schema_version = 8;
 constexpr char from_schema_2[] =
     "BEGIN;"
     "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
@@ -45,6 +45,14 @@ constexpr char from_schema_2[] =
     "ALTER TABLE attachments ADD COLUMN pulls INTEGER DEFAULT 0;"
     "ALTER TABLE losses ADD COLUMN last_coded_layer INTEGER DEFAULT 0;"
     "UPDATE meta SET value = '7' WHERE name = 'schema_version';"
+    "COMMIT";
+constexpr char from_schema_7[] =
+    "BEGIN;"
+    "ALTER TABLE disk_care ADD COLUMN unhealed_groups TEXT DEFAULT '';"
+    "ALTER TABLE disk_care ADD COLUMN suspended INTEGER DEFAULT 0;"
+    "ALTER TABLE disk_care ADD COLUMN suspensions INTEGER DEFAULT 0;"
+    "ALTER TABLE disk_care ADD COLUMN reads_allowed_at INTEGER DEFAULT 0;"
+    "UPDATE meta SET value = '8' WHERE name = 'schema_version';"
     "COMMIT";
 
 template <class F>
@@ -245,7 +253,8 @@ Status Database::check() {
   const int version = sqlite3_step(statement) == SQLITE_ROW ? sqlite3_column_int(statement, 0) : 0;
   sqlite3_finalize(statement);
   // A beacon that has lost its log asks the database of the earlier release whether it voted alone.
-  if (version == 2 && execute(from_schema_2).ok()) return {};
+  const bool has_schema_7 = version == 7 || (version == 2 && execute(from_schema_2).ok());
+  if (has_schema_7 && execute(from_schema_7).ok()) return {};
   if (version != schema_version)
     return Error(Code::damaged, where +
                                     "it is of another version or not a state database; it is "

@@ -3,6 +3,7 @@
 #include <set>
 #include <string>
 
+#include "cluster/map/placement.h"
 #include "cluster/map/retarget.h"
 #include "consensus/state/draft.h"
 #include "platform/base/result.h"
@@ -25,6 +26,9 @@ std::set<GroupId> groups_placed_in(const Draft& draft,
 
 // One entry of RetargetSets that names a column (map/group_placement.h).
 Status retarget_column(Draft& draft, const map::SetTarget& wanted);
+
+// Gives the sets and bands of the group these disks. A set with an empty list stays as it is.
+void follow_placement(Draft& draft, GroupId group, map::PlacementResult result);
 
 // place_group and place_groups_of; the rest as of map::place_group.
 void place_with(Draft& draft, GroupId group, DiskId back, bool by_weight = false,

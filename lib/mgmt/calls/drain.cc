@@ -50,7 +50,9 @@ void disk_soft_eject(const ContextPtr& context) {
   if (disk == 0) return;
   check.refusal = fmt::format("disk {} cannot be drained", disk);
   check.judge = [disk](Forecast& forecast, const map::Map& map) {
-    const auto drain = [disk](map::Map& then) { then.disk_care[disk].drain = map::Drain::on; };
+    const auto drain = [disk](map::Map& then) {
+      then.disk_care[disk] = {.disk = disk, .drain = map::Drain::on};
+    };
     return forecast.check(placed_after(map, placement_groups_with(map, disk), drain));
   };
   check_space(context, check, [context, disk] { set_drain(context, disk, map::Drain::on); });

@@ -65,6 +65,11 @@ void healing_set(const ContextPtr& context) {
       rate != 0 && rate < move_rate_min)
     fields.fault("moveRate must be at least 1048576 bytes a second, or 0 for the default");
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+  if (context->map().cluster.feature_level < map::level_of_healing)
+    return context->fail_command(
+        Error(Code::refused,
+              "SetHealing needs feature level 9: upgrade all nodes, then 'sp-node raise-level'. "
+              "Its options --no-healing and --no-splitting keep them off from the start"));
   context->command(command, [context](uint64_t) { context->reply_ok(); });
 }
 

@@ -144,6 +144,11 @@ void feature_level_raise(const ContextPtr& context) {
   Fields fields(context->json());
   fields.require("level");
   const auto level = static_cast<uint32_t>(fields.number("level", 1, UINT32_MAX).value_or(0));
+  const map::RaiseFeatureLevel command{level, !fields.boolean("healing").value_or(true),
+                                       !fields.boolean("splitting").value_or(true)};
+  if (const uint32_t needed = map::feature_level_of(command); needed > level)
+    fields.fault(
+        fmt::format("to keep healing or splitting off, raise the level to {} or higher", needed));
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto explain = [context](const Error& error) {
     if (error.message().find("supports levels up to") == std::string::npos) return false;
@@ -151,9 +156,9 @@ void feature_level_raise(const ContextPtr& context) {
         Error(error.code(), error.message() + older_processes(context->map(), context->self())));
     return true;
   };
-  keep_careful_past(context, level, [context, level, explain] {
+  keep_careful_past(context, level, [context, command, explain] {
     context->command_or(
-        map::RaiseFeatureLevel{level}, [context](uint64_t) { context->reply_ok(); }, explain);
+        command, [context](uint64_t) { context->reply_ok(); }, explain);
   });
 }
 

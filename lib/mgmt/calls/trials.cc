@@ -36,6 +36,9 @@ void disk_eject(const ContextPtr& context) {
 void disk_retest(const ContextPtr& context) {
   change_care(context, [](map::CareForDisk& command) { command.test = true; });
 }
+void disk_allow_reads(const ContextPtr& context) {
+  change_care(context, [](map::CareForDisk& command) { command.allow_reads = true; });
+}
 void disk_scrub_start(const ContextPtr& context) {
   change_care(context, [](map::CareForDisk& command) { command.scrub = true; });
 }
@@ -53,6 +56,9 @@ CallRows trial_calls() {
       {"POST", "DiskEject/{disk}", disk_eject, "Take a disk out of use.", needs(Role::operator_)},
       {"POST", "SpDiskRetest/{disk}", disk_retest,
        "Test a disk that is out of use, and return it to use if it passes.",
+       needs(Role::operator_)},
+      {"POST", "SpDiskAllowReads/{disk}", disk_allow_reads,
+       "Let a disk answer reads without the other copies, although its data may be stale.",
        needs(Role::operator_)},
       {"POST", "DiskScrubStart/{disk}", disk_scrub_start,
        "Start to scrub a disk, which verifies all of its data.", needs(Role::operator_)},

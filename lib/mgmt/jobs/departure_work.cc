@@ -16,6 +16,7 @@
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::replicate {
 
@@ -512,6 +513,7 @@ void DepartureWork::give_up(const map::Departure& now) {
 
 // To ask is not enough, because an Arrive may be on its way.
 void DepartureWork::revoke(bool keeps_data) {
+  SP_PROBE(departure_revokes_arrival);
   std::vector<map::Command> commands{map::EndArrival{id_, map().cluster.id, keeps_data}};
   if (SP_PLANTED_BUG(departure_asks_without_revoking)) commands.clear();
   tell(commands, [this] {
@@ -621,6 +623,7 @@ void DepartureWork::trouble(const Error& why) {
   pass_begun_.reset();
   const map::Departure* const now = row();
   if (now == nullptr) return;
+  SP_PROBE(departure_waits);
   if (core_.departures[id_].waits_for != why.message())
     core_.host.log.info("a move to another member has to wait", {{"why", why.message()}});
   // Volumes wait while they are handed over, or in doubt.

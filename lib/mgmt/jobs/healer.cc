@@ -30,11 +30,13 @@ void Healer::map_changed() {
     timer_.arm(healer_look_interval, [this] { look(); });
 }
 
-HealingVerdict Healer::verdict(bool undo) const {
+std::vector<HealingVerdict> Healer::due(bool undo) const {
   const map::Map& map = core_->member.map();
   const io::Instant now = core_->host.clock.now();
-  return undo ? judge_return(map, core_->healing, now)
-              : judge_healing(map, core_->healing, now, core_->time_ms());
+  auto verdicts = undo ? std::vector{judge_return(map, core_->healing, now)}
+                       : judge_templates(map, core_->healing, now, core_->time_ms());
+  std::erase_if(verdicts, [](const HealingVerdict& verdict) { return !verdict.is_due(); });
+  return verdicts;
 }
 
 void Healer::look() {
@@ -51,7 +53,13 @@ void Healer::look() {
   if (attempt_ || !has_lease) return;
   // Disks that are back come first: they may be what the others need.
   for (const bool undo : {true, false}) {
-    if (now < (undo ? undo_retry_ : heal_retry_).at || !verdict(undo).is_due()) continue;
+    const std::vector<HealingVerdict> verdicts = due(undo);
+    // The pause after one template's obstacle does not hold for a new failure.
+    const bool is_new = !undo && std::ranges::any_of(verdicts, [&watch](const auto& verdict) {
+      return std::exchange(watch.tried[verdict.group], verdict.disks) != verdict.disks;
+    });
+    if (is_new) heal_retry_ = {};
+    if (now < (undo ? undo_retry_ : heal_retry_).at || verdicts.empty()) continue;
     attempt_ = Attempt{.undo = undo};
     return count();
   }
@@ -77,19 +85,31 @@ void Healer::ask_reports() {
 }
 
 void Healer::decide() {
-  const bool undo = attempt_->undo;
-  const HealingVerdict due = verdict(undo);
-  if (!due.is_due()) return end_attempt(true);
-  const map::HealDisks command{due.disks, undo, core_->time_ms()};
-  const auto obstacle = misfit_of(core_->member.map(), command, attempt_->reports, attempt_->usage);
-  (undo ? core_->healing.of_back : core_->healing.of_down) = {due.disks, obstacle};
-  if (!core_->active()) return end_attempt(true);
-  if (!obstacle) return propose(command);
-  SP_PROBE(mgmt_healing_does_not_fit);
-  if (!due.obstacle || due.obstacle->kind != obstacle->kind)
-    core_->host.log.warning("healing waits", {{"disks", fmt::to_string(fmt::join(due.disks, ","))},
-                                              {"why", obstacle->why}});
+  for (const HealingVerdict& verdict : due(attempt_->undo))
+    if (const auto command = fitting_command(verdict); command && core_->active())
+      return propose(*command);
   end_attempt(true);
+}
+
+std::optional<map::HealDisks> Healer::fitting_command(const HealingVerdict& verdict) {
+  const map::Map& map = core_->member.map();
+  auto& misfit = attempt_->undo ? core_->healing.of_back : core_->healing.of_down[verdict.group];
+  misfit = {verdict.disks, std::nullopt};
+  for (const std::vector<DiskId>& disks : choices_of(map, verdict)) {
+    if (!attempt_->undo && map::obstacle_to_healing(map, disks, core_->time_ms(), verdict.group))
+      continue;
+    const map::HealDisks command{disks, attempt_->undo, core_->time_ms(), verdict.group};
+    const auto obstacle = misfit_of(map, command, attempt_->reports, attempt_->usage);
+    if (!obstacle) return command;
+    if (!misfit.obstacle) misfit.obstacle = obstacle;
+  }
+  if (!core_->active() || !misfit.obstacle) return std::nullopt;
+  SP_PROBE(mgmt_healing_does_not_fit);
+  if (!verdict.obstacle || verdict.obstacle->kind != misfit.obstacle->kind)
+    core_->host.log.warning(
+        "healing waits",
+        {{"disks", fmt::to_string(fmt::join(verdict.disks, ","))}, {"why", misfit.obstacle->why}});
+  return std::nullopt;
 }
 
 // A command that is refused, or whose outcome is not known, is judged again by the next map.
@@ -103,6 +123,7 @@ void Healer::propose(const map::HealDisks& command) {
       log.info("healed disks are back, and get their share again", {{"disks", *disks}});
     else
       log.warning("the copies of disks that stay down are rebuilt elsewhere", {{"disks", *disks}});
+    if (agreed.ok()) heal_retry_ = {};
     end_attempt(true);
   }));
 }

@@ -31,10 +31,11 @@ class Healer {
     io::Duration pause{};
   };
   void look();
-  HealingVerdict verdict(bool undo) const;
+  std::vector<HealingVerdict> due(bool undo) const;
   void count();
   void ask_reports();
   void decide();
+  std::optional<map::HealDisks> fitting_command(const HealingVerdict& verdict);
   void propose(const map::HealDisks& command);
   void end_attempt(bool has_turn);
 

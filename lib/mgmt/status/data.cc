@@ -226,11 +226,15 @@ void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& finding
   troubles.find(findings);
   if (!below.empty()) {
     const std::set<DiskId> missing = missing_disks(map, below);
+    const std::string command =
+        map.cluster.feature_level >= map::level_of_allowed_reads
+            ? fmt::format("'sp-disk allow-reads {}'", map.sets.at(below.front()).acting.front())
+            : "'sp-template update TEMPLATE --min-copies 1'";
     findings.critical(
         FindingCode::writes_wait,
-        fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads of what has "
-                    "lost its writer since; bring a copy back{}{}",
-                    below.size(), missing.empty() ? "" : ", of " + disks_text(missing),
+        fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads that could be "
+                    "stale, unless {} accepts that risk; bring a copy back{}{}",
+                    below.size(), command, missing.empty() ? "" : ", of " + disks_text(missing),
                     volumes_of_sets(map, below)));
   }
   if (missed > 0)

@@ -8,6 +8,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/lineage.h"
+#include "cluster/map/suspension.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -30,8 +31,8 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
   const microseconds latency(static_cast<int64_t>(news.latency_us));
   if (latency >= (disk.solid_state ? solid_latency : turning_latency))
     findings.warn(FindingCode::disk_errors,
-                  fmt::format("{} is slow: nearly all of its requests take {}; it is taken out and "
-                              "tested once the others have enough copies",
+                  fmt::format("{} is slow: nearly all of its requests take {}; it is taken out if "
+                              "its peers are much faster and have enough copies",
                               who, format_duration(latency)));
   if (news.blocks_repaired >= repairs_worth_saying)
     findings.warn(FindingCode::disk_errors,
@@ -74,6 +75,27 @@ void find_lost(const map::Map& map, const std::vector<member::ServiceReport>& re
                                                           ranges.size() - ranges_shown_max));
 }
 
+void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+               Findings& findings) {
+  std::map<DiskId, const char*> sick;
+  for (const auto& service : reports) {
+    for (const DiskId disk : service.report.news.slow.disks)
+      sick[disk] = "answers far more slowly than the other copies";
+    for (const DiskId disk : service.node.flapping.disks) sick[disk] = "fails again and again";
+  }
+  for (const auto& [disk, what] : sick) {
+    if (!map.disk_serves(disk)) continue;
+    const std::string why =
+        map.cluster.feature_level < map::level_of_suspension
+            ? fmt::format("a suspension needs feature level {}", map::level_of_suspension)
+            : map::why_not_suspended(map, disk);
+    if (why.empty()) continue;
+    findings.warn(FindingCode::disk_errors,
+                  fmt::format("disk {} on node {} {}, and stays in use: {}", disk,
+                              map.disks.at(disk).server.node, what, why));
+  }
+}
+
 }  // namespace
 
 void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
@@ -93,6 +115,7 @@ void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>
                               "'sp-scrub status'",
                               late.size() == 1 ? "" : "s", some_of(late),
                               late.size() == 1 ? "has" : "have", scrub_late_ms / day_ms));
+  find_sick(map, reports, findings);
   find_lost(map, reports, findings);
 }
 

@@ -3,11 +3,13 @@
 
 #include <algorithm>
 
+#include "cluster/map/suspension.h"
 #include "mgmt/down_reasons.h"
 #include "mgmt/room.h"
 #include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/parts.h"
 #include "platform/base/limits.h"
+#include "platform/base/units.h"
 
 namespace sp::api {
 
@@ -34,7 +36,12 @@ void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings&
   const DownReason reason = why_down(map, reports, id);
   const NodeId node = map.disks.at(id).server.node;
   const auto care = map.disk_care.find(id);
-  if (care != map.disk_care.end() && care->second.trial == map::Trial::out)
+  if (map::is_suspended(map, id))
+    findings.warn(
+        FindingCode::disk_tested,
+        fmt::format("disk {} on node {} is suspended for at least {}, unless it is needed: {}", id,
+                    node, format_duration(map::suspension_time(care->second)), care->second.why));
+  else if (care != map.disk_care.end() && care->second.trial == map::Trial::out)
     findings.warn(
         FindingCode::disk_tested,
         fmt::format("disk {} on node {} is out and is tested: {}", id, node, reason.text));

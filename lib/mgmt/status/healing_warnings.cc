@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "cluster/map/band_rules.h"
 
@@ -38,11 +39,15 @@ bool lacks_copies(const map::Map& map) {
 // Within the delay a disk that is down has its own finding, and nothing waits yet.
 void healing_warnings(const map::Map& map, const HealingWatch& watch, io::Instant now,
                       int64_t now_ms, Findings& findings) {
-  const HealingVerdict down = judge_healing(map, watch, now, now_ms);
-  if (down.obstacle && down.longest >= std::chrono::seconds(map::heal_after_s(map.cluster)))
-    findings.add(severity_of_hindrance(down.obstacle->kind), FindingCode::healing,
-                 fmt::format("the copies of {} are not rebuilt: {}", healing_disks_text(down.disks),
-                             down.obstacle->why));
+  std::set<std::string> said;  // templates may wait for the same reason
+  for (const HealingVerdict& down : judge_templates(map, watch, now, now_ms)) {
+    if (!down.obstacle || down.longest < std::chrono::seconds(map::heal_after_s(map.cluster)))
+      continue;
+    const std::string text = fmt::format("the copies of {} are not rebuilt: {}",
+                                         healing_disks_text(down.disks), down.obstacle->why);
+    if (said.insert(text).second)
+      findings.add(severity_of_hindrance(down.obstacle->kind), FindingCode::healing, text);
+  }
   if (const HealingVerdict back = judge_return(map, watch, now); back.obstacle)
     findings.add(severity_of_hindrance(back.obstacle->kind), FindingCode::healing,
                  fmt::format("{} returned, and will get data again later: {}",
@@ -51,9 +56,12 @@ void healing_warnings(const map::Map& map, const HealingWatch& watch, io::Instan
   for (const auto& [disk, care] : map.disk_care)
     if (map::is_healed(map, disk) && !map.disk_serves(disk)) healed.push_back(disk);
   if (healed.empty()) return;
-  findings.note(FindingCode::healing,
-                fmt::format("the copies of {} {} rebuilt on other disks",
-                            healing_disks_text(healed), lacks_copies(map) ? "are being" : "were"));
+  const std::vector<DiskId> waiting = map::disks_to_heal(map);
+  const bool is_partial = std::ranges::find_first_of(healed, waiting) != healed.end();
+  findings.note(
+      FindingCode::healing,
+      fmt::format("{} copies of {} {} rebuilt on other disks", is_partial ? "some" : "the",
+                  healing_disks_text(healed), lacks_copies(map) ? "are being" : "were"));
 }
 
 }  // namespace sp::api

@@ -159,6 +159,20 @@ void add_stuck_nodes(const map::Map& map, const std::vector<member::ServiceRepor
   }
 }
 
+void add_full_state_dirs(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                         Findings& findings) {
+  constexpr uint64_t enough_bytes = uint64_t{1} << 30;  // four snapshots of the largest state
+  for (const member::ServiceReport& one : reports) {
+    const auto [free, total] = one.node.state_dir;
+    const auto node = map.nodes.find(one.service.node);
+    if (free >= std::min(total / 10, enough_bytes) || node == map.nodes.end()) continue;
+    findings.warn(FindingCode::state_dir_full,
+                  fmt::format("the state directory of node {} ({}) has {} of free space: without "
+                              "space, its audit log loses records and its beacon stops",
+                              node->first, node->second.name, format_size(free)));
+  }
+}
+
 }  // namespace
 
 void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
@@ -166,6 +180,7 @@ void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>
   add_clocks(map, reports, time, findings);
   add_doubles(reports, findings);
   add_stuck_nodes(map, reports, findings);
+  add_full_state_dirs(map, reports, findings);
   add_crowded_sets(map, findings);
   add_lowered_templates(map, findings);
   add_epoll_servers(map, reports, findings);

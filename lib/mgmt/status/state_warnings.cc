@@ -49,12 +49,10 @@ void add_strangers(const map::Map& map, const std::vector<member::ServiceReport>
                                 some_of(newer) + (newer.size() == 1 ? " is" : " are"), why));
 }
 
-// Rescue needs one of them that is left. So a few that are missing are only told of: disks of the
-// first format have no room for any.
+// Writes do not wait for a copy that has no space, so a rebuild of the state may miss them.
 void add_missing_copies(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                         Findings& findings) {
   std::vector<std::string> without, old;
-  size_t good = 0;
   uint64_t newest = 0;
   for (const auto& service : reports)
     for (const wire::DiskNews& news : service.report.news.disks)
@@ -68,19 +66,16 @@ void add_missing_copies(const map::Map& map, const std::vector<member::ServiceRe
       else if (news.state_index + changes_behind_max < newest ||
                news.state_index + changes_behind_map_max < map.index)
         old.push_back(std::to_string(news.disk));
-      else
-        ++good;
     }
   }
-  const Severity severity = good > without.size() + old.size() ? Severity::note : Severity::warning;
   for (const auto& [names, what] : {std::pair(&without,
                                               "no copy of the agreed state as it is now: "
                                               "the state may have outgrown the room for it"),
                                     std::pair(&old, "only an old copy of the agreed state")})
     if (!names->empty())
-      findings.add(severity, FindingCode::state_copy,
-                   fmt::format("disk{} {} keep{} {}", names->size() == 1 ? "" : "s",
-                               some_of(*names), names->size() == 1 ? "s" : "", what));
+      findings.warn(FindingCode::state_copy,
+                    fmt::format("disk{} {} keep{} {}", names->size() == 1 ? "" : "s",
+                                some_of(*names), names->size() == 1 ? "s" : "", what));
 }
 
 void add_lost_secrets(const map::Map& map, Findings& findings) {

@@ -19,6 +19,7 @@
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
 #include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::api {
 
@@ -217,6 +218,7 @@ class MoveStep : public std::enable_shared_from_this<MoveStep> {
     const uint64_t index = arrival() != nullptr ? arrival()->ended_index : 0;
     step_.core->publisher->when_listed(std::move(*keys), [self = shared_from_this(),
                                                           index](bool is_listed) {
+      if (!is_listed) SP_PROBE(system_arrival_not_listed);
       if (!is_listed && !SP_PLANTED_BUG(departure_ends_unlisted)) return self->reply(false);
       ask_state_copies(*self->step_.core, index, [self](bool is_kept) { self->reply(is_kept); });
     });

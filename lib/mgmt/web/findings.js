@@ -6,6 +6,7 @@ export const firstCommands = {
   'STATE-OLD': 'man sp-state',
   'NODE-DOWN': 'sp-node list',
   'NODE-STUCK': 'journalctl -k -n 20',
+  'STATE-DIR-FULL': 'df -h',
   'NODE-TWICE': 'sp-node list',
   'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
   'CLIENT-DOWN': 'sp-attach --list',

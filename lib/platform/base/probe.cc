@@ -9,14 +9,17 @@ namespace sp {
 namespace {
 
 constexpr uint64_t runs_ordinary = 200;
+constexpr uint64_t runs_focused = 20;
 
 constexpr ProbeText texts[] = {
-#define SP_PROBE_ROW(name, what) {#name, what, runs_ordinary},
-#define SP_PROBE_RARE(name, what, runs) {#name, what, runs},
+#define SP_PROBE_ROW(name, what) {#name, what, runs_ordinary, ""},
+#define SP_PROBE_RARE(name, what, runs) {#name, what, runs, ""},
+#define SP_PROBE_REACHED(name, what, focus) {#name, what, runs_focused, focus},
 #include "platform/base/probes.def"
 #undef SP_PROBE_ROW
 #undef SP_PROBE_RARE
-    {"", "", 0},
+#undef SP_PROBE_REACHED
+    {"", "", 0, ""},
 };
 static_assert(std::size(texts) <= probe_max);
 

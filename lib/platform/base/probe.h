@@ -19,7 +19,8 @@ extern std::atomic<uint64_t> probe_hits[probe_max];
 
 struct ProbeText {
   std::string_view name, what;
-  uint64_t runs;  // so large a batch of simulations has to pass it
+  uint64_t runs;           // so large a batch of simulations has to pass it
+  std::string_view focus;  // or a test; if set, only its runs count
 };
 // Those of base/probes.def, which names each once (`make tidy` holds it to the code).
 size_t probes_known();

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "platform/base/planted.h"
+#include "storage/store/damage.h"
 
 namespace sp::bare {
 
@@ -15,8 +16,31 @@ struct Candidate {
   bool is_complete = false;
   Version newest;
 
-  auto rank() const { return std::tuple(is_complete, !record.recovering, record.epoch, newest); }
+  auto rank() const {
+    const store::Damage* const damage = disk->store->damage();
+    const int intact = damage == nullptr ? 2 : damage->may_be_outdated ? 0 : 1;
+    return std::tuple(is_complete, is_complete ? intact : 0, !record.recovering, record.epoch,
+                      newest, intact);
+  }
 };
+
+// The first candidate is damaged, and so are all that are complete.
+void add_fellows(Copies& copies, const std::vector<Candidate>& candidates) {
+  const store::Damage& damage = *copies.truth->store->damage();
+  copies.may_be_outdated = damage.may_be_outdated;
+  auto common = damage.orphan_crcs();
+  for (const Candidate& other : std::span(candidates).subspan(1)) {
+    if (!other.is_complete || other.record.span != candidates.front().record.span) continue;
+    const store::Damage& theirs = *other.disk->store->damage();
+    if (theirs.may_be_outdated && !damage.may_be_outdated) continue;
+    copies.fellows.push_back(other.disk);
+    const auto crcs = theirs.orphan_crcs();
+    if (!common) common = crcs;
+    if (crcs)
+      std::erase_if(*common, [&](uint64_t crc) { return !std::ranges::binary_search(*crcs, crc); });
+  }
+  copies.may_lack_blocks = damage.may_be_outdated || !common || !common->empty();
+}
 
 // The record of the set, or of the one that has its objects on a disk that has missed a split.
 std::optional<store::SetRecord> record_for(const store::Store& store, SetId set, uint32_t first) {
@@ -69,6 +93,17 @@ Copies copies_of(const Disks& disks, SetId set) {
                    : !candidate.record.recovering && candidate.record.epoch == epoch;
     if (SP_PLANTED_BUG(bare_believes_old_copies)) candidate.is_complete = true;
   }
+  // The row may be a moment old. An intact copy must not pass a damaged one that is newer.
+  Version decided;
+  for (const Candidate& one : candidates)
+    if (one.is_complete && one.disk->store->damage() != nullptr)
+      decided = std::max(decided, one.disk->decided_to.at(one.record.set));
+  for (Candidate& one : candidates) {
+    const store::Damage* const damage = one.disk->store->damage();
+    if (std::max(one.newest, one.record.complete_to) < decided &&
+        (damage == nullptr || !damage->may_be_outdated))
+      one.is_complete = false;
+  }
   std::stable_sort(candidates.begin(), candidates.end(),
                    [](const Candidate& a, const Candidate& b) { return a.rank() > b.rank(); });
   Copies copies;
@@ -82,6 +117,7 @@ Copies copies_of(const Disks& disks, SetId set) {
   copies.is_complete = candidates.front().is_complete;
   copies.is_partial = candidates.front().record.recovering && !copies.is_complete;
   for (size_t i = 1; i < candidates.size(); ++i) copies.others.push_back(candidates[i].disk);
+  if (copies.truth->store->damage() != nullptr) add_fellows(copies, candidates);
   return copies;
 }
 

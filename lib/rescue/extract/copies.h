@@ -16,8 +16,12 @@ struct Copies {
   bool is_complete = false;             // it had everything decided when it was written to last
   bool is_partial = false;              // it was being filled: what it lacks says nothing
   std::vector<const BareDisk*> others;  // for blocks that are damaged there, the best first
-  std::string newer;    // disks that have a newer copy, or may have: "disk 101, 201"
-  std::string columns;  // likewise: that have columns of its band, and are not here
+  // If its metadata is damaged (store/damage.h): the other complete copies, for what it lacks.
+  std::vector<const BareDisk*> fellows;
+  bool may_lack_blocks = false;  // even with these
+  bool may_be_outdated = false;  // any block: the newest version among them counts
+  std::string newer;             // disks that have a newer copy, or may have: "disk 101, 201"
+  std::string columns;           // likewise: that have columns of its band, and are not here
 };
 
 // By set_rules.h: those that the newest state counts as complete, or where the disks know newer

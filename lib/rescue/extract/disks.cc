@@ -122,6 +122,8 @@ struct Opening : std::enable_shared_from_this<Opening> {
     if (at == found->disks.size()) return finish();
     store::Options options;
     options.verify_only = true;
+    options.ignore_saved_index = true;  // or a lost table page would fail the store when it is read
+    options.tolerates = store::Tolerance::all;
     store::Store::open(host, std::move(devices[at]), options,
                        [self = shared_from_this()](Result<std::unique_ptr<store::Store>> store) {
                          BareDisk& disk = self->found->disks[self->at++];
@@ -141,7 +143,7 @@ struct Opening : std::enable_shared_from_this<Opening> {
     for (const store::SetRecord& set : store.sets()) {
       const auto open = store.undecided(set.set);
       Version& ordered_to = disk.ordered_to[set.set];
-      ordered_to = store.decided_to(set.set);
+      ordered_to = disk.decided_to[set.set] = store.decided_to(set.set);
       for (const store::WriteRecord& write : open) {
         if (!is_early(write.version) || SP_PLANTED_BUG(rescue_ranks_by_early_content))
           ordered_to = write.version;

@@ -23,6 +23,7 @@ struct BareDisk {
   std::unique_ptr<store::Store> store;  // null: not to be read; `problem` says why
   std::string problem;
   std::map<SetId, Version> ordered_to;  // the newest write of each set, apart from early content
+  std::map<SetId, Version> decided_to{};
 };
 
 struct Disks {

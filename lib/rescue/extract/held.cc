@@ -22,40 +22,51 @@ struct OneBlock : std::enable_shared_from_this<OneBlock> {
   MutableBytes into;
   Callback<void(bool)> done;
   std::optional<store::BlockState> wanted;
-  size_t next = 0;
+  std::vector<const BareDisk*> unasked;  // the next one is the last
 
   OneBlock(const Copies& copies_, ObjectId object_, uint16_t block_, MutableBytes into_)
       : copies(copies_), object(object_), block(block_), into(into_) {}
 
   void start() {
+    if (!copies.fellows.empty()) return find_wanted(0);
     copies.truth->store->read(
         object, block, 1, into,
         [self = shared_from_this()](const Result<std::vector<store::BlockRead>>& read) {
           if (read.ok()) return self->done.call_once(true);
-          self->find_wanted();
+          self->find_wanted(0);
         });
   }
-  void find_wanted() {
-    copies.truth->store->object_state(
-        object, [self = shared_from_this()](const Result<store::ObjectState>& state) {
-          if (!state.ok()) return self->done.call_once(false);
-          for (const store::BlockState& stored : state->blocks)
-            if (stored.block == self->block) self->wanted = stored;
-          self->ask_next();
-        });
+  // Among the disk that counts and its fellows.
+  void find_wanted(size_t nth) {
+    if (nth > copies.fellows.size() || (wanted && !copies.may_be_outdated)) {
+      unasked.assign(copies.others.rbegin(), copies.others.rend());
+      if (!copies.fellows.empty()) unasked.push_back(copies.truth);
+      return ask_next();
+    }
+    (nth == 0 ? copies.truth : copies.fellows[nth - 1])
+        ->store->object_state(
+            object, [self = shared_from_this(), nth](const Result<store::ObjectState>& state) {
+              if (!state.ok()) return self->done.call_once(false);
+              for (const store::BlockState& stored : state->blocks)
+                if (stored.block == self->block &&
+                    (!self->wanted || stored.version > self->wanted->version))
+                  self->wanted = stored;
+              self->find_wanted(nth + 1);
+            });
   }
   void ask_next() {
-    if (!wanted || next == copies.others.size()) return done.call_once(false);
-    copies.others[next++]->store->read(
-        object, block, 1, into,
-        [self = shared_from_this()](const Result<std::vector<store::BlockRead>>& read) {
-          const bool same = read.ok() &&
-                            may_be_same(read->front().version, self->wanted->version) &&
-                            read->front().crc == self->wanted->crc;
-          if (same || (read.ok() && SP_PLANTED_BUG(bare_takes_any_version)))
-            return self->done.call_once(true);
-          self->ask_next();
-        });
+    if (!wanted || unasked.empty()) return done.call_once(false);
+    store::Store& store = *unasked.back()->store;
+    unasked.pop_back();
+    store.read(object, block, 1, into,
+               [self = shared_from_this()](const Result<std::vector<store::BlockRead>>& read) {
+                 const bool same = read.ok() &&
+                                   may_be_same(read->front().version, self->wanted->version) &&
+                                   read->front().crc == self->wanted->crc;
+                 if (same || (read.ok() && SP_PLANTED_BUG(bare_takes_any_version)))
+                   return self->done.call_once(true);
+                 self->ask_next();
+               });
   }
 };
 
@@ -112,6 +123,8 @@ class HeldByCopies final : public Held {
 
   void add_present(ObjectId object, uint16_t count, store::BlockSet& into) override {
     here_->truth->store->add_present(object, 0, count, into);
+    for (const BareDisk* const fellow : here_->fellows)
+      fellow->store->add_present(object, 0, count, into);
   }
 
   void read(ObjectId object, uint16_t first, uint16_t count, MutableBytes into,
@@ -123,8 +136,14 @@ class HeldByCopies final : public Held {
     }
     here_->truth->store->read(
         object, first, count, into,
-        [box = std::make_unique<Callback<void(bool)>>(std::move(done))](
-            const Result<std::vector<store::BlockRead>>& read) { box->call_once(read.ok()); });
+        [box = std::make_unique<Callback<void(bool)>>(std::move(done)),
+         is_newest = !here_->may_be_outdated ||
+                     here_->fellows.empty()](const Result<std::vector<store::BlockRead>>& read) {
+          const auto is_absent = [](const store::BlockRead& block) {
+            return block.version.is_zero();
+          };
+          box->call_once(is_newest && read.ok() && std::ranges::none_of(*read, is_absent));
+        });
   }
 
   void read_column(ObjectId object, Version number, uint16_t first, uint16_t count,
@@ -152,11 +171,20 @@ class HeldByCopies final : public Held {
       return {false, Piece::Kind::lost,
               here_->truth->path + " has an old copy only, which --outdated takes" +
                   (here_->newer.empty() ? "" : "; newer ones are on " + here_->newer)};
+    if (here_->may_be_outdated && !outdated_)
+      return {false, Piece::Kind::lost,
+              here_->truth->path +
+                  " has damaged metadata and may show old blocks, which --outdated takes"};
+    if (here_->may_lack_blocks && !outdated_)
+      return {.absent = Piece::Kind::lost,
+              .why = "a lost table page of " + here_->truth->path +
+                     " may have named these blocks; --outdated takes what lies below them",
+              .hides_lower = true};
     if (here_->is_partial)
       return {true, Piece::Kind::lost, here_->truth->path + " was still being filled"};
     if (disks_->map && index < map::lost_objects(*disks_->map, set, content_.layers.back()))
       return {true, Piece::Kind::lost, "it was given up with the disks that had it"};
-    return {};
+    return {true, here_->may_lack_blocks ? Piece::Kind::unknown : Piece::Kind::zeros, ""};
   }
 
   std::shared_ptr<Disks> disks_;

@@ -31,6 +31,7 @@ class Held {
     SetId set = {};
     uint32_t set_count = 1;    // the modulus of that set (base/set_span.h)
     std::string columns = {};  // disks that should have columns of its band, and are not here
+    bool hides_lower = false;  // a block that the top layer does not show is `absent` too
   };
   // Of the object with this index, which the calls below are about until the next one.
   virtual Footing look(uint32_t index) = 0;

@@ -73,6 +73,7 @@ void Reader::plan_layers() {
     Blocks present, notes;
     held_->add_present(object, per_object, present);
     take(present, Source{object.volume, std::nullopt});
+    if (footing_.hides_lower) break;
     held_->add_present(note.object, per_object, notes);
     if (notes.test(note.block) && open_.any() && !SP_PLANTED_BUG(bare_sees_no_notes)) {
       const Buffer block = Buffer::allocate(limits::block_bytes);

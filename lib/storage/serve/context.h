@@ -12,10 +12,12 @@
 #include "cluster/member/member.h"
 #include "cluster/meter/snapshot.h"
 #include "platform/io/counted_disk.h"
+#include "storage/serve/client_ends.h"
 #include "storage/serve/exchange.h"
 #include "storage/serve/map_facts.h"
 #include "storage/serve/peers.h"
 #include "storage/serve/replica.h"
+#include "storage/serve/slow_copies.h"
 #include "storage/serve/space.h"
 #include "storage/serve/state_keeper.h"
 #include "storage/serve/tuning.h"
@@ -99,6 +101,8 @@ struct Context {
   Space space;                 // of disks of other servers
   uint32_t other_servers = 1;  // with disks
   MapFacts facts;
+  ClientEnds client_ends;
+  SlowCopies slow_copies;
   // Disks outside the row of a set that have a copy of it, and until when repairs ask them.
   std::map<std::pair<SetId, DiskId>, io::Instant> former_copies;
   uint32_t recoveries = 0;

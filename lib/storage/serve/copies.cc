@@ -44,40 +44,48 @@ Callback<void(Result<ReplyBody>, Buffer)> without_data(Callback<void(Result<Repl
 }
 
 // Decisions are stored lazily, so after a crash a copy has its newest writes only as records. The
-// server that asks has decided this version.
+// server that asks has decided this version. A copy that has left the epoch may have missed even
+// the order of a direct write. It offers its newest early content, and the checksum decides.
 std::optional<store::WriteRecord> undecided_write_of(const store::Store& store,
                                                      const wire::FetchBlock& request) {
   if (!store.has_undecided(request.object, request.block, 1)) return std::nullopt;
-  for (const store::WriteRecord& write : store.undecided(request.set))
-    if (write.version == request.version && write.kind == store::WriteKind::data &&
-        write.object == request.object && request.block >= write.first_block &&
-        request.block - write.first_block < write.block_count)
-      return write;
-  return std::nullopt;
+  const auto record = store.set_record(request.set);
+  const bool missed_order =
+      record && record->epoch < request.epoch && request.version > store.decided_to(request.set);
+  std::optional<store::WriteRecord> early;
+  for (const store::WriteRecord& write : store.undecided(request.set)) {
+    if (write.kind != store::WriteKind::data || write.object != request.object ||
+        request.block < write.first_block || request.block - write.first_block >= write.block_count)
+      continue;
+    if (write.version == request.version) return write;
+    if (missed_order && is_early(write.version)) early = write;
+  }
+  return early;
 }
 
 using FetchDone = Callback<void(wire::FetchBlockReply, Buffer, bool)>;
 
 void answer_from_record(store::Store& store, const store::WriteRecord& write, uint16_t block,
                         FetchDone done) {
-  store.read_undecided(write.set, write.version,
-                       [box = std::make_unique<FetchDone>(std::move(done)),
-                        index = size_t{block} - write.first_block](
-                           const Result<Buffer>& data, const std::vector<uint64_t>& crcs) {
-                         wire::FetchBlockReply reply;
-                         if (!data.ok()) {
-                           reply.ok = data.error().code() != Code::damaged;
-                           reply.perhaps_later =
-                               true;  // the damage may be in another block of the write
-                           reply.text = data.error().message();
-                           return box->call_once(std::move(reply), {}, false);
-                         }
-                         reply.ok = true;
-                         reply.crc = crcs.at(index);
-                         const Bytes content = data->bytes().subspan(index * limits::block_bytes,
-                                                                     limits::block_bytes);
-                         box->call_once(std::move(reply), Buffer::copy_of(content), false);
-                       });
+  store.read_undecided(
+      write.set, write.version,
+      [box = std::make_unique<FetchDone>(std::move(done)), is_guess = is_early(write.version),
+       index = size_t{block} - write.first_block](const Result<Buffer>& data,
+                                                  const std::vector<uint64_t>& crcs) {
+        wire::FetchBlockReply reply;
+        if (!data.ok()) {
+          reply.ok = data.error().code() != Code::damaged;
+          reply.perhaps_later = true;  // the damage may be in another block of the write
+          reply.text = data.error().message();
+          return box->call_once(std::move(reply), {}, false);
+        }
+        reply.ok = true;
+        reply.perhaps_later = is_guess;
+        reply.crc = crcs.at(index);
+        const Bytes content =
+            data->bytes().subspan(index * limits::block_bytes, limits::block_bytes);
+        box->call_once(std::move(reply), Buffer::copy_of(content), false);
+      });
 }
 
 }  // namespace
@@ -134,8 +142,9 @@ void fetch_block(Context& context, const Place& place, const wire::FetchBlock& r
 void recover_object(Context& context, const Place& place, const wire::RecoverObject& request,
                     const Buffer& data, Callback<void(Result<wire::RecoverObjectReply>)> done) {
   if (place.local == nullptr) {
+    Peers::Body body = [request](uint8_t protocol) { return encode(request, protocol); };
     return ask<wire::RecoverObjectReply>(context, place, MessageType::recover_object,
-                                         MessageType::recover_object_reply, encode(request), data,
+                                         MessageType::recover_object_reply, std::move(body), data,
                                          without_data(std::move(done)));
   }
   auto box = std::make_unique<Callback<void(Result<wire::RecoverObjectReply>)>>(std::move(done));

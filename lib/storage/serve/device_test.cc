@@ -48,16 +48,17 @@ struct DeviceTest : std::enable_shared_from_this<DeviceTest> {
       disk->store->fail(Error(Code::io, why));
     if (failed > forgiven) return end(Error(Code::io, "most of it cannot be read: " + why));
     if (slow > forgiven)
-      return end(Error(Code::io, "many reads take longer than " +
-                                     format_duration(std::chrono::ceil<std::chrono::milliseconds>(
-                                         limits.latency))));
+      return end(
+          Error(Code::timed_out,
+                "many reads take longer than " +
+                    format_duration(std::chrono::ceil<std::chrono::milliseconds>(limits.latency))));
     begun = context.now();
     disk->keeper->try_disk([self = shared_from_this()](const Status& status) {
       // A sparse file without room says nothing of the device.
       if (!status.ok() && status.error().code() != Code::no_space)
         return self->end(Error(Code::io, status.error().message()));
       if (self->context.now() - self->begun >= self->limits.silence)
-        return self->end(Error(Code::io, "a write took longer than any may"));
+        return self->end(Error(Code::timed_out, "a write took longer than any may"));
       self->end({});
     });
   }

@@ -12,7 +12,8 @@
 
 namespace sp::serve {
 
-// `done` gets Code::io with what was found when the device has not passed.
+// `done` gets Code::io with what was found when the device has not passed, and Code::timed_out
+// when it was only too slow.
 void test_device(Context& context, LocalDisk& disk, const DiskLimits& limits,
                  Callback<void(Status)> done);
 

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/map/suspension.h"
+#include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "platform/base/units.h"
 #include "storage/serve/device_test.h"
@@ -23,6 +25,7 @@ constexpr io::Duration refused_pause = seconds(10);  // before the cluster is as
 constexpr io::Duration out_pause = std::chrono::minutes(1);
 constexpr io::Duration again_pause = seconds(30), again_pause_max = std::chrono::minutes(10);
 constexpr io::Duration missed_pause = seconds(5);
+constexpr io::Duration need_check_pause = milliseconds(500);  // it looks at all sets
 constexpr uint32_t unread_max = 3;  // pages in a row, each at another place: no bad sector
 constexpr uint32_t failed_max = 3;  // tests, then it is retired
 
@@ -56,6 +59,7 @@ void DiskGuard::tick() {
   const map::Map& map = context_.map();
   if (map.index == 0 || map.cluster.feature_level < map::level_of_care) return;
   if (now >= window_ends_) windows_over();
+  if (now >= suspend_next_) suspend_slow_disks();
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->counts && context_.holds(id)) watch_in_use(*disk);
   std::vector<DiskId> out;  // opening one anew changes the list of disks
@@ -189,14 +193,53 @@ void DiskGuard::care_for(const map::DiskCare& care) {
     watch.failed = 0;
     watch.tests = care.tests;
     watch.test_at = now + hasty(out_pause) * std::max<int64_t>(int64_t{care.times_out} - 1, 0);
+    if (care.suspended) watch.test_at = now + hasty(map::suspension_time(care));
+    watch.is_retested = false;
   }
   if (watch.tests != care.tests) {
     watch.tests = care.tests;
     watch.failed = 0;
     watch.test_at = now;
+    watch.is_retested = true;
   }
+  if (care.suspended) follow_suspension(care);
   if (watch.testing || watch.commanding || now < watch.command_at) return;
-  if (now >= watch.test_at || is_missed(care.disk)) test(care.disk);
+  if (now >= watch.test_at || (!care.suspended && is_missed(care.disk))) test(care.disk);
+}
+
+void DiskGuard::suspend_slow_disks() {
+  const map::Map& map = context_.map();
+  suspend_next_ = context_.now() + seconds(1);
+  if (map.cluster.feature_level < map::level_of_suspension || SP_PLANTED_BUG(serve_keeps_slow_copy))
+    return;
+  for (const DiskId disk : context_.slow_copies.slow_disks(map, context_.now())) {
+    if (!map::why_not_suspended(map, disk).empty()) continue;
+    const map::TakeDiskOut command{.disk = disk,
+                                   .why = "it answers far more slowly than the other copies",
+                                   .now_ms = now_ms(),
+                                   .suspend = true};
+    context_.member.command(command, [](const Result<uint64_t>&) {});
+  }
+}
+
+// A slow copy is better than none, so a disk that is needed returns without a test.
+void DiskGuard::follow_suspension(const map::DiskCare& care) {
+  Watch& watch = watches_[care.disk];
+  const io::Instant now = context_.now();
+  if (now >= context_.member.lease_until()) {
+    if (!watch.is_retested) watch.test_at = std::max(watch.test_at, now + hasty(out_pause));
+    return;
+  }
+  if (watch.commanding || watch.unneeded_at == context_.map().index ||
+      now - watch.need_checked < need_check_pause)
+    return;
+  watch.need_checked = now;
+  if (map::dependent_on(context_.map(), care.disk).empty())
+    watch.unneeded_at = context_.map().index;
+  else if (context_.disk(care.disk) != nullptr)
+    bring_back(care.disk);
+  else if (watch.failed == 0)
+    watch.test_at = now;
 }
 
 // Some set does not take writes, and the disk has all that was decided in it.
@@ -233,6 +276,7 @@ void DiskGuard::tested(DiskId id, const Status& status) {
   watch.testing = false;
   const io::Instant now = context_.now();
   watch.command_at = now + hasty(missed_pause);
+  if (context_.holds(id)) return;  // it was needed meanwhile
   if (status.ok()) return bring_back(id);
   const Error& error = status.error();
   if (error.code() == Code::transient) return;
@@ -242,8 +286,10 @@ void DiskGuard::tested(DiskId id, const Status& status) {
   watch.test_at = now + hasty(std::min(again_pause * (int64_t{1} << std::min(watch.failed, 8u)),
                                        again_pause_max));
   // What was pulled out may be put back at any time.
-  if (error.code() != Code::io) return;
-  if (++watch.failed >= failed_max)
+  // What slows a suspended disk may be outside the drive, and may pass.
+  const bool is_slow = error.code() == Code::timed_out;
+  if (error.code() != Code::io && !is_slow) return;
+  if (++watch.failed >= failed_max && !(is_slow && map::is_suspended(context_.map(), id)))
     retire(id, "it has failed " + std::to_string(watch.failed) + " tests: " + error.message());
 }
 
@@ -260,7 +306,7 @@ void DiskGuard::bring_back(DiskId id) {
     watches_[id].commanding = false;
     if (!result.ok()) return;
     SP_PROBE(serve_disk_returned);
-    context_.host.log.info("a disk has passed its test and is back in use", {{"disk", id}});
+    context_.host.log.info("a disk is back in use", {{"disk", id}});
   });
 }
 

@@ -9,6 +9,9 @@
 // again and again is retired; so is who is taken out again and again (state/apply_care.cc). A set
 // that cannot take writes without it has it tested at once.
 //
+// It also proposes to suspend slow disks of any server, and ends the suspensions of its own disks
+// (map/suspension.h).
+//
 // Time in which this process stood still says nothing of disks. Thread rule: the server's reactor.
 #pragma once
 #include <functional>
@@ -46,8 +49,11 @@ class DiskGuard {
     // while it is out
     bool testing = false, seen_out = false;
     io::Instant test_at;
-    uint32_t tests = 0;   // DiskCare::tests, when the last test began
-    uint32_t failed = 0;  // tests, since it was taken out
+    uint32_t tests = 0;        // DiskCare::tests, when the last test began
+    uint32_t failed = 0;       // tests, since it was taken out
+    bool is_retested = false;  // by an administrator, since then
+    uint64_t unneeded_at = 0;  // index of a map under which the suspended disk was not needed
+    io::Instant need_checked{INT64_MIN / 2};
   };
 
   void windows_over();
@@ -55,6 +61,8 @@ class DiskGuard {
   void ask(LocalDisk& disk);
   void take_out(LocalDisk& disk, const std::string& why);
   void care_for(const map::DiskCare& care);
+  void suspend_slow_disks();
+  void follow_suspension(const map::DiskCare& care);
   bool is_missed(DiskId disk) const;
   void test(DiskId disk);
   void tested(DiskId disk, const Status& status);
@@ -68,7 +76,7 @@ class DiskGuard {
   Context& context_;
   std::function<void(DiskId, Opened)> open_anew_;
   std::map<DiskId, Watch> watches_;
-  io::Instant ticked_, window_ends_;
+  io::Instant ticked_, window_ends_, suspend_next_{INT64_MIN};
   io::Instant awake_since_;  // this process has not stood still since
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -11,6 +11,7 @@ void Fences::follow(const map::Map& map, const map::DiskSet& row, uint32_t min_c
   if (revision_ == 0) unknown_to_ = ended_count(map);
   // A map may come several changes after the last one, and the set may have decided in between.
   if (decides_ || row.revision > revision_ + 1) generation_wrote_ = map.cluster.generation_last;
+  if (decides_) undecidable_since_ = map.index;
   decides_ = map::may_decide(row, min_copies);
   revision_ = row.revision;
   here_ = here;

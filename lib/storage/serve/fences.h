@@ -8,6 +8,7 @@
 // and tells its copies. A value.
 #pragma once
 #include <map>
+#include <utility>
 
 #include "cluster/map/map.h"
 
@@ -24,6 +25,12 @@ class Fences {
   // With the first map, and each one that changes the row or its group, before its fences.
   // `here`: this server has a copy; else nobody tells it what is settled, and it lists nothing.
   void follow(const map::Map& map, const map::DiskSet& row, uint32_t min_copies, bool here);
+  // After follow(). The row has changed with the map of this index at the earliest.
+  void note_epoch(uint32_t epoch, uint64_t index) {
+    if (std::exchange(epoch_, epoch) != epoch) epoch_begun_at_ = index;
+  }
+  uint64_t epoch_begun_at() const { return epoch_begun_at_; }
+  uint64_t undecidable_since() const { return undecidable_since_; }  // a map index, at the latest
   // Before follow(): the row does not show whether the set could decide since the last map.
   void lost_track() { decides_ = true; }
 
@@ -37,6 +44,7 @@ class Fences {
 
   // A fence of the volume is known and not settled. `generation_decided`: of some decided write.
   bool is_open(VolumeId volume, uint32_t generation_decided) const;
+  bool may_have_written(uint32_t generation) const;           // an attachment, to this set
   bool knows_all() const { return unknown_to_ <= settled_; }  // that are not settled
 
  private:
@@ -46,12 +54,12 @@ class Fences {
   // Beyond so many, further ones count as unknown.
   static constexpr size_t listed_max = 4096;
 
-  bool may_have_written(uint32_t generation) const;
-
   std::map<VolumeId, Fence> open_;  // the newest of each volume
   uint32_t settled_ = 0;
   uint32_t unknown_to_ = 0;  // up to this count there are fences that are not listed
   uint64_t revision_ = 0;    // of the row; 0: none was seen
+  uint32_t epoch_ = 0;
+  uint64_t epoch_begun_at_ = 0, undecidable_since_ = 0;
   bool here_ = false;
   bool decides_ = true;            // by the last map
   uint32_t generation_wrote_ = 0;  // else: newer attachments have never seen the set decide

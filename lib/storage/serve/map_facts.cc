@@ -29,7 +29,6 @@ VolumeFacts find_facts(const map::Map& map, const map::Volume& row) {
        at != map.attachments.end() && at->first.first == row.id; ++at) {
     const VolumeFacts::Attachment attachment{
         at->second.client, at->second.rights == map::Rights::read_write, at->second.generation};
-    facts.generation_last = std::max(facts.generation_last, attachment.generation);
     if (facts.attachment_first.client == 0)
       facts.attachment_first = attachment;
     else

@@ -31,8 +31,7 @@ struct VolumeFacts {
   bool is_snapshot = false;
   bool is_held = false;      // for a snapshot that is being taken, or before a change of its disks
   bool is_switched = false;  // see map::is_switched
-  uint32_t generation_last = 0;  // of its attachments
-  uint64_t end = 0;              // in bytes, of its last block
+  uint64_t end = 0;          // in bytes, of its last block
   map::Striping striping;
   Attachment attachment_first;  // by client; most volumes have no other one
   Stand stand;

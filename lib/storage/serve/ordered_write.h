@@ -1,5 +1,7 @@
 // A write that a primary has ordered and not yet decided. Plain values.
 #pragma once
+#include <array>
+
 #include "cluster/wire/copy_messages.h"
 #include "platform/base/early_version.h"
 #include "storage/serve/client_request.h"
@@ -22,7 +24,12 @@ struct OrderedWrite {
   GrantNumber grant = 0;        // for the answer to that request
   uint64_t idle_link = 0;       // of the end of an idle grant: reads over this link need not wait
   io::Instant since;
+  std::array<io::Duration, limits::copies_max> acked_after{};  // by the first acting copies
   Ticket ticket;
+  void note_acked(size_t place, io::Instant now) {
+    acked |= 1u << place;
+    if (place < acked_after.size()) acked_after[place] = now - since;
+  }
   void forget_client() {
     link = idle_link = 0;
     ticket = {};

@@ -172,6 +172,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // primary_read.cc
   void admit_read(ClientRequest request);
   bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;
+  bool may_read_alone(VolumeId id, const VolumeFacts& volume) const;
+  bool are_stale_reads_allowed() const;
   bool changes_open_to(ObjectId object, uint16_t first, uint16_t count) const;
   bool writes_open_below(const Stand& stand, const wire::ReadRequest& request) const;
   void start_read(std::unique_ptr<ReadCall> call, bool compare);

@@ -50,7 +50,7 @@ void Primary::orders_replied(Copy::Mark sent, std::pair<Version, Version> range,
     if (version > range.second) break;
     if (missing.is_zero() || version < missing) {
       copy.acked_to = std::max(copy.acked_to, version);
-      write->acked |= copy.bit();
+      write->note_acked(copy.place, context_.now());
       end_count(*write, copy.bit());
       trace(context_.host, "ordered afterwards on copy", write->prepare.record, copy.disk);
     } else if (version == missing || write->loaded) {

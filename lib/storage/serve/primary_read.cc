@@ -67,12 +67,51 @@ bool Primary::writes_open_below(const Stand& stand, const wire::ReadRequest& r) 
 //  - The set could not decide under any map that had the attachment, so nobody ordered a write.
 //  - A write is known to be decided whose attachment came no earlier than the fence. It was ordered
 //  under a map that had the fence, so what the lost writer has ordered has a lower version.
-// A detach counts as a fence: the map does not say whether its client had ended all writes.
+// A detach counts as a fence: the map does not say whether its client had ended all writes. So does
+// the end of a writer's process, until a later epoch could decide.
 //
 // Fences from before this process began, or between two of its maps, are not known by volume. Until
-// they are settled the third reason is applied to the newest attachment of the volume, which covers
-// all fences but one that no attachment has followed: sp-guarantees(7) names that case.
-// Nobody writes to a snapshot, so nobody is fenced from it.
+// they are settled, they hold for all volumes. Nobody writes to a snapshot, so nobody is fenced
+// from it.
+//
+// A drive may lose its newest writes when it is switched off, and only another copy can show that.
+// So a copy answers nothing alone before it was compared, if there is a copy to compare it with.
+bool Primary::may_read_alone(VolumeId id, const VolumeFacts& volume) const {
+  if (row_.base.size() == row_.acting.size()) return true;
+  const uint64_t compared_at = replica_.compared_at();
+  if (compared_at == 0 && SP_PLANTED_BUG(serve_reads_from_uncompared_copy)) return true;
+  if (compared_at == 0) {
+    SP_PROBE(serve_read_waits_for_second_copy);
+    return false;
+  }
+  if (volume.is_snapshot) return true;
+  if (fences_->is_open(id, generation_decided_)) {
+    SP_PROBE(serve_read_waits_for_fence);
+    return false;
+  }
+  const auto is_dead_writer = [&](const VolumeFacts::Attachment& attachment) {
+    return attachment.client != 0 && attachment.may_write &&
+           fences_->may_have_written(attachment.generation) &&
+           context_.client_ends.has_ended(context_.map().service_of(attachment.client),
+                                          attachment.generation, compared_at) &&
+           !SP_PLANTED_BUG(serve_reads_after_death_of_writer);
+  };
+  if (is_dead_writer(volume.attachment_first) ||
+      std::ranges::any_of(volume.attachments_further, is_dead_writer)) {
+    SP_PROBE(serve_read_waits_for_dead_writer);
+    return false;
+  }
+  if (fences_->knows_all() || SP_PLANTED_BUG(serve_forgets_fences)) return true;
+  SP_PROBE(serve_read_waits_for_unknown_fence);
+  return false;
+}
+
+bool Primary::are_stale_reads_allowed() const {
+  const auto care = context_.map().disk_care.find(disk_.id);
+  return care != context_.map().disk_care.end() && care->second.reads_allowed_at != 0 &&
+         care->second.reads_allowed_at >= fences_->undecidable_since();
+}
+
 bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
   if (volume.is_switched) return false;
   const bool has_abandoned =
@@ -84,20 +123,14 @@ bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) co
     SP_PROBE(serve_read_waits_for_decision);
     return false;
   }
+  if (!may_decide() && !are_stale_reads_allowed() && !may_read_alone(r.object.volume, volume))
+    return false;
   // A volume that was frozen keeps its id. If a rebuilt state lacked the freeze, other content
   // could get the identity under which a copy of this one is kept elsewhere.
   if (volume.is_snapshot && disk_.keeper &&
       context_.map().lineages.at(r.object.volume).source == r.object.volume)
     return !disk_.keeper->holds_back(r.object.volume, volume.stand.layer);
-  if (volume.is_snapshot || may_decide()) return true;
-  if (fences_->is_open(r.object.volume, generation_decided_)) {
-    SP_PROBE(serve_read_waits_for_fence);
-    return false;
-  }
-  if (fences_->knows_all() || volume.generation_last <= generation_decided_) return true;
-  if (SP_PLANTED_BUG(serve_forgets_fences)) return true;
-  SP_PROBE(serve_read_waits_for_unknown_fence);
-  return false;
+  return true;
 }
 
 void Primary::admit_read(ClientRequest request) {

@@ -460,7 +460,7 @@ void Primary::prepared(Copy::Mark sent, Version version, const Result<wire::Prep
     copy.acked_to = std::max(copy.acked_to, version);
     copy.trouble.clear();
     if (Write* const write = find_write(version)) {
-      write->acked |= copy.bit();
+      write->note_acked(copy.place, context_.now());
       end_count(*write, copy.bit());
       trace(context_.host, "durable on copy", write->prepare.record, copy.disk);
       if (write->answers_direct && copy.disk == disk_.id) answer(*write);
@@ -520,6 +520,9 @@ void Primary::advance() {
     replica_.note_decided(decided_to_);
     for (Write* write : decided) {
       trace(context_.host, "decided", write->prepare.record);
+      if (write->prepare.record.version.epoch() == epoch() &&
+          row_.acting.size() <= write->acked_after.size())
+        context_.slow_copies.note(context_.map(), row_.acting, write->acked_after, write->since);
       layer_decided(*write);
       answer(*write);
       end_count(*write);

@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 
+#include "cluster/map/suspension.h"
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -36,6 +37,11 @@ wire::FetchBlock request_for(Context& context, const Place& place, SetId set, Ob
   request.version = wanted.version;
   if (const map::DiskSet* row = context.row(set)) request.epoch = row->epoch;
   return request;
+}
+
+bool answers_repairs(const map::Map& map, DiskId disk) {
+  const map::Service* const server = map.server_of(disk);
+  return map.disk_serves(disk) || (map::is_suspended(map, disk) && server != nullptr && server->up);
 }
 
 void note_repaired(Context& context, LocalDisk& disk, ObjectId object, uint16_t block) {
@@ -183,7 +189,7 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
     asked = others.front();
     const Place place = context.place(asked);
     others.erase(others.begin());
-    if (!context.map().disk_serves(place.disk) && place.local == nullptr) {
+    if (!answers_repairs(context.map(), place.disk) && place.local == nullptr) {
       could_not_ask();
       return ask_next();
     }
@@ -199,6 +205,7 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
       return ask_next();
     }
     if (reply->crc != wanted.crc) {
+      if (reply->perhaps_later) return ask_next();  // early content of another write
       context.host.log.error("copies differ in the same version",
                              {{"disk", disk.id}, {"block", block_text(object, wanted.block)}});
       if (comparing)
@@ -361,10 +368,9 @@ struct TakeBlock : std::enable_shared_from_this<TakeBlock> {
       return done.call_once(Error(Code::transient, "the copy cannot be read: " + reply->text));
     if (!reply->ok || reply->crc != wanted.crc || disk.failed) return done.call_once(Status{});
     note_repaired(context, disk, block.object, wanted.block);
-    disk.store->repair(block.object, wanted.block, wanted.version, wanted.crc, std::move(data),
-                       [self = shared_from_this()](const Status&) {
-                         self->done.call_once(Status{});  // a failed store is noticed elsewhere
-                       });
+    disk.store->repair(
+        block.object, wanted.block, wanted.version, wanted.crc, std::move(data),
+        [self = shared_from_this()](Status stored) { self->done.call_once(std::move(stored)); });
   }
 };
 

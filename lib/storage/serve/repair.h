@@ -44,7 +44,7 @@ void mend_with(Context& context, LocalDisk& disk, ObjectId object, const store::
 
 // Repairs a block that is damaged here, or came as lost, from a copy that is about to be cleared,
 // if that has exactly this version intact. Once done it is durable here. An error only when the
-// copy could not be asked.
+// copy could not be asked, or the block could not be stored.
 void take_lost_block(Context& context, LocalDisk& disk, const Place& from,
                      const store::LostBlock& block, Callback<void(Status)> done);
 

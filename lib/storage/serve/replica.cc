@@ -6,10 +6,26 @@
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
+#include "storage/serve/inspect.h"
 #include "storage/serve/records.h"
 #include "storage/serve/trace.h"
 
 namespace sp::serve {
+
+namespace {
+
+bool exceeds_limit(const store::Store& store, const wire::RecoverObject& request,
+                   const std::vector<uint16_t>& carried) {
+  const uint64_t used = store.space().blocks_used;
+  if (request.blocks_used_max == 0 || used + carried.size() <= request.blocks_used_max)
+    return false;
+  const store::BlockSet present = present_blocks(store, request.object);
+  const auto growth = static_cast<uint64_t>(std::ranges::count_if(
+      carried, [&present](uint16_t block) { return block < present.size() && !present[block]; }));
+  return growth > 0 && used + growth > request.blocks_used_max;
+}
+
+}  // namespace
 
 Replica::Replica(io::Host& host, store::Store& store, DiskId disk, SetId set)
     : host_(host), store_(store), disk_(disk), set_(set) {
@@ -22,6 +38,7 @@ void Replica::come_from(const Replica& other) {
   promised_ = record->epoch;
   sealed_ = record->sealed;
   revision_ = std::max(revision_, other.revision_);
+  compared_at_ = other.compared_at_;
 }
 
 std::string Replica::refusal(uint32_t epoch) const {
@@ -394,6 +411,8 @@ void Replica::recover_object(const wire::RecoverObject& request, const Buffer& d
     else if (crc64(block_of(data.bytes(), i)) != listed->crc)
       reply.text = "a carried block does not match its checksum";
   }
+  if (reply.text.empty() && exceeds_limit(store_, request, carried))
+    reply.text = "the disk is too full for what it has missed: clients could not write any more";
   if (!reply.text.empty()) return done(std::move(reply));
 
   revision_ = std::max(revision_, request.revision);

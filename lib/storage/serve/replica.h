@@ -67,6 +67,10 @@ class Replica {
   // Of the newest row by which a primary has called this disk a member, in the life of this
   // process; 0: none has. A disk may leave a set within one epoch, and join it again.
   uint64_t revision() const { return revision_; }
+  // The newest epoch that could decide with this copy began with this map or a later one. Its
+  // activation has compared the copies. 0: there was none since the disk was opened.
+  uint64_t compared_at() const { return compared_at_; }
+  void set_compared_at(uint64_t index) { compared_at_ = index; }
   store::Store& store() { return store_; }
   // What is at work here, for people; empty when nothing is.
   std::string open_work() const;
@@ -116,7 +120,7 @@ class Replica {
   SetId set_;
   uint32_t promised_ = 0;
   bool sealed_ = false;  // as store::SetRecord::sealed
-  uint64_t revision_ = 0;
+  uint64_t revision_ = 0, compared_at_ = 0;
   Change change_ = Change::none;  // at work: nothing else is taken
   bool change_started_ = false;
   std::deque<Begin> begins_;  // front: the one at work

@@ -13,8 +13,8 @@
 // large writes: there only what is free is parted, and what was told long ago may be too much.
 // A part of R is for holes and notes alone (serve/layers.h, serve/notes.h): discards of volumes
 // that stand on snapshots, or are coded, write a block before they free any, and must go on when a
-// disk is full for everybody else. Recovery and new stripes may fill a disk beyond the mark of
-// clients, so that part lies above theirs. Plain values.
+// disk is full for everybody else. Urgent recovery and new stripes may fill a disk beyond the mark
+// of clients, so that part lies above theirs. Plain values.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -47,6 +47,12 @@ inline uint64_t kept_for_holes(uint64_t blocks, uint32_t servers) {
   const uint64_t others = std::max(servers, 1u);
   const uint64_t share = blocks * store::share_for_users_percent / 100;
   return room_reserve(share, others) / space_holes_divisor / others;
+}
+
+// Up to here a rebuild or move fills a disk of so many blocks: a little below the mark of clients.
+inline uint64_t rebuild_mark(uint64_t blocks, uint32_t servers) {
+  const uint64_t share = blocks * store::share_for_users_percent / 100;
+  return share - room_reserve(share, std::max(servers, 1u)) - blocks / 100;
 }
 
 inline Room room_of(const store::Space& space, uint32_t servers) {

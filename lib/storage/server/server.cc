@@ -35,6 +35,10 @@ ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& me
   context_.peers.on_ready = [this](ServiceId server) {
     for (auto& [set, primary] : primaries_) primary->peer_ready(server);
   };
+  context_.exchange.serve<wire::InspectCopy>(
+      [this](const auto& request, const Buffer&, const auto& reply) {
+        answer_inspection(request, reply);
+      });
   context_.state_feed.on_image = [this] { keep_state(); };
   context_.decisions.on_due = [this] {
     for (auto& [set, primary] : primaries_) primary->tell_decided();
@@ -102,15 +106,11 @@ void ServerImpl::tick() {
   for (const DiskId disk : doubtful) context_.ask_space(disk);
 }
 
-// Of a set that misses a copy discards are remembered, and said again each time that the log goes
-// round: they must not fill it. Nor may there be more objects of which nothing else is left than a
-// disk has objects at all: they take memory.
+// Of a set that misses a copy discards are remembered, up to a limit.
 void ServerImpl::bound_discards(LocalDisk& disk) {
   const store::Space space = disk.store->space();
   const bool early = space.tombstone_bytes > 0 && SP_BUGGIFY(serve_forgets_discards_soon, host_);
-  const bool many = space.tombstone_bytes > space.log_bytes / limits::tombstones_log_divisor ||
-                    space.objects_discarded > space.objects_total;
-  if (!many && !early) return;
+  if (!has_many_tombstones(space) && !early) return;
   Replica* most = nullptr;
   uint64_t most_bytes = 0;
   for (const auto& [set, replica] : disk.replicas) {
@@ -124,7 +124,7 @@ void ServerImpl::bound_discards(LocalDisk& disk) {
   most->forget_discards([this, id = disk.id, set = most->set()] {
     SP_PROBE(serve_discards_forgotten);
     host_.log.warning(
-        "discards fill the log and are forgotten: a copy that is away will be filled anew",
+        "discards fill the log and are forgotten: a copy that is away will be compared in full",
         {{"disk", id}, {"set", set.index}, {"group", set.group}});
     const auto primary = primaries_.find(set);
     if (primary != primaries_.end() && primary->second->disk() == id)
@@ -155,6 +155,7 @@ member::Report ServerImpl::make_report() {
       report.sets.push_back({set, primary->requests_waiting(), text});
   }
   for (const auto& [disk, task] : tasks) report.tasks.push_back(task);
+  report.news.slow.disks = context_.slow_copies.slow_disks(context_.map(), context_.now());
   report_strangers(report);
   report.news.requests = open_requests();
   return report;

@@ -40,7 +40,7 @@ struct OpenedDisk {
   std::shared_ptr<io::DiskCounts> counts;  // of its device since it was opened; null: not counted
   disk::CipherDisk* device = nullptr;      // the store owns it
 };
-using OpenDisk = std::function<void(io::Host&, const std::string& path,
+using OpenDisk = std::function<void(io::Host&, const std::string& path, const store::Options& store,
                                     std::function<void(Result<OpenedDisk>)> done)>;
 
 // The disk at `path` as it was formatted: superblock, then store. An encrypted disk that `keys`
@@ -58,7 +58,7 @@ struct ServerOptions {
   // What the device at a path says of itself: model, serial, solid_state; none: nothing is known.
   std::function<void(const std::string& path, map::Disk& row)> describe_disk;
   store::Options store;  // of every disk
-  OpenDisk open_disk;    // none: open_formatted_disk with them
+  OpenDisk open_disk;    // none: open_formatted_disk
   serve::Tuning tuning;
   // The node's secrets, which the owner keeps up to date. Null: no disk is converted or reported.
   std::shared_ptr<const disk::Keyring> disk_keys;

@@ -16,6 +16,7 @@ uint64_t us(io::Duration time) {
 void ServerImpl::care_for_disks() {
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->scrubber) disk->scrubber->tick();
+  restore_tables();
   guard_.tick();
 }
 
@@ -41,11 +42,15 @@ bool ServerImpl::is_at_rest(const std::shared_ptr<LocalDisk>& disk) {
 }
 
 void ServerImpl::open_anew(DiskId id, const DiskGuard::Opened& done) {
+  if (std::ranges::any_of(damaged_, [id](const auto& row) { return row.second.identity.id == id; }))
+    return done(Error(Code::transient, "its slot table is being restored"));
   std::string path;
+  bool reads_whole_table = false;
   if (const auto found = context_.disks.find(id); found != context_.disks.end()) {
     if (!is_at_rest(found->second))
       return done(Error(Code::transient, "what was asked of it has not ended"));
     path = found->second->row.device;
+    reads_whole_table = found->second->store->has_failed_by_damage();
     broken_[id] = {found->second->store->failure()->message(), path};
     encrypters_.erase(id);
     context_.disks.erase(found);
@@ -69,8 +74,7 @@ void ServerImpl::open_anew(DiskId id, const DiskGuard::Opened& done) {
     opened(path, std::move(result));
     done(status);
   };
-  if (options_.open_disk) return options_.open_disk(host_, path, opened_anew);
-  open_formatted_disk(host_, path, options_.store, opened_anew);
+  open_device(path, reads_whole_table, opened_anew);
 }
 
 void ServerImpl::report_care(member::Report& report) const {

@@ -2,6 +2,7 @@
 // on them.
 #include <algorithm>
 
+#include "cluster/map/disk_rules.h"
 #include "cluster/map/encryption_rules.h"
 #include "cluster/map/striping.h"
 #include "platform/base/probe.h"
@@ -108,10 +109,7 @@ void ServerImpl::open_path(const std::string& path, bool waits) {
     });
     host_.reactor.later(pause_while_in_use, [once_more] { (*once_more)(); });
   };
-  if (options_.open_disk)
-    options_.open_disk(host_, path, std::move(done));
-  else
-    open_formatted_disk(host_, path, options_.store, std::move(done));
+  open_device(path, false, std::move(done));
 }
 
 void ServerImpl::retry_paths() {
@@ -125,6 +123,7 @@ void ServerImpl::retry_paths() {
 
 void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
   --opening_;
+  damaged_.erase(path);
   if (opened.ok() && opened->superblock && opened->superblock->keys.in_use())
     encrypted_paths_.insert(path);
   if (!opened.ok()) {
@@ -142,6 +141,8 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
     host_.log.error("disk cannot be opened", {{"path", path}, {"disk", opened->id}, {"why", why}});
     broken_[opened->id].why = std::move(why);
     broken_[opened->id].path = path;
+  } else if (opened->store->damage() != nullptr) {
+    take_damaged(path, std::move(opened).value());
   } else {
     // Such a disk comes late, and has not had its time of doubt.
     const bool was_absent = strangers_.erase(path) != 0;
@@ -201,11 +202,9 @@ std::string ServerImpl::why_useless(const Error& error, DiskId id, const std::st
       encrypted_paths_.contains(path) || map::encryption_of(context_.map(), id).has_key();
   const char* const options = is_encrypted ? " --encrypt --force-overwrite encrypted-cluster-disk:"
                                            : " --force-overwrite cluster-disk:";
-  return error.message() +
-         ". Make it anew while its peers serve (sp-status), and it is filled from them: "
-         "systemctl stop " +
-         service + "; sp-disk-init --id " + std::to_string(id) + options + std::to_string(id) +
-         " " + path + "; systemctl start " + service;
+  return error.message() + std::string(map::advice_to_format) + "systemctl stop " + service +
+         "; sp-disk-init --id " + std::to_string(id) + options + std::to_string(id) + " " + path +
+         "; systemctl start " + service;
 }
 
 void ServerImpl::register_disks() {

@@ -32,7 +32,7 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
     return detours_.handle(from, message, context_.map());
   if (type >= 32 && type < 64 && (kind == ServiceKind::client || kind == ServiceKind::server))
     return handle_client(from, std::move(message));
-  if (type >= 64 && type < 96 && kind == ServiceKind::server)
+  if (((type >= 64 && type < 96) || (type >= 192 && type < 224)) && kind == ServiceKind::server)
     return wire::is_reply(message.type) ? context_.peers.received(from, std::move(message))
                                         : handle_copy(from, std::move(message));
   if (message.type == MessageType::ask_usage && kind == ServiceKind::mgmt)

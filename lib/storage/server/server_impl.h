@@ -19,6 +19,7 @@
 #include "storage/upkeep/encrypter.h"
 #include "storage/upkeep/former_copies.h"
 #include "storage/upkeep/keeper.h"
+#include "storage/upkeep/table_restorer.h"
 
 namespace sp::server {
 
@@ -73,6 +74,13 @@ class ServerImpl final : public Server {
   void refuse_disk(wire::Stranger stranger);
   void take_candidates();
   void report_strangers(member::Report& report);
+  // server_damaged.cc
+  void open_device(const std::string& path, bool reads_whole_table,
+                   std::function<void(Result<OpenedDisk>)> done);
+  void take_damaged(const std::string& path, OpenedDisk disk);
+  void restore_tables();
+  void answer_inspection(const wire::InspectCopy& request,
+                         const Exchange::Answer<wire::InspectCopy>& reply);
   // server_care.cc
   void open_anew(DiskId id, const DiskGuard::Opened& done);
   static bool is_at_rest(const std::shared_ptr<LocalDisk>& disk);
@@ -95,6 +103,7 @@ class ServerImpl final : public Server {
   void update_group(GroupId group);
   void check_sets_by_scan() const;
   void store_epoch(const map::DiskSet& row);
+  void note_compared(const map::DiskSet& row);
   void update_set(SetId set);
   upkeep::SetWork* work_of(SetId set);
   void report_coding(member::Report& report);
@@ -152,6 +161,12 @@ class ServerImpl final : public Server {
     io::Instant since;
   };
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
+  struct DamagedDisk {
+    DiskIdentity identity;
+    std::unique_ptr<upkeep::TableRestorer> restorer;  // null: the disk is being opened again
+  };
+  std::map<std::string, DamagedDisk> damaged_;  // by path
+  std::map<std::string, uint32_t> restorations_;
   std::map<std::string, wire::Stranger> strangers_;
   std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
   std::map<DiskId, BrokenDisk> broken_;          // could not be opened

@@ -34,6 +34,8 @@ void ServerImpl::note_concern(const map::Change& change, Concerns& concerns) {
         concerns.led_sets = true;
         concerns.own_rows |= *id == self;
         concerns.peers.insert(*id);
+      } else if (id && id->kind == ServiceKind::client) {
+        context_.client_ends.follow(map, *id);
       }
       break;
     case map::Table::disk:
@@ -87,6 +89,8 @@ void ServerImpl::map_changed(const std::vector<map::Change>& changes) {
   const bool knows_nothing = is_whole || fenced_index_ == 0;
   if (knows_nothing) {
     cluster_seen_ = map.cluster;
+    for (const auto& [id, service] : map.services)
+      if (id.kind == ServiceKind::client) context_.client_ends.follow(map, id);
     servers_seen_.clear();
     disk_counts_.clear();
     for (const auto& [id, disk] : map.disks) note_server_of(id, disk.server);
@@ -324,6 +328,16 @@ void ServerImpl::store_epoch(const map::DiskSet& row) {
       disk->keeper->holds_back_epoch(context_.map().index);
 }
 
+void ServerImpl::note_compared(const map::DiskSet& row) {
+  for (const DiskId id : row.acting) {
+    LocalDisk* const disk = context_.disk(id);
+    if (disk == nullptr || !context_.holds(id)) continue;
+    const auto replica = disk->replicas.find(row.id);
+    if (replica != disk->replicas.end() && replica->second->revision() != 0)
+      replica->second->set_compared_at(fences_of(row.id).epoch_begun_at());
+  }
+}
+
 void ServerImpl::update_set(SetId set) {
   const map::DiskSet* row = context_.row(set);
   if (row != nullptr && !row->acting.empty() && own_disks_.contains(row->acting.front()))
@@ -338,6 +352,8 @@ void ServerImpl::update_set(SetId set) {
     const bool here =
         std::ranges::any_of(row->base, ours) || std::ranges::any_of(row->recovering, ours);
     fences_of(set).follow(context_.map(), *row, min_copies, here);
+    fences_of(set).note_epoch(row->epoch, fenced_index_ + 1);
+    if (here && map::may_decide(*row, min_copies)) note_compared(*row);
     if (here)
       held_.insert(set);
     else

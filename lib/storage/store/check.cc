@@ -12,6 +12,10 @@ namespace sp::store {
 
 namespace {
 
+constexpr const char* advice_to_wipe =
+    "start its server, which restores lost table pages; if the disk stays down and sp-status shows "
+    "that all data is served, wipe the disk with sp-disk-init";
+
 constexpr uint64_t chunk_bytes = 1 << 20;
 
 class Checker : public std::enable_shared_from_this<Checker> {
@@ -66,7 +70,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
         return;
       }
       self->report_.add(Severity::damage, "log and tables", store.error().message(),
-                        "wipe the disk with sp-disk-init and let it recover from the other copies");
+                        advice_to_wipe);
       self->finish(Status{});
     };
     std::make_shared<Recovery>(host_, std::move(disk_), options, std::move(opened))->run();
@@ -84,7 +88,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
       report_.add(Severity::note, "log page " + std::to_string(lsn),
                   "the last round is not whole and does not count: a crash tore it",
                   "nothing after a crash or loss of power; if there was none, the device has lost "
-                  "an acknowledged write: wipe the disk and let it recover from the other copies");
+                  "an acknowledged write: the other copies find that out when its server starts");
     for (uint32_t page = 0; page < state.table().table_page_count(); page++)
       if (state.table().state(page).sequence > 0) report_.table_pages_used++;
     older_home(0);
@@ -134,7 +138,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
                   std::to_string(owned) +
                       " slots have owners, but objects and undecided writes hold " +
                       std::to_string(state.blocks_decided() + state.blocks_undecided()),
-                  "wipe the disk with sp-disk-init and let it recover from the other copies");
+                  advice_to_wipe);
     blocks_all_ = options_.read_data ? owned : 0;
     if (options_.read_data) return next_page(&Checker::collect_page, &Checker::digest);
     digest();

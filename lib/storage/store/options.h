@@ -45,10 +45,14 @@ struct WriteCounts {
   uint64_t bytes_discarded = 0;  // of free space
 };
 
+// The damaged metadata in spite of which a store opens, for reading only (store/damage.h).
+enum class Tolerance : uint8_t { none, table_pages, all };
+
 struct Options {
   bool verify_only = false;  // open read-only: nothing is written, not even recovery
                              // (sp-disk-check); what is decided then is seen, and not remembered
   bool ignore_saved_index = false;  // open as if there were none: by the whole table and log
+  Tolerance tolerates = Tolerance::none;
   // As store/bounds.h and base/limits.h say, unless the simulator makes them small; never larger.
   uint32_t operations_kept_max = limits::set_undecided_max;  // of one set
   uint32_t round_pages_max = store::round_pages_max;         // at least 16, or what the log allows

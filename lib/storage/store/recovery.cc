@@ -35,6 +35,8 @@ Recovery::Recovery(io::Host& host, std::unique_ptr<io::Disk> disk, const Options
 
 void Recovery::fail(Error error) {
   if (saved_) return begin_anew(error.message());
+  if (store_ && !damage_ && error.code() == Code::damaged && options_.tolerates != Tolerance::none)
+    return begin_damaged(std::move(error));
   // The disk may be in the middle of telling us something: it goes with the next turn.
   auto self = shared_from_this();
   host_.reactor.post([self, error = std::make_unique<Error>(std::move(error))] {
@@ -168,7 +170,9 @@ void Recovery::choose_round() {
   }
   const bool proven = proven_by_broken_page(last_);
   if (!round_whole(last_)) {
-    if (proven)
+    if (proven && passes_over_damage())
+      accept_round();
+    else if (proven)
       fail(damaged("the round of " + place_of(last_.lsn, page_offset(last_.lsn)) +
                    " is not what was written"));
     else
@@ -285,6 +289,8 @@ void Recovery::round_is_void() {
   last_ = at(torn.round_first - 1);
   if (last_.lsn != torn.round_first - 1 || last_.session != torn.previous_session ||
       !round_whole(last_)) {
+    last_ = torn;
+    if (passes_over_damage()) return accept_round();
     fail(damaged(place_of(torn.round_first - 1, page_offset(torn.round_first - 1)) +
                  " is not what was written"));
     return;
@@ -295,7 +301,7 @@ void Recovery::round_is_void() {
 
 void Recovery::accept_round() {
   tail_ = last_.lsn == 0 ? 1 : last_.tail_lsn;
-  if (Status chain = check_chain(); !chain.ok()) {
+  if (Status chain = check_chain(); !chain.ok() && !passes_over_damage()) {
     fail(std::move(chain).error());
     return;
   }
@@ -376,9 +382,9 @@ void Recovery::read_records_wrapped() {
 
 Result<Bytes> Recovery::payload_of(Bytes page, uint64_t lsn) const {
   const auto header = open_log_page(page, superblock_);
-  if (!header.ok() || header->lsn != lsn)
-    return damaged(place_of(lsn, page_offset(lsn)) + " changed while it was read");
-  return log_payload(page, *header);
+  if (header.ok() && header->lsn == lsn) return log_payload(page, *header);
+  if (is_log_doubtful()) return Bytes();
+  return damaged(place_of(lsn, page_offset(lsn)) + " changed while it was read");
 }
 
 Error Recovery::unknown_record(uint64_t lsn) const {
@@ -449,7 +455,7 @@ void Recovery::load_tables() {
 
 bool Recovery::is_to_be_read(uint32_t page) const {
   const HomeExpected& home = homes_[page];
-  if (home.sequence == 0) return false;
+  if (home.sequence == 0) return is_log_doubtful();
   if (!saved_) return true;
   // Images are on the device before the tail moves, and before the next reclaim begins.
   return home.dirty_since != home_complete && home.lsn >= homes_told_ &&
@@ -473,11 +479,22 @@ void Recovery::load_table_group() {
 }
 
 Status Recovery::load_page(uint32_t page, Bytes even_home, Bytes odd_home) {
+  if (is_log_doubtful()) expect_newest_home(page, even_home, odd_home);
   const HomeExpected& expected = homes_[page];
+  if (expected.sequence == 0) return {};
   const auto home_of = [&](uint64_t sequence) {
     return open_table_home(sequence % 2 == 0 ? even_home : odd_home, superblock_, page);
   };
-  const auto lost = [&](uint64_t sequence) {
+  const auto lost = [&](uint64_t sequence) -> Status {
+    // A newer image than the log expects proves that the log has lost its end.
+    const auto is_newer = [&](uint64_t parity) {
+      const auto home = home_of(parity);
+      return home.ok() && home->sequence > expected.sequence;
+    };
+    if (damage_ && (!(is_newer(0) || is_newer(1)) || passes_over_damage())) {
+      lose_page(page);
+      return {};
+    }
     return damaged(home_page_name(superblock_.layout, page) + " at device offset " +
                    std::to_string(table_home_offset(superblock_.layout, page, sequence)) +
                    " is not what was written");
@@ -531,6 +548,10 @@ Status Recovery::load_entries(uint32_t page, const TableHome& home) {
         state.table().mark_dirty(state.table().owning_page_of(static_cast<uint32_t>(slot)), tail_);
       continue;
     }
+    if (is_bit_lost(static_cast<uint32_t>(slot))) {
+      damage_->orphans.push_back({.slot = static_cast<uint32_t>(slot), .entry = entry});
+      continue;
+    }
     state.table().load_entry(static_cast<uint32_t>(slot), entry);
     entries_.add(static_cast<uint32_t>(slot), entry);
   }
@@ -541,7 +562,8 @@ Status Recovery::index_entries() {
   constexpr uint32_t nothing = ~uint32_t{0};
   for (const EntryBatch::Item& item : entries_.take()) {
     uint32_t needs = nothing;
-    SP_CHECK(store_->state().load_block(item.slot, item.entry, tail_, needs));
+    Status loaded = store_->state().load_block(item.slot, item.entry, tail_, needs);
+    if (!loaded.ok() && !passes_over_damage()) return loaded;
     if (needs != nothing) doubles_.push_back(item);
   }
   return {};
@@ -553,6 +575,7 @@ void Recovery::resolve_doubles() {
   for (; status.ok() && !doubles_.empty(); doubles_.pop_back()) {
     uint32_t needs = nothing;
     status = store_->state().load_block(doubles_.back().slot, doubles_.back().entry, tail_, needs);
+    if (!status.ok() && passes_over_damage()) status = {};
     if (needs == nothing) continue;
     store_->loader().load(*device_, {&needs, 1},
                           [self = shared_from_this()](Result<PagePins> loaded) {
@@ -624,7 +647,7 @@ void Recovery::replay_step() {
       Status status = state.replay(*replay_.record, replay_.lsn);
       replay_.record.reset();
       replay_.pins.release();
-      if (!status.ok()) return fail(std::move(status).error());
+      if (!status.ok() && !passes_over_damage()) return fail(std::move(status).error());
     }
     if (replay_.cursor->failed()) return fail(unknown_record(replay_.lsn));
     replay_.cursor.reset();
@@ -634,7 +657,7 @@ void Recovery::replay_step() {
 }
 
 void Recovery::finish() {
-  if (Status status = store_->state().finish_splits(); !status.ok())
+  if (Status status = store_->state().finish_splits(); !status.ok() && !passes_over_damage())
     return fail(std::move(status).error());
   store_->state().table().rebuild_free();
   store_->state().say_again().clear();  // the log tells it as it did
@@ -644,6 +667,7 @@ void Recovery::finish() {
     saved_home_ = saved_->body.home;
     saved_.reset();
   }
+  if (damage_) return read_orphans(0);
   if (options_.verify_only) {
     start();
     return;

@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "storage/store/cap_search.h"
@@ -106,6 +107,14 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   void finish();
   void finish_raising();
   void start();
+  // recovery_damaged.cc
+  void begin_damaged(Error error);
+  bool passes_over_damage();  // of the log; notes it
+  bool is_log_doubtful() const { return damage_ && damage_->may_be_outdated; }
+  bool is_bit_lost(uint32_t slot) const;
+  void lose_page(uint32_t page);
+  void expect_newest_home(uint32_t page, Bytes even_home, Bytes odd_home);
+  void read_orphans(size_t index);
 
   const PageInfo& at(uint64_t lsn) const { return pages_[lsn % pages_.size()]; }
   uint64_t page_offset(uint64_t lsn) const;
@@ -117,6 +126,8 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   std::unique_ptr<StoreImpl> store_;
   io::Disk* device_ = nullptr;
   Bounds bounds_;
+  std::optional<Damage> damage_;  // in the second attempt
+  std::set<uint32_t> lost_bit_pages_;
 
   std::vector<PageInfo> pages_;
   struct BrokenPage {

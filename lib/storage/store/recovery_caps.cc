@@ -49,6 +49,7 @@ void Recovery::judge_round() {
 void Recovery::judge_caps() {
   if (!caps_) return accept_round();
   const uint64_t lsn = last_.round_first + last_.round_pages;
+  if (caps_->lacks_records() && passes_over_damage()) return accept_round();
   if (caps_->lacks_records())
     return fail(Error(Code::damaged, "neither the log nor a cap has the records of log page " +
                                          std::to_string(lsn) +

@@ -637,6 +637,7 @@ void StoreImpl::complete(std::vector<Operation*>& operations) {
     Status outcome = std::move(operation->outcome);
     operation->outcome = Status{};
     if (operation->kind == Operation::Kind::prepare) blocks_queued_ -= operation->crcs.size();
+    if (operation->kind == Operation::Kind::recover) blocks_queued_ -= operation->carried.size();
     Done done = std::move(operation->done);
     operation->data = Buffer{};
     operation->effective = false;
@@ -666,6 +667,7 @@ void StoreImpl::decided(SetId id) {
 
 void StoreImpl::fail(Error error) {
   if (failure_) return;
+  has_failed_by_damage_ = error.code() == Code::damaged;
   // What a disk has lost of itself says nothing of blocks, which other copies have.
   failure_ = error.code() == Code::damaged ? Error(Code::io, error.message()) : std::move(error);
   lazy_timer_.cancel();

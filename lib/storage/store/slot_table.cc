@@ -222,20 +222,24 @@ void SlotTable::set_intent(uint32_t page, uint64_t lsn, bool opens) {
 void SlotTable::take_image(uint32_t page, MutableBytes out) {
   SP_ASSERT(open_[page]);
   dirty_.clear(page);
+  std::memset(out.data(), 0, disk::table_page_bytes);
+  if (is_bit_page(page))
+    put_bits(page - table_pages_, out.subspan(sizeof(TablePageHeader)));
+  else
+    put_entries(page, out.subspan(sizeof(TablePageHeader)));
+  seal_image(page, sequence(page), out);
+}
+
+void SlotTable::seal_image(uint32_t page, uint64_t sequence, MutableBytes out) const {
   TablePageHeader header{};
   header.magic = is_bit_page(page) ? bit_page_magic : table_page_magic;
   header.cluster = superblock_.cluster;
   header.uuid = superblock_.uuid;
-  header.sequence = sequence(page);
+  header.sequence = sequence;
   header.page = page;
   header.entries = is_bit_page(page) ? slots_per_bit_page : per_page;
   header.as_of = uses_owned_bits_ ? newest_lsn_ : 0;
-  std::memset(out.data(), 0, disk::table_page_bytes);
   std::memcpy(out.data(), &header, sizeof header);
-  if (is_bit_page(page))
-    put_bits(page - table_pages_, out.subspan(sizeof header));
-  else
-    put_entries(page, out.subspan(sizeof header));
   header.crc = home_crc(out.first(disk::table_page_bytes));
   std::memcpy(out.data(), &header, sizeof header);
 }

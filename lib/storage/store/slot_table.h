@@ -132,6 +132,7 @@ class SlotTable {
   // The image to be written home, with the page's newest sequence; the page, which is whole, is
   // clean from here on.
   void take_image(uint32_t page, MutableBytes out);
+  void seal_image(uint32_t page, uint64_t sequence, MutableBytes out) const;  // adds the header
   void home_written(uint32_t page);
 
   // entries in memory

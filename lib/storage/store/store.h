@@ -40,6 +40,8 @@
 
 namespace sp::store {
 
+struct Damage;
+
 class Store {
  public:
   using Opened = Callback<void(Result<std::unique_ptr<Store>>)>;
@@ -155,6 +157,8 @@ class Store {
   virtual Space space() const = 0;  // at no cost; stats() looks at every set
   virtual Stats stats() const = 0;
   virtual std::optional<Error> failure() const = 0;
+  virtual bool has_failed_by_damage() const = 0;  // of its table, and not by a device error
+  virtual const Damage* damage() const = 0;       // null: it was opened whole
   // For a failure of device() that the caller has found. Open calls end inside this one.
   virtual void fail(Error error) = 0;
   // Lives as long as the store: for what lies beside the store's regions (disk/state_copy.h).

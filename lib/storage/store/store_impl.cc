@@ -328,6 +328,7 @@ void StoreImpl::apply_recovered(const ObjectState& source, std::span<const uint1
   Operation* operation = new_operation(Operation::Kind::recover, std::move(durable));
   operation->source = source;
   operation->carried.assign(carried.begin(), carried.end());
+  blocks_queued_ += carried.size();
   operation->lost.assign(lost.begin(), lost.end());
   operation->data = std::move(data);
   enqueue(operation);

@@ -10,6 +10,7 @@
 
 #include "platform/io/host.h"
 #include "storage/store/calls.h"
+#include "storage/store/damage.h"
 #include "storage/store/discarder.h"
 #include "storage/store/index_saver.h"
 #include "storage/store/lanes.h"
@@ -71,6 +72,8 @@ class StoreImpl final : public Store {
   Space space() const override;
   Stats stats() const override;
   std::optional<Error> failure() const override { return failure_; }
+  bool has_failed_by_damage() const override { return has_failed_by_damage_; }
+  const Damage* damage() const override { return damage_ ? &*damage_ : nullptr; }
   io::Disk& device() override;
 
   // For recovery and check, before the store is handed out.
@@ -80,6 +83,7 @@ class StoreImpl final : public Store {
   TableLoader& loader() { return loader_; }
   const TableLoader& loader() const { return loader_; }
   std::unique_ptr<io::Disk> take_disk() { return std::move(disk_); }  // nothing is on its way
+  void set_damage(Damage damage) { damage_ = std::move(damage); }
   const disk::Superblock& superblock() const { return superblock_; }
   const LogPosition& log_position() const { return recovered_; }
   bool is_proven(uint32_t slot) const;  // false: a crash may have torn the round that wrote it
@@ -175,6 +179,8 @@ class StoreImpl final : public Store {
   TableLoader loader_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::optional<Error> failure_;
+  bool has_failed_by_damage_ = false;
+  std::optional<Damage> damage_;
   LogPosition recovered_;
 
   // log

@@ -53,7 +53,7 @@ Result<TableHome> TableLoader::open_home(uint32_t page, Bytes home) const {
   return Error(Code::damaged,
                "table page " + std::to_string(page) + " at device offset " +
                    std::to_string(table_home_offset(superblock_.layout, page, sequence)) +
-                   " is not what was written: wipe the disk and let it recover from its peers");
+                   " is not what was written");
 }
 
 void TableLoader::load(io::Disk& disk, std::span<const uint32_t> pages, Loaded loaded) {

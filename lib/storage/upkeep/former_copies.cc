@@ -116,10 +116,12 @@ void FormerCopies::compare(const InquiryPtr& inquiry) {
   if (inquiry->uncompared.empty() || request.offered.size() == wire::offered_blocks_max)
     return ask(inquiry);
   LocalDisk* const disk = context_.disk(request.former);
-  if (disk == nullptr) return;
+  const map::DiskSet* const row = context_.row(request.set);
+  if (disk == nullptr || row == nullptr) return;
   const wire::RecoverBlock& lost = inquiry->uncompared.back();
-  const wire::FetchBlock fetch{
+  wire::FetchBlock fetch{
       .set = request.set, .object = request.after, .block = lost.block, .version = lost.version};
+  fetch.epoch = row->epoch;
   const auto fetched = [this, inquiry](const wire::FetchBlockReply& own, const Buffer& data, bool) {
     if (own.ok && !data) return;  // the disk cannot be read at present
     if (own.ok && own.crc == inquiry->uncompared.back().crc) {

@@ -5,9 +5,8 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
-#include "storage/serve/records.h"
+#include "storage/serve/inspect.h"
 #include "storage/serve/repair.h"
-#include "storage/serve/trace.h"
 #include "storage/upkeep/set_work.h"
 #include "storage/upkeep/source_check.h"
 
@@ -17,31 +16,8 @@ namespace {
 constexpr io::Duration pause_min = std::chrono::milliseconds(100);
 constexpr io::Duration pause_max = std::chrono::seconds(5);
 constexpr io::Duration reserve_pause = std::chrono::seconds(1);
-constexpr io::Duration freeing_pause = std::chrono::seconds(20);
-// Of one message: clients wait while it is read, sent and written, in one piece each time. With
-// 128 blocks the p99 of reads beside a recovery was half as much again (tests/bench/failure.sh); a
-// disk that seeks needs long pieces all the same.
-constexpr size_t solid_state_blocks = 32;
 constexpr int object_patience = 10;  // times limits::copy_timeout; these are large
-constexpr io::Duration interrupted_below =
-    std::chrono::milliseconds(400);  // buggify; well within what liveness allows
-// Copies that do not answer may hold a block that is damaged here: so long they are waited for.
-constexpr io::Duration absent_waited_below = std::chrono::milliseconds(800);
 }  // namespace
-
-// Part of one object on its way: at most Tuning::recovery_blocks carried blocks.
-struct Joiner::Chunk {
-  store::ObjectState state;
-  std::vector<uint16_t> wanted;  // indices into state.blocks, of the whole object
-  size_t first = 0;              // of this chunk in wanted
-  size_t count = 0;
-  size_t read_to = 0;  // of this chunk
-  size_t run = 0;      // blocks of the read at work
-  std::vector<store::BlockState> carried;
-  std::shared_ptr<LostBlocks> run_lost;  // of that run: no copy has their content
-  std::vector<store::BlockState> lost;   // of this chunk
-  Buffer data;                           // content of carried, in order
-};
 
 Joiner::Joiner(Primary& primary, DiskId disk) : primary_(primary), disk_(disk) {}
 Joiner::~Joiner() { leave(); }
@@ -55,12 +31,6 @@ Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t r
   }
   return nullptr;
 }
-
-// For closures: finds the joiner of the same round, or returns from them.
-#define SP_JOINER_OR_RETURN(name)                              \
-  std::shared_ptr<Primary> keep_;                              \
-  Joiner* const name = Joiner::find(weak, disk, round, keep_); \
-  if (name == nullptr) return
 
 void Joiner::tick() {
   const io::Instant now = primary_.context_.now();
@@ -76,6 +46,26 @@ bool Joiner::lacks_copies() const {
   const auto& groups = primary_.context_.map().groups;
   const auto group = groups.find(primary_.set().group);
   return group == groups.end() || primary_.row_.acting.size() < group->second.copies;
+}
+
+// The writes of the set wait, or it is down to its last copy.
+bool Joiner::is_urgent() const {
+  const size_t acting = primary_.row_.acting.size();
+  return acting < primary_.min_copies_ || (acting == 1 && lacks_copies());
+}
+
+// A full disk stops the writes of all its sets. That is worth it only for an urgent copy, or for a
+// missing one whose primary is as full.
+uint64_t Joiner::blocks_used_max() const {
+  const Context& context = primary_.context_;
+  const store::Space own = primary_.disk_.store->space();
+  const auto disk = context.map().disks.find(disk_);
+  if (is_urgent() ||
+      (lacks_copies() &&
+       own.blocks_used >= rebuild_mark(own.blocks_total, context.other_servers)) ||
+      disk == context.map().disks.end() || SP_PLANTED_BUG(serve_recovery_fills_disk))
+    return 0;
+  return rebuild_mark(disk->second.capacity_bytes / limits::block_bytes, context.other_servers);
 }
 
 // The set has all its copies without this one, and the rate of moves holds for it.
@@ -153,10 +143,12 @@ void Joiner::begin() {
   // A rebuild does not wait for the places of moves, which are slow on purpose.
   const bool moves = is_move();
   const uint32_t taken = context.recoveries - (moves ? 0 : pace().places_taken());
-  // A set whose writes wait does not wait for other rebuilds, which may take hours.
-  const bool holds_writes = primary_.row_.acting.size() < primary_.min_copies_;
-  const uint32_t places = context.tuning.recoveries * (holds_writes ? 2 : 1);
+  // An urgent copy does not wait for other rebuilds, which may take hours.
+  const uint32_t places = context.tuning.recoveries * (is_urgent() ? 2 : 1);
   if (taken >= places || !context.map().disk_serves(disk_)) return;
+  const Inspectable copy = inspectable(context, disk_);
+  if (copy == Inspectable::not_connected) return;
+  can_inspect_ = copy == Inspectable::yes && !SP_PLANTED_BUG(serve_rebuild_starts_over);
   if (moves) move_place_ = pace().take_place();
   ++context.recoveries;
   holds_place_ = true;
@@ -166,10 +158,25 @@ void Joiner::begin() {
   objects_.clear();
   object_next_ = 0;
   if (!SP_PLANTED_BUG(serve_recovery_goes_on_behind_listed)) cursor_ = {};
-  scanned_ = false;
+  scanned_ = is_listing_ = false;
   objects_in_flight_ = 0;
   objects_all_ = objects_done_ = 0;
-  ask_age();
+  ask_undecided();
+}
+
+// The copy drops its undecided records when it begins our epoch, also those that were decided.
+void Joiner::ask_undecided() {
+  if (!can_inspect_ || is_in_base() || SP_PLANTED_BUG(serve_drops_last_intact_record))
+    return ask_age();
+  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::summary, {},
+          [weak = primary_.weak_from_this(), disk = disk_,
+           round = round_](const Result<wire::InspectCopyReply>& reply) {
+            SP_JOINER_OR_RETURN(joiner);
+            if (!reply.ok()) return joiner->fail(reply.error().message());
+            joiner->moved_ = joiner->primary_.context_.now();
+            if (reply->undecided.empty()) return joiner->ask_age();
+            joiner->start_check(reply->undecided, &Joiner::ask_age);
+          });
 }
 
 wire::BeginEpoch Joiner::begin_request() const {
@@ -223,19 +230,25 @@ void Joiner::check_source(bool clear) {
   primary_.context_.host.log.info(
       "set is verified before an old copy is cleared",
       {{"group", primary_.set().group}, {"set", primary_.set().index}, {"disk", disk_}});
+  start_check({}, [clear](Joiner& joiner) { joiner.ask_begin(clear); });
+}
+
+void Joiner::start_check(const std::vector<wire::CopyRecord>& only,
+                         std::function<void(Joiner&)> then) {
   step_ = Step::checking;
   auto checked = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-                  clear](const Status& status) {
+                  then = std::move(then)](const Status& status) {
     SP_JOINER_OR_RETURN(joiner);
     if (!status.ok()) return joiner->fail(status.error().message());
     if (joiner->source_failed()) return;
     joiner->check_.reset();
     joiner->step_ = Step::beginning;
     joiner->moved_ = joiner->primary_.context_.now();
-    joiner->ask_begin(clear);
+    then(*joiner);
   };
   check_ = std::make_shared<SourceCheck>(primary_.context_, primary_.disk_, primary_.set(), disk_,
                                          std::move(checked));
+  if (!only.empty()) check_->limit_to(only);
   check_->start();
 }
 
@@ -300,23 +313,33 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   }
   // A copy that had left the set may hold blocks whose discards nobody remembers any more.
   const auto own = primary_.disk_.store->set_record(primary_.set());
-  const bool too_old = own && reply->complete_to < own->complete_to;
-  if (!cleared && too_old && !SP_PLANTED_BUG(serve_completes_from_any_age)) {
+  const bool too_old = !cleared && own && reply->complete_to < own->complete_to &&
+                       !SP_PLANTED_BUG(serve_completes_from_any_age);
+  must_clear_ = too_old && (must_clear_ || reply->decided_to > primary_.decided_to_);
+  compares_all_ = too_old && can_inspect_ && !must_clear_;
+  if (compares_all_) SP_PROBE(serve_copy_compared_in_full);
+  if (too_old && !compares_all_) {
     SP_PROBE(serve_copy_too_old_is_cleared);
     // A copy that never was complete is mostly a new, empty one, whose rebuild should not wait.
     // A set with all its copies needs the check too: they may all stem from one damaged block.
-    return reply->complete_to.is_zero() ? take_lost(0) : check_source(true);
+    return reply->complete_to.is_zero() && !must_clear_ ? take_lost(0) : check_source(true);
   }
   // Never two in a row, however long the wait for a place was.
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;
-  is_freeing_ = has_failed && !cleared && is_full(*reply) && primary_.context_.now() >= frees_next_;
+  is_freeing_ = has_failed && !cleared && (is_full(*reply) || refused_) &&
+                primary_.context_.now() >= frees_next_;
   Copy* const copy = is_freeing_ ? nullptr : primary_.copies_.add(disk_, false);
   if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
   primary_.context_.note_space(disk_, *reply);
   cleared_ = cleared;
-  after_ = reply->complete_to;
+  after_ = compares_all_ ? Version() : reply->complete_to;
   step_ = Step::sending;
   moved_ = primary_.context_.now();
+  // If the disk is still too full, the round ends before live writes can fill it further.
+  if (refused_ && !is_freeing_ && can_inspect_ && !cleared) {
+    objects_ = {*std::exchange(refused_, std::nullopt)};
+    ++objects_all_;
+  }
   if (copy != nullptr) primary_.pump(*copy);
   send_more();
 }
@@ -324,7 +347,9 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
 // What is sent is what is there by now: of what was discarded before nothing is, and the copy would
 // keep it.
 void Joiner::discards_forgotten() {
-  if (step_ != Step::sending || cleared_ || SP_PLANTED_BUG(serve_joins_without_discards)) return;
+  if (step_ != Step::sending || cleared_ || compares_all_ ||
+      SP_PLANTED_BUG(serve_joins_without_discards))
+    return;
   SP_PROBE(serve_discards_forgotten_while_joining);
   fail("discards that it has missed were forgotten");
 }
@@ -353,231 +378,6 @@ bool Joiner::source_failed() {
   if (!primary_.disk_.store->failure()) return false;
   fail("the disk of the primary has failed");
   return true;
-}
-
-// objects
-
-void Joiner::send_more() {
-  if (source_failed()) return;
-  const uint32_t round = round_;
-  const Tuning& tuning = primary_.context_.tuning;
-  while (step_ == Step::sending && round == round_ &&
-         objects_in_flight_ < tuning.recovery_objects) {
-    if (object_next_ == objects_.size()) {
-      if (!scanned_) {
-        objects_ = primary_.disk_.store->changed_objects(primary_.set(), after_, cursor_,
-                                                         tuning.recovery_batch_objects);
-        object_next_ = 0;
-        objects_all_ += objects_.size();
-        scanned_ = objects_.size() < tuning.recovery_batch_objects;
-        if (!objects_.empty()) cursor_ = objects_.back();
-      }
-      if (object_next_ == objects_.size()) {
-        if (scanned_ && objects_in_flight_ == 0) all_sent();
-        if (scanned_) return;
-        continue;
-      }
-    }
-    ++objects_in_flight_;
-    start_object(objects_[object_next_++]);
-  }
-}
-
-void Joiner::all_sent() {
-  if (!is_freeing_) return drain();
-  frees_next_ = primary_.context_.now() + freeing_pause;
-  fail("the disk was full, and has removed the blocks that were discarded meanwhile");
-}
-
-void Joiner::start_object(ObjectId object) {
-  primary_.disk_.store->object_state(
-      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-               object](Result<store::ObjectState> state) {
-        SP_JOINER_OR_RETURN(joiner);
-        if (joiner->source_failed()) return;
-        if (!state.ok()) return joiner->fail(state.error().message());
-        auto chunk = std::make_shared<Chunk>();
-        chunk->state = std::move(state).value();
-        chunk->state.object = object;
-        joiner->send_object(std::move(chunk));
-      });
-}
-
-void Joiner::send_object(std::shared_ptr<Chunk> chunk) {
-  for (size_t i = 0; i < chunk->state.blocks.size() && !is_freeing_; ++i) {
-    if (chunk->state.blocks[i].version > after_) chunk->wanted.push_back(static_cast<uint16_t>(i));
-  }
-  if (chunk->wanted.empty() && SP_PLANTED_BUG(serve_recovers_content_only)) {
-    --objects_in_flight_;
-    return send_more();
-  }
-  read_chunk(std::move(chunk));
-}
-
-void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
-  const Context& context = primary_.context_;
-  const auto disk = context.map().disks.find(primary_.disk_.id);
-  const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
-  const size_t most = context.tuning.recovery_blocks;
-  chunk->count =
-      std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
-  if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
-    SP_PROBE(serve_move_waits_for_rate);
-    return parked_.push_back(std::move(chunk));
-  }
-  chunk->read_to = 0;
-  chunk->carried.clear();
-  chunk->lost.clear();
-  chunk->data = chunk->count == 0 ? Buffer() : Buffer::allocate(chunk->count * limits::block_bytes);
-  read_run(std::move(chunk));
-}
-
-// Reads the next run of neighbouring blocks; the data is packed, so a block that is gone meanwhile
-// leaves no gap.
-void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
-  if (chunk->read_to == chunk->count) {
-    io::Host& host = primary_.context_.host;
-    const uint32_t draw = SP_BUGGIFY(serve_recovery_pauses, host);
-    if (draw == 0) return send_chunk(std::move(chunk));
-    return host.reactor.later(
-        std::chrono::milliseconds(1 + draw % 50),
-        [weak = primary_.weak_from_this(), disk = disk_, round = round_, chunk] {
-          SP_JOINER_OR_RETURN(joiner);
-          joiner->send_chunk(chunk);
-        });
-  }
-  const auto at = [&](size_t i) -> const store::BlockState& {
-    return chunk->state.blocks[chunk->wanted[chunk->first + i]];
-  };
-  chunk->run = 1;
-  while (chunk->read_to + chunk->run < chunk->count &&
-         at(chunk->read_to + chunk->run).block == at(chunk->read_to).block + chunk->run)
-    ++chunk->run;
-  const MutableBytes into = chunk->data.mutable_bytes().subspan(
-      chunk->carried.size() * limits::block_bytes, chunk->run * limits::block_bytes);
-  const auto first = at(chunk->read_to).block;
-  const auto object = chunk->state.object;
-  const auto run = static_cast<uint16_t>(chunk->run);
-  const auto lost = chunk->run_lost = std::make_shared<LostBlocks>();
-  lost->wait_for_absent = pause_ < absent_waited_below;
-  auto done = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-               chunk = std::move(chunk), into](Result<std::vector<store::BlockRead>> read) {
-    SP_JOINER_OR_RETURN(joiner);
-    if (!read.ok()) return joiner->fail(read.error().message());
-    size_t kept = 0;
-    for (size_t i = 0; i < chunk->run; ++i) {
-      const uint16_t index = chunk->wanted[chunk->first + chunk->read_to + i];
-      const store::BlockRead& block = (*read)[i];
-      if (block.version < chunk->state.blocks[index].version)
-        continue;  // discarded meanwhile: the copy hears of that by itself
-      if (block.version > chunk->state.blocks[index].version)
-        SP_PROBE(serve_recovered_block_written_meanwhile);
-      const uint16_t number = chunk->state.blocks[index].block;
-      const auto& lost_here = chunk->run_lost->blocks;
-      if (std::binary_search(lost_here.begin(), lost_here.end(), number)) {
-        chunk->lost.push_back({number, block.version, block.crc});
-        continue;
-      }
-      if (kept != i)
-        std::copy_n(into.data() + i * limits::block_bytes, limits::block_bytes,
-                    into.data() + kept * limits::block_bytes);
-      ++kept;
-      chunk->carried.push_back({number, block.version, block.crc});
-    }
-    chunk->read_to += chunk->run;
-    joiner->read_run(chunk);
-  };
-  primary_.tell_decided();  // so that the others can show the same versions
-  careful_read(primary_.context_, primary_.disk_, primary_.set(), object, first, run, into, false,
-               lost, std::move(done));
-}
-
-// With the state of the object as it is now.
-void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
-  const ObjectId object = chunk->state.object;
-  if (source_failed()) return;
-  primary_.disk_.store->object_state(
-      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-               chunk = std::move(chunk)](Result<store::ObjectState> now) {
-        SP_JOINER_OR_RETURN(joiner);
-        if (joiner->source_failed()) return;
-        if (!now.ok()) return joiner->fail(now.error().message());
-        joiner->send_chunk_as(std::move(chunk), *now);
-      });
-}
-
-void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
-  Copy* const copy = primary_.copies_.find(disk_);
-  if (copy == nullptr && !is_freeing_) return fail("the copy is gone");
-  if (copy != nullptr) primary_.tell_decided(*copy);  // it must have decided whatever it is sent
-  // A block that was written or discarded since it was read is named and not carried: that write
-  // has been decided after the copy joined, so it has its own way there.
-  wire::RecoverObject request;
-  request.set = primary_.set();
-  request.disk = disk_;
-  request.epoch = primary_.epoch();
-  request.revision = primary_.row_.revision;
-  request.object = chunk->state.object;
-  request.changed = std::max(now.changed, chunk->state.changed);
-  request.blocks.reserve(now.blocks.size());
-  for (const auto& block : now.blocks)
-    request.blocks.push_back({block.block, block.version, block.crc});
-  Buffer data = chunk->data;
-  const auto is_current = [&now](const store::BlockState& read) {
-    const auto listed =
-        std::lower_bound(now.blocks.begin(), now.blocks.end(), read.block,
-                         [](const auto& state, uint16_t block) { return state.block < block; });
-    return listed != now.blocks.end() && listed->block == read.block &&
-           listed->version == read.version;
-  };
-  for (size_t i = 0; i < chunk->carried.size(); ++i) {
-    const store::BlockState& read = chunk->carried[i];
-    if (!is_current(read)) continue;
-    const auto from = data.bytes().subspan(i * limits::block_bytes, limits::block_bytes);
-    if (request.carried.size() != i)
-      std::copy(from.begin(), from.end(),
-                data.data() + request.carried.size() * limits::block_bytes);
-    request.carried.push_back(read.block);
-  }
-  const size_t bytes = request.carried.size() * limits::block_bytes;
-  if (bytes == 0)
-    data = {};
-  else if (bytes != data.size())
-    data = Buffer::copy_of(data.bytes().first(bytes));
-  for (const store::BlockState& block : chunk->lost) {
-    if (!is_current(block)) continue;
-    primary_.context_.host.log.warning(
-        "block is sent without content: no copy that could be asked has it whole",
-        {{"disk", disk_}, {"block", block_text(request.object, block.block)}});
-    request.carried.push_back(static_cast<uint16_t>(block.block | wire::carried_lost));
-  }
-  bytes_moved_ += bytes;
-  trace_recovery(primary_.context_.host, request.set, request.object, disk_, request.blocks.size(),
-                 request.carried.size());
-  primary_.context_.counters.bytes_recovered += bytes;
-  recover_object(primary_.context_, primary_.context_.place(disk_), request, data,
-                 [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-                  chunk](Result<wire::RecoverObjectReply> reply) {
-                   SP_JOINER_OR_RETURN(joiner);
-                   joiner->chunk_applied(chunk, std::move(reply));
-                 });
-}
-
-void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply) {
-  if (!reply.ok()) return fail(reply.error().message());
-  if (!reply->ok) return fail(reply->text);
-  // Not again and again: a recovery of many small steps would never end.
-  if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context_.host))
-    return fail("interrupted");
-  moved_ = primary_.context_.now();
-  chunk->first += chunk->count;
-  if (chunk->first < chunk->wanted.size()) return read_chunk(std::move(chunk));
-  --objects_in_flight_;
-  if (!is_freeing_) {
-    ++objects_done_;
-    ++primary_.context_.counters.objects_recovered;
-  }
-  send_more();
 }
 
 // the end
@@ -680,7 +480,5 @@ void Joiner::add_task(member::TaskReport& task) const {
   task.objects_in_flight += objects_in_flight_;
   task.bytes_moved += bytes_moved_;
 }
-
-#undef SP_JOINER_OR_RETURN
 
 }  // namespace sp::upkeep

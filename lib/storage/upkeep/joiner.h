@@ -13,13 +13,21 @@
 // a *freeing* round now and then: all changed objects by name, no content and no live writes. Such
 // a round never completes the copy.
 //
-// A copy that is too old, or from before a map::Loss, is cleared and filled again. Where it may
-// have the last intact content of a block, a SourceCheck comes first.
+// The copy is asked which blocks it has, so a rebuild that begins again sends no block twice. A
+// copy that has missed discards which are forgotten is compared in full: each object that either
+// has.
+//
+// A copy is cleared and filled again only if it is from before a map::Loss, has diverged, cannot
+// remember so many discards, or is too old and has a server that cannot be asked. Before a copy
+// drops what may be the last intact content of a block, a SourceCheck runs.
 #pragma once
+#include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "storage/serve/primary.h"
+#include "storage/upkeep/copy_difference.h"
 #include "storage/upkeep/move_pace.h"
 #include "storage/upkeep/serving.h"
 
@@ -60,13 +68,17 @@ class Joiner {
 
   MovePace& pace() const;
   bool lacks_copies() const;
+  bool is_urgent() const;
+  uint64_t blocks_used_max() const;
   bool is_move() const;
   void resume_parked();
   void next_round();
   void begin();
   wire::BeginEpoch begin_request() const;
   bool is_in_base() const;
+  void ask_undecided();
   void ask_age();
+  void start_check(const std::vector<wire::CopyRecord>& only, std::function<void(Joiner&)> then);
   bool is_reserve() const;
   void check_source(bool clear);
   void ask_begin(bool clear);
@@ -76,11 +88,16 @@ class Joiner {
   void began(Result<wire::BeginEpochReply> reply, bool cleared);
   void take_lost(uint32_t first_slot);
   void send_more();
+  void list_objects();
+  ObjectBatch own_batch(bool is_short) const;
+  void take_batch(ObjectBatch batch);
+  void object_done();
   void all_sent();
   void start_object(ObjectId object);
+  void compare_object(ObjectId object, wire::InspectCopyReply copy);
   void read_chunk(std::shared_ptr<Chunk> chunk);
   void read_run(std::shared_ptr<Chunk> chunk);
-  void send_object(std::shared_ptr<Chunk> chunk);
+  void send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyReply& copy);
   void send_chunk(std::shared_ptr<Chunk> chunk);
   void send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now);
   void chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply);
@@ -99,6 +116,8 @@ class Joiner {
   Step step_ = Step::resting;
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began
+  bool can_inspect_ = false, compares_all_ = false, is_listing_ = false;
+  bool must_clear_ = false;  // in the next round
   bool is_freeing_ = false;
   bool replaces_old_copy_ = false;              // from its SourceCheck on, also over retries
   bool holds_place_ = false;                    // one of the server's recoveries in flight
@@ -115,11 +134,18 @@ class Joiner {
   std::vector<ObjectId> objects_;  // still to be sent, a batch at a time
   size_t object_next_ = 0;
   ObjectId cursor_;
-  bool scanned_ = false;  // no batch is left
+  std::optional<ObjectId> refused_;  // by the copy, in the last round
+  bool scanned_ = false;             // no batch is left
   uint32_t objects_in_flight_ = 0;
   uint64_t objects_all_ = 0, objects_done_ = 0, bytes_moved_ = 0;
   Version drain_to_;
   uint64_t promote_revision_ = 0;
 };
+
+// For closures: finds the joiner of the same round, or returns from them.
+#define SP_JOINER_OR_RETURN(name)                              \
+  std::shared_ptr<Primary> keep_;                              \
+  Joiner* const name = Joiner::find(weak, disk, round, keep_); \
+  if (name == nullptr) return
 
 }  // namespace sp::upkeep

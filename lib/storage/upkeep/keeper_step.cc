@@ -14,6 +14,19 @@ namespace sp::upkeep {
 
 namespace {
 
+// A new column may fill its disk beyond the mark only if its band has no redundancy left.
+bool would_stop_writes(const Context& context, const Seat& seat) {
+  const map::Band& band = context.map().bands.at(seat.column.band);
+  const store::Space space = seat.disk.store->space();
+  return space.blocks_used >= rebuild_mark(space.blocks_total, context.other_servers) &&
+         band.columns[seat.column.position] != seat.disk.id &&
+         map::columns_serving(context.map(), band) > seat.k();
+}
+
+}  // namespace
+
+namespace {
+
 // Then other columns have their turn. Who compares waits for an answer.
 constexpr uint32_t stripes_made_max = 16, stripes_compared_max = 2;
 
@@ -132,6 +145,10 @@ void KeeperStep::go_on() {
     if (order_.mode == Mode::count) continue;
     if (order_.mode == Mode::compare) return check(*seat, stripe, need);
     if (!is_surely_whole(*seat, stripe, need)) {
+      if (would_stop_writes(context_, *seat)) {
+        made(stripe, need, {Made::Outcome::no_space, 0, "the disk is too full for this column"});
+        continue;
+      }
       ++open_;
       return make_column(context_, *seat, stripe, need,
                          [self = shared_from_this(), stripe, need](const Made& made) {

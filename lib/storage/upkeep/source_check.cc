@@ -20,6 +20,14 @@ SourceCheck::SourceCheck(Context& context, LocalDisk& source, SetId set, DiskId 
                          std::function<void(Status)> done)
     : context_(context), source_(source), set_(set), copy_(copy), done_(std::move(done)) {}
 
+void SourceCheck::limit_to(const std::vector<wire::CopyRecord>& records) {
+  for (const wire::CopyRecord& record : records)
+    for (uint32_t i = 0; i < record.block_count && !record.discard; ++i)
+      only_[record.object].set((record.first_block + i) % limits::blocks_per_object);
+  for (const auto& [object, blocks] : only_) batch_.push_back(object);
+  is_listed_ = true;
+}
+
 void SourceCheck::start() {
   const auto keep = shared_from_this();
   last_progress_ = context_.now();
@@ -42,14 +50,17 @@ void SourceCheck::next_object() {
   const auto walk = std::make_shared<Walk>();
   walk->object = batch_.back();
   batch_.pop_back();
-  source_.store->object_state(walk->object,
-                              [weak = weak_from_this(), walk](Result<store::ObjectState> state) {
-                                const auto self = weak.lock();
-                                if (!self) return;
-                                if (!state.ok()) return self->finish(std::move(state).error());
-                                walk->blocks = std::move(state->blocks);
-                                self->advance(walk);
-                              });
+  source_.store->object_state(
+      walk->object, [weak = weak_from_this(), walk](Result<store::ObjectState> state) {
+        const auto self = weak.lock();
+        if (!self) return;
+        if (!state.ok()) return self->finish(std::move(state).error());
+        walk->blocks = std::move(state->blocks);
+        std::erase_if(walk->blocks, [&](const auto& block) {
+          return !self->only_.empty() && !self->only_.at(walk->object)[block.block];
+        });
+        self->advance(walk);
+      });
 }
 
 // Through the reactor, because the store may answer at once for many empty objects in a row.

@@ -5,6 +5,7 @@
 // Owned by a Joiner, on the server's thread. It ends without a call when its owner drops it.
 #pragma once
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -14,12 +15,13 @@ namespace sp::upkeep {
 
 class SourceCheck : public std::enable_shared_from_this<SourceCheck> {
  public:
-  // `done`: the repairs are durable. An error means that `source` has failed, or that `copy` could
-  // not be asked. A block that is damaged on both, or finds no free slot, stays damaged: an error
-  // would keep the whole set from getting another copy.
+  // `done`: the repairs are durable. An error means that `source` has failed or is full, or that
+  // `copy` could not be asked. A block that is damaged on both stays damaged.
   SourceCheck(Context& context, LocalDisk& source, SetId set, DiskId copy,
               std::function<void(Status)> done);
 
+  // Before start(): only the blocks of these writes are read, which the copy is about to drop.
+  void limit_to(const std::vector<wire::CopyRecord>& records);
   void start();
   io::Instant last_progress() const { return last_progress_; }
 
@@ -38,7 +40,8 @@ class SourceCheck : public std::enable_shared_from_this<SourceCheck> {
   SetId set_;
   DiskId copy_;
   std::function<void(Status)> done_;
-  std::vector<ObjectId> batch_;  // the next object is the last one
+  std::vector<ObjectId> batch_;               // the next object is the last one
+  std::map<ObjectId, store::BlockSet> only_;  // empty: all
   ObjectId cursor_;
   bool is_listed_ = false;  // no further batch follows
   uint32_t walks_ = 0;

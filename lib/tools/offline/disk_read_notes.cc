@@ -11,6 +11,8 @@
 #include "tools/cli/progress.h"
 #include "tools/volume/cluster_disk_linux.h"
 
+#include "storage/store/damage.h"
+
 namespace sp::bare {
 
 void print_notes(const Disks* disks) {
@@ -18,6 +20,9 @@ void print_notes(const Disks* disks) {
   for (const BareDisk& disk : disks->disks)
     if (!disk.store)
       fmt::print(stderr, "sp-disk-read: {} is left out: {}\n", disk.path, disk.problem);
+    else if (const store::Damage* const damage = disk.store->damage())
+      fmt::print(stderr, "sp-disk-read: {} is read in part: {}\n", disk.path,
+                 damage->error.message());
   const BareDisk& newest = disks->disks[disks->map_from];
   if (disks->map)
     fmt::print(stderr, "sp-disk-read: names are those of {:%Y-%m-%d %H:%M:%S} UTC, by {}\n",

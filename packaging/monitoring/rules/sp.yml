@@ -425,6 +425,16 @@ groups:
           when: 'The beacon of a node does not store changes that the other beacons have stored. Usually the disk of its state directory hangs.'
           fix: 'sp-status'
           see: 'NODE-STUCK'
+      - alert: StateDirFull
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="STATE-DIR-FULL", severity="warning"}[30s])) > 0
+        for: 2m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the state directory of a node is nearly full'
+          when: 'The file system of a state directory has less than 1 GiB and less than 10 % of free space. Without space, the beacon of the node stops.'
+          fix: 'sp-status'
+          see: 'STATE-DIR-FULL'
       - alert: NodeTwice
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="NODE-TWICE", severity="warning"}[30s])) > 0

@@ -1,0 +1,324 @@
+// The middle step of a Joiner: the objects are listed, compared with the copy, read and sent.
+#include <algorithm>
+
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+#include "storage/serve/copies.h"
+#include "storage/serve/inspect.h"
+#include "storage/serve/records.h"
+#include "storage/serve/repair.h"
+#include "storage/serve/trace.h"
+#include "storage/upkeep/joiner.h"
+
+namespace sp::upkeep {
+
+namespace {
+// Of one message: clients wait while it is read, sent and written, in one piece each time. With
+// 128 blocks the p99 of reads beside a recovery was half as much again (tests/bench/failure.sh); a
+// disk that seeks needs long pieces all the same.
+constexpr size_t solid_state_blocks = 32;
+constexpr io::Duration interrupted_below =
+    std::chrono::milliseconds(400);  // buggify; well within what liveness allows
+// Copies that do not answer may hold a block that is damaged here: so long they are waited for.
+constexpr io::Duration absent_waited_below = std::chrono::milliseconds(800);
+constexpr io::Duration freeing_pause = std::chrono::seconds(20);
+}  // namespace
+
+// Part of one object on its way: at most Tuning::recovery_blocks carried blocks.
+struct Joiner::Chunk {
+  store::ObjectState state;
+  std::vector<uint16_t> wanted;  // indices into state.blocks, of the whole object
+  size_t first = 0;              // of this chunk in wanted
+  size_t count = 0;
+  size_t read_to = 0;  // of this chunk
+  size_t run = 0;      // blocks of the read at work
+  std::vector<store::BlockState> carried;
+  std::shared_ptr<LostBlocks> run_lost;  // of that run: no copy has their content
+  std::vector<store::BlockState> lost;   // of this chunk
+  Buffer data;                           // content of carried, in order
+};
+
+void Joiner::send_more() {
+  if (source_failed()) return;
+  const uint32_t round = round_;
+  const Tuning& tuning = primary_.context_.tuning;
+  while (step_ == Step::sending && round == round_ &&
+         objects_in_flight_ < tuning.recovery_objects) {
+    if (object_next_ == objects_.size()) {
+      if (scanned_ && objects_in_flight_ == 0) return all_sent();
+      if (scanned_ || is_listing_) return;
+      list_objects();
+      continue;
+    }
+    ++objects_in_flight_;
+    start_object(objects_[object_next_++]);
+  }
+}
+
+ObjectBatch Joiner::own_batch(bool is_short) const {
+  const uint32_t tuned = primary_.context_.tuning.recovery_batch_objects;
+  const size_t most = is_short ? std::min(tuned, wire::inspected_objects_max) : tuned;
+  auto objects = primary_.disk_.store->changed_objects(primary_.set(), after_, cursor_, most);
+  const bool is_last = objects.size() < most;
+  return {std::move(objects), is_last};
+}
+
+void Joiner::list_objects() {
+  if (!compares_all_) return take_batch(own_batch(false));
+  is_listing_ = true;
+  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::objects, cursor_,
+          [weak = primary_.weak_from_this(), disk = disk_,
+           round = round_](const Result<wire::InspectCopyReply>& reply) {
+            SP_JOINER_OR_RETURN(joiner);
+            if (!reply.ok()) return joiner->fail(reply.error().message());
+            joiner->is_listing_ = false;
+            joiner->take_batch(
+                merged(joiner->own_batch(reply->objects.size() == wire::inspected_objects_max),
+                       reply->objects));
+            joiner->send_more();
+          });
+}
+
+void Joiner::take_batch(ObjectBatch batch) {
+  objects_ = std::move(batch.objects);
+  object_next_ = 0;
+  objects_all_ += objects_.size();
+  scanned_ = batch.is_last;
+  if (!objects_.empty()) cursor_ = objects_.back();
+}
+
+void Joiner::all_sent() {
+  if (!is_freeing_) return drain();
+  frees_next_ = primary_.context_.now() + freeing_pause;
+  fail("the disk was full, and has removed the blocks that were discarded meanwhile");
+}
+
+void Joiner::start_object(ObjectId object) {
+  if (!can_inspect_ || cleared_) return compare_object(object, {});
+  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::blocks, object,
+          [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+           object](Result<wire::InspectCopyReply> reply) {
+            SP_JOINER_OR_RETURN(joiner);
+            if (!reply.ok()) return joiner->fail(reply.error().message());
+            joiner->moved_ = joiner->primary_.context_.now();
+            joiner->compare_object(object, std::move(reply).value());
+          });
+}
+
+void Joiner::compare_object(ObjectId object, wire::InspectCopyReply copy) {
+  primary_.disk_.store->object_state(
+      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_, object,
+               copy = std::make_unique<wire::InspectCopyReply>(std::move(copy))](
+                  Result<store::ObjectState> state) {
+        SP_JOINER_OR_RETURN(joiner);
+        if (joiner->source_failed()) return;
+        if (!state.ok()) return joiner->fail(state.error().message());
+        auto chunk = std::make_shared<Chunk>();
+        chunk->state = std::move(state).value();
+        chunk->state.object = object;
+        joiner->send_object(std::move(chunk), *copy);
+      });
+}
+
+void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyReply& copy) {
+  store::ObjectState& own = chunk->state;
+  const ObjectDifference difference = difference_of(own, copy.blocks);
+  for (size_t i = 0; i < own.blocks.size() && !is_freeing_; ++i) {
+    if (own.blocks[i].version <= after_) continue;
+    if (difference.equal[own.blocks[i].block])
+      SP_PROBE(serve_rebuild_skips_blocks);
+    else
+      chunk->wanted.push_back(static_cast<uint16_t>(i));
+  }
+  if (compares_all_) {
+    // The copy removes a deleted layer by itself.
+    const bool has_surplus =
+        !difference.surplus.is_zero() && !primary_.context_.map().is_deleted(own.object.volume);
+    must_clear_ = difference.has_diverged || (has_surplus && copy.has_many_tombstones);
+    if (must_clear_) return fail("the copy differs too much, and has to be cleared");
+    if (chunk->wanted.empty() && !has_surplus) return object_done();
+    // The copy keeps blocks that are newer than this, and we have forgotten their discards.
+    own.changed = std::max(own.changed, difference.surplus);
+  }
+  if (chunk->wanted.empty() && SP_PLANTED_BUG(serve_recovers_content_only)) {
+    --objects_in_flight_;
+    return send_more();
+  }
+  read_chunk(std::move(chunk));
+}
+
+void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
+  const Context& context = primary_.context_;
+  const auto disk = context.map().disks.find(primary_.disk_.id);
+  const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
+  const size_t most = context.tuning.recovery_blocks;
+  chunk->count =
+      std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
+  if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
+    SP_PROBE(serve_move_waits_for_rate);
+    return parked_.push_back(std::move(chunk));
+  }
+  chunk->read_to = 0;
+  chunk->carried.clear();
+  chunk->lost.clear();
+  chunk->data = chunk->count == 0 ? Buffer() : Buffer::allocate(chunk->count * limits::block_bytes);
+  read_run(std::move(chunk));
+}
+
+// Reads the next run of neighbouring blocks; the data is packed, so a block that is gone meanwhile
+// leaves no gap.
+void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
+  if (chunk->read_to == chunk->count) {
+    io::Host& host = primary_.context_.host;
+    const uint32_t draw = SP_BUGGIFY(serve_recovery_pauses, host);
+    if (draw == 0) return send_chunk(std::move(chunk));
+    return host.reactor.later(
+        std::chrono::milliseconds(1 + draw % 50),
+        [weak = primary_.weak_from_this(), disk = disk_, round = round_, chunk] {
+          SP_JOINER_OR_RETURN(joiner);
+          joiner->send_chunk(chunk);
+        });
+  }
+  const auto at = [&](size_t i) -> const store::BlockState& {
+    return chunk->state.blocks[chunk->wanted[chunk->first + i]];
+  };
+  chunk->run = 1;
+  while (chunk->read_to + chunk->run < chunk->count &&
+         at(chunk->read_to + chunk->run).block == at(chunk->read_to).block + chunk->run)
+    ++chunk->run;
+  const MutableBytes into = chunk->data.mutable_bytes().subspan(
+      chunk->carried.size() * limits::block_bytes, chunk->run * limits::block_bytes);
+  const auto first = at(chunk->read_to).block;
+  const auto object = chunk->state.object;
+  const auto run = static_cast<uint16_t>(chunk->run);
+  const auto lost = chunk->run_lost = std::make_shared<LostBlocks>();
+  lost->wait_for_absent = pause_ < absent_waited_below;
+  auto done = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+               chunk = std::move(chunk), into](Result<std::vector<store::BlockRead>> read) {
+    SP_JOINER_OR_RETURN(joiner);
+    if (!read.ok()) return joiner->fail(read.error().message());
+    size_t kept = 0;
+    for (size_t i = 0; i < chunk->run; ++i) {
+      const uint16_t index = chunk->wanted[chunk->first + chunk->read_to + i];
+      const store::BlockRead& block = (*read)[i];
+      if (block.version < chunk->state.blocks[index].version)
+        continue;  // discarded meanwhile: the copy hears of that by itself
+      if (block.version > chunk->state.blocks[index].version)
+        SP_PROBE(serve_recovered_block_written_meanwhile);
+      const uint16_t number = chunk->state.blocks[index].block;
+      const auto& lost_here = chunk->run_lost->blocks;
+      if (std::binary_search(lost_here.begin(), lost_here.end(), number)) {
+        chunk->lost.push_back({number, block.version, block.crc});
+        continue;
+      }
+      if (kept != i)
+        std::copy_n(into.data() + i * limits::block_bytes, limits::block_bytes,
+                    into.data() + kept * limits::block_bytes);
+      ++kept;
+      chunk->carried.push_back({number, block.version, block.crc});
+    }
+    chunk->read_to += chunk->run;
+    joiner->read_run(chunk);
+  };
+  primary_.tell_decided();  // so that the others can show the same versions
+  careful_read(primary_.context_, primary_.disk_, primary_.set(), object, first, run, into, false,
+               lost, std::move(done));
+}
+
+// With the state of the object as it is now.
+void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
+  const ObjectId object = chunk->state.object;
+  if (source_failed()) return;
+  primary_.disk_.store->object_state(
+      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+               chunk = std::move(chunk)](Result<store::ObjectState> now) {
+        SP_JOINER_OR_RETURN(joiner);
+        if (joiner->source_failed()) return;
+        if (!now.ok()) return joiner->fail(now.error().message());
+        joiner->send_chunk_as(std::move(chunk), *now);
+      });
+}
+
+void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
+  Copy* const copy = primary_.copies_.find(disk_);
+  if (copy == nullptr && !is_freeing_) return fail("the copy is gone");
+  if (copy != nullptr) primary_.tell_decided(*copy);  // it must have decided whatever it is sent
+  // A block that was written or discarded since it was read is named and not carried: that write
+  // has been decided after the copy joined, so it has its own way there.
+  wire::RecoverObject request;
+  request.set = primary_.set();
+  request.disk = disk_;
+  request.epoch = primary_.epoch();
+  request.revision = primary_.row_.revision;
+  request.blocks_used_max = blocks_used_max();
+  request.object = chunk->state.object;
+  request.changed = std::max(now.changed, chunk->state.changed);
+  request.blocks.reserve(now.blocks.size());
+  for (const auto& block : now.blocks)
+    request.blocks.push_back({block.block, block.version, block.crc});
+  Buffer data = chunk->data;
+  const auto is_current = [&now](const store::BlockState& read) {
+    const auto listed =
+        std::lower_bound(now.blocks.begin(), now.blocks.end(), read.block,
+                         [](const auto& state, uint16_t block) { return state.block < block; });
+    return listed != now.blocks.end() && listed->block == read.block &&
+           listed->version == read.version;
+  };
+  for (size_t i = 0; i < chunk->carried.size(); ++i) {
+    const store::BlockState& read = chunk->carried[i];
+    if (!is_current(read)) continue;
+    const auto from = data.bytes().subspan(i * limits::block_bytes, limits::block_bytes);
+    if (request.carried.size() != i)
+      std::copy(from.begin(), from.end(),
+                data.data() + request.carried.size() * limits::block_bytes);
+    request.carried.push_back(read.block);
+  }
+  const size_t bytes = request.carried.size() * limits::block_bytes;
+  if (bytes == 0)
+    data = {};
+  else if (bytes != data.size())
+    data = Buffer::copy_of(data.bytes().first(bytes));
+  for (const store::BlockState& block : chunk->lost) {
+    if (!is_current(block)) continue;
+    primary_.context_.host.log.warning(
+        "block is sent without content: no copy that could be asked has it whole",
+        {{"disk", disk_}, {"block", block_text(request.object, block.block)}});
+    request.carried.push_back(static_cast<uint16_t>(block.block | wire::carried_lost));
+  }
+  bytes_moved_ += bytes;
+  trace_recovery(primary_.context_.host, request.set, request.object, disk_, request.blocks.size(),
+                 request.carried.size());
+  primary_.context_.counters.bytes_recovered += bytes;
+  recover_object(primary_.context_, primary_.context_.place(disk_), request, data,
+                 [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+                  chunk](Result<wire::RecoverObjectReply> reply) {
+                   SP_JOINER_OR_RETURN(joiner);
+                   joiner->chunk_applied(chunk, std::move(reply));
+                 });
+}
+
+void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply) {
+  if (!reply.ok()) return fail(reply.error().message());
+  if (!reply->ok) {
+    refused_ = chunk->state.object;
+    return fail(reply->text);
+  }
+  // Not again and again: a recovery of many small steps would never end.
+  if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context_.host))
+    return fail("interrupted");
+  moved_ = primary_.context_.now();
+  chunk->first += chunk->count;
+  if (chunk->first < chunk->wanted.size()) return read_chunk(std::move(chunk));
+  object_done();
+}
+
+void Joiner::object_done() {
+  --objects_in_flight_;
+  if (!is_freeing_) {
+    ++objects_done_;
+    ++primary_.context_.counters.objects_recovered;
+  }
+  send_more();
+}
+
+}  // namespace sp::upkeep
