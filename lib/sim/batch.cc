@@ -20,13 +20,13 @@ constexpr uint64_t runs_of_child_max = 100;
 struct Numbers {
   uint64_t operations, events, trace_hash;
   double simulated_seconds;
-  uint64_t failure_bytes, faults, cut_short;
+  uint64_t failure_bytes, faults, excuses;
 };
 
 std::string pack(const ClusterRunResult& result) {
   const Numbers numbers{result.operations,         result.events,         result.trace_hash,
                         result.simulated_seconds,  result.failure.size(), result.faults,
-                        result.cut_short ? 1u : 0u};
+                        result.excuses.to_ullong()};
   std::string bytes(reinterpret_cast<const char*>(&numbers), sizeof numbers);
   const auto add = [&bytes](const auto& all) {
     for (const auto& hits : all) {
@@ -50,7 +50,7 @@ ClusterRunResult unpack(const ChildOutcome& outcome, Hits& hits) {
     result.trace_hash = numbers.trace_hash;
     result.simulated_seconds = numbers.simulated_seconds;
     result.faults = static_cast<uint32_t>(numbers.faults);
-    result.cut_short = numbers.cut_short != 0;
+    result.excuses = numbers.excuses;
     const char* at = outcome.result.data() + sizeof numbers;
     const auto add = [&at](auto& all) {
       for (uint64_t& sum : all) {
@@ -133,7 +133,7 @@ class Batch {
     const ClusterRunResult result = unpack(outcome, totals_.hits);
     const uint64_t seed = options_.run.seed + outcome.id;
     ++totals_.runs;
-    totals_.cut_short += result.cut_short ? 1 : 0;
+    for (size_t i = 0; i < excuse_rows.size(); ++i) totals_.excused[i] += result.excuses[i] ? 1 : 0;
     totals_.operations += result.operations;
     totals_.events += result.events;
     totals_.simulated_seconds += result.simulated_seconds;
@@ -155,10 +155,11 @@ class Batch {
 
 }  // namespace
 
-std::vector<std::string> BatchTotals::unhit() const {
+std::vector<std::string> BatchTotals::unhit(std::string_view focus) const {
   std::vector<std::string> names;
   for (size_t i = 0; i < probes_known(); ++i) {
-    if (hits.probes[i] == 0 && runs >= probe_text(i).runs) names.emplace_back(probe_text(i).name);
+    if (hits.probes[i] == 0 && runs >= probe_text(i).runs && probe_text(i).focus == focus)
+      names.emplace_back(probe_text(i).name);
   }
   return names;
 }

@@ -20,6 +20,7 @@ struct BatchOptions {
   uint32_t jobs = 1;           // runs at a time
   bool until_failure = false;  // stops at the first seed that fails
   bool require_probes = false;
+  std::string focus;
   std::function<void(uint64_t seed, const ClusterRunResult& result)> ended;  // in order of seeds
 };
 
@@ -30,12 +31,14 @@ struct Hits {
 };
 
 struct BatchTotals {
-  uint64_t runs = 0, failures = 0, cut_short = 0, operations = 0, events = 0;
+  uint64_t runs = 0, failures = 0, operations = 0, events = 0;
   double simulated_seconds = 0;
   Hits hits;
-  uint64_t first_failure = 0;              // its seed
-  std::string first_checker;               // that found it
-  std::vector<std::string> unhit() const;  // probes that such a batch has to pass
+  std::array<uint64_t, excuse_rows.size()> excused{};  // runs
+  uint64_t first_failure = 0;                          // its seed
+  std::string first_checker;                           // that found it
+  std::vector<std::string> unhit(
+      std::string_view focus) const;  // probes that such a batch has to pass
 };
 
 BatchTotals run_batch(const BatchOptions& options);

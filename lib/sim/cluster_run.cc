@@ -19,6 +19,7 @@
 #include "sim/check/stripe_watch.h"
 #include "sim/check/stripes.h"
 #include "sim/cluster/cluster.h"
+#include "sim/drill/drill.h"
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
 #include "sim/fault/last_second.h"
@@ -45,6 +46,36 @@ constexpr auto idle_limit = seconds(30);
 constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
 constexpr int64_t rebuild_suddenly = 2, rebuild_partly = 3;  // the knob
 
+using Actors = std::vector<std::pair<std::string, std::unique_ptr<Actor>>>;
+
+Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options) {
+  const auto beside = [&](Knob knob) { return works_beside(knobs) ? knobs.number(knob) : 0; };
+  const auto pause = [&](Knob knob) { return milliseconds(knobs[knob]); };
+  const Photographer::Options cameras{beside(Knob::cameras), pause(Knob::camera_ms),
+                                      knobs.number(Knob::album), options.seed};
+  const CodingAdmin::Options coding{knobs.number(Knob::coding), knobs.number(Knob::coding_after_ms),
+                                    knobs.number(Knob::coding_ms),
+                                    knobs[Knob::beyond] == beyond_copies};
+  using std::make_unique;
+  Actors all;
+  all.emplace_back(
+      "an administrator",
+      make_unique<Administrators>(cluster, knobs.number(Knob::admins), pause(Knob::admin_ms)));
+  all.emplace_back("a photographer", make_unique<Photographer>(cluster, cameras));
+  all.emplace_back("a move",
+                   make_unique<Relocator>(cluster, beside(Knob::movers), pause(Knob::mover_ms)));
+  all.emplace_back("a calendar",
+                   make_unique<Calendar>(cluster, beside(Knob::dated), beside(Knob::reprieves)));
+  all.emplace_back("VolumeCare", make_unique<Caretakers>(cluster, beside(Knob::care) != 0));
+  all.emplace_back("the run", make_unique<HealingAdmin>(cluster, beside(Knob::heal_s),
+                                                        knobs.number(Knob::move_mib)));
+  all.emplace_back("the coding", make_unique<CodingAdmin>(cluster, coding));
+  all.emplace_back(
+      "a split", make_unique<SplitAdmin>(cluster, knobs.number(Knob::splits), options.faults_for));
+  all.emplace_back("a change of keys", make_unique<KeyAdmin>(cluster, knobs[Knob::node_keys] == 2));
+  return all;
+}
+
 // The world goes on in small steps, with everything that must always hold looked at in between.
 class Run {
  public:
@@ -54,22 +85,7 @@ class Run {
         cluster_(options.seed, setup_of(options, knobs_)),
         plan_(plan_of(options, knobs_)),
         faults_(cluster_, plan_),
-        administrators_(cluster_, knobs_.number(Knob::admins),
-                        milliseconds(knobs_[Knob::admin_ms])),
-        photographer_(cluster_, {works_beside(knobs_) ? knobs_.number(Knob::cameras) : 0,
-                                 milliseconds(knobs_[Knob::camera_ms]), knobs_.number(Knob::album),
-                                 options.seed}),
-        relocator_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::movers) : 0,
-                   milliseconds(knobs_[Knob::mover_ms])),
-        calendar_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::dated) : 0,
-                  works_beside(knobs_) ? knobs_.number(Knob::reprieves) : 0),
-        caretakers_(cluster_, works_beside(knobs_) && knobs_[Knob::care] != 0),
-        healing_(cluster_, works_beside(knobs_) ? knobs_.number(Knob::heal_s) : 0,
-                 knobs_.number(Knob::move_mib)),
-        coding_(cluster_, {knobs_.number(Knob::coding), knobs_.number(Knob::coding_after_ms),
-                           knobs_.number(Knob::coding_ms), knobs_[Knob::beyond] == beyond_copies}),
-        splits_(cluster_, knobs_.number(Knob::splits), options.faults_for),
-        keys_(cluster_, knobs_[Knob::node_keys] == 2),
+        actors_(actors_of(cluster_, knobs_, options)),
         targets_(cluster_, knobs_, plan_) {}
 
   ClusterRunResult execute() {
@@ -77,9 +93,10 @@ class Run {
     result.failure = all();
     if (is_excused(result.failure)) {
       cluster_.note("the run ends here: a block has no valid copy any more");
-      result.failure.clear();
-      result.cut_short = true;
+      result.failure = find_bare_blocks_again();
+      excuse(Excuse::bare_block);
     }
+    result.excuses = excuses_;
     result.operations = cluster_.operations() + targets_.operations();
     if (options_.details && !result.failure.empty()) result.details = last_lines();
     if (cluster_.timeline) result.details += cluster_.timeline->text();
@@ -96,9 +113,33 @@ class Run {
  private:
   // Reported as it has to be; work that relies on the block cannot go on.
   bool is_excused(const std::string& failure) {
-    const bool about_blocks = failure.find("is damaged on every copy") != std::string::npos ||
-                              failure.find("has no content for") != std::string::npos;
-    return about_blocks && faults_.some_block_is_bare();
+    return failure.find("is damaged on every copy") != std::string::npos && !has_healed_ &&
+           faults_.some_block_is_bare();
+  }
+  void excuse(Excuse why) { excuses_.set(static_cast<size_t>(why)); }
+
+  // The work has failed, so only this is checked: the disks that return repair the blocks.
+  std::string find_bare_blocks_again() {
+    cluster_.world.set_buggify(false);
+    cluster_.management.set_lossy(false);
+    faults_.heal();
+    network_faults_.heal();
+    const io::Instant until = cluster_.world.now() + heal_limit;
+    while (cluster_.world.now() < until) {
+      cluster_.world.run_for(tend_interval);
+      faults_.tend();
+      cluster_.tend();
+    }
+    const std::string lost = cluster_.unmended();
+    return lost.empty() ? "" : "content: although all disks are back, " + lost;
+  }
+
+  std::string drill() {
+    if (knobs_[Knob::drill] == 0) return "";
+    const Status status =
+        Drill(cluster_, options_.seed, checked_advance()).execute(knobs_.number(Knob::drill));
+    if (!wrong_.empty()) return wrong_;
+    return status.ok() ? heal_after("a drill") : "drill: " + status.error().message();
   }
 
   std::string all() {
@@ -107,15 +148,7 @@ class Run {
     if (auto wrong = cluster_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     if (auto wrong = break_networks_alone(); !wrong.empty()) return wrong;
     if (auto wrong = targets_.start(); !wrong.empty()) return "liveness: start: " + wrong;
-    administrators_.start();
-    photographer_.start();
-    relocator_.start();
-    calendar_.start();
-    caretakers_.start();
-    healing_.start();
-    coding_.start();
-    splits_.start();
-    keys_.start();
+    for (const auto& [name, actor] : actors_) actor->start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
     cluster_.world.set_buggify(knobs_[Knob::buggify] != 0);
     cluster_.management.set_lossy(true);
@@ -127,24 +160,12 @@ class Run {
     targets_.heal();
     faults_.heal();
     network_faults_.heal();
-    administrators_.clear();
-    photographer_.clear();
-    relocator_.clear();
-    calendar_.clear();
-    caretakers_.clear();
-    healing_.clear();
-    coding_.clear();
-    splits_.clear();
-    keys_.clear();
+    for (const auto& [name, actor] : actors_) actor->clear();
     // A patient caller whose request was lost waits so long before it begins to clear up.
     const seconds patience = knobs_[Knob::patient] != 0 ? Management::answer_limit : seconds(0);
     const auto healed = [this] {
-      if (!healing_.cleared()) return false;
-      return administrators_.cleared() && photographer_.cleared() && relocator_.cleared() &&
-             calendar_.cleared() && caretakers_.cleared() && coding_.cleared() &&
-             faults_.unsettled().empty() && cluster_.unsettled().empty() &&
-             cluster_.unmended().empty() && targets_.unsettled().empty() &&
-             splits_.waits_for().empty() && keys_.waits_for().empty();
+      return busy_actors().empty() && faults_.unsettled().empty() && cluster_.unsettled().empty() &&
+             cluster_.unmended().empty() && targets_.unsettled().empty();
     };
     make_room_unless(healed);
     const bool settled = wrong_.empty() && advance(healed, heal_limit + patience);
@@ -152,18 +173,10 @@ class Run {
     if (!settled)
       return "liveness: not healed after " + std::to_string((heal_limit + patience).count()) +
              " s: " + faults_.unsettled() + cluster_.unsettled() + cluster_.unmended() +
-             targets_.unsettled() + splits_.waits_for() + keys_.waits_for() +
-             (administrators_.cleared()
-                  ? ""
-                  : "; an administrator waits for " + administrators_.waits_for()) +
-             (photographer_.cleared() ? ""
-                                      : "; a photographer waits for " + photographer_.waits_for()) +
-             (relocator_.cleared() ? "" : "; a move waits for " + relocator_.waits_for()) +
-             (calendar_.cleared() ? "" : "; a calendar waits for " + calendar_.waits_for()) +
-             (caretakers_.cleared() ? "" : "; VolumeCare waits for " + caretakers_.waits_for()) +
-             (healing_.cleared() ? "" : "; healing is not turned off") +
-             (coding_.cleared() ? "" : "; the coding waits for " + coding_.waits_for());
+             targets_.unsettled() + busy_actors();
     cluster_.note("all has healed");
+    has_healed_ = true;
+    if (auto wrong = drill(); !wrong.empty()) return wrong;
     if (knobs_[Knob::rebuild] != 0 && !is_beyond(knobs_)) {
       if (auto wrong = rebuild(); !wrong.empty()) return wrong;
     }
@@ -173,10 +186,19 @@ class Run {
     return at_rest();
   }
 
+  std::string busy_actors() const {
+    std::string text;
+    for (const auto& [name, actor] : actors_)
+      if (!actor->cleared()) text += "; " + name + " waits: " + actor->waits_for();
+    return text;
+  }
+
   // What does not fit waits until somebody frees space. Then it has to go on.
   void make_room_unless(const std::function<bool()>& reached) {
-    if (!may_overfill(knobs_) || room_maker_.has_started()) return;
-    if (!advance(reached, room_made_after) && wrong_.empty()) room_maker_.start();
+    if (cluster_.setup.disk_slots == 0 || room_maker_.has_started()) return;
+    if (advance(reached, room_made_after) || !wrong_.empty()) return;
+    excuse(Excuse::room_made);
+    room_maker_.start();
   }
 
   bool breaks_networks() const {
@@ -235,12 +257,16 @@ class Run {
 
   std::string heal_after_rebuild() {
     targets_.keep_reservations(false);
+    return heal_after("a rebuild");
+  }
+
+  std::string heal_after(const std::string& what) {
     const auto unsettled = [this] {
       return faults_.unsettled() + cluster_.unsettled() + targets_.unsettled();
     };
     const bool settled = advance([&] { return unsettled().empty(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
-    return settled ? "" : "liveness: not healed after a rebuild: " + unsettled();
+    return settled ? "" : "liveness: not healed after " + what + ": " + unsettled();
   }
 
   Advance checked_advance() {
@@ -384,6 +410,7 @@ class Run {
     const auto rests = [this] { return cluster_.leaks().empty() && targets_.leaks().empty(); };
     if (advance(rests, idle_limit) || !wrong_.empty()) return;
     if (knobs_[Knob::scrub_ms] == 0 || cluster_.setup.coding == 0) return;
+    excuse(Excuse::scrub_paused);
     cluster_.note("scrubbing is paused");
     for (const auto& [id, disk] : cluster_.newest_map()->disks)
       cluster_.administrate(Management::post("DiskScrubPause/" + std::to_string(id), "{}"));
@@ -464,8 +491,8 @@ class Run {
     return wrong;
   }
 
-  // Power fails everywhere, and a disk that has lied since before the last writes loses them. It
-  // may be the first that is back, and alone for a moment: so nobody reads. The others find it out.
+  // Power fails everywhere, and a disk that has lied since before the last writes loses them. The
+  // others find it out.
   // `rows`: volumes and snapshots, deleted ones too, when the rest began.
   std::string forget_at_rest(size_t rows) {
     if (!faults_.lies_at_rest()) return "";
@@ -545,12 +572,9 @@ class Run {
       if (reached()) return true;
       cluster_.world.run_for(look_interval);
       wrong_ = cluster_.check_now();
-      if (const auto& why = administrators_.success().failure(); !why.empty())
-        wrong_ = "success: " + why;
-      if (wrong_.empty()) wrong_ = photographer_.failure();
-      if (wrong_.empty()) wrong_ = calendar_.check();
+      for (const auto& [name, actor] : actors_)
+        if (wrong_.empty()) wrong_ = actor->check();
       if (wrong_.empty()) wrong_ = healing_check_.look(cluster_.newest_map());
-      if (wrong_.empty()) wrong_ = caretakers_.check();
       if (wrong_.empty()) wrong_ = faults_.check();
       if (wrong_.empty()) wrong_ = targets_.check();
       if (wrong_.empty() && !went_beyond_) wrong_ = stripe_watch_.look(cluster_, faults_.atlas());
@@ -573,21 +597,15 @@ class Run {
   Cluster cluster_;
   std::vector<Fault> plan_;
   ClusterFaults faults_;
-  Administrators administrators_;
-  Photographer photographer_;
-  Relocator relocator_;
-  Calendar calendar_;
-  Caretakers caretakers_;
-  HealingAdmin healing_;
+  Actors actors_;
   HealingCheck healing_check_;
-  CodingAdmin coding_;
-  SplitAdmin splits_;
-  KeyAdmin keys_;
   Targets targets_;
   NetworkFaults network_faults_{cluster_, options_.seed};
   RoomMaker room_maker_{cluster_};
   StripeWatch stripe_watch_;
   Liveness liveness_{cluster_};
+  std::bitset<excuse_rows.size()> excuses_;
+  bool has_healed_ = false;
   bool is_beyond_now_ = false, went_beyond_ = false, destroyed_ = false;
   std::string wrong_;
   io::Instant next_tend_{};

@@ -2,6 +2,7 @@
 // The same seed and options give the same run.
 #pragma once
 #include <array>
+#include <bitset>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -10,6 +11,7 @@
 #include "platform/io/clock.h"
 #include "platform/io/sim/core.h"
 #include "sim/check/linearizability.h"
+#include "sim/excuses.h"
 #include "sim/fault/fault_plan.h"
 #include "sim/knobs.h"
 
@@ -29,8 +31,7 @@ struct ClusterRunResult {
   std::string failure;  // empty when all is well; begins with the name of the checker and a colon
   std::string details;  // of a failure: what happened last; with `watch`: to the block
   uint32_t faults = 0;  // in the plan
-  bool cut_short = false;  // a block had lost its last valid copy while it was away: more is lost
-                           // than may be, which was reported as it has to be
+  std::bitset<excuse_rows.size()> excuses;
   uint64_t operations = 0;
   uint64_t events = 0;
   std::array<uint64_t, io::sim_event_kinds> events_by_kind{};

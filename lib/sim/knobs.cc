@@ -82,6 +82,29 @@ Knobs::Knobs(uint64_t seed, const Pins& pins) {
   if (node_keys == 2)
     values_[static_cast<size_t>(Knob::w_join)] = values_[static_cast<size_t>(Knob::w_leave)] = 0;
   make_room_for_coding(pins);
+  make_room_for_drill(pins);
+}
+
+// A drill needs four servers that start when it says so, and a majority without any one node.
+void Knobs::make_room_for_drill(const Pins& pins) {
+  const auto value = [this](Knob knob) -> int64_t& { return values_[static_cast<size_t>(knob)]; };
+  int64_t& drill = value(Knob::drill);
+  const std::pair<Knob, int64_t> needs[] = {
+      {Knob::nodes, std::max<int64_t>(value(Knob::nodes), 4)},
+      {Knob::copies, 3},
+      {Knob::min_copies, std::min<int64_t>(value(Knob::min_copies), 2)},
+      {Knob::slots, 0},
+      {Knob::beyond, 0},
+      {Knob::disk_haste, 1},
+      {Knob::w_leave, 0},
+      {Knob::w_voting, 0},
+      {Knob::w_lie, 0},
+      {Knob::w_rot, 0}};
+  for (const auto& [knob, needed] : needs)
+    if (drill < 0 || (pins.contains(knob) && value(knob) != needed && !pins.contains(Knob::drill)))
+      drill = 0;
+  if (drill == 0) return;
+  for (const auto& [knob, needed] : needs) value(knob) = needed;
 }
 
 void Knobs::make_room_for_coding(const Pins& pins) {

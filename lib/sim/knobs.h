@@ -1,8 +1,8 @@
 // Knobs: everything that a run draws about its shape, its work and its faults, by name. Each is
 // drawn from a stream of its own, made of the seed and its name: pinning one, or adding one, does
 // not change the others, but that `targets` gives way to what it cannot be judged with, or, where
-// it is pinned, that to it; and that `coding` gets the shape that it needs, or gives way to one
-// that is pinned. Plain values.
+// it is pinned, that to it; and that `coding` and `drill` get the shape that they need, or give way
+// to one that is pinned. Plain values.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -48,6 +48,7 @@ class Knobs {
   std::string text() const;  // all of them, in one line
 
  private:
+  void make_room_for_drill(const Pins& pins);
   void make_room_for_coding(const Pins& pins);
 
   std::array<int64_t, knob_count> values_{};

@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "platform/base/planted.h"
+#include "sim/focus.h"
 #include "sim/shrink.h"
 #include "sim/timeline.h"
 
@@ -63,6 +64,12 @@ void print_knobs() {
                 std::string(row.what).c_str());
 }
 
+void print_focuses() {
+  for (const Focus& focus : focuses())
+    std::printf("%-12s %s (%s)\n", std::string(focus.name).c_str(), std::string(focus.what).c_str(),
+                std::string(focus.pins).c_str());
+}
+
 void print_planted() {
   for (const PlantedBugRow& row : planted_bugs())
     std::printf("%-44s %s\n", std::string(row.name).c_str(), std::string(row.what).c_str());
@@ -75,7 +82,9 @@ void print_run(const RunOptions& batch_run, uint64_t seed, const ClusterRunResul
   if (result.failure.empty())
     std::printf("seed %llu: kept all promises%s, %llu operations, %.0f s, trace %016llx\n%s",
                 static_cast<Count>(seed),
-                result.cut_short ? " until a block had no valid copy any more" : "",
+                result.excuses[static_cast<size_t>(Excuse::bare_block)]
+                    ? " until a block had no valid copy any more"
+                    : "",
                 static_cast<Count>(result.operations), result.simulated_seconds,
                 static_cast<Count>(result.trace_hash), result.details.c_str());
   else
@@ -104,14 +113,21 @@ bool print_totals(const BatchOptions& options, const BatchTotals& totals, double
   bool well = totals.failures == 0;
   if (probes) print_probes(totals);
   if (options.require_probes) {
-    for (const std::string& name : totals.unhit()) {
+    for (const std::string& name : totals.unhit(options.focus)) {
       std::printf("probe %s was never passed\n", name.c_str());
       well = false;
     }
   }
-  if (totals.cut_short > 0)
-    std::printf("%llu of the runs ended early: a block had no valid copy any more\n",
-                static_cast<Count>(totals.cut_short));
+  for (size_t i = 0; i < excuse_rows.size(); ++i) {
+    if (totals.excused[i] == 0) continue;
+    // Who pins the size of the disks asks for runs that fill them.
+    const bool is_asked_for =
+        static_cast<Excuse>(i) == Excuse::room_made && options.run.pins.contains(Knob::slots);
+    const uint64_t most = is_asked_for ? totals.runs : excuse_rows[i].runs_max(totals.runs);
+    std::printf("%llu of the runs %s; the limit is %llu\n", static_cast<Count>(totals.excused[i]),
+                std::string(excuse_rows[i].what).c_str(), static_cast<Count>(most));
+    well = well && totals.excused[i] <= most;
+  }
   std::printf(
       "%llu seeds, %llu failed, %llu operations, %.0f s simulated in %.1f s: %.0f times real time, "
       "%.0f events/s\n",

@@ -12,6 +12,7 @@ std::string replay_line(const RunOptions& run);
 Status choose(RunOptions& run, const std::vector<std::string>& pins, const std::string& without,
               const std::string& watch);
 
+void print_focuses();
 void print_planted();
 void print_knobs();
 // One that went well in a line; `drawn`: with everything that it drew, and how to make it again.

@@ -20,10 +20,27 @@ run_seed() { # program, seed
 export -f run_seed
 export CASE=${CASE:-under faults*}
 
-passed=0
+passed=0 volumes=0 images=0
+declare -A probes=()
 while IFS= read -r line; do
   echo "$line"
   [[ $line != seed\ *:\ passed,* ]] || passed=$((passed + 1))
+  [[ ! $line =~ ([0-9]+)\ moves\ of\ volumes ]] || volumes=$((volumes + BASH_REMATCH[1]))
+  [[ ! $line =~ ([0-9]+)\ moves\ of\ images\ begun ]] || images=$((images + BASH_REMATCH[1]))
+  while [[ $line =~ ([0-9]+)\ probe\ ([a-z_]+)(.*) ]]; do
+    name=${BASH_REMATCH[2]} line=${BASH_REMATCH[3]}
+    probes[$name]=$((${probes[$name]:-0} + BASH_REMATCH[1]))
+  done
 done < <(seq "$2" $(($2 + $3 - 1)) | xargs -n 1 -P "${JOBS:-$(nproc)}" bash -c 'run_seed "$@"' bash "$1")
 echo "$passed passed, $(($3 - passed)) failed"
+if [[ $CASE == under\ faults* ]] && ((volumes < passed / 2 || images < passed / 20)); then
+  echo "too few moves: $volumes of volumes, and $images of images"
+  exit 1
+fi
+for name in "${!probes[@]}"; do
+  if [[ $CASE == under\ faults* && $passed -ge 20 && ${probes[$name]} -eq 0 ]]; then
+    echo "probe $name was never passed"
+    exit 1
+  fi
+done
 [ "$passed" -eq "$3" ]

@@ -479,6 +479,10 @@ void Administrators::start() { impl_->start(); }
 void Administrators::clear() { impl_->clear(); }
 bool Administrators::cleared() const { return impl_->cleared(); }
 std::string Administrators::waits_for() const { return impl_->waits_for(); }
-const Success& Administrators::success() const { return impl_->success(); }
+
+std::string Administrators::check() {
+  const std::string& why = impl_->success().failure();
+  return why.empty() ? why : "success: " + why;
+}
 
 }  // namespace sp::sim

@@ -10,24 +10,25 @@
 #include <string>
 #include <vector>
 
+#include "sim/actor/actor.h"
 #include "sim/check/success.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Administrators {
+class Administrators final : public Actor {
  public:
   // `pause_mean`: between two calls of one of them.
   Administrators(Cluster& cluster, uint32_t count, io::Duration pause_mean);
-  ~Administrators();
+  ~Administrators() override;
 
-  void start();
+  void start() override;
   // They finish what they are about and look at everything once more; then nothing of theirs is
   // left. `cleared` says when.
-  void clear();
-  bool cleared() const;
-  std::string waits_for() const;  // while it is not
-  const Success& success() const;
+  void clear() override;
+  bool cleared() const override;
+  std::string waits_for() const override;
+  std::string check() override;
 
  private:
   class Impl;

@@ -8,23 +8,24 @@
 #include <memory>
 #include <string>
 
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Calendar {
+class Calendar final : public Actor {
  public:
   // So many snapshots are there at a time. `reprieves` more are to live for a second, and get their
   // day when that is about over: from feature level 8 on.
   Calendar(Cluster& cluster, uint32_t count, uint32_t reprieves);
-  ~Calendar();
+  ~Calendar() override;
 
-  void start();  // once the cluster is there
+  void start() override;
   // What is gone before its time, or will be; or nothing. To be called often.
-  std::string check();
-  void clear();
-  bool cleared() const;
-  std::string waits_for() const;  // while it is not
+  std::string check() override;
+  void clear() override;
+  bool cleared() const override;
+  std::string waits_for() const override;
 
  private:
   class Impl;

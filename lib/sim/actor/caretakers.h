@@ -9,20 +9,21 @@
 #include <memory>
 #include <string>
 
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Caretakers {
+class Caretakers final : public Actor {
  public:
   Caretakers(Cluster& cluster, bool at_work);
-  ~Caretakers();
+  ~Caretakers() override;
 
-  void start();         // once the cluster is there
-  std::string check();  // what is wrong, or nothing. To be called often.
-  void clear();
-  bool cleared() const;
-  std::string waits_for() const;  // while it is not
+  void start() override;
+  std::string check() override;
+  void clear() override;
+  bool cleared() const override;
+  std::string waits_for() const override;
 
  private:
   class Impl;

@@ -10,11 +10,12 @@
 #include <string>
 
 #include "platform/io/random.h"
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class CodingAdmin {
+class CodingAdmin final : public Actor {
  public:
   struct Options {
     uint32_t data = 0;  // k at first; 0: there is no such administrator
@@ -24,11 +25,11 @@ class CodingAdmin {
   };
   CodingAdmin(Cluster& cluster, const Options& options);
 
-  void start();  // once the cluster is there
+  void start() override;
   // The last change: afterwards no request is under way, and it is paused only on small disks.
-  void clear();
-  bool cleared() const { return options_.data == 0 || cleared_; }
-  const std::string& waits_for() const { return waits_for_; }
+  void clear() override;
+  bool cleared() const override { return options_.data == 0 || cleared_; }
+  std::string waits_for() const override { return waits_for_; }
 
  private:
   using Next = void (CodingAdmin::*)();

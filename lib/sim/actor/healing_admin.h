@@ -7,19 +7,21 @@
 #pragma once
 #include <cstdint>
 
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class HealingAdmin {
+class HealingAdmin final : public Actor {
  public:
   // `after_s` 0: there is no such administrator. `move_mib`: a second; 0: the default.
   HealingAdmin(Cluster& cluster, uint32_t after_s, uint32_t move_mib)
       : cluster_(cluster), after_s_(after_s), move_mib_(move_mib) {}
 
-  void start();  // once the cluster is there
-  void clear() { clearing_ = true; }
-  bool cleared() const { return !has_asked_ || cleared_; }
+  void start() override;
+  void clear() override { clearing_ = true; }
+  bool cleared() const override { return !has_asked_ || cleared_; }
+  std::string waits_for() const override { return "healing is not turned off"; }
 
  private:
   void act();

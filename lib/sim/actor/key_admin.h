@@ -7,18 +7,19 @@
 #include <string>
 
 #include "platform/io/random.h"
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class KeyAdmin {
+class KeyAdmin final : public Actor {
  public:
   KeyAdmin(Cluster& cluster, bool requires_keys);
 
-  void start();  // once the cluster is there; does nothing unless the nodes have keys
-  void clear() { clearing_ = true; }
+  void start() override;  // does nothing unless the nodes have keys
+  void clear() override { clearing_ = true; }
   // What has to be over before the cluster is at rest; empty: nothing.
-  std::string waits_for() const;
+  std::string waits_for() const override;
 
  private:
   void act_later();

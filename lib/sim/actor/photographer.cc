@@ -656,7 +656,7 @@ std::string Photographer::waits_for() const {
     if (!lane->cleared()) return lane->waits_for();
   return "";
 }
-const std::string& Photographer::failure() const {
+std::string Photographer::check() {
   static const std::string none;
   for (const auto& lane : lanes_)
     if (!lane->failure().empty()) return lane->failure();

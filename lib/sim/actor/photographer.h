@@ -11,11 +11,12 @@
 #include <memory>
 #include <string>
 
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Photographer {
+class Photographer final : public Actor {
  public:
   struct Options {
     uint32_t count = 0;  // at work at a time
@@ -24,15 +25,15 @@ class Photographer {
     uint64_t seed = 0;
   };
   Photographer(Cluster& cluster, Options options);
-  ~Photographer();
+  ~Photographer() override;
 
-  void start();  // once the cluster is there
+  void start() override;
   // They finish what they are about; then nothing of theirs is left. `cleared` says when.
-  void clear();
-  bool cleared() const;
-  std::string waits_for() const;       // while it is not
-  const std::string& failure() const;  // what is wrong, first
-  uint64_t taken() const;              // snapshots, so far
+  void clear() override;
+  bool cleared() const override;
+  std::string waits_for() const override;
+  std::string check() override;
+  uint64_t taken() const;  // snapshots, so far
 
  private:
   class Lane;

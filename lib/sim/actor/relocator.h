@@ -9,21 +9,22 @@
 #include <memory>
 #include <string>
 
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Relocator {
+class Relocator final : public Actor {
  public:
   // `count` moves at a time, `pause_mean` after the end of one.
   Relocator(Cluster& cluster, uint32_t count, io::Duration pause_mean);
-  ~Relocator();
+  ~Relocator() override;
 
-  void start();  // once the cluster is there
+  void start() override;
   // What moves stays where it is then. `cleared` says when nothing moves any more.
-  void clear();
-  bool cleared() const;
-  std::string waits_for() const;  // while it is not
+  void clear() override;
+  bool cleared() const override;
+  std::string waits_for() const override;
 
  private:
   class Impl;

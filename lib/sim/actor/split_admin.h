@@ -8,19 +8,20 @@
 #include <string>
 
 #include "platform/io/random.h"
+#include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class SplitAdmin {
+class SplitAdmin final : public Actor {
  public:
   // The doublings are asked for at random moments within `period`.
   SplitAdmin(Cluster& cluster, uint32_t doublings, io::Duration period);
 
-  void start();  // once the cluster is there
-  void clear() { clearing_ = true; }
+  void start() override;
+  void clear() override { clearing_ = true; }
   // What has to be over before the cluster is at rest; empty: nothing.
-  std::string waits_for() const;
+  std::string waits_for() const override;
 
  private:
   void act_later();

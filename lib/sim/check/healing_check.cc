@@ -6,23 +6,22 @@
 #include <utility>
 
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/heal_rules.h"
 
 namespace sp::sim {
 
 namespace {
 
-// `first`: the first disk of the same command.
-std::string reason_against_healing(const map::Map& map, DiskId disk, DiskId first) {
-  if (map.cluster.healing_off) return "healing is turned off";
-  if (map.disk_serves(disk)) return "it is up";
-  if (map::fault_set_of(map, disk) != map::fault_set_of(map, first))
-    return fmt::format("disk {} of another fault set is down too", first);
-  for (const auto& [id, set] : map.sets) {
-    if (std::ranges::count(set.base, disk) != 0 &&
-        std::ranges::none_of(set.base, [&map](DiskId copy) { return map.disk_serves(copy); }))
-      return fmt::format("no complete copy of disk set {}.{} is up", id.group, id.index);
+// Of the template, by the disks that were not healed for it before.
+bool is_mass_outage(const map::Map& map, const map::Template& row, const std::set<DiskId>& begun) {
+  size_t up = 0, down = 0;
+  std::set<std::string> fault_sets;
+  for (const DiskId disk : map.placement_groups.at(row.place_all).disks) {
+    if (map::drain_for(map, disk, row.group) == map::Drain::on && !begun.contains(disk)) continue;
+    ++(map.disk_serves(disk) ? up : down);
+    if (!map.disk_serves(disk)) fault_sets.insert(map::fault_set_of(map, disk));
   }
-  return "";
+  return fault_sets.size() > 1 && down >= up;
 }
 
 }  // namespace
@@ -32,16 +31,28 @@ std::string HealingCheck::look(const map::Map* map) {
   const bool is_next =
       map->index == seen_.index + 1 && map::kinship(*map, seen_) == map::Kinship::past;
   seen_ = map::mark_of(*map);
-  const std::set<DiskId> before = std::exchange(healed_, {});
-  std::vector<DiskId> begun;
-  for (const auto& [disk, care] : map->disk_care) {
-    if (care.healed_ms == 0) continue;
-    healed_.insert(disk);
-    if (is_next && !before.contains(disk)) begun.push_back(disk);
-  }
-  for (const DiskId disk : begun) {
-    if (const std::string why = reason_against_healing(*map, disk, begun.front()); !why.empty())
-      return fmt::format("healing: disk {} is healed although {}", disk, why);
+  const auto before = std::exchange(healed_, map->disk_care);
+  std::erase_if(healed_, [](const auto& row) { return row.second.healed_ms == 0; });
+  const auto targets = std::exchange(targets_of_down_, {});
+  for (const auto& [id, set] : map->sets)
+    if (map::is_down(*map, set)) targets_of_down_[id] = set.target;
+  if (!is_next) return "";
+  for (const auto& [name, row] : map->templates) {
+    const auto is_healed_in = [group = row.group](const auto& rows, DiskId disk) {
+      return rows.contains(disk) && !rows.at(disk).unhealed_groups.contains(group);
+    };
+    std::set<DiskId> begun;
+    for (const DiskId disk : map->placement_groups.at(row.place_all).disks)
+      if (is_healed_in(healed_, disk) && !is_healed_in(before, disk)) begun.insert(disk);
+    for (const DiskId disk : begun) {
+      const char* const why = map->cluster.healing_off           ? "healing is turned off"
+                              : map->disk_serves(disk)           ? "it is up"
+                              : is_mass_outage(*map, row, begun) ? "half of the disks are down"
+                              : targets != targets_of_down_
+                                  ? "it has data that no disk has that is up"
+                                  : nullptr;
+      if (why != nullptr) return fmt::format("healing: disk {} is healed although {}", disk, why);
+    }
   }
   return "";
 }

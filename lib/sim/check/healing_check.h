@@ -1,8 +1,8 @@
-// HealingCheck: healing begins only for disks that are down, that are in one fault set, and whose
-// data is on another disk that is up. It judges only a map that is exactly one command after the
+// HealingCheck: healing begins only for disks that are down, not in a mass outage, and not for
+// data that no disk has that is up. It judges only a map that is exactly one command after the
 // one that it saw last, because further commands may have changed all of this. Plain values.
 #pragma once
-#include <set>
+#include <map>
 #include <string>
 
 #include "cluster/map/map.h"
@@ -16,7 +16,8 @@ class HealingCheck {
 
  private:
   map::Mark seen_;
-  std::set<DiskId> healed_;  // in that map
+  std::map<DiskId, map::DiskCare> healed_;                // in that map
+  std::map<SetId, std::vector<DiskId>> targets_of_down_;  // sets without a copy that is up
 };
 
 }  // namespace sp::sim

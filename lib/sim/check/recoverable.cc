@@ -14,7 +14,10 @@ class Core {
   explicit Core(const Situation& situation) : situation_(situation) {
     for (const NodeFacts& node : situation.nodes) {
       if (node.beacon == Health::well) nodes_.insert(node.node);
+      if (node.beacon == Health::ailing) sick_.insert(node.node);
     }
+    for (const auto& [id, disk] : situation.disks)
+      if (disk.health == Health::ailing) sick_.insert(disk.node);
     for (;;) {
       NodeId worst = 0;
       size_t most = 0;
@@ -28,6 +31,7 @@ class Core {
     }
   }
 
+  bool is_only_sick(NodeId node) const { return sick_.size() == 1 && sick_.contains(node); }
   bool contains(NodeId node) const { return nodes_.contains(node); }
   Health link(NodeId from, NodeId to) const {
     return from == to ? Health::well : situation_.links[from - 1u][to - 1u];
@@ -48,7 +52,8 @@ class Core {
     for (const NodeFacts& node : situation_.nodes) {
       if (contains(node.node)) {
         if (!node.voters.empty()) groups.insert(node.voters);
-      } else if (node.beacon != Health::gone && !cut_off(node.node)) {
+      } else if (node.beacon != Health::gone && !cut_off(node.node) &&
+                 !(node.beacon == Health::ailing && is_only_sick(node.node))) {
         return "node " + std::to_string(node.node) + " is neither well nor gone";
       }
     }
@@ -71,7 +76,7 @@ class Core {
 
  private:
   const Situation& situation_;
-  std::set<NodeId> nodes_;
+  std::set<NodeId> nodes_, sick_;
 };
 
 class Judge {
@@ -124,19 +129,21 @@ class Judge {
     std::set<DiskId> members;
     for (const auto* list : {&row.acting, &row.recovering, &row.base, &row.target})
       members.insert(list->begin(), list->end());
+    const auto is_well = [&](DiskId disk) { return health_of(disk) == Health::well; };
+    const auto group = situation_.map->groups.find(row.id.group);
+    const uint32_t needed = group == situation_.map->groups.end() ? 2u : group->second.min_copies;
+    const bool has_enough = std::ranges::count_if(row.acting, is_well) >= needed;
     for (const DiskId disk : members) {
       const Health health = health_of(disk);
-      if (health == Health::ailing)
+      if (health == Health::ailing &&
+          !(has_enough && core_.is_only_sick(situation_.disks.at(disk).node)))
         return "disk " + std::to_string(disk) + " is neither well nor gone";
       grounds += (health == Health::well ? " +" : " -") + std::to_string(disk);
     }
-    const auto is_well = [&](DiskId disk) { return health_of(disk) == Health::well; };
     const std::string set = "set " + std::to_string(row.id.index);
     if (std::none_of(row.base.begin(), row.base.end(), is_well))
       return set + " has no complete copy";
     if (some_block_is_away(row)) return set + " has a block that no copy can give now";
-    const auto group = situation_.map->groups.find(row.id.group);
-    const uint32_t needed = group == situation_.map->groups.end() ? 2u : group->second.min_copies;
     const auto there = std::count_if(row.target.begin(), row.target.end(), is_well);
     return static_cast<uint32_t>(there) >= needed ? "" : set + " has too few copies";
   }

@@ -8,10 +8,9 @@
 // (min_copies of where placement wants the copies, and one that holds everything decided) are well
 // and reach each other, no block of the set is spoiled on all that hold everything decided and are
 // well (another one may have it, and is rightly waited for), each row of each band has k columns
-// that are well and not spoiled there, and everything else is gone
-// altogether: ended, or cut off from all of those. What is half there (a link in one direction, or
-// a slow one, a process that stands still, a disk that stalls) excuses, because it may rightly be
-// waited for.
+// that are well and not spoiled there. One node may be sick: its beacon, its server or its disks
+// stand still or are slow. It counts as gone for a set that has enough acting copies without it.
+// Links that work only in part excuse, and so do several sick nodes.
 #pragma once
 #include <algorithm>
 #include <map>

@@ -258,9 +258,9 @@ void Cluster::start_server(Node& node) {
   server.tuning = setup.tuning.serve;
   server.store.disk_minor_newest = process.versions.disk_minor_newest;
   const uint32_t position = node.id - 1u;
-  server.open_disk = [this, position, store = server.store](
-                         io::Host& host, const std::string& path,
-                         std::function<void(Result<server::OpenedDisk>)> done) {
+  server.open_disk = [this, position](io::Host& host, const std::string& path,
+                                      const store::Options& store,
+                                      std::function<void(Result<server::OpenedDisk>)> done) {
     const bool anew = nodes[position].server->server != nullptr;
     if (!anew || !may_open_anew || may_open_anew(path)) {
       const auto open = [path, store, done, keys = setup.disk_keys](io::Host& with) {
@@ -530,7 +530,7 @@ void Cluster::tend() {
       start_beacon(node);
     }
     auto& server = node.server;
-    if (replaces_disks && server && server->up && server->server->all_opened() &&
+    if (replaces_disks && !is_unattended && server && server->up && server->server->all_opened() &&
         server->server->disks().size() != server->disks.size()) {
       end_server(node, Death::process);
       start_server(node);

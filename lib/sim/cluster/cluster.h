@@ -143,6 +143,7 @@ class Cluster : public ClusterProcesses {
   std::function<bool(Node& node)> may_start;                   // a server; asked before each start
   std::function<bool(const std::string& path)> may_open_anew;  // a disk, by a server that runs
   bool replaces_disks = false;   // tend() starts servers again that have given up a disk
+  bool is_unattended = false;    // no administrator starts servers, or tests or replaces disks
   bool empties_volumes = false;  // stamped work discards all instead of writing
   Lodgers* lodgers = nullptr;
 

@@ -383,6 +383,7 @@ Status FakeControl::apply(const map::Command& command) {
     if (const auto found = map_.disk_care.find(c->disk.id); found != map_.disk_care.end()) {
       map::DiskCare row = found->second;
       row.trial = map::Trial::none;
+      row.suspended = false;
       change(map::to_change(row));
     }
     disk_goes_down(c->disk.id);

@@ -108,7 +108,8 @@ void ClusterFaults::retest_retired_disks() {
   if (map == nullptr) return;
   for (const auto& [id, care] : map->disk_care) {
     const bool waits = care.trial == map::Trial::out && !running_ &&
-                       (care.times_out > 1 || cluster_.world.now() - healed_at_ > second_test_over);
+                       (care.times_out > 1 || care.suspended ||
+                        cluster_.world.now() - healed_at_ > second_test_over);
     if (care.trial == map::Trial::retired || waits)
       cluster_.administrate(Management::post("SpDiskRetest/" + std::to_string(id)));
   }
@@ -201,6 +202,7 @@ void ClusterFaults::bring_right_disk_back(DiskId disk) {
 }
 
 void ClusterFaults::tend() {
+  if (cluster_.is_unattended) return;
   for (auto& node : cluster_.nodes) {
     if (node.beacon.up && atlas_.has_lost_log(node.id)) tend_beacon(node);
     if (!node.server || !node.server->server || !node.server->server->all_opened()) continue;
@@ -245,9 +247,9 @@ void ClusterFaults::tend_beacon(Cluster::Node& node) {
   cluster_.start_beacon(node);
 }
 
-// A disk that forgot what it acknowledged last does not know, and alone nobody else does: sets that
-// it starts by itself would serve what was before, and that is not promised. So it is replaced, or
-// its server stays away until no fault can leave it alone any more; the others find it out then.
+// A disk that forgot what it acknowledged last does not know, and alone nobody else does: a copy
+// that is rebuilt from it would lack those writes too. So it is replaced, or its server stays away
+// until no fault can leave it alone any more; the others find it out then.
 bool ClusterFaults::may_start(Cluster::Node& node) {
   for (size_t i = 0; i < node.server->disks.size(); ++i) {
     const Slot slot{&node, i};

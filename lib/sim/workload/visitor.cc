@@ -81,6 +81,11 @@ Status Visitor::write(uint64_t block, uint64_t stamp) {
   });
 }
 
+void Visitor::start_write(uint64_t block, uint64_t stamp) {
+  encode_stamp(block_.mutable_bytes(), {0, block}, stamp);
+  attached_->volume().write(block * limits::block_bytes, block_.bytes(), [](const Status&) {});
+}
+
 Status Visitor::discard(uint64_t first, uint64_t count) {
   return run("a discard of block " + std::to_string(first), [this, first, count](auto done) {
     attached_->volume().discard(first * limits::block_bytes, count * limits::block_bytes, done);

@@ -24,6 +24,7 @@ class Visitor {
 
   uint32_t generation() const { return attached_->generation(); }
   Status write(uint64_t block, uint64_t stamp);
+  void start_write(uint64_t block, uint64_t stamp);  // only end() may follow
   Status discard(uint64_t first, uint64_t count);
   Result<uint64_t> read(uint64_t block);  // the stamp; 0: zeros
   Result<client::ObjectBlocks> look_up(uint32_t object, VolumeId since);

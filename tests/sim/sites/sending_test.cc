@@ -1,6 +1,7 @@
 // An honest sender, and all that can happen to it.
 #include <cstdlib>
 
+#include "platform/base/probe.h"
 #include "rig.h"
 
 namespace sp::sites::test {
@@ -63,6 +64,7 @@ void break_something(Rig& rig, io::Random& random) {
 // SP_SITES_SEEDS: more of them.
 TEST_CASE("whatever breaks, what has a name is whole and right, and the newest point arrives") {
   const char* const wish = std::getenv("SP_SITES_SEEDS");
+  for (auto& hits : probe_hits) hits = 0;
   for (uint64_t seed = 1; seed <= (wish == nullptr ? 3 : std::strtoull(wish, nullptr, 10));
        ++seed) {
     CAPTURE(seed);
@@ -90,6 +92,8 @@ TEST_CASE("whatever breaks, what has a name is whole and right, and the newest p
     CHECK_EQ(rig.map().attachments.size(), 1);  // of the cluster's own work
     CHECK_EQ(rig.cluster.check_now(), "");
   }
+  for (size_t i = 0; i < probes_known(); ++i)
+    if (probe_text(i).focus == "sim_sites") CHECK_MESSAGE(probe_hits[i] > 0, probe_text(i).name);
 }
 
 TEST_CASE("a copy that outlasts each link ends all the same, though newer points come") {

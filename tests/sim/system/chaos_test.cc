@@ -486,9 +486,8 @@ class Chaos {
 
 TEST_CASE("under faults, a volume has one owner, loses no write, and is never missing") {
   Tally tally = run_seeds(4, [](uint64_t seed, Tally& counts) { Chaos(seed, counts).run(); });
-  const uint64_t count = tally["runs"];
-  CHECK_GE(tally["moves of volumes"], count / 2);
-  CHECK_GE(tally["moves of images begun"], count / 20);
+  // system_seeds.sh adds up single runs, and also demands the rarer moves of images.
+  CHECK_GE(tally["moves of volumes"], tally["runs"] / 2);
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "member_links.h"
+#include "platform/base/probe.h"
 #include "platform/base/spoil.h"
 
 namespace sp::sim {
@@ -336,6 +337,9 @@ inline Tally run_seeds(uint64_t usual_count, const std::function<void(uint64_t, 
     CAPTURE(seed);
     run(seed, tally);
   }
+  for (size_t i = 0; i < probes_known(); ++i)
+    if (probe_text(i).focus == "sim_system")
+      tally[fmt::format("probe {}", probe_text(i).name)] = probe_hits[i];
   std::string text;
   for (const auto& [what, times] : tally) text += fmt::format(" {} {};", times, what);
   MESSAGE("tally:", text);

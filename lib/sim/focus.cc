@@ -1,0 +1,42 @@
+#include "sim/focus.h"
+
+#include <algorithm>
+
+namespace sp::sim {
+
+std::span<const Focus> focuses() {
+  static constexpr Focus all[] = {
+      {"stuck", "drill=1", "the system disk of a node hangs"},
+      {"slow", "drill=2", "the disks or the links of a node stay slow"},
+      {"flapping", "drill=3", "the links of a node fail again and again"},
+      {"table-pages", "drill=4", "each copy loses a page of its slot table"},
+      {"lone-copy", "drill=5", "a drive loses its newest writes, and starts first"},
+      {"dead-writer", "drill=6", "a writer dies with the copies that have its last write"},
+      {"last-block", "drill=7", "only a copy that was offline has a block intact"},
+      {"interrupted", "drill=8", "a new copy is interrupted more often than it can be filled"},
+      {"spare", "drill=9", "a disk is replaced by a smaller one"},
+      {"hybrid", "drill=10", "a hybrid template loses one of its fast disks"},
+      {"templates", "drill=11", "one template can be healed, and another one cannot"},
+      {"metadata", "w_rot=40 log_pages=128 think_ms=20 length=4 min_copies=2 slots=0 drill=0",
+       "logs, slot tables and saved indexes decay among other faults"},
+      {"rebuilds",
+       "w_place=20 w_service=20 heal_s=1 discards_percent=30 tuning=1 buggify=1 drill=0",
+       "copies leave and return among discards and crashes"},
+  };
+  return all;
+}
+
+Status add_focus(std::string_view name, Pins& pins) {
+  const auto focus = std::ranges::find(focuses(), name, &Focus::name);
+  if (focus == focuses().end())
+    return Error(Code::invalid, "no focus '" + std::string(name) + "'; see --list-focuses");
+  for (std::string_view rest = focus->pins; !rest.empty();) {
+    const std::string_view text = rest.substr(0, rest.find(' '));
+    rest.remove_prefix(std::min(rest.size(), text.size() + 1));
+    SP_TRY(const auto pin, parse_pin(text));
+    pins.insert(pin);
+  }
+  return {};
+}
+
+}  // namespace sp::sim
