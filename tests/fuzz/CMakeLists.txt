@@ -62,10 +62,10 @@ sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/context.cc mgmt/policy.cc mg
   mgmt/calls/templates.cc mgmt/calls/volume_changes.cc mgmt/calls/volumes.cc mgmt/jobs/expiry.cc mgmt/calls/premises.cc
   mgmt/calls/page.cc mgmt/calls/page_care.cc mgmt/calls/page_series.cc mgmt/calls/page_volumes.cc
   mgmt/calls/shares.cc mgmt/calls/iscsi.cc mgmt/calls/iscsi_changes.cc mgmt/calls/target_exports.cc mgmt/calls/target_portals.cc mgmt/target_steps.cc api/target_words.cc
-  USES mgmt state RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+  USES mgmt state RIG unit/mgmt/fake_member.cc)
 sp_fuzz(http SOURCES mgmt/http/server.cc api/http_lobby.cc api/value.cc USES mgmt)
 sp_fuzz(site SOURCES backup/sites/link.cc backup/sites/server.cc backup/sites/server_intake.cc backup/sites/server_lookup.cc backup/sites/arrival.cc backup/sites/quota.cc backup/sites/home.cc
-  backup/sites/reading.cc backup/stream/stream_format.cc USES sites mgmt RIG unit/mgmt/fake_member.cc unit/mgmt/fake_snapshots.cc)
+  backup/sites/reading.cc backup/stream/stream_format.cc USES sites mgmt state RIG unit/mgmt/fake_member.cc)
 sp_fuzz(iscsi SOURCES access/iscsi/link.cc access/iscsi/login.cc access/iscsi/chap.cc access/iscsi/keys.cc access/iscsi/discovery.cc access/iscsi/connection.cc access/iscsi/session.cc
   access/iscsi/session_commands.cc access/iscsi/session_tasks.cc access/iscsi/server.cc USES iscsi RIG unit/access/iscsi/rig.cc)
 sp_fuzz(keys SOURCES access/iscsi/keys.cc access/iscsi/chap.cc USES iscsi)

@@ -2,6 +2,8 @@
 // "METHOD path", the rest the JSON of the request. Every request is answered once, with JSON that
 // parses, and with success or an error that has a name. The replay fails when there is a call to
 // which no input got an answer of success.
+#include <fmt/format.h>
+
 #include <cstdlib>
 #include <set>
 
@@ -79,19 +81,6 @@ void request(api::test::Bench& bench, std::string_view input) {
   require(success || !(*value)["error"]["name"].text_or_empty().empty());
 }
 
-// The first command about tokens, tenants, hosts or members raises the feature level.
-void use_rules_of_tokens(api::test::FakeMember& member) {
-  member.other_rules =
-      [&member, others = member.other_rules](const map::Command& command) -> std::optional<Status> {
-    using namespace map;
-    if (!command.is<CreateToken, UpdateToken, RotateToken, RevokeToken, PutTenant, DeleteTenant,
-                    SetVolumeTenant, AddHost, RemoveHost, ChangeSystem, ChangeShadows>())
-      return others(command);
-    member.row.cluster.feature_level = level_of_tokens;
-    return api::test::apply_really(member.row, command);
-  };
-}
-
 // No other member answers.
 class DeadLinks final : public MemberLinks {
  public:
@@ -121,9 +110,11 @@ std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view input(reinterpret_cast<const char*>(data), std::min<size_t>(size, 65536));
   api::test::Bench bench;
-  bench.member.row.cluster.feature_level = map::level_of_trash;
-  api::test::use_rules_of_targets(bench.member);
-  use_rules_of_tokens(bench.member);
+  bench.member.row.cluster.feature_level = map::level_of_systems;
+  for (const NodeId node : {1, 2, 3})
+    bench.member.row.node_keys[node] = {
+        .node = node,
+        .key = crypto::KeyPair(crypto::Key{static_cast<std::byte>(node)}).public_key().text()};
   for (const auto protocol : {map::Protocol::iscsi, map::Protocol::nfs})
     for (const NodeId node : {1, 2}) api::test::start_target(bench.member.row, protocol, node);
   for (const auto& [id, service] : bench.member.row.services)
@@ -134,8 +125,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (input.starts_with("POST SpSecretKeyRecover"))
     options.access.node_keys = lose_secret_key(bench.member.row);
   if (input.starts_with("GET SpSystem")) {
-    bench.member.row.cluster.feature_level = map::level_of_systems;
-    bench.member.row.node_keys[1] = {.node = 1, .key = std::string(128, 'a')};
+    bench.member.row.node_keys = {{1, {.node = 1, .key = std::string(128, 'a')}}};
     bench.member.row.shadows["twice"] = {"twice", 0xb0};
     options.access.links = std::make_shared<DeadLinks>(bench.world);
   }
@@ -151,7 +141,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 // Of replay.cc.
 extern int (*fuzz_unreached)();
 int (*fuzz_unreached)() = [] {
-  for (size_t i = 0; i < calls().size(); ++i)
-    if (!succeeded.contains(i)) return static_cast<int>(i);
-  return -1;
+  int unreached = -1;
+  for (size_t i = 0; i < calls().size(); ++i) {
+    if (succeeded.contains(i)) continue;
+    fmt::print("never succeeded: {} {}\n", calls()[i].method, calls()[i].path);
+    unreached = static_cast<int>(i);
+  }
+  return unreached;
 };

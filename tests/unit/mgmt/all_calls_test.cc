@@ -31,7 +31,7 @@ constexpr KnownCall calls_of_this_site[] = {
     {"GET", "ClientActiveRequests/2", "ClientActiveRequests"},
     {"GET", "DisksList", "{0..4095:UpDiskSummary|DownDiskSummary}"},
     {"GET", "DiskDescribe/100", "Disk"},
-    {"POST", "DiskEject/100", "ApiOk"},
+    {"POST", "DiskEject/301", "ApiOk"},
     {"POST", "DiskForget/100", "ApiOk"},
     {"POST", "DiskIgnore/100", "ApiOk"},
     {"POST", "DiskSoftEject/100", "ApiOk"},
@@ -78,7 +78,7 @@ constexpr KnownCall calls_of_this_site[] = {
     {"GET", "PlacementGroupsList", "{placement:PlacementGroup}"},
     {"GET", "PlacementGroupDescribe/ssd", "PlacementGroup"},
     {"POST", "PlacementGroupUpdate/ssd", "ApiOk", R"({"rmDisks":[301]})"},
-    {"POST", "PlacementGroupDelete/ssd", "ApiOk"},
+    {"POST", "PlacementGroupDelete/spare", "ApiOk"},
     {"GET", "FaultSetsList", "{placement:FaultSet}"},
     {"GET", "VagList/1", "Vag"},
     {"POST", "VolumeUpdateVag/beta", "ApiOk", R"({"vagId":2})"},
@@ -163,6 +163,16 @@ void report_requests(Bench& bench) {
   }
 }
 
+// What the agreed state demands before it accepts this call.
+void prepare_for(std::string_view path, map::Map& map) {
+  map.maintenance[3] = {3, "fan", 0, 1000};
+  map.placement_groups["spare"].name = "spare";
+  if (path.starts_with("DiskSoftEjectPause")) map.disk_care[100] = {100, map::Drain::on};
+  if (path.starts_with("DiskForget") || path.starts_with("DiskIgnore") ||
+      path.starts_with("VolumeAbandonDisk"))
+    REQUIRE(apply_really(map, map::DiskFailed{.disk = 100, .start_id = 7, .why = "broken"}).ok());
+}
+
 // These succeed because what they ask for is so already.
 bool needs_no_change(std::string_view path) {
   return path.starts_with("VolumeAcquire") || path == "VolumeBalancerStatus";
@@ -174,9 +184,9 @@ TEST_CASE("every call that clients know acts, or says why not") {
   for (const char* prefix : {"", "MultiCluster/"}) {
     for (const KnownCall& call : calls_of_this_site) {
       DriverBench bench;
-      bench.member.row.maintenance[3] = {3, "fan", 0, 1000};
       if (call.path.find("ActiveRequests") != std::string_view::npos) report_requests(bench);
       const Value taken = bench.data("POST", "VolumeSnapshot/beta", R"({"name":"shot"})");
+      prepare_for(call.path, bench.member.row);
       std::string path = prefix + std::string(call.path);
       if (path.ends_with("/ID"))
         path.replace(path.size() - 2, 2, taken["snapshotGlobalId"].text_or_empty());

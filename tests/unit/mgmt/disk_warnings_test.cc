@@ -119,3 +119,16 @@ TEST_CASE("a node that does not store the agreed state is named") {
   report.node.is_stuck = true;
   CHECK(text_of(bench, "NODE-STUCK").starts_with("node 2 "));
 }
+
+TEST_CASE("a state directory is named before it is full") {
+  Bench bench;
+  member::ServiceReport& report = report_of(bench);
+  report.service.kind = ServiceKind::beacon;
+  for (const wire::FileSystemSpace enough :
+       {wire::FileSystemSpace{}, {30 << 20, 200 << 20}, {1 << 30, uint64_t{1} << 40}}) {
+    report.node.state_dir = enough;
+    CHECK_EQ(text_of(bench, "STATE-DIR-FULL"), "");
+  }
+  report.node.state_dir = {900 << 20, uint64_t{20} << 30};
+  CHECK(text_of(bench, "STATE-DIR-FULL").find("has 900 MiB of free space") != std::string::npos);
+}

@@ -142,7 +142,8 @@ TEST_CASE("a driver adds a writer, and a person is asked") {
   CHECK(mentions(unknown, R"("invalidParam","descr":"No such client registered")"));
   SUBCASE("careful") { bench.careful = true; }
   SUBCASE("older") { bench.member.row.cluster.feature_level = map::level_of_clouds - 1; }
-  bench.data("POST", "VolumesReassign", R"([{"volume":"alpha","rw":[3]}])");
+  CHECK(bench.error("POST", "VolumesReassign", R"([{"volume":"alpha","rw":[3]}])") ==
+        "operationRefused");
   CHECK_FALSE(last_command<map::Reassign>(bench).force);
   CHECK(bench.error("POST", "VolumesReassign", second) == "invalidParam");
 }

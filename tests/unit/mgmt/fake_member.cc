@@ -1,6 +1,6 @@
 #include "fake_member.h"
 
-#include "mgmt/in_use.h"
+#include "consensus/state/apply.h"
 #include "platform/base/assert.h"
 
 namespace sp::api::test {
@@ -57,120 +57,37 @@ void FakeMember::reports(Callback<void(Result<std::vector<member::ServiceReport>
       false);
 }
 
+VolumeId FakeMember::named(const std::string& name) const {
+  for (const auto& [id, volume] : row.volumes) {
+    if (volume.name == name) return id;
+  }
+  return 0;
+}
+
+Status apply_really(map::Map& map, const map::Command& command) {
+  state::Draft::VolumeNames names;
+  for (const auto& [id, volume] : map.volumes) names[volume.name] = id;
+  state::Draft draft(map, names);
+  Status status = state::apply(draft, command);
+  if (!status.ok()) draft.roll_back();
+  return status;
+}
+
 Status FakeMember::apply(const map::Command& command) {
-  if (const auto* purge = command.get_if<map::PurgeVolumes>()) {
-    SP_CHECK(map::check_premise(row, purge->premise));
-    for (const map::Seen& seen : purge->premise.volumes)
-      SP_CHECK(purge->for_good
-                   ? apply(map::DeleteVolume{seen.volume})
-                   : apply(map::TrashVolume{seen.volume, purge->deleted_ms, purge->due_ms}));
-    return {};
-  }
-  if (const auto* redate = command.get_if<map::RedateSnapshot>()) {
-    SP_CHECK(map::check_premise(row, {{redate->seen}, {}}));
-    return apply(map::UpdateSnapshot{redate->seen.volume, redate->delete_at_s});
-  }
   if (const auto status = other_rules ? other_rules(command) : std::nullopt) return *status;
-  if (const auto* create = command.get_if<map::CreateVolume>()) {
-    for (const auto& [id, volume] : row.volumes) {
-      if (!create->name.empty() && volume.name == create->name)
-        return Error(Code::exists, "volume '" + create->name + "' exists");
-    }
-    map::Volume volume;
-    volume.id = volume.root = ++row.cluster.volume_last;
-    volume.name = create->name;
-    volume.size_bytes = create->size_bytes;
-    volume.template_name = create->template_name;
-    volume.group = row.templates.at(create->template_name).group;
-    volume.created_ms = create->created_ms;
-    volume.limits = create->limits;
-    volume.tags = create->tags;
-    row.volumes[volume.id] = volume;
-  } else if (const auto* update = command.get_if<map::UpdateVolume>()) {
-    map::Volume& volume = row.volumes.at(update->volume);
-    if (update->size_bytes && *update->size_bytes < volume.size_bytes && !update->shrink_ok)
-      return Error(Code::refused, "the volume would shrink");
-    if (update->rename) volume.name = *update->rename;
-    if (update->size_bytes) volume.size_bytes = *update->size_bytes;
-    if (update->limits) volume.limits = *update->limits;
-    for (const auto& [key, value] : update->tags) volume.tags[key] = value;
-  } else if (const auto* remove = command.get_if<map::DeleteVolume>()) {
-    for (const auto& [key, attachment] : row.attachments) {
-      if (key.first == remove->volume && !is_abandoned(row, attachment))
-        return Error(Code::refused, "the volume is attached");
-    }
-    row.volumes.erase(remove->volume);
-    row.lineages.erase(remove->volume);
-    row.trash.erase(remove->volume);
-  } else if (const auto* trash = command.get_if<map::TrashVolume>()) {
-    std::string& name = row.volumes.at(trash->volume).name;
-    row.trash[trash->volume] = {trash->volume, name, trash->deleted_ms, trash->due_ms};
-    name.clear();
-  } else if (const auto* restore = command.get_if<map::RestoreVolume>()) {
-    const std::string name =
-        restore->name.empty() ? row.trash.at(restore->volume).name : restore->name;
-    if (named(name) != 0) return Error(Code::exists, "volume '" + name + "' exists already");
-    row.volumes.at(restore->volume).name = name;
-    row.trash.erase(restore->volume);
-  } else if (const auto* reassign = command.get_if<map::Reassign>()) {
-    for (const auto& item : reassign->volumes) {
-      std::vector<ClientId> gone = item.detach;
-      for (const auto& [key, attachment] : row.attachments) {
-        if (item.detach_all && key.first == item.volume) gone.push_back(key.second);
-      }
-      for (const ClientId client : gone) {
-        const auto at = row.attachments.find({item.volume, client});
-        if (at == row.attachments.end()) continue;
-        if (reassign->force)
-          row.attachments.erase(at);
-        else
-          at->second.state = map::AttachmentState::detaching;
-      }
-      for (const ClientId client : item.read_write)
-        row.attachments[{item.volume, client}] = {item.volume, client};
-      for (const ClientId client : item.read_only)
-        row.attachments[{item.volume, client}] = {item.volume, client, map::Rights::read_only};
-    }
-  } else if (const auto* beside = command.get_if<map::ReassignBeside>()) {
-    for (const auto& item : beside->volumes)
-      SP_CHECK(apply(map::Reassign{{item}, beside->forced.contains(item.volume)}));
-  } else if (const auto* offer = command.get_if<map::OfferDetach>()) {
-    for (const auto& item : offer->volumes)
-      row.attachments.at({item.volume, item.detach.at(0)}).state = map::AttachmentState::offered;
-  } else if (const auto* put = command.get_if<map::PutTemplate>()) {
-    if (!put->name_before.empty()) row.templates.erase(put->name_before);
-    row.templates[put->row.name] = put->row;
-  } else if (const auto* change = command.get_if<map::ChangeTemplate>()) {
-    const auto known = row.templates.find(change->read.name);
-    if (known == row.templates.end() || known->second != change->read)
-      return Error(Code::stale, "the template is another");
-    row.templates.erase(known);
-    row.templates[change->row.name] = change->row;
-  } else if (const auto* gone = command.get_if<map::DeleteTemplate>()) {
-    row.templates.erase(gone->name);
-  } else if (const auto* group = command.get_if<map::UpdatePlacementGroup>()) {
-    auto& target = row.placement_groups[group->name];
-    target.name = group->name;
-    target.disks.insert(group->add.begin(), group->add.end());
-    for (const DiskId disk : group->remove) target.disks.erase(disk);
-  } else if (const auto* bucket = command.get_if<map::CreateBucket>()) {
-    if (!row.buckets.try_emplace(bucket->name, map::KeyValueBucket{bucket->name}).second)
-      return Error(Code::exists, "the bucket exists");
-  } else if (const auto* set = command.get_if<map::SetBucket>()) {
-    auto& target = row.buckets.at(set->name);
-    if (set->run_if_version_is && *set->run_if_version_is != target.version)
-      return Error(Code::stale, "the version is another");
-    ++target.version;
-    for (const auto& [key, value] : set->set) {
-      if (value.empty())
-        target.pairs.erase(key);
-      else
-        target.pairs[key] = value;
-    }
-  } else {
-    return apply_of_snapshots(command);
-  }
+  const auto open_before = row.cuts;
+  SP_CHECK(apply_really(row, command));
+  for (const auto& [id, cut] : row.cuts)
+    if (!open_before.contains(id) && cuts != Cuts::left_open) close_cut({id, cuts == Cuts::taken});
   return {};
+}
+
+void FakeMember::close_cut(const map::CloseCut& command) {
+  host_.reactor.post([this, command] {
+    if (!apply_really(row, command).ok()) return;  // its volume is gone
+    ++row.index;
+    if (changed) changed();
+  });
 }
 
 map::Map sample_map() {
@@ -180,6 +97,8 @@ map::Map sample_map() {
                  .name = "demo",
                  .volume_last = 2,
                  .active_mgmt = ServiceId{ServiceKind::mgmt, 1, 1}};
+  map.cluster.feature_level = 8;
+  map.cluster.group_last = 2;  // some tests add a second one by hand
   for (NodeId node = 1; node <= 3; ++node) {
     map.nodes[node] = {.id = node,
                        .name = "node" + std::to_string(node),

@@ -1,5 +1,5 @@
-// FakeMember: a Member without a cluster. Commands are applied to its map by simple rules of this
-// test's own, in a later turn; confirmations and reports are what the test says.
+// FakeMember: a Member without a cluster. Commands are applied to its map by the rules of the
+// agreed state, in a later turn; confirmations and reports are what the test says.
 #pragma once
 #include <deque>
 #include <functional>
@@ -52,13 +52,14 @@ class FakeMember : public member::Member {
 
  private:
   Status apply(const map::Command& command);
-  Status apply_of_snapshots(const map::Command& command);
-  Status open_cut(const map::OpenCut& command);
   void close_cut(const map::CloseCut& command);
   void later(std::function<void()> work, bool hold);
   io::Host& host_;
   std::deque<std::function<void()>> held_;
 };
+
+// By the rules of the agreed state.
+Status apply_really(map::Map& map, const map::Command& command);
 
 // What is stored, as the test says; answered in a later turn.
 struct FakeUsage : UsageCount {

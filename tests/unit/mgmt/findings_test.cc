@@ -162,8 +162,7 @@ TEST_CASE("disks that are refused are named, those of a newer state together") {
   CHECK(found.count("critical STATE-OLD disks 300, 301 are refused") == 1);
 }
 
-TEST_CASE(
-    "disks without a copy of the agreed state are told of, and warned of when most have none") {
+TEST_CASE("disks without a copy of the agreed state are warned of, also when most have one") {
   Bench bench;
   auto report = report_of(ServiceKind::server, 1);
   const auto keep = [&](uint64_t first, uint64_t second) {
@@ -184,8 +183,7 @@ TEST_CASE(
   other.report.news.disks = {{.disk = 200}, {.disk = 201}};
   for (auto& disk : other.report.news.disks) disk.state_index = 90'001;
   bench.member.report_list.push_back(other);
-  CHECK_MESSAGE(look(bench).count("note STATE-COPY") == 1, look(bench).all());
-  CHECK(look(bench).health == "ok");
+  CHECK_MESSAGE(look(bench).count("warning STATE-COPY") == 1, look(bench).all());
 }
 
 TEST_CASE("without a quorum the status says what the beacon knows of the others") {

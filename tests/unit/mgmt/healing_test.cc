@@ -15,7 +15,7 @@ namespace {
 // The delay is a minute. Nodes 1 to 4 have the disks 10, 11 to 40, 41, of 1000 MiB each.
 struct HealBench : StateBench {
   using Disks = std::vector<DiskId>;
-  explicit HealBench(uint32_t level = 9) : StateBench(level) {
+  explicit HealBench(uint32_t level = map::level_of_healing_by_template) : StateBench(level) {
     if (level >= map::level_of_healing) post("SpHealingSet", R"({"afterSeconds":60})");
     fill(100);
   }
@@ -110,6 +110,25 @@ struct HealBench : StateBench {
     member.report_list[0].report.news.coding.groups = {
         {.group = 1, .sets = 64, .blocks_coded = size_mib * 256}};
   }
+  void add_template(const std::string& name, uint8_t copies, const Disks& disks) {
+    happen(map::UpdatePlacementGroup{.name = name, .add = disks});
+    map::PutTemplate command = state::test::put_template(name);
+    command.row.place_all = name;
+    command.row.copies = copies;
+    command.row.min_copies = std::min<uint8_t>(copies, 2);
+    happen(command);
+    recover();
+    fill(100);
+  }
+  size_t targets_of(GroupId group, DiskId disk) const {
+    return std::ranges::count_if(member.row.sets, [&](const auto& row) {
+      return row.first.group == group && std::ranges::count(row.second.target, disk) > 0;
+    });
+  }
+};
+
+struct HealBenchAtLevel9 : HealBench {
+  HealBenchAtLevel9() : HealBench(9) {}
 };
 
 }  // namespace
@@ -136,14 +155,22 @@ TEST_CASE_FIXTURE(HealBench, "healing: a disk that stays down is rebuilt after t
   CHECK_EQ(said(), "");
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: the disks of a node are one command, there and back") {
-  const size_t share = targets(20);
+TEST_CASE_FIXTURE(HealBench, "healing: a disk that fails later does not delay the first one") {
   fail_disk(20);
   pass(30);
   fail_node(2);
   pass(40);
-  CHECK_EQ(said(),
-           "note: the copies of disks 20, 21 are not rebuilt: disk 21 has 21.0 s left to return");
+  CHECK(healed(20));
+  CHECK_FALSE(healed(21));
+  pass(21);
+  CHECK(healed(21));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the disks of a node are one command, there and back") {
+  const size_t share = targets(20);
+  fail_node(2);
+  pass(40);
+  CHECK_EQ(waits_for(), "delay");
   pass(21);
   CHECK_EQ(last_command<map::HealDisks>(*this).disks, (Disks{20, 21}));
   recover();
@@ -164,6 +191,8 @@ TEST_CASE_FIXTURE(HealBench, "healing: a disk that returns early keeps its sets,
   fail_disk(20);
   pass(50);
   return_disk(20);
+  recover();
+  pass(1);
   fail_disk(20);
   pass(50);
   return_disk(20);
@@ -210,7 +239,8 @@ TEST_CASE_FIXTURE(HealBench, "healing: the drain of an administrator is never un
   agreed.refused(map::HealDisks{{20}, true, 1}, Code::stale, "not a healed disk");
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: it waits for a paused drain, unless that disk is empty") {
+TEST_CASE_FIXTURE(HealBenchAtLevel9,
+                  "healing: it waits for a paused drain, unless that disk is empty") {
   post("DiskSoftEject/20");
   SUBCASE("with copies") {
     post("DiskSoftEjectPause/20");
@@ -229,7 +259,7 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for a paused drain, unless that 
   }
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: it waits while two fault sets are affected") {
+TEST_CASE_FIXTURE(HealBenchAtLevel9, "healing: it waits while two fault sets are affected") {
   fail_disk(20);
   fail_disk(30);
   pass(600);
@@ -260,7 +290,8 @@ TEST_CASE_FIXTURE(HealBench, "healing: two nodes of one rack are one fault set")
   CHECK(is_whole());
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: a second failure is healed when the first one is over") {
+TEST_CASE_FIXTURE(HealBenchAtLevel9,
+                  "healing: a second failure is healed when the first one is over") {
   fail_disk(20);
   pass(61);
   fail_disk(30);
@@ -296,7 +327,7 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for the maintenance of another n
   CHECK(healed(20));
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: a disk with the only complete copy is left alone") {
+TEST_CASE_FIXTURE(HealBenchAtLevel9, "healing: a disk with the only complete copy is left alone") {
   map::PutTemplate single = state::test::put_template("single");
   single.row.copies = single.row.min_copies = 1;
   happen(single);
@@ -399,7 +430,10 @@ TEST_CASE_FIXTURE(HealBench, "healing: the objects of an earlier drain count as 
 }
 
 TEST_CASE_FIXTURE(HealBench, "healing: it waits while the free space is not known") {
-  SUBCASE("a set does not answer") { stored->usage.missing = "disk set 1 of group 1: silent"; }
+  SUBCASE("a set does not answer") {
+    stored->usage.missing = "disk set 1 of group 1: silent";
+    stored->usage.sets.clear();
+  }
   SUBCASE("a disk has not reported") { member.report_list.pop_back(); }
   fail_disk(20);
   pass(600);
@@ -536,6 +570,84 @@ TEST_CASE_FIXTURE(HealBench, "healing: only the settings that are given change")
   CHECK_EQ(data("GET", "SpHealing")["afterSeconds"].integer_or_zero(), 1800);
   for (const char* wrong : {R"({"moveRate":5})", R"({"afterSeconds":-1})", R"({"heal":true})"})
     CHECK_EQ(error("POST", "SpHealingSet", wrong), "invalidParam");
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: the outages of a disk that never catches up add up") {
+  fail_disk(20);
+  pass(40);
+  return_disk(20);
+  pass(100);
+  fail_disk(20);
+  pass(15);
+  CHECK_FALSE(healed(20));
+  pass(10);
+  CHECK(healed(20));
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a template that cannot be healed holds up no other") {
+  add_template("single", 1, {10, 20});
+  add_template("narrow", 3, {10, 20, 30});
+  const size_t single = targets_of(2, 20);
+  fail_disk(20);
+  pass(65);
+  CHECK_EQ(targets_of(1, 20), 0);
+  CHECK_EQ(targets_of(3, 20), 16);
+  CHECK_EQ(waits_for(), "onlyCopy");
+  CHECK(said().find("template narrow has too few") != std::string::npos);
+  happen(map::UpdatePlacementGroup{.name = "narrow", .add = {40}});
+  pass(65);
+  CHECK_EQ(targets_of(3, 20), 0);
+  CHECK_EQ(targets_of(2, 20), single);
+  return_disk(20);
+  pass(65);
+  CHECK_FALSE(member.row.disk_care.contains(20));
+}
+
+TEST_CASE_FIXTURE(HealBench,
+                  "healing: a second disk that is down gets no copies, and delays none") {
+  fail_disk(20);
+  pass(30);
+  fail_disk(30);
+  const size_t before = targets(30);
+  pass(35);
+  CHECK_EQ(targets(20), 0);
+  CHECK_LE(targets(30), before);
+  CHECK_FALSE(healed(30));
+  pass(30);
+  recover();
+  CHECK(is_whole());
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: a set that is down stays, and the others are rebuilt") {
+  const Disks gone = member.row.sets.at({1, 0}).target;
+  for (const DiskId disk : gone)
+    happen(map::DiskFailed{.disk = disk, .start_id = disk / 10U, .why = "broken"});
+  pass(65);
+  CHECK_EQ(member.row.sets.at({1, 0}).target, gone);
+  for (const auto& row : member.row.sets) {
+    const Disks& target = row.second.target;
+    CHECK_EQ(std::ranges::find_first_of(target, gone) != target.end(),
+             map::is_down(member.row, row.second));
+  }
+  return_disk(gone[0]);
+  pass(5);
+  CHECK_EQ(targets(gone[1]), 0);
+}
+
+TEST_CASE_FIXTURE(HealBench, "healing: it waits while half of the disks are down") {
+  for (const DiskId disk : {10, 20, 30, 40})
+    happen(map::DiskFailed{.disk = disk, .start_id = disk / 10U, .why = "broken"});
+  pass(600);
+  CHECK_EQ(proposed(), 0);
+  CHECK_EQ(waits_for(), "faultSets");
+}
+
+TEST_CASE("healing: it can be kept off while the level is raised, and so can splitting") {
+  HealBench bench(8);
+  bench.agreed.refused(map::RaiseFeatureLevel{9, true}, Code::invalid, "level 10");
+  bench.post("SpFeatureLevelRaise", R"({"level":10,"healing":false,"splitting":false})");
+  CHECK(bench.member.row.cluster.healing_off);
+  CHECK(bench.member.row.cluster.splitting_off);
 }
 
 }  // namespace sp::api::test

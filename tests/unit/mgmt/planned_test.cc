@@ -49,7 +49,6 @@ TEST_CASE("answers about planned work have the shape that integrations expect") 
     CAPTURE(shown);
     CHECK(differs(bench.data("GET", call), type) == "");
   }
-  bench.member.row.maintenance.clear();
   const std::pair<const char*, const char*> changes[] = {
       {"MaintenanceComplete", R"({"nodeId":2})"},
       {"MaintenanceSet", R"({"nodeId":3,"duration":600,"description":"kernel"})"},
@@ -123,9 +122,10 @@ TEST_CASE("lists of disks say which are being drained") {
 }
 
 TEST_CASE("a disk is not drained when another one would overflow") {
+  Full roomy;
+  roomy.data("POST", "DiskSoftEject/300");
+  CHECK(roomy.last<map::CareForDisk>() != nullptr);
   Full bench;
-  bench.data("POST", "DiskSoftEject/300");
-  CHECK(bench.last<map::CareForDisk>() != nullptr);
   bench.member.report_list[0].report.disks.back().blocks_used = 60 * gib / 4096;  // of disk 301
   const size_t before = bench.member.commands.size();
   const Response refused = bench.call("POST", "DiskSoftEject/300");

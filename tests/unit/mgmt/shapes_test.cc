@@ -47,6 +47,7 @@ TEST_CASE("every answer has the shape that integrations expect") {
   for (const bool troubled : {false, true}) {
     std::unique_ptr<Bench> bench =
         troubled ? std::make_unique<Troubled>() : std::make_unique<Bench>();
+    bench->member.row.disks[302] = {.id = 302, .server = {ServiceKind::server, 3, 1}};
     const std::pair<const char*, const char*> reads[] = {
         {"ServicesList", "ClusterStatus"},
         {"ServersList", "ClusterStatus"},
@@ -103,17 +104,17 @@ TEST_CASE("every answer has the shape that integrations expect") {
         {"VolumeCreate", R"({"name":"copy","baseOn":"alpha"})", "ApiOkVolumeCreate"},
         {"VolumesReassign", R"([{"snapshot":"shot","ro":[1]}])", "ApiOk"},
         {"VolumesReassign", R"([{"snapshot":"shot","detach":"all","force":true}])", "ApiOk"},
-        {"VolumeRevert/beta", R"({"toSnapshot":"shot"})", "ApiOk"},
+        {"VolumeRevert/clone", R"({"toSnapshot":"shot"})", "ApiOk"},
         {"SnapshotDelete/shot", "", "ApiOk"},
         {"VolumeFreeze/copy", R"({"deleteAfter":60})", "ApiOk"},
         {"PlacementGroupUpdate/fresh", R"({"addDisks":[100],"rmDisks":[]})", "ApiOk"},
-        {"PlacementGroupDelete/ssd", "", "ApiOk"},
+        {"PlacementGroupDelete/fresh", "", "ApiOk"},
         {"VolumeTemplateCreate", R"({"name":"t1","placeAll":"ssd","replication":1,"size":4096})",
          "ApiOk"},
         {"VolumeTemplateUpdate/t1", R"({"rename":"t2","iops":7})", "ApiOk"},
         {"VolumeTemplateDelete/t2", "", "ApiOk"},
         {"DiskSetDescription/100", R"({"description":"top left"})", "ApiOk"},
-        {"DiskForget/301", "", "ApiOk"},
+        {"DiskForget/302", "", "ApiOk"},
         {"KV/Create/bucket", "", "ApiOk"},
         {"KV/Set/bucket", R"({"set":{"k":"v"},"runIfVersionIs":0})", "ApiOk"},
         {"KV/Delete/bucket", "", "ApiOk"}};

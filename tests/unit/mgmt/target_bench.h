@@ -10,7 +10,6 @@ struct TargetBench : Bench {
   TargetBench() {
     member.row.cluster.feature_level = map::level_of_targets;
     member.row.cluster.generation_last = 5;
-    use_rules_of_targets(member);
     for (const auto protocol : {map::Protocol::nvmf, map::Protocol::iscsi})
       for (const NodeId node : {1, 2}) start_target(member.row, protocol, node);
     member.changed = [this] {
