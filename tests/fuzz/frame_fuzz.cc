@@ -7,6 +7,7 @@
 #include "cluster/wire/direct_messages.h"
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
+#include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/path_messages.h"

@@ -63,7 +63,9 @@
   X(DigestPart) \
   X(DigestPartReply) \
   X(ListLost) \
-  X(ListLostReply)
+  X(ListLostReply) \
+  X(InspectCopy) \
+  X(InspectCopyReply)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

@@ -17,7 +17,7 @@ begin=$(date +%s)
 
 # How sp-sim names what found a failure, but for `crash` and `hang`, which tests/sim/cluster/children_test.cc shows, and `protocol` and
 # `space`, for which no bug is planted.
-checkers=(address assertion care committed content copies counter database dates determinism 'disk check' healing journal leak lease 'leader lease' linearizability liveness
+checkers=(address assertion care committed content copies counter database dates determinism 'disk check' drill healing journal leak lease 'leader lease' linearizability liveness
   membership networks 'one leader' rebuild report reservations snapshots 'state hash' stripes success versions)
 
 row_seconds=${ROW_SECONDS:-1200} checker_names=$(printf '|%s|' "${checkers[@]}")

@@ -76,6 +76,7 @@ class FakeControl {
   bool is_empty(VolumeId merged) const;
   // Fenced everywhere: every server has put the map up to index in force, or has no lease.
   bool in_force(uint64_t index) const;
+  void service_up(const map::Service& service, const std::vector<map::Disk>& disks);
 
  private:
   friend class FakeMember;
@@ -91,7 +92,6 @@ class FakeControl {
   void each_set(const std::function<map::SetEvent(const map::DiskSet&)>& rule);
   void disk_goes_down(DiskId disk);
   void disk_comes_up(const map::Disk& disk);
-  void service_up(const map::Service& service, const std::vector<map::Disk>& disks);
   void service_down(ServiceId service);
   Status apply(const map::Command& command);
   Status edit(const std::function<Status(state::Draft&)>& how);  // published like a change

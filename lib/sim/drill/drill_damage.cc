@@ -139,10 +139,17 @@ Status Drill::forgetful_lone_copy() {
   SP_CHECK(fill(16));
   SP_CHECK(caller_.wait(milliseconds(draws_.below(100))));
   for (const DiskId disk : disks_) end_server(disk);
-  earlier.put_back(media);
+  const bool is_vouched_for = draws_.below(4) == 0;
+  if (!is_vouched_for) earlier.put_back(media);
   cluster_.start_server(node_of(disks_[0]));
-  start_servers_after(seconds(4));
+  if (is_vouched_for) {
+    SP_CHECK(caller_.wait(seconds(4)));
+    SP_CHECK(caller_.post(fmt::format("SpDiskAllowReads/{}", disks_[0]), "{}"));
+  } else {
+    start_servers_after(seconds(4));
+  }
   SP_CHECK(verify());
+  if (is_vouched_for) start_servers();
   return settle();
 }
 

@@ -23,10 +23,6 @@ bool would_stop_writes(const Context& context, const Seat& seat) {
          map::columns_serving(context.map(), band) > seat.k();
 }
 
-}  // namespace
-
-namespace {
-
 // Then other columns have their turn. Who compares waits for an answer.
 constexpr uint32_t stripes_made_max = 16, stripes_compared_max = 2;
 

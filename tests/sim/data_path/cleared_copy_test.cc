@@ -1,4 +1,5 @@
-// Copies that are cleared for a full resync, while they have the last intact content of a block.
+// Copies that need a full resync, while they have the last intact content of a block. Servers of
+// protocol 10 are cleared for it, and newer ones are compared.
 #include "rig.h"
 
 namespace sp::sim {
@@ -7,7 +8,14 @@ namespace {
 constexpr uint64_t block_last = 5;
 
 struct Clearing : Rig {
+  bool clears = false;
+
   explicit Clearing(uint32_t server_count) : Rig(options_for(server_count)) {
+    SUBCASE("compared") {}
+    SUBCASE("cleared: they return as older servers") {
+      clears = true;
+      for (const size_t server : {1, 2}) servers[server].versions.protocol_newest = 10;
+    }
     for (uint64_t block = 1; block <= block_last; ++block) REQUIRE(write(block, 10 + block).ok());
     world.run_for(seconds(1));
   }
@@ -117,7 +125,7 @@ TEST_CASE("beside the only complete copy, two old copies are not cleared at the 
     return rig.row().acting.size() == 3;
   };
   REQUIRE(rig.world.run_until(is_whole, seconds(60)));
-  CHECK_EQ(empty_max, 1);
+  CHECK_EQ(empty_max, rig.clears ? 1 : 0);
   rig.check_blocks();
 }
 

@@ -180,6 +180,8 @@ void DataCluster::start_client(ClientProcess& process, uint32_t generation) {
   if (!process.host->alive()) process.host->restart();
   process.up = true;
   process.start_id = ++last_start_id_;
+  // A client registers before it attaches.
+  control.service_up({.id = service_of_client(process.id), .start_id = process.start_id}, {});
   const bool is_new = generation == 0;
   if (is_new)
     generation = control.attach(process.volume_id, process.id,

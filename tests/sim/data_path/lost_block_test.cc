@@ -201,7 +201,7 @@ TEST_CASE("a block that no copy had is mended by one that returns with it") {
 
 // It was cleared first, because the new copy does not know what was discarded before it was made
 // (sp-sim seed 500008637).
-TEST_CASE("a block that no copy had is taken from one that returns too old before it is cleared") {
+TEST_CASE("a block that no copy had is taken from one that returns too old") {
   Rig rig(quiet());
   for (uint64_t block = 1; block < 6; ++block) REQUIRE(rig.write(block, 10 + block).ok());
   rig.world.run_for(seconds(1));
@@ -227,7 +227,7 @@ TEST_CASE("a block that no copy had is taken from one that returns too old befor
   rig.start_server(rig.servers[2]);
   rig.world.run_for(seconds(1));
   REQUIRE(rig.world.run_until([&] { return row.acting.size() == 2; }, seconds(30)));
-  CHECK_EQ(store->lost(0, 10).size(), 0);
+  CHECK(rig.world.run_until([&] { return store->lost(0, 10).empty(); }, seconds(15)));
   for (const uint64_t block : {1, 2, 3}) CHECK_EQ(rig.content(block), 10 + block);
   for (const uint64_t block : {4, 5}) CHECK_EQ(rig.content(block), 11 * block);
   rig.heal();

@@ -139,8 +139,7 @@ TEST_CASE("a read waits for the open write of a client that has died") {
   CHECK_EQ(*rig.read(1, 1), 12);
 }
 
-TEST_CASE(
-    "below min_copies a volume that was written by its holder is read, also by a new primary") {
+TEST_CASE("after a start, a copy answers no read until it has been compared with another one") {
   Rig rig(quiet());
   REQUIRE(rig.write(1, 11).ok());
   rig.world.run_for(milliseconds(500));
@@ -148,8 +147,14 @@ TEST_CASE(
   rig.world.run_for(milliseconds(500));
   rig.start_server(rig.servers[1]);
   OpenRead read(rig, 1, 0);
+  CHECK_FALSE(rig.world.run_until([&] { return read.done; }, seconds(10)));
+  rig.start_server(rig.servers[0]);
   CHECK(rig.world.run_until([&] { return read.done; }, seconds(10)));
   CHECK_EQ(read.stamp(), 11);
+  rig.world.run_for(milliseconds(500));
+  rig.end_server(rig.servers[0], Death::power);
+  rig.world.run_for(seconds(2));
+  CHECK_EQ(rig.content(1), 11);
 }
 
 // The second server, which has never led, is left alone with the set.

@@ -65,6 +65,10 @@ std::string heal_and_check(DataCluster& cluster, Faults& faults) {
     }
     return cluster.settled();
   };
+  // A disk that was out before waits a minute for each time before its test.
+  seconds limit(60);
+  for (const auto& [id, care] : cluster.control.map().disk_care)
+    if (care.trial == map::Trial::out) limit = std::max(limit, seconds(60 * care.times_out));
   io::Instant next_look{};
   const bool settled = cluster.world.run_until(
       [&] {
@@ -72,8 +76,8 @@ std::string heal_and_check(DataCluster& cluster, Faults& faults) {
         next_look = cluster.world.now() + milliseconds(20);
         return whole();
       },
-      seconds(60));
-  if (!settled) return "not healed after 60 s: " + cluster.unsettled();
+      limit);
+  if (!settled) return "not healed in time: " + cluster.unsettled();
   for (auto& client : cluster.clients) client.work->stop();
   const auto idle = [&] {
     return std::all_of(cluster.clients.begin(), cluster.clients.end(),

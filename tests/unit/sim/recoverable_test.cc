@@ -87,9 +87,11 @@ TEST_CASE("a band needs k columns") {
 }
 
 TEST_CASE("what is half there may be waited for") {
-  SUBCASE("a beacon that stands still") {
+  SUBCASE("a beacon that stands still, but only if another node is sick too") {
     Scene scene;
     scene.node(3).beacon = Health::ailing;
+    CHECK(scene.must());
+    scene.now.disks[2].health = Health::ailing;
     CHECK_EQ(scene.excuse(), "node 3 is neither well nor gone");
   }
   SUBCASE("a link that is broken in one direction") {
@@ -109,9 +111,11 @@ TEST_CASE("what is half there may be waited for") {
     scene.now.links[2][0] = Health::ailing;
     CHECK_EQ(scene.excuse(), "node 3 is neither well nor gone");
   }
-  SUBCASE("a disk that stalls") {
+  SUBCASE("a disk that stalls, but only if its set needs it") {
     Scene scene;
     scene.now.disks[3].health = Health::ailing;
+    CHECK(scene.must());
+    scene.now.disks[2].health = Health::gone;
     CHECK_EQ(scene.excuse(), "disk 3 is neither well nor gone");
   }
   SUBCASE("links that lose") {

@@ -12,6 +12,7 @@
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/detour.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/path_messages.h"
@@ -76,6 +77,7 @@ inline ServerNews news() {
   news.requests.is_told = true;
   news.requests.count = 16;
   news.reactor.why_epoll = "forbidden";
+  news.slow.disks = {7, 8};
   news.requests.oldest.push_back({RequestKind::discard, 3, 4, 5, 6, 7, 8, {9, 10}, "a copy"});
   return news;
 }
@@ -156,7 +158,7 @@ inline void add_of_copies(std::vector<Sample>& to) {
   add(to, T::list_lost_reply, ListLostReply{true, ObjectId{1, 2}, {block}});
   add(to, T::recover_object,
       RecoverObject{
-          {1, 2}, 3, 4, 5, {6, 7}, Version(8, 9), {block}, {9, 10}, true, Version(11, 12)});
+          {1, 2}, 3, 4, 5, {6, 7}, Version(8, 9), {block}, {9, 10}, true, Version(11, 12), 13});
   add(to, T::recover_object_reply, RecoverObjectReply{true, "text"});
   add(to, T::fetch_block, FetchBlock{{1, 2}, 3, 4, {5, 6}, 7, Version(8, 9)});
   add(to, T::fetch_block_reply, FetchBlockReply{false, true, 77, "text"});
@@ -228,6 +230,17 @@ inline void add_of_management(std::vector<Sample>& to) {
           DataStatus::busy, {Usage{1, 2}}, {Usage{3, 4}}, {5, 6}, true, "why", {{Usage{7, 8}}}});
   add(to, T::retrim, Retrim{3});
   add(to, T::retrim_reply, RetrimReply{true, false});
+  add(to, T::inspect_copy, InspectCopy{Inspection::blocks, {1, 2}, 3, 4, 5, {6, 7}});
+  add(to, T::inspect_copy_reply,
+      InspectCopyReply{true,
+                       false,
+                       true,
+                       Version(1, 2),
+                       {{true, {3, 4}, Version(5, 6), {7, 8}, 9, 10}},
+                       {11},
+                       true,
+                       {{{12, 13}, 14}},
+                       {{15, Version(16, 17), 18}}});
 }
 
 // In the order of the rows.

@@ -1,4 +1,6 @@
 // Disks that are taken out, tested, returned and retired (map/disk_care.h).
+#include "cluster/map/disk_rules.h"
+#include "cluster/map/suspension.h"
 #include "consensus/state/apply.h"
 #include "world.h"
 
@@ -154,4 +156,36 @@ TEST_CASE("another disk under the id of a retired one is used, and counted anew"
   world.done(service_up(server(1), 2, {another, disk(11, server(1))}));
   CHECK(world.map().disks.at(id).up);
   CHECK(!world.map().disk_care.contains(id));
+}
+
+TEST_CASE("a suspension grows, never retires a disk, and spares a disk that is needed") {
+  World world = healing_world();
+  const auto suspend = [](DiskId disk, int64_t now_ms = 1) {
+    return TakeDiskOut{.disk = disk, .why = "slow", .now_ms = now_ms, .suspend = true};
+  };
+  world.refused(suspend(id), Code::refused, "needs feature level 10");
+  world.done(RaiseFeatureLevel{level_of_suspension});
+  for (const int minutes : {1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 1024}) {
+    world.done(suspend(id));
+    CHECK_FALSE(world.map().disk_serves(id));
+    CHECK_EQ(suspension_time(world.map().disk_care.at(id)).count(), minutes);
+    world.refused(suspend(20), Code::refused, "of another fault set is suspended");
+    back(world);
+  }
+  world.done(suspend(id, 25 * hour_ms));
+  CHECK_EQ(world.map().disk_care.at(id).suspensions, 1);
+  CHECK_EQ(dependent_on(world.map(), id), "");
+  world.done(NodeDown{2});
+  CHECK_NE(dependent_on(world.map(), id), "");
+  back(world);
+  world.refused(suspend(id), Code::refused, "needs it");
+}
+
+TEST_CASE("nobody is advised to format a disk while its data is on no disk that is up") {
+  World world = healing_world();
+  const std::string failure = "damaged" + std::string(advice_to_format) + "sp-disk-init";
+  world.done(NodeDown{1});
+  CHECK_EQ(with_safe_advice(world.map(), id, failure), failure);
+  for (const NodeId node : {2, 3, 4}) world.done(NodeDown{node});
+  CHECK(with_safe_advice(world.map(), id, failure).starts_with("damaged. Do not format it"));
 }

@@ -254,6 +254,11 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE groups DROP COLUMN first_set_count;"
                        "ALTER TABLE groups DROP COLUMN sets_wanted;"
                        "ALTER TABLE disk_care DROP COLUMN healed_ms;"
+                       "ALTER TABLE disk_care DROP COLUMN unhealed_groups;"
+                       "ALTER TABLE disk_care DROP COLUMN suspended;"
+                       "ALTER TABLE disk_care DROP COLUMN suspensions;"
+                       "ALTER TABLE disk_care DROP COLUMN reads_allowed_at;"
+
                        "ALTER TABLE codings DROP COLUMN thawing_sets;"
                        "ALTER TABLE codings DROP COLUMN thawing;"
                        "ALTER TABLE codings DROP COLUMN thawed;"

@@ -318,7 +318,7 @@ TEST_CASE("keeper: a full disk that is being filled drops the stripes that have 
   rig.run(100);
   REQUIRE_EQ(rig.band().columns[0], 0);
   REQUIRE_NE(rig.keeper.news().back().waits_for.find("full"), std::string::npos);
-  for (size_t i = 0; i < 30; ++i)
+  for (size_t i = 0; i < 40; ++i)  // the rest leaves space for clients
     for (auto& of_member : rig.named) of_member.erase(all[i].stripe);
   rig.run(4000, [&] { return rig.band().columns[0] == 5; });
   REQUIRE_EQ(rig.band().columns[0], 5);

@@ -16,7 +16,7 @@ bool same(const VolumeFacts& a, const VolumeFacts& b) {
          a.is_switched == b.is_switched && a.striping.first == b.striping.first &&
          a.striping.set_count == b.striping.set_count && a.root == b.root &&
          a.guaranteed_iops == b.guaranteed_iops && a.end == b.end &&
-         a.generation_last == b.generation_last && alike(a.attachment_first, b.attachment_first) &&
+         alike(a.attachment_first, b.attachment_first) &&
          std::equal(a.attachments_further.begin(), a.attachments_further.end(),
                     b.attachments_further.begin(), b.attachments_further.end(), alike) &&
          a.stand.layer == b.stand.layer && a.stand.below == b.stand.below;

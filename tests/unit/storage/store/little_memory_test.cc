@@ -110,7 +110,7 @@ TEST_CASE("a table page that is not what was written is found when it is needed"
   REQUIRE_FALSE(read.ok());
   CHECK(read.error().code() == Code::io);  // of the disk, not of this block
   CHECK(read.error().message().find("table page 0 at device offset") != std::string::npos);
-  CHECK(read.error().message().find("wipe the disk") != std::string::npos);
+  CHECK(read.error().message().find("wipe") == std::string::npos);  // the page can be restored
   REQUIRE(rig.store->failure().has_value());
   CHECK_FALSE(rig.write(object, 3, 1, Version(1, 2), 2).ok());
 }
