@@ -22,6 +22,16 @@ std::span<const Focus> focuses() {
       {"rebuilds",
        "w_place=20 w_service=20 heal_s=1 discards_percent=30 tuning=1 buggify=1 drill=0",
        "copies leave and return among discards and crashes"},
+      {"loss", "beyond=1 family=1 older=0 coding=0 slots=0 drill=0",
+       "all copies are lost, and the loss is accepted"},
+      {"coded-loss", "beyond=1 coding=2 coding_ms=0 older=0 slots=0 drill=0",
+       "more columns are lost than the parity covers"},
+      {"twins", "w_twin=30 w_copy=30 w_late=20 w_reset=20 older=0 drill=0",
+       "nodes and hosts are copied while they run"},
+      {"full", "slots=100 overfill=1 movers=4 length=16 load=0 tuning=1 drill=0",
+       "volumes move between full disks"},
+      {"layers", "cameras=2 camera_ms=200 album=5 tuning=1 discards_percent=30 slots=0 drill=0",
+       "snapshots rotate among discards, with little memory for their layers"},
   };
   return all;
 }

@@ -49,7 +49,8 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   bool failed = false;          // nothing is asked of it any more
   bool failure_in_flight = false;
   std::unordered_map<SetId, std::unique_ptr<Replica>> replicas;
-  std::map<GroupId, SetCount> set_counts;  // see serve/splits.h
+  std::map<GroupId, SetCount> set_counts;            // see serve/splits.h
+  std::shared_ptr<struct LayerMemory> layer_memory;  // see serve/layers.h
 
   Replica& replica(io::Host& host, SetId set) {
     auto& place = replicas[set];

@@ -16,13 +16,23 @@ namespace sp::serve {
 namespace {
 
 constexpr size_t holes_bytes = limits::blocks_per_object / 8;
+// With a full cache, one in so many misses makes a view. An object that is read often soon has one.
+constexpr uint64_t misses_per_view = 17;
 
-// Which objects are lost is said by volume: a view of nothing else is under the holes of that one's
-// layer.
-ObjectId key_of(const Stand& stand, uint32_t index) {
-  const bool alone = stand.below.front() == map::layer_of_lost;
-  return {alone ? stand.layer | map::hole_bit : stand.below.front(), index};
+std::shared_ptr<LayerMemory> layer_memory_of(LocalDisk& disk, const Tuning& tuning) {
+  if (disk.layer_memory) return disk.layer_memory;
+  // 16 MiB, and 32 MiB for each TiB
+  const uint64_t bytes = (uint64_t{16} << 20) + disk.store->space().blocks_total / 8;
+  return disk.layer_memory = std::make_shared<LayerMemory>(
+             LayerMemory{{bytes, tuning.layer_views_max}, {bytes, tuning.layer_holes_max}});
 }
+
+auto deleted_in(const map::Map& map) {
+  return [&map](VolumeId layer) { return map.is_deleted(layer); };
+}
+
+// Which objects are lost changes with the sizes of volumes.
+bool may_keep_view(const Stand& stand) { return stand.below.back() != map::layer_of_lost; }
 
 bool is_lost(const map::Map& map, SetId set, const Stand& stand, uint32_t index) {
   const size_t layers = stand.below.size();
@@ -73,7 +83,18 @@ Layers::Layers(Context& context, LocalDisk& disk, SetId set, std::function<void(
       disk_(disk),
       set_(set),
       loaded_(std::move(loaded)),
-      content_(std::make_shared<Content>(context, disk, set, loaded_)) {}
+      content_(std::make_shared<Content>(context, disk, set, loaded_)),
+      memory_(layer_memory_of(disk, context.tuning)) {}
+
+Layers::~Layers() {
+  memory_->views.retire(owner_);
+  memory_->holes.retire(owner_);
+}
+
+const BlockSet* Layers::known_holes(ObjectId holes) {
+  if (const auto top = holes_.find(holes); top != holes_.end()) return &top->second.shown;
+  return has(holes, 0) ? memory_->holes.find(key(holes)) : nullptr;
+}
 
 bool Layers::has(ObjectId object, uint16_t block) const {
   BlockSet present;
@@ -85,20 +106,25 @@ bool Layers::ready(const Stand& stand, uint32_t index) {
   bool noted = content_->ready({stand.layer, index});
   if (stand.below.empty()) return noted;
   std::vector<ObjectId> missing;
-  const auto want = [&](ObjectId holes, bool known) {
-    if (!known && failed_.count(holes) == 0 && has(holes, 0)) missing.push_back(holes);
+  const auto want = [&](ObjectId holes) {
+    if (has(holes, 0) && !failed_.contains(holes) && memory_->holes.find(key(holes)) == nullptr)
+      missing.push_back(holes);
   };
-  const ObjectId top = holes_of({stand.layer, index});
-  want(top, holes_.count(top) != 0 || below_.count(top) != 0);
-  const Key key = key_of(stand, index);
-  if (views_.count(key) == 0 && older_views_.count(key) == 0) {
+  if (const ObjectId top = holes_of({stand.layer, index}); !holes_.contains(top)) want(top);
+  if (!may_keep_view(stand) || memory_->views.find(key({stand.below.front(), index})) == nullptr) {
     for (const VolumeId layer : stand.below) {
-      const ObjectId holes = holes_of({layer, index});
-      want(holes, below_.count(holes) != 0);
+      want(holes_of({layer, index}));
       noted &= content_->ready({layer, index});
     }
   }
   return (missing.empty() || load_holes(missing)) && noted;
+}
+
+bool Layers::ready(const Stand& stand, uint32_t index, uint16_t first, uint16_t count) {
+  const ObjectId top{stand.layer, index};
+  if (stand.below.empty() || content_->plain(top, first, count).count() == count)
+    return content_->ready(top);
+  return ready(stand, index);
 }
 
 bool Layers::readable(const Stand& stand, uint32_t index) const {
@@ -111,11 +137,10 @@ const Error* Layers::unreadable(ObjectId object) const {
 }
 
 void Layers::tick() {
-  if (!content_->notes().tick() && failed_.empty()) return;
+  content_->notes().tick();
   failed_.clear();
-  const auto lacks = [](const auto& known) { return !known.second->is_whole; };
-  std::erase_if(views_, lacks);
-  std::erase_if(older_views_, lacks);
+  memory_->views.free_retired();
+  memory_->holes.free_retired();
 }
 
 // Something of the highest layer, or of one below, is unknown.
@@ -144,98 +169,78 @@ bool Layers::load_holes(const std::vector<ObjectId>& missing) {
   return false;
 }
 
-// Which of the two it is for is not known any more; a highest layer is asked for soon. What was
-// read has not changed meanwhile: who asks has made sure that no holes of an earlier epoch are
-// undecided there, and holes of this one are ordered only once those before them are known. Only
-// those of deleted snapshots may have changed, and then this load was forgotten.
+// If the holes have changed meanwhile, this load was forgotten.
 void Layers::holes_read(ObjectId holes, uint64_t load, const Buffer& data,
                         const Result<std::vector<store::BlockRead>>& read) {
   const auto loading = loading_.find(holes);
   if (loading == loading_.end() || loading->second != load) return loaded_();
   loading_.erase(loading);
-  if (below_.size() >= limits::holes_per_set_max) below_.clear();
   if (!read.ok())
     failed_.insert_or_assign(holes, read.error());
   else
-    below_[holes] = decode_holes(data.bytes());
+    memory_->holes.put(key(holes), decode_holes(data.bytes()), 0, deleted_in(context_.map()));
   loaded_();
 }
 
-void Layers::View::take(VolumeId layer, const BlockSet& blocks, uint16_t kind) {
-  if (blocks.none()) return;
-  if (layers.empty() || layers.back() != layer) layers.push_back(layer);
-  const auto number = static_cast<uint16_t>(layers.size() | kind);
-  for (size_t i = 0; i < blocks.size(); ++i)
-    if (blocks.test(i)) owner[i] = number;
+const LayerView& Layers::view(const Stand& stand, uint32_t index, uint16_t first, uint16_t count) {
+  if (!may_keep_view(stand)) return walk(stand, index, first, count);
+  const LayerKey name = key({stand.below.front(), index});
+  if (const LayerView* const known = memory_->views.find(name)) return *known;
+  if (memory_->views.is_full()) {
+    if (++memory_->views_missed % misses_per_view != 0) return walk(stand, index, first, count);
+    SP_PROBE(serve_layer_view_replaced);
+  }
+  walk(stand, index, 0, limits::blocks_per_object);
+  if (!walked_.is_whole) return walked_;
+  LayerView kept = walked_;
+  const size_t bytes = kept.heap_bytes();
+  return memory_->views.put(name, std::move(kept), bytes, deleted_in(context_.map()));
 }
 
-const Layers::View* Layers::view(const Stand& stand, uint32_t index) {
-  const Key key = key_of(stand, index);
-  if (const auto found = views_.find(key); found != views_.end()) return found->second.get();
-  // Before the older ones go: it cannot be made again, the holes that it knows are not kept.
-  auto known = older_views_.extract(key);
-  const auto is_deleted = [this](const auto& entry) {
-    return context_.map().is_deleted(entry.first.volume);
-  };
-  // Snapshots that rotate would fill each set's share with views that nobody can ask for.
-  if (std::has_single_bit(views_.size())) {
-    std::erase_if(views_, is_deleted);
-    std::erase_if(older_views_, is_deleted);
-  }
-  if (views_.size() >= context_.tuning.layer_views_max) {
-    SP_PROBE(serve_layer_views_grow_old);
-    older_views_ = std::move(views_);
-    views_.clear();
-    if (SP_PLANTED_BUG(serve_view_lost_when_others_grow_old)) known = {};
-  }
-  if (!known.empty()) return views_.insert(std::move(known)).position->second.get();
-  auto& place = views_[key];
-  place = std::make_unique<View>();
-  BlockSet open;
-  open.set();
+const LayerView& Layers::walk(const Stand& stand, uint32_t index, uint16_t first, uint16_t count) {
+  LayerViewBuilder view(walked_, first, count);
   for (const VolumeId layer : stand.below) {
     if (layer == map::layer_of_lost) {
-      if (is_lost(context_.map(), set_, stand, index)) place->take(layer, open, 0);
+      if (is_lost(context_.map(), set_, stand, index))
+        view.take(layer, ~BlockSet(), LayerView::content);
       break;
     }
     const ObjectId object{layer, index};
-    const BlockSet present = content_->present(object);
-    place->take(layer, present & open, 0);
-    open &= ~present;
+    view.take(layer, content_->present(object, first, count), LayerView::content);
     if (unreadable(object) != nullptr) {
       SP_PROBE(serve_holes_below_unknown);
-      place->take(layer, open, View::unknown);
-      place->is_whole = open.none();
-      break;
+      view.take(layer, ~BlockSet(), LayerView::unknown);
+    } else if (has(holes_of(object), 0)) {
+      const BlockSet* const holes = memory_->holes.find(key(holes_of(object)));
+      SP_ASSERT(holes != nullptr);  // ready() has seen to it
+      if (count == limits::blocks_per_object || !SP_PLANTED_BUG(serve_walk_misses_holes))
+        view.take(layer, *holes, LayerView::hole);
     }
-    if (const auto holes = below_.find(holes_of(object)); holes != below_.end()) {
-      place->take(layer, holes->second & open, View::hole);
-      open &= ~holes->second;
-      below_.erase(holes);
-    }
-    if (open.none()) break;
+    if (view.is_complete()) break;
   }
-  return place.get();
+  view.finish();
+  return walked_;
 }
 
 // Whether one of the blocks that the highest layer does not decide is unknown.
-bool Layers::lacks(const Stand& stand, uint32_t index, uint16_t first, uint16_t count,
-                   const BlockSet& decided) {
-  const bool own_known = unreadable({stand.layer, index}) == nullptr;
-  const View* const below = view(stand, index);
-  if (own_known && below->is_whole) return false;
+bool Layers::lacks(ObjectId top, const LayerView& below, uint16_t first, uint16_t count,
+                   const BlockSet& decided) const {
+  const bool own_known = unreadable(top) == nullptr;
+  if (own_known && below.is_whole) return false;
   for (uint32_t block = first; block < uint32_t{first} + count; ++block)
-    if (!decided.test(block) && !(own_known && below->knows(block))) return true;
+    if (!decided.test(block) && (!own_known || below.at(block).is_unknown())) return true;
   return false;
 }
 
 void Layers::read(const Stand& stand, uint32_t index, uint16_t first, uint16_t count,
                   MutableBytes into, bool careful, bool compare, Done done) {
   const ObjectId top{stand.layer, index};
-  const Holes* const holes = top_holes(top);
-  const View* const below = view(stand, index);
-  const BlockSet present = content_->present(top, first, count);
-  if (lacks(stand, index, first, count, holes == nullptr ? present : present | holes->shown)) {
+  BlockSet decided = content_->present(top, first, count);
+  if (decided.count() == count)
+    return content_->read(top, first, count, into, careful, compare, std::move(done));
+  if (const BlockSet* const holes = known_holes(holes_of(top))) decided |= *holes;
+  const LayerView& below = view(stand, index, first, count);
+  if (lacks(top, below, first, count, decided)) {
     const auto joint = std::make_shared<Joint>();
     joint->open = 1;
     joint->done = std::move(done);
@@ -245,8 +250,8 @@ void Layers::read(const Stand& stand, uint32_t index, uint16_t first, uint16_t c
   }
   // Nobody has it: the highest layer reads as zeros there.
   const auto layer_at = [&](uint32_t block) {
-    const bool own = present.test(block) || (holes != nullptr && holes->shown.test(block));
-    return own || !below->has(block) ? stand.layer : below->layers[below->owner[block] - 1];
+    const LayerView::Run& run = below.at(block);
+    return decided.test(block) || !run.has_content() ? stand.layer : below.layers[run.place()];
   };
   struct Run {
     VolumeId layer;
@@ -296,20 +301,21 @@ Result<Layers::Held> Layers::held(const Stand& stand, uint32_t index, size_t dep
     return held;
   }
   BlockSet own = held.content;
-  if (const Holes* const holes = top_holes(top);
+  if (const BlockSet* const holes = known_holes(holes_of(top));
       holes != nullptr && !SP_PLANTED_BUG(serve_diff_misses_discards))
-    own |= holes->shown;
-  const View* const below = view(stand, index);
-  if (lacks(stand, index, 0, limits::blocks_per_object, own)) return why_unreadable(stand, index);
+    own |= *holes;
+  const LayerView& below = view(stand, index, 0, limits::blocks_per_object);
+  if (lacks(top, below, 0, limits::blocks_per_object, own)) return why_unreadable(stand, index);
   const auto end = stand.below.begin() + static_cast<std::ptrdiff_t>(depth > 0 ? depth - 1 : 0);
   std::vector<bool> is_high;
-  for (const VolumeId layer : below->layers)
+  for (const VolumeId layer : below.layers)
     is_high.push_back(std::find(stand.below.begin(), end, layer) != end);
   if (depth > 0) held.decided = own;
   for (uint32_t block = 0; block < own.size(); ++block) {
-    if (own.test(block) || below->owner[block] == 0) continue;
-    if (below->has(block)) held.content.set(block);
-    if (is_high[(below->owner[block] & ~View::hole) - 1u]) held.decided.set(block);
+    const LayerView::Run& run = below.at(block);
+    if (own.test(block) || run.owner == 0) continue;
+    if (run.has_content()) held.content.set(block);
+    if (is_high[run.place()]) held.decided.set(block);
   }
   return held;
 }
@@ -319,12 +325,10 @@ Layers::Holes* Layers::top_holes(ObjectId object) {
   const ObjectId id = holes_of(object);
   const auto found = holes_.find(id);
   if (found != holes_.end()) return &found->second;
-  const auto read = below_.find(id);
-  if (read == below_.end()) return nullptr;
-  const BlockSet content = read->second;
-  below_.erase(read);
+  const BlockSet* const read = known_holes(id);
+  if (read == nullptr) return nullptr;
   Holes& kept = remember(id);
-  kept = {content, content};
+  kept = {*read, *read};
   return &kept;
 }
 
@@ -342,12 +346,11 @@ Layers::Holes& Layers::remember(ObjectId holes) {
 }
 
 BlockSet Layers::uncovered(const Stand& stand, uint32_t index, uint16_t first, uint16_t count) {
-  const View* const below = view(stand, index);
-  SP_ASSERT(below != nullptr);
+  const LayerView& below = view(stand, index, first, count);
   const Holes* const known = top_holes({stand.layer, index});
   BlockSet blocks;
   for (uint32_t block = first; block < uint32_t{first} + count; ++block)
-    if (below->has(block)) blocks.set(block);
+    if (below.at(block).has_content()) blocks.set(block);
   if (known != nullptr) blocks &= ~known->ordered;
   return blocks;
 }
@@ -361,8 +364,7 @@ BlockSet Layers::add_holes(ObjectId top, const BlockSet& blocks) {
 
 std::optional<BlockSet> Layers::shown_holes(ObjectId object) {
   const ObjectId holes = holes_of(object);
-  if (const auto top = holes_.find(holes); top != holes_.end()) return top->second.shown;
-  if (const auto read = below_.find(holes); read != below_.end()) return read->second;
+  if (const BlockSet* const known = known_holes(holes)) return *known;
   if (!has(holes, 0)) return BlockSet();
   if (failed_.count(holes) == 0) load_holes({holes});
   return std::nullopt;
@@ -380,29 +382,24 @@ void Layers::forget(ObjectId object) {
   if (SP_PLANTED_BUG(serve_view_outlives_merge)) return;
   if ((object.volume & map::hole_bit) != 0) {
     holes_.erase(object);
-    below_.erase(object);
+    memory_->holes.erase(key(object));
     loading_.erase(object);
   }
-  const auto of_object = [&](const auto& known) { return known.first.index == object.index; };
-  std::erase_if(views_, of_object);
-  std::erase_if(older_views_, of_object);
-}
-
-void Layers::forget_views() {
-  views_.clear();
-  older_views_.clear();
+  memory_->views.erase_index(owner_, object.index);
 }
 
 void Layers::forget_all() {
   content_->notes().forget_all();
-  forget_views();
+  memory_->views.retire(owner_);
+  memory_->holes.retire(owner_);
+  owner_ = ++memory_->owner_last;
   holes_.clear();
-  below_.clear();
   loading_.clear();
 }
 
 void Layers::holes_decided(ObjectId holes, Bytes block) {
-  below_.erase(holes);
+  memory_->holes.erase(key(holes));
+  loading_.erase(holes);
   const auto found = holes_.find(holes);
   if (found != holes_.end()) found->second.shown |= decode_holes(block);
 }

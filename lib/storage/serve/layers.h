@@ -8,15 +8,15 @@
 // layer lives: content written later is above them, and a discard takes that content away again.
 //
 // Layers below that of a volume do not change, but for deleted snapshots: sweeps and merges
-// (upkeep/ghosts.h). So which of them has which block of an object (a View) is found once, and
-// remembered for some hundred objects, until something is decided in a deleted snapshot there.
+// (upkeep/ghosts.h). So which of them has which block of an object (a LayerView) is found once,
+// and remembered until something is decided in a deleted snapshot there. Once the disk's memory for
+// views is full, most requests without one look up only their own blocks, layer by layer.
 //
 // What was lost for good (map/loss.h) is a layer below all others: damaged blocks, which holes hide
 // as they hide content.
 //
 // Thread rule: one reactor. Lives as long as its primary.
 #pragma once
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -26,6 +26,8 @@
 
 #include "platform/base/callback.h"
 #include "storage/serve/content.h"
+#include "storage/serve/layer_cache.h"
+#include "storage/serve/layer_view.h"
 #include "storage/serve/map_facts.h"
 
 namespace sp::serve {
@@ -36,16 +38,27 @@ constexpr ObjectId holes_of(ObjectId object) {
 Buffer encode_holes(const BlockSet& holes);  // one block
 BlockSet decode_holes(Bytes block);
 
+// Shared by all sets that a disk leads.
+struct LayerMemory {
+  LayerCache<LayerView> views;  // by the highest layer of the view
+  LayerCache<BlockSet> holes;   // as they are decided
+  uint64_t owner_last = 0, views_missed = 0;
+};
+
 class Layers : public std::enable_shared_from_this<Layers> {
  public:
   // `loaded`: what ready() has found missing is there.
   Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded);
+  ~Layers();
+  Layers(const Layers&) = delete;
 
   Content& content() { return *content_; }  // of each layer by itself
 
   // Whether all that a read of this object, or a discard in it, has to know is in memory. If not,
   // it is being fetched.
   bool ready(const Stand& stand, uint32_t index);
+  // The same for one read, which needs nothing of the layers below if the highest has its blocks.
+  bool ready(const Stand& stand, uint32_t index, uint16_t first, uint16_t count);
   // False: holes of the highest layer could not be read just now, so nothing is known of
   // what it does not have. Those of others are unknown block by block.
   bool readable(const Stand& stand, uint32_t index) const;
@@ -72,7 +85,6 @@ class Layers : public std::enable_shared_from_this<Layers> {
   void holes_decided(ObjectId holes, Bytes block);
   // Something was decided in a deleted snapshot: who has the blocks of this object is found anew.
   void forget(ObjectId object);
-  void forget_views();  // the same for all objects
   // Something unknown was decided. No hole of this epoch is undecided.
   void forget_all();
   // Those of any layer that were decided; nothing while they are fetched.
@@ -84,26 +96,17 @@ class Layers : public std::enable_shared_from_this<Layers> {
   void tick();                                 // what could not be read is tried again
 
  private:
-  // Which of the layers decides what a block is: the highest that has content or a hole there.
-  struct View {
-    static constexpr uint16_t hole = 0x8000, unknown = 0x4000;
-    std::vector<VolumeId> layers;
-    // 0: none; else layers[owner - 1], and `hole` where that has no content, or `unknown` where its
-    // holes or its note cannot be read.
-    std::array<uint16_t, limits::blocks_per_object> owner{};
-    bool is_whole = true;  // nothing is unknown
-    bool has(uint32_t block) const { return owner[block] != 0 && (owner[block] & hole) == 0; }
-    bool knows(uint32_t block) const { return (owner[block] & unknown) == 0; }
-    void take(VolumeId layer, const BlockSet& blocks, uint16_t kind);
-  };
   struct Holes {
     BlockSet shown, ordered;
   };
-  using Key = ObjectId;  // the highest layer of the view, and the index; see key_of
 
-  const View* view(const Stand& stand, uint32_t index);  // what is unknown: failed_ says why
-  bool lacks(const Stand& stand, uint32_t index, uint16_t first, uint16_t count,
-             const BlockSet& decided);
+  LayerKey key(ObjectId object) const { return {owner_, object.index, object.volume}; }
+  // Of this range at least, and valid until the next call. What is unknown: failed_ says why.
+  const LayerView& view(const Stand& stand, uint32_t index, uint16_t first, uint16_t count);
+  const LayerView& walk(const Stand& stand, uint32_t index, uint16_t first, uint16_t count);
+  bool lacks(ObjectId top, const LayerView& below, uint16_t first, uint16_t count,
+             const BlockSet& decided) const;
+  const BlockSet* known_holes(ObjectId holes);  // null: there are none, or they are not in memory
   Holes* top_holes(ObjectId object);
   Holes& remember(ObjectId holes);
   const Error* unreadable(ObjectId object) const;
@@ -119,10 +122,10 @@ class Layers : public std::enable_shared_from_this<Layers> {
   SetId set_;
   std::function<void()> loaded_;
   std::shared_ptr<Content> content_;
-  // Those used lately, and those before them.
-  std::unordered_map<Key, std::unique_ptr<View>> views_, older_views_;
-  std::unordered_map<ObjectId, Holes> holes_;       // of highest layers
-  std::unordered_map<ObjectId, BlockSet> below_;    // of others, until the next view is made
+  std::shared_ptr<LayerMemory> memory_;
+  uint64_t owner_ = ++memory_->owner_last;
+  LayerView walked_;
+  std::unordered_map<ObjectId, Holes> holes_;  // of highest layers, where something was discarded
   std::unordered_map<ObjectId, uint64_t> loading_;  // objects of holes, and which load counts
   uint64_t loads_ = 0, misses_ = 0;
   std::unordered_map<ObjectId, Error> failed_;  // to be read just now

@@ -148,11 +148,11 @@ void Notes::forget_all() {
   ++round_;
 }
 
-bool Notes::tick() {
+void Notes::tick() {
   const auto layer = shown_.upper_bound(looked_at_);
   looked_at_ = layer == shown_.end() ? 0 : layer->first;
   if (layer != shown_.end() && context_.map().is_deleted(layer->first)) shown_.erase(layer);
-  return !std::exchange(failed_, {}).empty();
+  failed_.clear();
 }
 
 }  // namespace sp::serve

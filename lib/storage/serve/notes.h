@@ -48,7 +48,7 @@ class Notes : public std::enable_shared_from_this<Notes> {
   void forget_all();  // something unknown was decided, and nothing of this epoch is ordered
   // Objects whose note has ceased to name a stripe, since the last call.
   std::set<ObjectId> take_released() { return std::exchange(released_, {}); }
-  bool tick();  // true: something could not be read, and is tried again
+  void tick();  // what could not be read is tried again
 
  private:
   struct Ordered {

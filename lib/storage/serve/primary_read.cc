@@ -137,7 +137,7 @@ void Primary::admit_read(ClientRequest request) {
   const wire::ReadRequest& r = request.read;
   const VolumeFacts& volume = context_.volume(r.object.volume);
   if (!leads() || holds_reads() || !may_read(r, volume) ||
-      !layers_->ready(volume.stand, r.object.index))
+      !layers_->ready(volume.stand, r.object.index, r.first_block, r.block_count))
     return park(std::move(request));
   ++context_.counters.reads;
   auto call = std::make_unique<ReadCall>();
@@ -206,7 +206,8 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
     call->careful = true;
     const wire::ReadRequest& r = call->request.read;
     const Stand& stand = context_.volume(r.object.volume).stand;
-    if (!layers_->ready(stand, r.object.index)) return park(std::move(call->request));
+    if (!layers_->ready(stand, r.object.index, r.first_block, r.block_count))
+      return park(std::move(call->request));
     return start_read(std::move(call), false);
   }
   if (!read.ok()) {

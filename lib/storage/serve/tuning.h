@@ -16,7 +16,8 @@ struct Tuning {
   uint32_t recovery_blocks = limits::recovery_blocks_max;  // of one message
   uint32_t recovery_batch_objects = 65536;                 // looked up at a time
   uint32_t repair_attempts = limits::repair_attempts_max;
-  uint32_t layer_views_max = limits::layer_views_per_set_max;
+  // Of a disk, beside its budget in bytes. The holes of one whole chain of layers must fit.
+  uint32_t layer_views_max = UINT32_MAX, layer_holes_max = UINT32_MAX;
   uint32_t holes_max = limits::holes_per_set_max;
   uint32_t in_service_first = limits::requests_in_service_first;  // of a disk, see Admission
   uint32_t grants_max = limits::set_grants_max;

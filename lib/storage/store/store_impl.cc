@@ -215,8 +215,12 @@ void StoreImpl::add_present(ObjectId id, uint16_t first_block, uint16_t block_co
   const Object* const object = state_.find(id);
   if (object == nullptr) return;
   const uint32_t end = std::min<uint32_t>(uint32_t{first_block} + block_count, into.size());
-  for (uint32_t block = first_block; block < end; block++)
-    if (object->slot(block) != no_slot) into.set(block);
+  for (uint32_t block = first_block; block < end;) {
+    if (object->slot(block) != no_slot)
+      into[block++] = true;
+    else
+      block = end - block > Object::chunk_blocks ? object->next_used(block) : block + 1;
+  }
 }
 
 std::optional<SetRecord> StoreImpl::set_record(SetId set) const {

@@ -137,7 +137,6 @@ bool Trimmer::find_lost() {
   if (begins) {
     lost_end_ = map::lost_objects(map, primary_.set(), map::origin_of(map, row.id));
     if (lost_end_ == UINT32_MAX) lost_end_ = map::objects_of_relatives(map, row);
-    if (lost_end_ != 0) primary_.layers_->forget_views();
   }
   // Each hole takes an object, however thin the volume was. Read errors are better than full disks.
   const store::Space space = orders_.disk().store->space();

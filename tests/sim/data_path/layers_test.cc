@@ -3,6 +3,7 @@
 #include <array>
 
 #include "layer_rig.h"
+#include "platform/base/probe.h"
 
 namespace sp::sim {
 
@@ -282,6 +283,34 @@ TEST_CASE("what was discarded between two snapshots stays so, however much else 
     CHECK_EQ(rig.look(0, 0), zeros);
     CHECK_EQ(rig.look(0, other), LayerRig::Who(rig.source, 10 + other));
   }
+}
+
+TEST_CASE("a read below snapshots is one read of the disk, also where no view is kept") {
+  ClusterOptions options = quiet();
+  options.serve.layer_views_max = 1;
+  options.serve.scrub_period = {};
+  options.volume_bytes = 4 * limits::object_bytes;
+  LayerRig rig(std::move(options));
+  constexpr uint64_t step = limits::blocks_per_object, end = 4 * step;
+  for (uint64_t day = 0; day < 4; ++day) {
+    for (uint64_t first = 0; first < end; first += step) {
+      REQUIRE(rig.write(first + day, 10 + day).ok());
+      if (day > 1) rig.discard(0, first + day - 1, 1);
+    }
+    rig.take(rig.source, "s" + std::to_string(day));
+  }
+  rig.world.run_for(seconds(1));
+  const auto loads_of_pass = [&] {
+    const auto& loads = probe_hits[probe_index("serve_waits_for_holes")];
+    const uint64_t before = loads;
+    for (uint64_t first = 0; first < end; first += step) {
+      CHECK_EQ(rig.look(0, first), LayerRig::Who(rig.source, 10));
+      CHECK_EQ(rig.look(0, first + 2), zeros);
+    }
+    return loads - before;
+  };
+  CHECK_GT(loads_of_pass(), 0);
+  for (int pass = 0; pass < 30; ++pass) CHECK_EQ(loads_of_pass(), 0);
 }
 
 TEST_CASE("a sweep leaves no more undecided than a set may have, when a copy does not answer") {

@@ -102,6 +102,7 @@ TEST_CASE("a trim of many objects with holes takes far less than a tick for each
 TEST_CASE("merges: one ends although more objects have holes than are remembered") {
   constexpr uint64_t objects = limits::holes_per_set_max + 1000;
   ClusterOptions options = quiet();
+  options.serve.layer_holes_max = limits::holes_per_set_max;
   options.volume_bytes = objects * limits::object_bytes;
   options.disk_bytes = uint64_t{8} << 30;
   MergeRig rig(options);
