@@ -137,9 +137,10 @@ Status Drill::forgetful_lone_copy() {
   const disk::Layout layout = layout_at(media, path_of(disks_[0]));
   const SavedPages earlier(media, path_of(disks_[0]), 0, layout.data_offset + layout.data_bytes);
   SP_CHECK(fill(16));
-  SP_CHECK(caller_.wait(milliseconds(draws_.below(100))));
-  for (const DiskId disk : disks_) end_server(disk);
+  // Even then, a block is not read while the copy does not know the outcome of its last write.
   const bool is_vouched_for = draws_.below(4) == 0;
+  SP_CHECK(caller_.wait(milliseconds(is_vouched_for ? 2000 : draws_.below(100))));
+  for (const DiskId disk : disks_) end_server(disk);
   if (!is_vouched_for) earlier.put_back(media);
   cluster_.start_server(node_of(disks_[0]));
   if (is_vouched_for) {

@@ -75,7 +75,16 @@ Status Drill::unhealable_template() {
                         R"({"name":"narrow","placeAll":"narrow","diskSets":4,"replication":)" +
                             std::string(draws_.below(2) == 0 ? "1}" : "3}")));
   SP_CHECK(caller_.post("SpHealingSet", R"({"healing":true,"afterSeconds":1})"));
+  const bool is_mass_outage = draws_.below(2) == 0;
+  if (is_mass_outage)
+    SP_CHECK(caller_.post("VolumeTemplateCreate",
+                          R"({"name":"pairs","placeAll":"drill","diskSets":4,"replication":2})"));
   end_server(disks_[0]);
+  if (is_mass_outage) {  // HealingCheck sees to it that nothing is healed
+    end_server(disks_[1]);
+    SP_CHECK(caller_.wait(std::chrono::seconds(6)));
+    cluster_.start_server(node_of(disks_[1]));
+  }
   SP_CHECK(await("a template is not healed", [this] {
     return all_sets([this](const map::DiskSet& set) {
       return set.acting.size() == 3 && std::ranges::count(set.acting, disks_[0]) == 0;
@@ -85,6 +94,7 @@ Status Drill::unhealable_template() {
   start_servers();
   SP_CHECK(await("a healed disk gets no data again",
                  [this] { return !map::is_healed(map(), disks_[0]); }));
+  if (is_mass_outage) SP_CHECK(caller_.post("VolumeTemplateDelete/pairs"));
   return caller_.post("VolumeTemplateDelete/narrow");
 }
 

@@ -108,7 +108,7 @@ void Joiner::start_object(ObjectId object) {
 void Joiner::compare_object(ObjectId object, wire::InspectCopyReply copy) {
   primary_.disk_.store->object_state(
       object, [weak = primary_.weak_from_this(), disk = disk_, round = round_, object,
-               copy = std::make_unique<wire::InspectCopyReply>(std::move(copy))](
+               copy = std::make_shared<wire::InspectCopyReply>(std::move(copy))](
                   Result<store::ObjectState> state) {
         SP_JOINER_OR_RETURN(joiner);
         if (joiner->source_failed()) return;
@@ -235,7 +235,7 @@ void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
         SP_JOINER_OR_RETURN(joiner);
         if (joiner->source_failed()) return;
         if (!now.ok()) return joiner->fail(now.error().message());
-        joiner->send_chunk_as(std::move(chunk), *now);
+        joiner->send_chunk_as(chunk, *now);
       });
 }
 

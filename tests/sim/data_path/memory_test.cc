@@ -285,6 +285,26 @@ TEST_CASE("under a primary of protocol 8 only a write shows a copy that a fence 
   }
 }
 
+TEST_CASE("a lone copy waits for fences from before its start, unless it heard of their end") {
+  for (const uint8_t protocol : {8, 10}) {
+    Rig rig(quiet());
+    REQUIRE(rig.write(1, 11).ok());
+    attach_anew(rig, false);
+    for (const size_t server : {0, 1, 2}) rig.end_server(rig.servers[server], Death::process);
+    rig.world.run_for(milliseconds(500));
+    for (const size_t server : {0, 2}) rig.servers[server].versions.protocol_newest = protocol;
+    for (const size_t server : {0, 2}) rig.start_server(rig.servers[server]);
+    rig.world.run_for(seconds(2));
+    rig.heal();
+    rig.world.run_for(milliseconds(500));
+    leave_second_alone(rig);
+    OpenRead read(rig, 1, 0);
+    CHECK_EQ(rig.world.run_until([&] { return read.done; }, seconds(3)), protocol > 8);
+    rig.heal();
+    REQUIRE(rig.world.run_until([&] { return read.done; }, seconds(30)));
+  }
+}
+
 TEST_CASE("a disk that left its set and comes back shows nothing that was discarded meanwhile") {
   Rig rig(quiet(4));
   for (uint64_t block = 0; block < 8; ++block) REQUIRE(rig.write(block, 100 + block).ok());
