@@ -45,47 +45,49 @@ Callback<void(Result<ReplyBody>, Buffer)> without_data(Callback<void(Result<Repl
 
 // Decisions are stored lazily, so after a crash a copy has its newest writes only as records. The
 // server that asks has decided this version. A copy that has left the epoch may have missed even
-// the order of a direct write. It offers its newest early content, and the checksum decides.
+// the order of a direct write, or know only one that the next primary has replaced. It offers its
+// newest record of the block, and the checksum decides.
 std::optional<store::WriteRecord> undecided_write_of(const store::Store& store,
                                                      const wire::FetchBlock& request) {
   if (!store.has_undecided(request.object, request.block, 1)) return std::nullopt;
   const auto record = store.set_record(request.set);
   const bool missed_order =
       record && record->epoch < request.epoch && request.version > store.decided_to(request.set);
-  std::optional<store::WriteRecord> early;
+  std::optional<store::WriteRecord> newest;
   for (const store::WriteRecord& write : store.undecided(request.set)) {
     if (write.kind != store::WriteKind::data || write.object != request.object ||
         request.block < write.first_block || request.block - write.first_block >= write.block_count)
       continue;
     if (write.version == request.version) return write;
-    if (missed_order && is_early(write.version)) early = write;
+    if (missed_order) newest = write;
   }
-  return early;
+  return newest;
 }
 
 using FetchDone = Callback<void(wire::FetchBlockReply, Buffer, bool)>;
 
-void answer_from_record(store::Store& store, const store::WriteRecord& write, uint16_t block,
-                        FetchDone done) {
-  store.read_undecided(
-      write.set, write.version,
-      [box = std::make_unique<FetchDone>(std::move(done)), is_guess = is_early(write.version),
-       index = size_t{block} - write.first_block](const Result<Buffer>& data,
-                                                  const std::vector<uint64_t>& crcs) {
-        wire::FetchBlockReply reply;
-        if (!data.ok()) {
-          reply.ok = data.error().code() != Code::damaged;
-          reply.perhaps_later = true;  // the damage may be in another block of the write
-          reply.text = data.error().message();
-          return box->call_once(std::move(reply), {}, false);
-        }
-        reply.ok = true;
-        reply.perhaps_later = is_guess;
-        reply.crc = crcs.at(index);
-        const Bytes content =
-            data->bytes().subspan(index * limits::block_bytes, limits::block_bytes);
-        box->call_once(std::move(reply), Buffer::copy_of(content), false);
-      });
+void answer_from_record(store::Store& store, const store::WriteRecord& write,
+                        const wire::FetchBlock& request, FetchDone done) {
+  store.read_undecided(write.set, write.version,
+                       [box = std::make_unique<FetchDone>(std::move(done)),
+                        is_guess = write.version != request.version,
+                        index = size_t{request.block} - write.first_block](
+                           const Result<Buffer>& data, const std::vector<uint64_t>& crcs) {
+                         wire::FetchBlockReply reply;
+                         if (!data.ok()) {
+                           reply.ok = data.error().code() != Code::damaged;
+                           reply.perhaps_later =
+                               true;  // the damage may be in another block of the write
+                           reply.text = data.error().message();
+                           return box->call_once(std::move(reply), {}, false);
+                         }
+                         reply.ok = true;
+                         reply.perhaps_later = is_guess;
+                         reply.crc = crcs.at(index);
+                         const Bytes content = data->bytes().subspan(index * limits::block_bytes,
+                                                                     limits::block_bytes);
+                         box->call_once(std::move(reply), Buffer::copy_of(content), false);
+                       });
 }
 
 }  // namespace
@@ -161,7 +163,7 @@ void recover_object(Context& context, const Place& place, const wire::RecoverObj
 void answer_fetch_block(LocalDisk& disk, const wire::FetchBlock& request,
                         Callback<void(wire::FetchBlockReply, Buffer, bool)> done) {
   if (const auto write = undecided_write_of(*disk.store, request))
-    return answer_from_record(*disk.store, *write, request.block, std::move(done));
+    return answer_from_record(*disk.store, *write, request, std::move(done));
   struct Call {
     wire::FetchBlock request;
     Buffer data;
