@@ -28,7 +28,7 @@ help:
 	@echo "make html       the man pages as web pages, into $(BUILD)/html"
 	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: the quicker unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
-	@echo "make bench      benchmarks, as ratios to floors of the same run (VITASTOR=FOLDER, PEER=\"ceph nbdkit tgt\": and beside these; SKIP_OURS=1: only these)"
+	@echo "make bench      the benchmarks of docs/performance.md (PARTS=\"peers pgbench\": only these; VITASTOR=FOLDER, PEER=ceph: beside these; KEEP=1: store the figures)"
 	@echo "make profile    instructions per operation by layer, under callgrind (TOP=20: and functions)"
 	@echo "make planted    build with planted bugs; each must be found (BUGS=\"NAME...\": only these; KEEP=1: a page)"
 	@echo "make seeds      SEEDS=$(SEEDS) fresh simulator seeds (FIRST=N: from this seed on), with a simulator that is optimised for long runs"

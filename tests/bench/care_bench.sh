@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # care_bench.sh [MACHINES [POINTS]]: sp-vcctl with MACHINES (5000) of two volumes each under a 15-minute policy that keeps POINTS (9): 100 000 volumes and snapshots.
-# All but the last point are made in bulk. Then one run takes a point of each, and one more takes and deletes. The clock of sp-vcctl stands still at each quarter of an hour (faketime). Prints rows for RESULTS.md.
+# All but the last point are made in bulk. Then one run takes a point of each, and one more takes and deletes. The clock of sp-vcctl stands still at each quarter of an hour (faketime). Prints rows for docs/performance.md.
 # shellcheck disable=SC1091,SC2034,SC2154 # what three_servers.sh has
 set -euo pipefail
 . "$(dirname "$0")/three_servers.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # dr_bench.sh [OTHERS]: from `sp-dr failover` to a mounted ext4, beside the same by hand: a clone, its device, a mount. The plan has OTHERS (100) more machines, which
-# start after it. Needs root. Prints a row for RESULTS.md.
+# start after it. Needs root. Prints a row for docs/performance.md.
 # shellcheck disable=SC1091,SC2154,SC2016 # what two_sites.sh sets; text for the hook
 set -euo pipefail
 . "$(dirname "$0")/../system/two_sites.sh"

@@ -5,12 +5,14 @@
 # of these loads without a cluster, on the medium of the files. Each figure is the median of the turns. Nothing else should run on the machine.
 #
 # DISK_DIR=/var/tmp: the folder for the files. SECONDS_EACH=1: of each turn. REPEATS=3. SIZE_MIB=256: of the volume; each disk has twice as much.
-# BUILD=build: where our programs are. KEEP=1: the tables replace those in PROFILE.md.
+# BUILD=build: where our programs are. KEEP=1: the tables replace those in docs/performance.md.
 set -euo pipefail
 shopt -s inherit_errexit
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && realpath -m "${BUILD:-build}")
 export PATH=$build/bin:$PATH SP_NODE=1 LC_ALL=C
+# shellcheck disable=SC1091
+. "$root/tests/bench/page.sh"
 seconds=${SECONDS_EACH:-1} repeats=${REPEATS:-3} size=${SIZE_MIB:-256} medium=${DISK_DIR:-/var/tmp}
 port=$((20000 + RANDOM % 8000))
 kinds=(files memory model)
@@ -101,30 +103,16 @@ medians() { # file
 }
 
 tables() {
-  echo "Commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown), $(nproc) cores ($(sed -n '/^model name/ { s/[^:]*: //p; q }' /proc/cpuinfo))," \
-    "Linux $(uname -r | cut -d- -f1), files on $(df --output=fstype "$medium" | tail -n 1), a volume of $size MiB." | fold -s -w 100 | sed 's/ *$//'
+  echo "The files are on $(df --output=fstype "$medium" | tail -n 1). The volume has $size MiB."
   echo "Each figure is the median of $repeats turns of $seconds s. CPU times are in us per operation."
   echo
   echo "| load | disks | ops/s | median us | p99 us | servers: CPU | user | kernel | client: user | kernel | kernel's share, % | machine idle, % |"
   echo "|---|---|---|---|---|---|---|---|---|---|---|---|"
-  medians "$work/turns" | tee "$work/rows"
-  echo
-  echo "| servers' CPU | files relative to \`memory:\` | \`model:\` relative to \`memory:\` |"
-  echo "|---|---|---|"
-  awk -F' *[|] *' '{ cpu[$3] = $7 } $3 == "model" { printf "| %s | %.2f | %.2f |\n", $2, cpu["files"] / cpu["memory"], cpu["model"] / cpu["memory"] }' "$work/rows"
+  medians "$work/turns"
   echo
   echo "| the bare medium, by fio | files at once | ops/s of each file | median us | p99 us | kernel CPU |"
   echo "|---|---|---|---|---|---|"
   medians "$work/bare-turns"
-}
-
-keep() {
-  local page=$root/tests/bench/PROFILE.md heading='### Measurements'
-  grep -qxF "$heading" "$page" || refuse "$page has no line '$heading'"
-  awk -v heading="$heading" -v tables="$work/tables" '
-    /^#/ { replaced = $0 == heading; if (replaced) { print; while ((getline line <tables) > 0) print line; print "" } }
-    !replaced' "$page" >"$work/page"
-  cp "$work/page" "$page"
 }
 
 for kind in "${kinds[@]}"; do start "$kind"; done
@@ -138,5 +126,5 @@ bare --numjobs=3 --rw=write --bs=1M --iodepth=8 --end_fsync=1 >/dev/null
 for _ in $(seq "$repeats"); do
   for load in "${bare_loads[@]}"; do bare_turn "$load" >>"$work/bare-turns"; done
 done
-tables | tee "$work/tables"
-[ -z "${KEEP:-}" ] || keep
+tables >"$work/tables"
+publish "Our code, the kernel and the medium" "$(settings SECONDS_EACH REPEATS SIZE_MIB)kernel_share.sh" "$work/tables"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # names_bench.sh [MOST]: what lists, creation, deletion and snapshots cost while a cluster gets more and more volumes, then more and more snapshots, up to MOST (100000) of
-# each. Prints rows for RESULTS.md.
+# each. Prints rows for docs/performance.md.
 # shellcheck disable=SC1091,SC2034,SC2154 # what three_servers.sh has
 set -euo pipefail
 . "$(dirname "$0")/three_servers.sh"

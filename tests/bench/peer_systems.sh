@@ -4,20 +4,19 @@
 # $port on, fills an image of $size MiB, and sets `engine` (options of fio) or `image` (for qemu-img).
 
 declare -A packages=(
+  [none]="fio jq"
   [vitastor]="etcd-server etcd-client fio jq"
   [ceph]="ceph-osd ceph-mon ceph-common fio jq"
   [nbdkit]="nbdkit fio jq"
   [tgt]="tgt qemu-utils qemu-block-extra"
 )
-declare -A title=([vitastor]=Vitastor [ceph]=Ceph [nbdkit]=nbdkit [tgt]=tgt)
-declare -A load=([ours]=by_sp_bench [vitastor]=by_fio [ceph]=by_fio [nbdkit]=by_fio [tgt]=by_qemu)
-# copies | checksums | before a write is acknowledged | load
+declare -A title=([none]='' [vitastor]=Vitastor [ceph]=Ceph [nbdkit]=nbdkit [tgt]=tgt)
+declare -A load=([vitastor]=by_fio [ceph]=by_fio [nbdkit]=by_fio [tgt]=by_qemu)
 declare -A traits=(
-  [ours]="3 | CRC-64 of each 4 KiB | flushes: the write is durable | sp-bench"
-  [vitastor]="3 | CRC-32C of each 4 KiB | does not flush: the write may be in a drive's cache | fio, its client library"
-  [ceph]="3 | CRC-32C of each 4 KiB | flushes: the write is durable | fio, librbd without a cache"
-  [nbdkit]="1 | none | does not flush: the write is in the page cache | fio, libnbd"
-  [tgt]="1 | none | does not flush: the write is in the page cache | qemu-img bench, places in order"
+  [vitastor]="keeps three copies with checksums. It does not encrypt, and does not flush. Its load is fio with its client library."
+  [ceph]="keeps three copies with checksums, and flushes. It does not encrypt. Its load is fio with librbd, without a cache."
+  [nbdkit]="serves one file from the page cache, without snapshots, checksums, encryption or flushes. Its load is fio."
+  [tgt]="serves one file from the page cache, without snapshots, checksums, encryption or flushes. Its load is qemu-img bench, which is sequential."
 )
 
 of_vitastor() { find -L "$VITASTOR" -type f -name "$1" -print -quit 2>/dev/null || true; } # name of a file
@@ -32,13 +31,14 @@ version_of() { # peer
 
 # Prints what has to be done before a peer can be measured in a folder; nothing when it can.
 obstacle() { # peer, folder
-  local package missing=() free need=$((9 * size))
+  local package missing=() free need
+  need=$((3 * our_copy_mib * $(wc -w <<<"$clusters") + size))
   for package in ${packages[$1]}; do
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
   done
   case $1 in
-    vitastor) need=$((13 * size)) ;;
-    ceph) need=$((10 * size + 8192)) ;;
+    vitastor) need=$((need + 3 * vitastor_copy_mib + 128 * servers)) ;;
+    ceph) need=$((need + 3 * our_copy_mib + 3072 * servers)) ;;
   esac
   free=$(df -m --output=avail "$2" | tail -n 1)
   if [ "$(stat -f -c %T "$2")" = tmpfs ]; then
@@ -48,7 +48,7 @@ obstacle() { # peer, folder
     echo "apt-get install --no-install-recommends ${missing[*]}"
   elif [ "$free" -lt "$need" ]; then
     echo "free $need MiB in $2, which has $((free)); or give a smaller SIZE_MIB than $size"
-  elif [[ ${traits[$1]} == 3* ]] && ! takes_direct_writes "$2"; then
+  elif [[ $1 =~ vitastor|ceph ]] && ! takes_direct_writes "$2"; then
     echo "give MEDIA=FOLDER of a file system with O_DIRECT, which $2 has not"
   fi
 }
@@ -66,23 +66,45 @@ disk() { # file, MiB
   dd if="$1" iflag=nocache count=0 status=none
 }
 
-# One etcd and three OSDs, with the options that vitastor-disk gives a flash drive whose cache it trusts, and with checksums. The placement groups are
+# nbdkit and tgt write in place, so their image does not age.
+overwrite_peer() { # blocks
+  [[ $peer =~ vitastor|ceph ]] || return 0
+  quietly fio --name=age "${engine[@]}" --rw=randwrite --bs=4k --iodepth=32 --size="${size}M" \
+    --io_size=$(($1 * 4096)) --randrepeat=0 --norandommap
+}
+
+snapshot_peer() { # number
+  case $peer in
+    ceph) quietly rbd snap create "bench@s$1" ;;
+    vitastor) # as vitastor-cli does: the image becomes the read-only parent of a new inode
+      put_inode "$1" "bench@s$1" true
+      put_inode $(($1 + 1)) bench false
+      ;;
+  esac
+}
+put_inode() { # number, name, read-only
+  quietly env ETCDCTL_API=3 etcdctl --endpoints "http://127.0.0.1:$port" put "/vitastor/config/inode/1/$1" \
+    "$(jq -cn "{name: \"$2\", size: $((size * 1048576)), readonly: $3} | if $1 > 1 then .parent_id = $1 - 1 else . end")"
+}
+
+# One etcd and the OSDs, with the options that vitastor-disk gives a flash drive whose cache it trusts, and with checksums. The placement groups are
 # written into etcd here, so that no monitor has to run.
 start_vitastor() {
-  local number groups=48 etcd=http://127.0.0.1:$port members=http://127.0.0.1:$((port + 1)) library
-  local journal_mib=32 metadata_mib=$((size / 64 + 8))
+  local number groups=$((16 * servers)) etcd=http://127.0.0.1:$port members=http://127.0.0.1:$((port + 1)) library
+  local journal_mib=32 metadata_mib=$((vitastor_copy_mib / 128 + 8))
   local keys=(env ETCDCTL_API=3 etcdctl --endpoints "$etcd")
   launch etcd --name bench --data-dir "$place/etcd" --listen-client-urls "$etcd" --advertise-client-urls "$etcd" \
     --listen-peer-urls "$members" --initial-advertise-peer-urls "$members" --initial-cluster "bench=$members" --max-txn-ops 100000
   await "${keys[@]}" put /vitastor/config/global '{"immediate_commit": "all"}'
   quietly "${keys[@]}" put /vitastor/config/pools "$(jq -cn --argjson groups "$groups" '{"1": {name: "bench", scheme: "replicated", pg_size: 3,
     pg_minsize: 2, pg_count: $groups, failure_domain: "osd", immediate_commit: "all"}}')"
-  quietly "${keys[@]}" put /vitastor/pg/config "$(jq -cn --argjson groups "$groups" '{items: {"1": [range(1; $groups + 1) |
-    {key: tostring, value: {osd_set: [1, 2, 3], primary: (. % 3 + 1)}}] | from_entries}}')"
-  quietly "${keys[@]}" put /vitastor/config/inode/1/1 "{\"name\": \"bench\", \"size\": $((size * 1048576))}"
+  quietly "${keys[@]}" put /vitastor/pg/config "$(jq -cn --argjson groups "$groups" --argjson osds "$servers" '{items: {"1": [range(1; $groups + 1) |
+    ((. - 1) / $osds | floor % ($osds - 2) + 1) as $step | ([., . + $step, . + $step + 1] | map(. % $osds + 1)) as $set |
+    {key: tostring, value: {osd_set: $set, primary: $set[0]}}] | from_entries}}')"
+  put_inode 1 bench false
   echo "{\"etcd_address\": \"$etcd\", \"use_rdma\": false}" >"$place/vitastor.conf"
-  for number in 1 2 3; do
-    disk "$place/osd$number" $((2 * size + journal_mib + metadata_mib))
+  for number in $(seq "$servers"); do
+    disk "$place/osd$number" $(($(share_of_server "$vitastor_copy_mib") + journal_mib + metadata_mib))
     launch "$(of_vitastor vitastor-osd)" --config_path "$place/vitastor.conf" --osd_num "$number" \
       --bind_address 127.0.0.1 --bind_port $((port + 1 + number)) --data_device "$place/osd$number" --meta_format 3 \
       --journal_offset 0 --meta_offset $((journal_mib * 1048576)) --data_offset $(((journal_mib + metadata_mib) * 1048576)) \
@@ -99,7 +121,7 @@ groups_active() { # how many, etcdctl...
   "${@:2}" get --prefix /vitastor/pg/state/1/ --print-value-only | jq -se --argjson groups "$1" 'map(select(.state == ["active"])) | length == $groups'
 }
 
-# One monitor and three OSDs with BlueStore.
+# One monitor and the OSDs with BlueStore.
 start_ceph() {
   local number id
   id=$(cat /proc/sys/kernel/random/uuid)
@@ -130,12 +152,13 @@ osd_op_num_shards = 8
 osd_op_num_threads_per_shard = 2
 rbd_cache = false
 END
-  mkdir "$place/mon" "$place/osd0" "$place/osd1" "$place/osd2"
+  mkdir "$place/mon"
   quietly monmaptool --create --fsid "$id" --addv a "[v2:127.0.0.1:$port]" "$place/monmap"
   quietly ceph-mon -f --mkfs -i a --monmap "$place/monmap"
   launch ceph-mon -f -i a
-  for number in 0 1 2; do
-    disk "$place/osd$number/block" $((size + 2048))
+  for number in $(seq 0 $((servers - 1))); do
+    mkdir "$place/osd$number"
+    disk "$place/osd$number/block" $(($(share_of_server "$our_copy_mib") + 2048))
     id=$(cat /proc/sys/kernel/random/uuid)
     quietly ceph osd new "$id"
     quietly ceph-osd -f --mkfs -i "$number" --osd-uuid "$id"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # state_bench.sh [ROWS]: what the copy of the agreed state costs a server with DISKS (4) disks, in a cluster with ROWS (100000) volumes and snapshots that have the names
-# and tags of a cloud. Prints rows for RESULTS.md, and ends with 1 when a figure misses its bound.
+# and tags of a cloud. Prints rows for docs/performance.md, and ends with 1 when a figure misses its bound.
 # A turn is the time between two calls of io_uring (longest_turn.py). The bound is on the server's CPU time: other load on the machine makes the wall clock's longer.
 # shellcheck disable=SC1091,SC2034,SC2154 # what three_servers.sh has
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# vhost_bench.sh: what a vhost-user socket of sp-block adds to the client library, and how it compares with qemu-storage-daemon over our NBD. sp-bench
-# makes the load in all three cases. Three servers on loopback have one disk in memory each. Prints Markdown. Needs root.
+# vhost_bench.sh: a vhost-user socket of sp-block beside qemu-storage-daemon over our NBD. peers.sh compares it with the client library.
+# sp-bench makes the load. Three servers on loopback have one disk in memory each. Prints Markdown. Needs root.
 # SECONDS_EACH=2: of each turn. REPEATS=3: turns of each way; the tables have their medians.
 # shellcheck disable=SC1091,SC2154 # what three_servers.sh has
 set -euo pipefail
@@ -25,12 +25,8 @@ median() { sort -g | awk '{ value[NR] = $1 } END { print value[int((NR + 1) / 2)
 
 # Prints operations a second, the median in us, and CPU us of all processes for each operation.
 turn() { # way, percent of reads, depth, block
-  local before out target
-  case $1 in
-    library) target=(library) ;;
-    socket) target=(--vhost "$work/v/socket") ;;
-    peer) target=(--vhost "$work/peer") ;;
-  esac
+  local before out target=(--vhost "$work/v/socket")
+  [ "$1" = socket ] || target=(--vhost "$work/peer")
   before=$(cpu_ns "${services[@]}")
   out=$(sp-bench "${target[@]}" --yes --format=tsv --ramp 0s --time "${seconds}s" --reads "$2" --depth "$3" --block "$4")
   awk -F'\t' -v ns=$(($(cpu_ns "${services[@]}") - before)) '
@@ -41,12 +37,12 @@ turn() { # way, percent of reads, depth, block
 row() { # name, percent of reads, depth, block
   local way field
   for _ in $(seq "$repeats"); do
-    for way in library socket peer; do echo "$way $(turn $way "${@:2}")"; done
+    for way in socket peer; do echo "$way $(turn $way "${@:2}")"; done
   done >"$work/turns"
   for field in 2 3 4; do
-    for way in library socket peer; do grep "^$way" "$work/turns" | cut -d' ' -f$field | median; done
+    for way in socket peer; do grep "^$way" "$work/turns" | cut -d' ' -f$field | median; done
   done | xargs | awk -v name="$1" '{
-    printf "| %s | %.0f, %.0f, %.0f | %.0f, %.0f, %.0f | %.1f, %.1f, %.1f | %.2f | %.2f |\n", name, $1, $2, $3, $4, $5, $6, $7, $8, $9, $8 / $7, $8 / $9 }'
+    printf "| %s | %.0f, %.0f | %.0f, %.0f | %.1f, %.1f | %.2f |\n", name, $1, $2, $3, $4, $5, $6, $5 / $6 }'
 }
 
 # strace slows the process down, and that makes its batches larger.
@@ -95,7 +91,7 @@ begin_cluster --size 1536M --memory
 sed -i "/^\[node.1\]/a vhost_group = \"root\"\nvhost_dir = \"$work/v\"\nblock_devices = false" "$SP_CONFIG"
 cluster stop 1 --only block >/dev/null
 cluster start 1 >/dev/null
-for volume in library socket peer; do
+for volume in socket peer; do
   sp-volume create $volume --size 256M --template demo >/dev/null
   sp-bench $volume --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 512 >/dev/null
 done
@@ -107,8 +103,8 @@ qemu-storage-daemon --blockdev "driver=nbd,node-name=disk,server.type=unix,serve
 await test -S "$work/peer"
 mapfile -t services < <(cat "$work"/cluster/run/*.pid && jobs -p)
 
-echo "| library, socket, qemu-storage-daemon | ops/s | median us | CPU us of all processes | socket's CPU beside the library | beside qemu-storage-daemon |"
-echo "|---|---|---|---|---|---|"
+echo "| socket, qemu-storage-daemon | ops/s | median us | CPU us of all processes | ratio of the CPU |"
+echo "|---|---|---|---|---|"
 row "1 MiB read, depth 8" 100 8 1m
 row "1 MiB write, depth 8" 0 8 1m
 row "4 KiB read, depth 1" 100 1 4k
