@@ -16,7 +16,11 @@ constexpr size_t body_inline_bytes_max = 4096;
 constexpr size_t batch_frames_max = 256;
 constexpr size_t batch_bytes_max = size_t{16} << 20;
 // Encrypted bytes should still be in the cache when the kernel copies them.
-constexpr size_t encrypted_batch_bytes_max = size_t{256} << 10;
+// So a larger batch is encrypted in slices. With its records' overhead, one fits into 256 KiB.
+constexpr size_t encrypted_batch_bytes_max = size_t{240} << 10;
+// One receive can take a whole slice. Its clear text is parsed after each record.
+constexpr size_t encrypted_receive_bytes_max = size_t{256} << 10;
+constexpr size_t decrypted_bytes_max = size_t{32} << 10;
 // If this much block data is missing, it is received straight into its Buffer.
 constexpr size_t direct_receive_bytes = size_t{16} << 10;
 // A batch of so few frames was not cut short, so no frame waits for its end.
@@ -138,15 +142,16 @@ bool Path::fill_batch() {
   return encrypts;
 }
 
-bool Path::encrypt_batch() {
-  const Status encrypted = tls_->session().encrypt(parts_, memory_->encrypted_out);
-  if (encrypted.ok()) {
-    parts_ = memory_->encrypted_out.parts;
-    return true;
-  }
+void Path::send_encrypted_slice() {
+  size_t size = encrypted_batch_bytes_max;
+  const Status encrypted = tls_->session().encrypt(unencrypted_, memory_->encrypted_out, size);
+  for (; !unencrypted_.empty() && unencrypted_[0].size() <= size;
+       unencrypted_ = unencrypted_.subspan(1))
+    size -= unencrypted_[0].size();
+  if (!unencrypted_.empty()) unencrypted_[0] = unencrypted_[0].subspan(size);
+  if (encrypted.ok()) return send(memory_->encrypted_out.parts);
   // A damaged record ends TLS in both directions. The path then hangs until its owner has moved.
   if (state_ != State::spoiled) timer_.arm({}, [this, why = encrypted.error()] { refuse(why); });
-  return false;
 }
 
 void Path::flush() {
@@ -165,17 +170,23 @@ void Path::flush() {
   }
   if (arena_used_ > at) parts_.push_back(arena.subspan(at, arena_used_ - at));
   is_sending_ = true;
-  if (encrypts && !encrypt_batch()) return;
-  socket_->send(parts_, [this, memory = memory_](const Status& status) { sent(status); });
+  if (!encrypts) return send(parts_);
+  unencrypted_ = parts_;
+  send_encrypted_slice();
+}
+
+void Path::send(std::span<const Bytes> parts) {
+  socket_->send(parts, [this, memory = memory_](const Status& status) { sent(status); });
   if (may_end_late_) unhurried_->allow_late_end();
 }
 
 void Path::sent(const Status& status) {
   if (!status.ok()) return owner_->path_ended(*this, Error(status.error()).with("sending"));
-  is_sending_ = false;
-  memory_->attached.clear();
   memory_->encrypted_out.buffers.clear();
   memory_->encrypted_out.parts.clear();
+  if (!unencrypted_.empty()) return send_encrypted_slice();
+  is_sending_ = false;
+  memory_->attached.clear();
   arena_used_ = batch_frames_ = batch_bytes_ = 0;
   flush();
 }
@@ -214,7 +225,9 @@ void Path::received(const Result<size_t>& size) {
   if (is_deaf()) return receive();  // only to notice the end
   bytes_in_ += *size;
   if (carries_messages_ && *size == offered_bytes_)
-    receive_bytes_ = std::min<size_t>(2 * receive_bytes_, limits::connection_receive_bytes);
+    receive_bytes_ =
+        std::min<size_t>(2 * receive_bytes_, receives_tls() ? encrypted_receive_bytes_max
+                                                            : limits::connection_receive_bytes);
   if (receives_tls())
     tls_->received(*size);
   else
@@ -338,7 +351,8 @@ bool Path::take_data() {
 void Path::make_space(size_t wanted) {
   Buffer& in = memory_->in;
   if (begin_ == end_) begin_ = end_ = 0;
-  const size_t size = std::max(wanted, receive_bytes_);
+  const size_t size = std::max(
+      wanted, receives_tls() ? std::min(receive_bytes_, decrypted_bytes_max) : receive_bytes_);
   if (size <= in.size() && begin_ + wanted <= in.size() && end_ < in.size()) return;
   Buffer larger;
   if (size > in.size()) larger = Buffer::allocate(size);

@@ -68,7 +68,8 @@ class Path final : private Trust::Watcher {
 
   void flush();
   bool fill_batch();
-  bool encrypt_batch();
+  void send_encrypted_slice();
+  void send(std::span<const Bytes> parts);
   void append(Bytes bytes);
   void sent(const Status& status);
   void receive();
@@ -121,6 +122,7 @@ class Path final : private Trust::Watcher {
   std::vector<std::byte> unsent_keys_;  // the body of path_keys
   std::vector<Message> unsaid_;
   std::vector<Bytes> parts_;
+  std::span<Bytes> unencrypted_;  // the rest of parts_
   size_t arena_used_ = 0;
   size_t batch_frames_ = 0;
   size_t batch_bytes_ = 0;

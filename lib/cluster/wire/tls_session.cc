@@ -165,12 +165,14 @@ bool TlsSession::write_record(Bytes bytes) {
   return !has_failed_ && SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &done) == 1;
 }
 
-Status TlsSession::encrypt(std::span<const Bytes> parts, Records& out) {
+Status TlsSession::encrypt(std::span<const Bytes> parts, Records& out, size_t bytes_max) {
   for (const Bytes part : parts) bytes_left_ += part.size();
+  bytes_left_ = std::min(bytes_left_, bytes_max);
   output_ = &out;
   alignas(64) std::array<std::byte, tls_record_bytes> gathered;
   size_t filled = 0;
   for (Bytes part : parts) {
+    part = part.first(std::min(part.size(), bytes_left_));
     while (!part.empty()) {
       Bytes piece = part.first(std::min(part.size(), tls_record_bytes - filled));
       part = part.subspan(piece.size());

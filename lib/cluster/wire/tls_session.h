@@ -57,7 +57,8 @@ class TlsSession {
   std::string_view cipher_name() const;
   // From at most one record. 0: the input is used up. An error ends the session in both directions.
   Result<size_t> decrypt(MutableBytes into);
-  Status encrypt(std::span<const Bytes> parts, Records& out);  // appends, in full records
+  // Appends the first `bytes_max` bytes of the parts, in full records.
+  Status encrypt(std::span<const Bytes> parts, Records& out, size_t bytes_max = SIZE_MAX);
   void release_buffers();  // of a session that is likely to be idle
 
  private:
