@@ -23,6 +23,9 @@ class Clock {
  public:
   virtual ~Clock() = default;
   virtual Instant now() const = 0;
+  // A reading of now() from this turn of the reactor, which costs less. It may be arbitrarily old
+  // if the process hangs, so it is never right for a lease.
+  virtual Instant recent() const { return now(); }
   virtual int64_t wall_ms() const = 0;
 };
 

@@ -16,6 +16,9 @@ namespace {
 constexpr int posted_rounds_max = 8;
 constexpr int arrived_rounds_max = 3;
 
+// The newest reading of the clock in the turn that runs on this thread; 0: no turn runs.
+thread_local int64_t turn_clock_ns = 0;
+
 // One watch: poll, call back, and poll again if the poll has ended. With EPOLLET among the events,
 // it seldom ends. The state outlives a watch that is destroyed inside its callback.
 class KernelWatch final : public FdWatch {
@@ -78,8 +81,12 @@ int64_t KernelReactor::clock_ns() {
   timespec time{};
   // It goes on while the host is suspended, as those do who gave us leases: CLOCK_MONOTONIC stands.
   clock_gettime(CLOCK_BOOTTIME, &time);
-  return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
+  const int64_t now_ns = int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
+  if (turn_clock_ns != 0) turn_clock_ns = now_ns;
+  return now_ns;
 }
+
+int64_t KernelReactor::recent_clock_ns() { return turn_clock_ns != 0 ? turn_clock_ns : clock_ns(); }
 
 KernelReactor::KernelReactor(Duration spin) : spin_(spin.count()), yields_(!is_pinned()) {
   timers_.advance(clock_ns());
@@ -179,7 +186,7 @@ void KernelReactor::dispatch_ready() {
 
 void KernelReactor::fire_timers() {
   if (timers_.size() == 0) return;
-  const int64_t now_ns = clock_ns();
+  const int64_t now_ns = recent_clock_ns();
   TimerQueue::Entry entry;
   while (timers_.take(now_ns, entry)) entry.work.call_once();
   timers_.advance(std::max(now_ns, timers_.now_ns()));
@@ -200,6 +207,7 @@ void KernelReactor::run_posted() {
 
 void KernelReactor::turn(int64_t until_ns) {
   enter(until_ns);
+  turn_clock_ns = clock_ns();
   reap_pollers();
   dispatch_ready();
   // What has come meanwhile is answered with the same sends, and is in the same round of a store.
@@ -213,6 +221,7 @@ void KernelReactor::turn(int64_t until_ns) {
   dispatch_ready();
   fire_timers();
   run_posted();
+  turn_clock_ns = 0;
 }
 
 void KernelReactor::enter(int64_t until_ns) {

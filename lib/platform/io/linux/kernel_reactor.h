@@ -69,6 +69,7 @@ class KernelReactor : public Reactor, public FdWatcher, public PollingReactor {
   void abandon(std::span<KernelOperation* const> operations);
 
   static int64_t clock_ns();
+  static int64_t recent_clock_ns();  // see Clock::recent
 
  protected:
   explicit KernelReactor(Duration spin);

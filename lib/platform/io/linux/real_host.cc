@@ -28,6 +28,7 @@ namespace {
 class KernelClock final : public Clock {
  public:
   Instant now() const override { return {KernelReactor::clock_ns()}; }
+  Instant recent() const override { return {KernelReactor::recent_clock_ns()}; }
   int64_t wall_ms() const override {
     timespec time{};
     clock_gettime(CLOCK_REALTIME, &time);
