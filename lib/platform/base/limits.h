@@ -32,11 +32,10 @@ constexpr uint32_t volumes_max = 1u << 20;  // and snapshots
 constexpr uint32_t layers_per_chain_max = 4096;
 constexpr uint32_t layers_max = 1u
                                 << 18;  // of all volumes and snapshots: servers look at all of them
-constexpr uint32_t layer_views_per_set_max = 256;  // twice as many are remembered, 2 KiB each
-constexpr uint32_t holes_per_set_max = 4096;       // objects with holes that are remembered
-constexpr uint32_t listed_objects_max = 4096;      // of an answer that says which have changed
-constexpr uint32_t usage_objects_max = 256;        // counted by a server in one step
-constexpr uint32_t usage_rows_max = 8192;          // of an answer
+constexpr uint32_t holes_per_set_max = 4096;   // objects with holes that are remembered
+constexpr uint32_t listed_objects_max = 4096;  // of an answer that says which have changed
+constexpr uint32_t usage_objects_max = 256;    // counted by a server in one step
+constexpr uint32_t usage_rows_max = 8192;      // of an answer
 constexpr auto usage_patience = std::chrono::seconds(3);        // with a set that does not answer
 constexpr auto sweep_interval = std::chrono::seconds(2);        // of what deleted snapshots leave
 constexpr uint32_t sweep_objects_max = 64;                      // looked at in one step

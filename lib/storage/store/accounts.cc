@@ -57,7 +57,9 @@ class Walk {
       hold(object.slot(block), object.id, block);
     out_.decided += blocks;
     if (blocks > 0) out_.objects_filled++;
-    if (blocks != object.blocks_used() && out_.misplaced.empty())
+    uint32_t breaks = 0;
+    for (uint32_t chunk = 0; chunk < Object::chunks_max; chunk++) breaks += object.breaks_of(chunk);
+    if ((blocks != object.blocks_used() || breaks != object.breaks()) && out_.misplaced.empty())
       out_.misplaced = "object " + std::to_string(object.id.index) + " of volume " +
                        std::to_string(object.id.volume) + " counts its blocks wrong";
   }

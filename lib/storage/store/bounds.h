@@ -30,8 +30,9 @@ constexpr uint32_t index_turn_objects = 256;
 // Slot table entries in memory, where the table has more; about 2 GiB of data take 16 MiB.
 constexpr uint64_t table_bytes_max = 64ull << 20;
 constexpr size_t relief_pages_max = 4096;  // written home at a time to make room for others
-// Checksums in memory (sums.h), for each TiB of the disk: enough for a third of its blocks.
-constexpr uint64_t sums_bytes_per_tib = 700ull << 20;
+// Checksums in memory (sums.h), for each TiB of the disk: enough for all of its blocks. Only the
+// blocks from which the disk answers reads take any.
+constexpr uint64_t sums_bytes_per_tib = 2100ull << 20;
 // The sweep that learns them reads so many table pages at a time, and passes over no more than so
 // many that were never written. Then it pauses, for a multiple of the time that this has taken.
 constexpr size_t sweep_batch_pages = 32;
@@ -43,6 +44,17 @@ constexpr int sweep_pause_factor = 3;
 constexpr uint32_t share_for_users_percent = 95;
 constexpr uint32_t share_for_recovery_percent = 98;
 constexpr uint32_t operations_share_of_log = 32;  // client operations, remembered: a 32nd
+// A write of so many blocks looks for adjacent slots.
+constexpr uint32_t adjacent_blocks_min = 16;
+// A chunk with so many breaks (index.h) is worth packing, and with the second number even if it may
+// soon be written again.
+constexpr uint32_t scattered_breaks = 4, badly_scattered_breaks = 16;
+constexpr uint32_t free_cells_percent = 6;  // of the free space, which packing keeps in whole cells
+// One command reads across so many unwanted slots.
+constexpr uint32_t client_gap_slots = 2, background_gap_slots = 16;
+// A write of so many blocks goes ahead of its round, if one of the last writes was smaller.
+constexpr uint32_t ahead_blocks_min = 32, writes_ahead_per_small_one = 256;
+constexpr size_t held_calls_max = 128;  // with more, no further write goes ahead
 constexpr uint64_t objects_min = 4096;
 constexpr uint64_t slots_per_object_least = 64;
 

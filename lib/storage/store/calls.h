@@ -23,7 +23,9 @@ struct Operation {
     repair,
     checkpoint
   };
+  enum class Ahead : uint8_t { no, waiting, writing, durable };  // its blocks, see writing_ahead.cc
   Kind kind = Kind::prepare;
+  Ahead ahead = Ahead::no;
   WriteRecord record;
   Version early;  // not zero: a prepare whose content is here under this version
   std::vector<uint64_t> crcs;

@@ -1,8 +1,29 @@
 #include "storage/store/index.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace sp::store {
+
+namespace {
+
+int break_between(uint32_t slot, uint32_t next) {
+  return slot != no_slot && next != no_slot && next != slot + 1 ? 1 : 0;
+}
+
+// How many more breaks a chunk has when this block of it gets another slot.
+int breaks_gained(const ChunkPool::Chunk& slots, uint32_t index, uint32_t slot) {
+  uint32_t before = no_slot, after = no_slot;
+  for (uint32_t i = index; i > 0 && before == no_slot; i--) before = slots[i - 1];
+  for (uint32_t i = index + 1; i < slots.size() && after == no_slot; i++) after = slots[i];
+  const auto around = [=](uint32_t middle) {
+    return middle == no_slot ? break_between(before, after)
+                             : break_between(before, middle) + break_between(middle, after);
+  };
+  return around(slot) - around(slots[index]);
+}
+
+}  // namespace
 
 uint32_t ChunkPool::make() {
   if (!free_.empty()) {
@@ -21,6 +42,7 @@ uint64_t ChunkPool::memory_bytes() const {
 
 Object::~Object() {
   set_ranges({});
+  pool_.breaks -= breaks_;
   if (blocks_used_ > 0) pool_.filled--;
   for (const uint32_t chunk : chunks_)
     if ((chunk & run_flag) == 0) pool_.give_back(chunk);
@@ -40,6 +62,7 @@ void Object::set_slot(uint32_t block, uint32_t slot) {
     chunk = made;
   }
   ChunkPool::Chunk& slots = pool_.at(chunk);
+  add_breaks(breaks_gained(slots, block % chunk_blocks, slot));
   slots[block % chunk_blocks] = slot;
   if (slot == no_slot &&
       std::all_of(slots.begin(), slots.end(), [](uint32_t held) { return held == no_slot; })) {
@@ -48,6 +71,15 @@ void Object::set_slot(uint32_t block, uint32_t slot) {
   } else if (block % chunk_blocks == chunk_blocks - 1) {
     join(chunk);
   }
+}
+
+uint32_t Object::breaks_of(uint32_t chunk_index) const {
+  if ((chunks_[chunk_index] & run_flag) != 0) return 0;
+  uint32_t breaks = 0, before = no_slot;
+  for (const uint32_t slot : pool_.at(chunks_[chunk_index]))
+    if (slot != no_slot)
+      breaks += static_cast<uint32_t>(break_between(std::exchange(before, slot), slot));
+  return breaks;
 }
 
 // What is written from front to back lies in a row when its last block comes.

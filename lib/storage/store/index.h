@@ -2,7 +2,8 @@
 // chunks of 64 blocks, so that sparse objects stay small; a chunk whose blocks all lie in a row is
 // one number. Discards are remembered as ranges with a
 // version until they are forgotten: a recovered or late older write must not bring such a block
-// back. Pure memory.
+// back. A *break* is a block that does not lie directly after the previous block of its chunk.
+// Pure memory.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -38,7 +39,8 @@ class ChunkPool {
   }
   uint64_t memory_bytes() const;
   uint64_t range_bytes = 0;  // what the objects have beside: the discards that they remember
-  uint64_t filled = 0;       // objects that have blocks; the others are there for discards
+  uint64_t breaks = 0;
+  uint64_t filled = 0;  // objects that have blocks; the others are there for discards
 
  private:
   static constexpr uint32_t slab_chunks = 1024;
@@ -67,7 +69,12 @@ class Object {
   uint32_t tombstone_bytes = 0;  // what ranges and floor take in the log
   uint32_t saved_in = 0;         // the newest saved index that has it, or need not have it
   uint32_t sums = 0;             // where Sums has those of its blocks; 0: it has none
+  uint16_t chunks_written = 0;   // a bit for each, since packing has looked last
 
+  void note_written(uint32_t first, uint32_t count) {
+    chunks_written |= static_cast<uint16_t>((2u << (first + count - 1) / chunk_blocks) -
+                                            (1u << first / chunk_blocks));
+  }
   uint32_t slot(uint32_t block) const {
     const uint32_t chunk = chunks_[block / chunk_blocks];
     if (chunk == no_chunk) return no_slot;
@@ -81,6 +88,8 @@ class Object {
   }
   void set_slot(uint32_t block, uint32_t slot);
   uint32_t blocks_used() const { return blocks_used_; }
+  uint32_t breaks() const { return breaks_; }
+  uint32_t breaks_of(uint32_t chunk_index) const;
   // First block >= from that has a slot, or blocks_per_object.
   uint32_t next_used(uint32_t from) const;
 
@@ -112,11 +121,15 @@ class Object {
     return chunks;
   }
   void join(uint32_t& chunk);
+  void add_breaks(int count) {
+    breaks_ += static_cast<uint32_t>(count);
+    pool_.breaks += static_cast<uint64_t>(int64_t{count});
+  }
 
   ChunkPool& pool_;
   std::array<uint32_t, chunks_max> chunks_ = no_chunks();
   std::vector<DiscardRange> ranges_;  // ascending, disjoint
-  uint32_t blocks_used_ = 0;
+  uint32_t blocks_used_ = 0, breaks_ = 0;
 };
 
 template <class Soon, class Visit>
@@ -133,6 +146,7 @@ void Object::restore_slots(Chunks saved, Bytes slots, const Soon& soon, const Vi
       ChunkPool::Chunk& chunk = pool_.at(chunks_[at]);
       chunk = load<ChunkPool::Chunk>(slots);
       slots = slots.subspan(sizeof chunk);
+      add_breaks(static_cast<int>(breaks_of(at)));
       for (const uint32_t slot : chunk)
         if (slot != no_slot) soon(slot);
       for (const uint32_t slot : chunk) {

@@ -10,7 +10,7 @@ namespace sp::store {
 namespace {
 
 void need_slot(const State& state, uint32_t slot, Slots& slots) {
-  if (state.table().owned(slot) && state.table().find(slot) == nullptr) slots.push_back(slot);
+  if (state.table().owned(slot)) slots.push_back(slot);
 }
 
 void need_write(const State& state, const WriteRecord& record, Slots& slots) {
@@ -38,7 +38,7 @@ bool tells_of(const Operation& operation, ObjectId object) {
 void need_block(const State& state, ObjectId id, uint32_t block, Slots& slots) {
   const Object* object = state.find(id);
   const uint32_t slot = object == nullptr ? no_slot : object->slot(block);
-  if (slot != no_slot && state.table().find(slot) == nullptr) slots.push_back(slot);
+  if (slot != no_slot) slots.push_back(slot);
 }
 
 void need_object(const State& state, ObjectId id, Slots& slots) {
@@ -46,8 +46,7 @@ void need_object(const State& state, ObjectId id, Slots& slots) {
   if (object == nullptr) return;
   for (uint32_t block = object->next_used(0); block < limits::blocks_per_object;
        block = object->next_used(block + 1))
-    if (const uint32_t slot = object->slot(block); state.table().find(slot) == nullptr)
-      slots.push_back(slot);
+    slots.push_back(object->slot(block));
 }
 
 void need_to_take(const State& state, const Operation& operation, Slots& slots) {
@@ -99,6 +98,7 @@ void need_to_replay(const State& state, const Record& record, Slots& slots) {
       break;
     case RecordKind::recovered:
     case RecordKind::repair: {
+      if (record.is_move()) break;
       const auto head = record.head<ObjectBody>();
       for (size_t i = 0; i < head.count; i++)
         need_block(state, {head.volume, head.object},
@@ -123,6 +123,10 @@ void need_to_replay(const State& state, const Record& record, Slots& slots) {
     }
     default: break;
   }
+}
+
+void keep_absent(const State& state, Slots& slots) {
+  std::erase_if(slots, [&state](uint32_t slot) { return state.table().find(slot) != nullptr; });
 }
 
 std::vector<uint32_t> pages_of(const Slots& slots) {

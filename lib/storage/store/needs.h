@@ -1,4 +1,4 @@
-// Needs: of which slots the entries have to be in memory, and are not, before something takes
+// Needs: of which slots the entries have to be in memory before something takes
 // effect or is compared with what is here. They are added to `slots`. Most writes need nothing,
 // being newer than anything that their object has seen; decisions, drops and removals never do.
 // What is needed is looked at when a call is taken into a round, and once more before the round
@@ -22,6 +22,7 @@ void need_to_take(const State& state, const Operation& operation, Slots& slots);
 // Of a round that is to take effect: of the calls in it that are effective.
 void need_of_round(const State& state, std::span<Operation* const> round, Slots& slots);
 void need_to_replay(const State& state, const Record& record, Slots& slots);
+void keep_absent(const State& state, Slots& slots);  // those that are not in memory
 // The pages of the slot table that have them, ascending.
 std::vector<uint32_t> pages_of(const Slots& slots);
 

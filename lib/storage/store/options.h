@@ -45,6 +45,23 @@ struct WriteCounts {
   uint64_t bytes_discarded = 0;  // of free space
 };
 
+// One step of Store::pack.
+struct PackRequest {
+  uint32_t step_blocks = limits::io_blocks_max;  // about so many are read, or written
+  uint32_t batch_blocks = 1024;                  // about so many are read before any is written
+  uint32_t breaks_min = scattered_breaks;        // of a chunk that is packed
+  bool begins_forced_pass = false;               // which also packs what was just written
+};
+
+struct PackCounts {
+  uint64_t breaks = 0;  // of all chunks now, see store/index.h
+  // Since the disk was opened.
+  uint64_t blocks_moved = 0;
+  uint64_t calls = 0;  // reads and changes
+  uint64_t removals =
+      0;  // rises when a removed volume loses blocks, or may have before the opening
+};
+
 // The damaged metadata in spite of which a store opens, for reading only (store/damage.h).
 enum class Tolerance : uint8_t { none, table_pages, all };
 
@@ -60,10 +77,12 @@ struct Options {
   uint32_t removal_blocks_max = store::removal_blocks_max;
   uint32_t home_batch_pages = store::home_batch_pages;
   uint32_t index_turn_objects = store::index_turn_objects;
+  uint32_t ahead_blocks_min = store::ahead_blocks_min;
   io::Duration lazy_delay = store::lazy_delay;
   uint32_t discard_stretch_slots = store::discard_stretch_slots;
   io::Duration discard_delay = store::discard_delay;
   uint16_t disk_minor_newest = Versions().disk_minor_newest;
+  uint32_t free_cells_percent = store::free_cells_percent;  // up to 100 in the simulator
   // Of slot table entries in memory; as large as the administrator says (sp.toml, table_memory).
   uint64_t table_bytes_max = store::table_bytes_max;
   uint64_t sums_bytes_per_tib = store::sums_bytes_per_tib;  // likewise: sums_memory

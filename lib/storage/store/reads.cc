@@ -141,25 +141,64 @@ void StoreImpl::start_read(ReadCall* call, Bytes target) {
       absent = true;
   }
   if (absent && call->status.ok()) load_owners(call);
-  for (uint32_t i = 0; i < count && call->status.ok();) {
-    uint32_t run = 1;
-    if (call->slots[i] == no_slot) {
-      std::memset(memory + size_t{i} * page_bytes, 0, page_bytes);
-    } else {
-      while (i + run < count && call->slots[i + run] == call->slots[i] + run) run++;
-      call->outstanding++;
-      disk_->read(state_.table().slot_offset(call->slots[i]),
-                  {memory + size_t{i} * page_bytes, size_t{run} * page_bytes},
-                  [this, call](Status status) { read_step(call, std::move(status)); });
-    }
-    i += run;
-  }
+  if (call->status.ok()) read_content(call, memory);
   if (call->outstanding > 1) {
     call->outstanding--;
     return;
   }
   host_.reactor.post([this, call, alive = alive_] {
     if (*alive) read_step(call, Status{});
+  });
+}
+
+void StoreImpl::read_content(ReadCall* call, std::byte* memory) {
+  const auto step = [this, call](Status status) { read_step(call, std::move(status)); };
+  const auto count = static_cast<uint32_t>(call->slots.size());
+  const bool is_scattered = count > scattered_breaks && count_runs(call->slots) > scattered_breaks;
+  for (uint32_t i = 0; i < count;) {
+    uint32_t run = 1;
+    if (call->slots[i] == no_slot) {
+      std::memset(memory + size_t{i} * page_bytes, 0, page_bytes);
+    } else if (!is_scattered) {
+      while (i + run < count && call->slots[i + run] == call->slots[i] + run) run++;
+      call->outstanding++;
+      disk_->read(state_.table().slot_offset(call->slots[i]),
+                  {memory + size_t{i} * page_bytes, size_t{run} * page_bytes}, step);
+    }
+    i += run;
+  }
+  if (!is_scattered) return;
+  if (call->by_sums && count >= adjacent_blocks_min)
+    packer_.plan().note_scattered_read(call->object);
+  call->outstanding++;
+  slot_io_.read(call->slots, memory, call->by_sums ? client_gap_slots : background_gap_slots, step);
+}
+
+void StoreImpl::verify_slots(uint32_t from_slot, uint32_t count,
+                             std::function<void(Result<VerifiedSlots>)> done) {
+  constexpr uint64_t skipped_slots_max = 1 << 22;
+  const SlotTable& table = state_.table();
+  const auto within = [&table](uint64_t slot) {
+    return static_cast<uint32_t>(std::min<uint64_t>(slot, table.slot_count()));
+  };
+  const uint32_t first = table.next_owned(from_slot, within(from_slot + skipped_slots_max));
+  const uint32_t end = within(uint64_t{first} + count);
+  std::vector<uint32_t> slots;
+  for (uint32_t slot = first; slot < end && !failure_; slot++)
+    if (table.owned(slot)) slots.push_back(slot);
+  const auto found = std::make_shared<VerifiedSlots>();
+  if (end < table.slot_count()) found->next_slot = end;
+  slot_io_.identify(std::move(slots), [this, found, count, done = std::move(done)](
+                                          Result<std::vector<StoredBlock>> blocks) {
+    const auto alive = alive_;
+    if (!blocks.ok()) fail(blocks.error());
+    if (!*alive) return;
+    if (failure_) return done(*failure_);
+    found->blocks = std::move(blocks).value();
+    if (found->blocks.empty()) return done(std::move(*found));
+    const Buffer content = Buffer::allocate(found->blocks.size() * page_bytes);
+    slot_io_.verify(found->blocks, content.data(), count,
+                    [found, content, done] { done(std::move(*found)); });
   });
 }
 

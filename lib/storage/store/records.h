@@ -37,6 +37,8 @@ constexpr uint8_t flag_relogged = 1;  // of a write: said again, its data are lo
 // Of recovered: no copy had the content of these blocks. What is in their slots proves nothing of
 // the round, as with data that are long on the disk.
 constexpr uint8_t flag_lost = flag_relogged;
+// Of repair: the block was durable before the round, and nothing newer was on its way (packer.h).
+constexpr uint8_t flag_moved = 2;
 // Of homes: all images that were announced before this record are on the device.
 constexpr uint8_t flag_homes_before_done = 1;
 
@@ -183,6 +185,7 @@ struct Record {
   uint8_t flags = 0;
   Bytes body;
 
+  bool is_move() const { return kind == RecordKind::repair && (flags & flag_moved) != 0; }
   template <class T>
   T head() const {
     return load<T>(body);

@@ -207,7 +207,7 @@ void Recovery::read_round() {
 }
 
 void Recovery::expect_data_of(const Record& record) {
-  if ((record.flags & flag_relogged) != 0) return;
+  if ((record.flags & flag_relogged) != 0 || record.is_move()) return;
   for_each_placed(record, [this](uint32_t slot, uint64_t crc) {
     expected_.push_back({slot, crc});
   });
@@ -410,6 +410,7 @@ void Recovery::survey_log() {
   const auto visit = [this](const Record& record, uint64_t lsn) -> Status {
     for_each_placed(record, [this](uint32_t slot, uint64_t) { claimed_[slot] = true; });
     if (record.kind == RecordKind::index) take_note_of(record.head<IndexBody>(), lsn);
+    if (record.kind == RecordKind::remove_volume) store_->note_removal();
     if (record.kind != RecordKind::homes) return {};
     if ((record.flags & flag_homes_before_done) != 0) homes_told_ = lsn;
     for (size_t at = 0; at < record.body.size(); at += sizeof(HomeEntry)) {
@@ -564,6 +565,7 @@ Status Recovery::index_entries() {
     uint32_t needs = nothing;
     Status loaded = store_->state().load_block(item.slot, item.entry, tail_, needs);
     if (!loaded.ok() && !passes_over_damage()) return loaded;
+    if (!loaded.ok()) note_twin(item);
     if (needs != nothing) doubles_.push_back(item);
   }
   return {};
@@ -575,7 +577,10 @@ void Recovery::resolve_doubles() {
   for (; status.ok() && !doubles_.empty(); doubles_.pop_back()) {
     uint32_t needs = nothing;
     status = store_->state().load_block(doubles_.back().slot, doubles_.back().entry, tail_, needs);
-    if (!status.ok() && passes_over_damage()) status = {};
+    if (!status.ok() && passes_over_damage()) {
+      note_twin(doubles_.back());
+      status = {};
+    }
     if (needs == nothing) continue;
     store_->loader().load(*device_, {&needs, 1},
                           [self = shared_from_this()](Result<PagePins> loaded) {
@@ -627,13 +632,15 @@ void Recovery::replay_step() {
     Record record;
     while (replay_.record || replay_.cursor->next(record)) {
       if (!replay_.record) replay_.record = record;
+      // A lost page of the log may have held a newer write, so versions have to be compared.
+      if (is_log_doubtful() && replay_.record->is_move()) replay_.record->flags = 0;
       Slots needed;
       if (!state.table().pages().has_all()) need_to_replay(state, *replay_.record, needed);
-      if (!needed.empty()) {
+      if (saved_ && is_in_the_future(needed)) return begin_anew(later_moment);
+      Slots absent = needed;
+      keep_absent(state, absent);
+      if (!absent.empty()) {
         SP_PROBE(store_replay_waits_for_table_pages);
-        if (saved_ && replay_.needed.empty() && is_in_the_future(needed))
-          return begin_anew(later_moment);
-        replay_.needed = needed;
         store_->loader().load(*device_, pages_of(needed),
                               [self = shared_from_this()](Result<PagePins> loaded) {
                                 if (!loaded.ok()) return self->fail(std::move(loaded).error());
@@ -642,8 +649,7 @@ void Recovery::replay_step() {
                               });
         return;
       }
-      if (saved_ && !needs_are_of_now(replay_.needed)) return begin_anew(later_moment);
-      replay_.needed.clear();
+      if (saved_ && !needs_are_of_now(needed)) return begin_anew(later_moment);
       Status status = state.replay(*replay_.record, replay_.lsn);
       replay_.record.reset();
       replay_.pins.release();
@@ -667,7 +673,7 @@ void Recovery::finish() {
     saved_home_ = saved_->body.home;
     saved_.reset();
   }
-  if (damage_) return read_orphans(0);
+  if (damage_) return read_twins();
   if (options_.verify_only) {
     start();
     return;

@@ -114,6 +114,8 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   bool is_bit_lost(uint32_t slot) const;
   void lose_page(uint32_t page);
   void expect_newest_home(uint32_t page, Bytes even_home, Bytes odd_home);
+  void note_twin(const EntryBatch::Item& item);
+  void read_twins();
   void read_orphans(size_t index);
 
   const PageInfo& at(uint64_t lsn) const { return pages_[lsn % pages_.size()]; }
@@ -185,6 +187,8 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
 
   EntryBatch entries_;                     // of the tables, not yet in the index
   std::vector<EntryBatch::Item> doubles_;  // those of blocks that another page has, too
+  // Entries that repeat a block in the same version, each with the slot that the index has taken.
+  std::vector<std::pair<EntryBatch::Item, uint32_t>> twins_;
 
   // The part of the log that is replayed, and how far that is.
   struct Replay {
@@ -193,7 +197,6 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
     std::optional<RecordCursor> cursor;  // of the first of `pages`
     std::optional<Record> record;        // not replayed yet
     PagePins pins;                       // of the table pages that it needs
-    Slots needed;                        // why
   };
   Replay replay_;
 

@@ -56,6 +56,31 @@ void Recovery::expect_newest_home(uint32_t page, Bytes even_home, Bytes odd_home
   }
 }
 
+// Without the owned bits, both the old and the new slot of a moved block count.
+void Recovery::note_twin(const EntryBatch::Item& item) {
+  const Object* const object = store_->state().find(item.entry.object_id());
+  if (object == nullptr || item.entry.block() >= limits::blocks_per_object) return;
+  const uint32_t taken = object->slot(item.entry.block());
+  const Descriptor* const entry = taken == no_slot ? nullptr : store_->state().table().find(taken);
+  if (entry != nullptr && entry->version == item.entry.version) twins_.emplace_back(item, taken);
+}
+
+// The old slot may have been discarded, so the content decides.
+void Recovery::read_twins() {
+  if (twins_.empty()) return read_orphans(0);
+  const MutableBytes into = chunk_.mutable_bytes().first(page_bytes);
+  device_->read(store_->state().table().slot_offset(twins_.back().first.slot), into,
+                [self = shared_from_this(), into](const Status& status) {
+                  const auto [twin, taken] = self->twins_.back();
+                  self->twins_.pop_back();
+                  Object* const object = self->store_->state().find(twin.entry.object_id());
+                  if (status.ok() && crc64(into) == twin.entry.crc && object != nullptr &&
+                      object->slot(twin.entry.block()) == taken)
+                    object->set_slot(twin.entry.block(), twin.slot);
+                  self->read_twins();
+                });
+}
+
 void Recovery::read_orphans(size_t index) {
   if (index == std::min(damage_->orphans.size(), orphans_read_max)) {
     // The record of a set may have been on a lost page too.

@@ -127,13 +127,15 @@ void Recovery::saved_index_loaded() {
 }
 
 bool Recovery::is_in_the_future(const Slots& needed) const {
+  const TablePages& pages = store_->state().table().pages();
   return std::any_of(needed.begin(), needed.end(),
-                     [this](uint32_t slot) { return claimed_[slot]; });
+                     [&](uint32_t slot) { return claimed_[slot] && !pages.is_fresh(slot); });
 }
 
 bool Recovery::needs_are_of_now(const Slots& needed) const {
   const State& state = store_->state();
   return std::all_of(needed.begin(), needed.end(), [&state](uint32_t slot) {
+    if (state.table().pages().is_fresh(slot)) return true;
     const Descriptor* const entry = state.table().find(slot);
     if (entry == nullptr || !entry->used()) return false;
     const Object* const owner = state.find(entry->object_id());

@@ -69,9 +69,11 @@ void StoreImpl::take_removal(uint32_t pages_limit, bool says_again) {
 
 void StoreImpl::apply_removal(const Operation& operation) {
   const uint64_t lsn = operation.lsn, blocks_max = options_.removal_blocks_max;
+  const uint64_t blocks_before = state_.blocks_decided();
   const bool all = removes_set(&operation)
                        ? state_.remove_set(operation.set, lsn, blocks_max)
                        : state_.remove_volume(operation.volume, lsn, blocks_max);
+  if (!removes_set(&operation) && state_.blocks_decided() < blocks_before) note_removal();
   const bool in_pieces = !removals_.empty() && removals_.front() == &operation;
   SP_ASSERT(all || in_pieces);
   if (all && in_pieces) removals_.pop_front();

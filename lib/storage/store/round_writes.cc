@@ -10,18 +10,19 @@ namespace sp::store {
 // Under load a round of calls does what the timer would ask for soon. So no call has to wait behind
 // a round of the timer's own.
 bool StoreImpl::is_seal_due() const {
-  return lazy_timer_.armed() && host_.clock.now() - lazy_since_ >= options_.lazy_delay * 3 / 4;
+  return lazy_timer_.armed() && host_.clock.recent() - lazy_since_ >= options_.lazy_delay * 3 / 4;
 }
 
 // Before its calls are taken: whether the next round may be capped, and so has its data in a lane.
 bool StoreImpl::plan_cap() {
   const bool upkeep_waits = want_round_ || !removals_.empty() || reclaim_ == Reclaim::logging ||
                             tail_ != stable_tail_ || saved_.whole || saved_.in_round ||
-                            !saved_.waiting.empty();
+                            !saved_.waiting.empty() || packer_.wants_round();
   if (!has_caps(superblock_) || upkeep_waits || queue_.size() > capped_calls_max) return false;
   size_t blocks = 0;
   for (const Operation* const operation : queue_) {
     if (operation->kind != Operation::Kind::prepare || !operation->early.is_zero()) return false;
+    if (operation->ahead != Operation::Ahead::no) return false;
     blocks += operation->crcs.size();
   }
   return blocks <= capped_blocks_max && !is_seal_due() &&

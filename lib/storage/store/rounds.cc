@@ -74,7 +74,9 @@ void StoreImpl::pump() {
   if (round_active_ || failure_ || options_.verify_only || late_timer_.armed()) return;
   if (raises_now()) return;
   consider_reclaim();
-  if (queue_.empty() && removals_.empty() && !want_round_ && reclaim_ != Reclaim::logging) return;
+  if (queue_.empty() && removals_.empty() && !want_round_ && reclaim_ != Reclaim::logging &&
+      !packer_.wants_round())
+    return;
   // With `store_round_of_one` a call waits for one delay for each call before it. A long queue
   // would make this a slow disk, which is a fault and not a matter of timing.
   constexpr size_t delayed_calls_max = 32;
@@ -123,6 +125,10 @@ void StoreImpl::form_round() {
   const bool tight = SP_BUGGIFY(store_log_nearly_full, host_) != 0;
   const auto calls_limit =
       static_cast<uint32_t>(std::min<uint64_t>(limit - kept, tight ? 1 : for_calls));
+  if (packer_.wants_round() && all_said && builder_.pages() + pages_for_decides() < calls_limit) {
+    if (!SP_PLANTED_BUG(pack_logs_before_decisions)) log_decides();
+    packer_.log_moves(builder_, calls_limit, !removals_.empty());
+  }
   while (!queue_.empty() && round_blocks_ < options_.round_blocks_max) {
     if (!is_ready(*queue_.front()) || waits_for_removal(*queue_.front())) break;
     if (begin_removal(*queue_.front())) continue;
@@ -217,7 +223,7 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
     // gone.
     if (lanes_.slots_held() > 0) want_round_ = true;  // sealing frees the slot of the cap
     if (!state_.commits().empty() || !releasing_.empty() || !removals_.empty() ||
-        lanes_.slots_held() > 0 || discarder_.slots_held() > 0) {
+        lanes_.slots_held() > 0 || discarder_.slots_held() > 0 || packer_.slots_held() > 0) {
       SP_PROBE(store_waits_for_freed_slots);
       return Taken::wait;
     }
@@ -227,8 +233,8 @@ StoreImpl::Taken StoreImpl::get_slots(size_t count, std::vector<uint32_t>& slots
               "the disk has no free blocks: delete volumes, or move disk sets to other disks");
     return Taken::yes;
   }
-  for (size_t i = 0; i < count; i++)
-    slots.push_back(round_capped_ ? lanes_.allocate() : *table.allocate());
+  if (!round_capped_) table.allocate(count, slots);
+  while (slots.size() < count) slots.push_back(lanes_.allocate());
   return Taken::yes;
 }
 
@@ -318,6 +324,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
     operation.outcome = Error(Code::no_space, "too many undecided writes for the log of this disk");
     return Taken::yes;
   }
+  const bool is_written = operation.ahead == Operation::Ahead::durable;
   if (blocks > 0) {
     const uint32_t growth = State::growth_of(record, object);
     const bool ordered = is_complete_copy(record.set);
@@ -334,7 +341,8 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
           Error(Code::no_space, "the disk holds as many objects as it can: add disks");
       return Taken::yes;
     }
-    if (get_slots(blocks, operation.slots, operation.outcome) == Taken::wait) return Taken::wait;
+    if (!is_written && get_slots(blocks, operation.slots, operation.outcome) == Taken::wait)
+      return Taken::wait;
     if (!operation.outcome.ok()) return Taken::yes;
     round_growth_ += growth;
   }
@@ -346,6 +354,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
         operation.slots[i],
         make_descriptor(record.object, record.set, record.first_block + static_cast<uint32_t>(i),
                         record.version, operation.crcs[i]));
+    if (is_written) continue;
     builder_.add_data(operation.slots[i],
                       operation.data.data() + operation.data_offset + i * page_bytes, i);
   }
@@ -537,6 +546,7 @@ void StoreImpl::release_slots() {
                                  SP_PLANTED_BUG(store_reuses_slots_being_read))) {
     state_.table().release(releasing_.front().slot);
     discarder_.freed(releasing_.front().slot);
+    packer_.note_freed(releasing_.front().slot);
     releasing_.pop_front();
   }
 }
@@ -546,6 +556,7 @@ void StoreImpl::apply(Operation& operation) {
     checkpoints_waiting_.push_back(std::move(operation.done));
     return;
   }
+  if (operation.ahead == Operation::Ahead::durable) end_write_ahead(operation);
   if (!operation.effective) return;
   const uint64_t lsn = operation.lsn;
   switch (operation.kind) {
@@ -600,6 +611,7 @@ void StoreImpl::round_durable() {
   if (sealed && lanes_.has_new_lane()) owes_round = true;
   if (written) advance_log();
   settle_commits();
+  packer_.round_durable();
   for (Operation* operation : round_operations_) {
     owes_round |= operation->effective;
     apply(*operation);
@@ -672,6 +684,7 @@ void StoreImpl::fail(Error error) {
   failure_ = error.code() == Code::damaged ? Error(Code::io, error.message()) : std::move(error);
   lazy_timer_.cancel();
   discarder_.stop();
+  packer_.stop();
   host_.log.error("store failed: the disk has to be retired",
                   {{"disk", superblock_.disk}, {"error", failure_->message()}});
   // Memory of writes still on their way stays until the store is destroyed: operations are not
@@ -682,6 +695,7 @@ void StoreImpl::fail(Error error) {
     for (Operation* operation : *waiting) calls.push_back(std::move(operation->done));
     waiting->clear();
   }
+  for (Operation* operation : std::exchange(held_, {})) calls.push_back(std::move(operation->done));
   for (auto* list :
        {&checkpoints_waiting_, &checkpoints_active_, &saved_.waiting, &saved_.active}) {
     for (Done& done : *list) calls.push_back(std::move(done));

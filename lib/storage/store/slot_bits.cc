@@ -1,6 +1,7 @@
 #include "storage/store/slot_bits.h"
 
 #include <algorithm>
+#include <bit>
 
 namespace sp::store {
 
@@ -45,6 +46,17 @@ bool SlotBits::change(uint32_t slot, bool to) {
   leaves_[at].reset();
   leaves_made_--;
   return true;
+}
+
+uint32_t SlotBits::next_set(uint32_t from, uint32_t end) const {
+  for (uint64_t at = from; at < end;) {
+    const uint64_t bits = word(at / 64) >> (at % 64);
+    if (bits != 0)
+      return static_cast<uint32_t>(std::min<uint64_t>(at + std::countr_zero(bits), end));
+    const uint64_t step = leaves_[at / 64 / leaf_words] ? 64 : 64 * leaf_words;
+    at = (at & ~(step - 1)) + step;
+  }
+  return end;
 }
 
 uint32_t SlotBits::count() const {

@@ -28,8 +28,9 @@ class SlotBits {
     return leaf != nullptr ? leaf->words[index % leaf_words] : uniform_word(index);
   }
   size_t words() const { return (size_t{slots_} + 63) / 64; }
-  uint32_t count() const;       // of those that are set
-  SlotBits complement() const;  // set where these are clear
+  uint32_t next_set(uint32_t from, uint32_t end) const;  // `end`: there is none
+  uint32_t count() const;                                // of those that are set
+  SlotBits complement() const;                           // set where these are clear
   uint64_t memory_bytes() const;
 
  private:

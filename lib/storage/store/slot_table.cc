@@ -60,7 +60,8 @@ SlotTable::SlotTable(const disk::Superblock& superblock, size_t pages_bytes_max)
       open_(page_count()),
       uncommitted_(table_pages_),
       owned_(slot_count_),
-      free_(slot_count_) {}
+      free_(slot_count_),
+      free_cells_(slot_count_ / cell_slots) {}
 
 const Descriptor& SlotTable::descriptor(uint32_t slot) const {
   SP_ASSERT_OP(slot, <, slot_count_);
@@ -137,7 +138,37 @@ std::optional<uint32_t> SlotTable::allocate() {
   return slot;
 }
 
+void SlotTable::allocate(size_t count, std::vector<uint32_t>& slots) {
+  SP_ASSERT_OP(count, <=, free_count_);
+  for (size_t left = count; left > 0;) {
+    const auto piece = static_cast<uint32_t>(std::min<size_t>(left, cell_slots));
+    left -= piece;
+    if (count >= adjacent_blocks_min) {
+      const uint32_t next = free_at_cursor();
+      const bool is_adjacent = all_free(next, next + std::min(piece, slot_count_ - next));
+      if (!is_adjacent && allocate_in_cell(piece, slots)) continue;
+    }
+    for (uint32_t i = 0; i < piece; i++) slots.push_back(*allocate());
+  }
+}
+
+bool SlotTable::allocate_in_cell(uint32_t count, std::vector<uint32_t>& slots) {
+  const uint32_t used = cell_cursor_ % cell_slots;
+  if (used == 0 || used + count > cell_slots || !all_free(cell_cursor_, cell_cursor_ + count)) {
+    if (free_cell_count_ == 0) return false;
+    const uint32_t cells = slot_count_ / cell_slots;
+    const uint32_t ahead = free_cells_.next_set(cell_cursor_ / cell_slots, cells);
+    cell_cursor_ = (ahead < cells ? ahead : free_cells_.next_set(0, cells)) * cell_slots;
+  }
+  for (uint32_t i = 0; i < count; i++) take(slots.emplace_back(cell_cursor_++));
+  return true;
+}
+
 void SlotTable::take(uint32_t slot) {
+  if (free_bits(slot / cell_slots) == UINT64_MAX) {
+    free_cells_.clear(slot / cell_slots);
+    free_cell_count_--;
+  }
   const bool was_free = free_.clear(slot);
   SP_ASSERT(was_free);
   const size_t word = slot / 64;
@@ -150,15 +181,6 @@ std::pair<uint32_t, uint32_t> SlotTable::pass(uint32_t count) {
   const uint32_t first = free_at_cursor();
   cursor_ = first + std::min(count, slot_count_ - first);
   return {first, cursor_};
-}
-
-uint32_t SlotTable::next_free(uint32_t from, uint32_t end) const {
-  for (uint64_t at = from; at < end; at = (at / 64 + 1) * 64) {
-    const uint64_t bits = free_.word(at / 64) >> (at % 64);
-    if (bits != 0)
-      return static_cast<uint32_t>(std::min<uint64_t>(at + std::countr_zero(bits), end));
-  }
-  return end;
 }
 
 bool SlotTable::all_free(uint32_t first, uint32_t end) const {
@@ -175,6 +197,10 @@ void SlotTable::release(uint32_t slot) {
   free_.set(slot);
   summary_[slot / 4096] |= uint64_t{1} << (slot / 64 % 64);
   free_count_++;
+  if (free_bits(slot / cell_slots) == UINT64_MAX) {
+    free_cells_.set(slot / cell_slots);
+    free_cell_count_++;
+  }
 }
 
 void SlotTable::rebuild_free() {
@@ -182,8 +208,12 @@ void SlotTable::rebuild_free() {
   free_count_ = slot_count_ - owned_.count();
   cursor_ = 0;
   summary_.assign((free_.words() + 63) / 64, 0);
-  for (size_t word = 0; word < free_.words(); word++)
+  free_cells_ = SlotBits(slot_count_ / cell_slots, true);
+  for (uint32_t word = 0; word < free_.words(); word++) {
     if (free_.word(word) != 0) summary_[word / 64] |= uint64_t{1} << (word % 64);
+    if (free_.word(word) != UINT64_MAX && word < slot_count_ / cell_slots) free_cells_.clear(word);
+  }
+  free_cell_count_ = free_cells_.count();
 }
 
 void SlotTable::mark_dirty(uint32_t page, uint64_t lsn) {
@@ -299,7 +329,8 @@ void SlotTable::load_page_state(uint32_t page, uint64_t sequence, uint64_t inten
 uint64_t SlotTable::memory_bytes() const {
   return pages_.memory_bytes() + sequences_.size() * 4 + open_.size() / 8 + uncommitted_.size() +
          dirty_.memory_bytes() + intents_.memory_bytes() + owned_.memory_bytes() +
-         free_.memory_bytes() + summary_.size() * 8 + lost_.size() * 80;
+         free_.memory_bytes() + free_cells_.memory_bytes() + summary_.size() * 8 +
+         lost_.size() * 80;
 }
 
 }  // namespace sp::store

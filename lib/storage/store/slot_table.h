@@ -59,6 +59,9 @@ Result<TableHome> open_table_home(Bytes page, const disk::Superblock& superblock
                                   uint32_t page_number);
 uint64_t table_home_offset(const disk::Layout& layout, uint32_t page_number, uint64_t sequence);
 
+// A *cell* is so many aligned slots: one word of the free bits.
+constexpr uint32_t cell_slots = 64;
+
 class SlotTable {
  public:
   SlotTable(const disk::Superblock& superblock, size_t pages_bytes_max);
@@ -99,12 +102,21 @@ class SlotTable {
 
   // allocation. Successive calls give adjacent slots where the device allows.
   std::optional<uint32_t> allocate();
+  // Appends so many slots, which are free. Many of them get whole cells where they would else be
+  // scattered.
+  void allocate(size_t count, std::vector<uint32_t>& slots);
+  // Appends up to cell_slots adjacent slots of one cell. False: no cell is free.
+  bool allocate_in_cell(uint32_t count, std::vector<uint32_t>& slots);
+  uint32_t free_cells() const { return free_cell_count_; }
+  uint64_t free_bits(uint32_t cell) const { return free_.word(cell); }
   void take(uint32_t slot);  // this free one
   void release(uint32_t slot);
   // The allocator goes past so many slots from its next free one on, without taking them: the first
   // one and the end. Fewer at the end of the disk, none when nothing is free.
   std::pair<uint32_t, uint32_t> pass(uint32_t count);
-  uint32_t next_free(uint32_t from, uint32_t end) const;  // `end`: there is none
+  // These return `end` if there is none.
+  uint32_t next_free(uint32_t from, uint32_t end) const { return free_.next_set(from, end); }
+  uint32_t next_owned(uint32_t from, uint32_t end) const { return owned_.next_set(from, end); }
   bool all_free(uint32_t first, uint32_t end) const;
   uint32_t free_count() const { return free_count_; }
   bool is_free(uint32_t slot) const { return free_.test(slot); }
@@ -171,6 +183,9 @@ class SlotTable {
   std::vector<uint64_t> summary_;  // bit per 64 slots of which one is free
   uint32_t free_count_ = 0;
   uint32_t cursor_ = 0;
+  SlotBits free_cells_;  // bit per cell that is wholly free
+  uint32_t free_cell_count_ = 0;
+  uint32_t cell_cursor_ = 0;  // the slot after the last one of allocate_in_cell
 };
 
 }  // namespace sp::store

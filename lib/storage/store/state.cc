@@ -310,6 +310,7 @@ void State::make_visible(Undecided& write) {
     overtake(record.set, record.object, record.first_block, record.block_count, record.version);
   }
   Object& owner = *write.owner;
+  owner.note_written(record.first_block, record.block_count);
   if (record.kind == WriteKind::data) {
     for (uint32_t i = 0; i < record.block_count; i++)
       store_block(owner, record.first_block + i, write.slots.view()[i], record.version,
@@ -517,8 +518,9 @@ void State::add_repair(const ObjectBody& head, const RecoveredEntry& entry, bool
   const uint32_t old = owner == nullptr ? no_slot : owner->slot(entry.block);
   if (owner != nullptr)
     overtake(owner->set, id, entry.block, 1, Version::from_packed(entry.version));
-  if (old == no_slot && replaying) {
-    // The table page may be of the time after the move, with the damaged slot's entry gone.
+  if (replaying && (old == no_slot || table_.descriptor(old).version < entry.version)) {
+    // The table page may be of the time after the move, with the damaged slot's entry gone. An
+    // older write that the log still has may then have taken its place.
     store_block(object(id, SetId::from_packed(head.set)), entry.block, entry.slot,
                 Version::from_packed(entry.version), false, lsn);
     return;

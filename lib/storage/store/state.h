@@ -66,6 +66,7 @@ class State {
   uint64_t blocks_undecided() const { return blocks_undecided_; }
   uint64_t undecided_growth() const { return undecided_growth_; }
   uint64_t undecided_log_bytes() const { return undecided_log_bytes_; }
+  uint64_t breaks() const { return chunks_.breaks; }
   size_t object_count() const { return objects_.size(); }
   size_t objects_filled() const { return chunks_.filled; }  // of them, those that hold blocks
   const std::map<VolumeId, uint32_t>& volumes() const { return volumes_; }
@@ -92,6 +93,9 @@ class State {
                         uint64_t lsn);
   void add_repair(const ObjectBody& head, const RecoveredEntry& entry, bool replaying,
                   uint64_t lsn);
+  void move_block(Object& object, uint32_t block, uint32_t slot, Version version, uint64_t lsn) {
+    store_block(object, block, slot, version, false, lsn);
+  }
   void add_operation(SetId set, const OperationId& id, Version version, uint64_t lsn);
 
   // The log is replayed from where its tail is by then: it has to tell of a block in the order of

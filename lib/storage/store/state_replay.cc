@@ -114,7 +114,10 @@ Status State::replay_placed(const Record& record, uint64_t lsn) {
         claim_for_replay(entry.slot, make_descriptor(id, SetId::from_packed(head.set), entry.block,
                                                      Version::from_packed(entry.version), entry.crc,
                                                      (record.flags & flag_lost) != 0)));
-    if (record.kind == RecordKind::repair)
+    if (record.is_move())
+      move_block(object(id, SetId::from_packed(head.set)), entry.block, entry.slot,
+                 Version::from_packed(entry.version), lsn);
+    else if (record.kind == RecordKind::repair)
       add_repair(head, entry, true, lsn);
     else
       add_recovered(head, entry, lsn);

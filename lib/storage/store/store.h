@@ -5,9 +5,9 @@
 //  - A write is first *prepared*: durable, but not visible. `decide` makes all prepared writes of a
 //    set up to a version visible, in order; that is remembered lazily: after a crash a decided
 //    write may be found undecided again, never the other way round.
-//  - Prepares are acknowledged in the order given. One that is not newer than what a block has is
-//    acknowledged and dropped (retries and recovery may overlap). While one of a primary's own has
-//    found no room, later ones of its set and epoch find none.
+//  - Prepares of a set are acknowledged in the order given. One that is not newer than what a block
+//    has is acknowledged and dropped (retries and recovery may overlap). While one of a primary's
+//    own has found no room, later ones of its set and epoch find none.
 //  - A write with an early version (base/early_version.h) is *early content*. It stays undecided
 //    until `order` gives it a version, a prepare of the same operation replaces it, or the end of
 //    its grant drops it. While a set has early content, no ordered write passes one that failed.
@@ -100,6 +100,14 @@ class Store {
   // Reads that are begun before anything else happens find the same.
   virtual void add_present(ObjectId object, uint16_t first_block, uint16_t block_count,
                            BlockSet& into) const = 0;
+  // Of the decided content. None: the block has no content, or its checksum is not in memory.
+  virtual std::optional<uint64_t> crc_in_memory(ObjectId object, uint16_t block) = 0;
+  // Where the object begins on the disk, for reading many objects in the order of the disk.
+  virtual uint32_t first_slot(ObjectId object) const = 0;
+  // Reads and verifies the decided blocks in `count` slots, from the next one that is in use. It
+  // may find none before the end. An error only when the store has failed.
+  virtual void verify_slots(uint32_t from_slot, uint32_t count,
+                            std::function<void(Result<VerifiedSlots>)> done) = 0;
 
   // sets and recovery
   virtual std::optional<SetRecord> set_record(SetId set) const = 0;
@@ -152,6 +160,10 @@ class Store {
   // Tells the drive of all free space in the background, without the usual delay
   // (store/discarder.h). False: it takes no discards.
   virtual bool discard_free_space() = 0;
+  // One step of moving scattered blocks together (store/packer.h). Only one may be open. A store
+  // that has failed, or is open for reading, ends the pass.
+  virtual void pack(const PackRequest& request, std::function<void(PackStep)> done) = 0;
+  virtual PackCounts pack_counts() const = 0;
   virtual uint16_t format_minor() const = 0;
   virtual WriteCounts write_counts() const = 0;
   virtual Space space() const = 0;  // at no cost; stats() looks at every set
@@ -164,5 +176,9 @@ class Store {
   // Lives as long as the store: for what lies beside the store's regions (disk/state_copy.h).
   virtual io::Disk& device() = 0;
 };
+
+// Into how many runs of adjacent slots a MiB of data is split, from 1 to 253. A run that begins
+// with a chunk (store/index.h) does not count.
+uint16_t runs_per_mib(const Store& store);
 
 }  // namespace sp::store

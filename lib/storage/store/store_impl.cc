@@ -22,6 +22,9 @@ StoreImpl::StoreImpl(io::Host& host, std::unique_ptr<io::Disk> disk,
       home_images_(Buffer::allocate(
           std::min<size_t>(options.home_batch_pages, state_.table().page_count()) * page_bytes)),
       discarder_(host, state_.table(), options, [this] { pump(); }),
+      slot_io_(*disk, state_, loader_),
+      packer_(host.reactor, state_, slot_io_, options,
+              {[this] { wake(); }, [this](Error error) { fail(std::move(error)); }}),
       saver_(host, superblock, state_, options),
       lazy_timer_(host.reactor),
       late_timer_(host.reactor),
@@ -102,13 +105,10 @@ Operation* StoreImpl::new_operation(Operation::Kind kind, Done done) {
   operations_free_.pop_back();
   operation->kind = kind;
   operation->early = {};
+  operation->ahead = Operation::Ahead::no;
+  changes_asked_++;
   operation->done = std::move(done);
   return operation;
-}
-
-void StoreImpl::enqueue(Operation* operation) {
-  queue_.push_back(operation);
-  wake();
 }
 
 void StoreImpl::refuse(Done done, Error error) {
@@ -163,6 +163,7 @@ void StoreImpl::prepare(const WriteRecord& record, std::span<const uint64_t> crc
   operation->data = std::move(data);
   operation->data_offset = data_offset;
   blocks_queued_ += operation->crcs.size();
+  consider_writing_ahead(*operation);
   enqueue(operation);
 }
 
@@ -221,6 +222,19 @@ void StoreImpl::add_present(ObjectId id, uint16_t first_block, uint16_t block_co
     else
       block = end - block > Object::chunk_blocks ? object->next_used(block) : block + 1;
   }
+}
+
+std::optional<uint64_t> StoreImpl::crc_in_memory(ObjectId id, uint16_t block) {
+  const Object* const object = state_.find(id);
+  if (object == nullptr || object->slot(block) == no_slot) return std::nullopt;
+  if (const Descriptor* const entry = state_.table().find(object->slot(block))) return entry->crc;
+  const auto sum = state_.sums().find(*object, block);
+  return sum ? std::optional(sum->crc) : std::nullopt;
+}
+
+uint32_t StoreImpl::first_slot(ObjectId id) const {
+  const Object* const object = state_.find(id);
+  return object == nullptr || object->blocks_used() == 0 ? 0 : object->slot(object->next_used(0));
 }
 
 std::optional<SetRecord> StoreImpl::set_record(SetId set) const {
@@ -401,6 +415,22 @@ void StoreImpl::save_index(Done durable) {
   wake();
 }
 
+void StoreImpl::pack(const PackRequest& request, std::function<void(PackStep)> done) {
+  if (options_.verify_only) packer_.stop();
+  packer_.step(request, std::move(done));
+}
+
+PackCounts StoreImpl::pack_counts() const {
+  return {state_.breaks(), packer_.blocks_moved(), changes_asked_ + reads_.newest(),
+          volume_removals_};
+}
+
+uint16_t runs_per_mib(const Store& store) {
+  constexpr uint64_t blocks_per_mib = (1 << 20) / limits::block_bytes;
+  const uint64_t blocks = std::max<uint64_t>(store.space().blocks_used, 1);
+  return static_cast<uint16_t>(1 + store.pack_counts().breaks * blocks_per_mib / blocks);
+}
+
 Space StoreImpl::space() const {
   return {state_.table().slot_count(),
           state_.blocks_decided() + state_.blocks_undecided() + blocks_queued_,
@@ -415,17 +445,21 @@ Stats StoreImpl::stats() const {
   Stats stats;
   stats.blocks_total = state_.table().slot_count();
   stats.blocks_used = state_.blocks_decided() + state_.blocks_undecided();
-  stats.blocks_free = state_.table().free_count() + lanes_.slots_held() + discarder_.slots_held();
+  stats.blocks_free = state_.table().free_count() + lanes_.slots_held() + discarder_.slots_held() +
+                      packer_.slots_held();
   stats.objects_total = object_limit();
   stats.objects_used = state_.objects_filled();
   stats.log_pages_total = log_pages_;
   stats.memory_bytes = state_.memory_bytes() + saver_.memory_bytes() + discarder_.memory_bytes() +
+                       packer_.memory_bytes() +
                        (home_images_.size() + size_t{builder_.pages_max()} * page_bytes);
   stats.table_bytes = state_.table().pages().bytes();
   stats.sums_bytes = state_.sums().bytes();
   stats.reads_without_sums = reads_without_sums_;
-  stats.device_bytes_written = device_bytes_written_ + saver_.bytes_written();
-  stats.calls_open = operations_.size() - operations_free_.size() + reads_.open();
+  stats.device_bytes_written =
+      device_bytes_written_ + saver_.bytes_written() + packer_.blocks_moved() * page_bytes;
+  stats.calls_open =
+      operations_.size() - operations_free_.size() + reads_.open() + (packer_.is_busy() ? 1 : 0);
   return stats;
 }
 

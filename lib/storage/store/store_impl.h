@@ -3,10 +3,9 @@
 // in the background, frees the log: it says sticky state again, writes dirty table pages home, and
 // then moves the tail. What needs slot table entries that are not in memory waits for them
 // (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc, reclaim.cc, saving.cc,
-// raising.cc, splitting.cc.
+// raising.cc, splitting.cc, writing_ahead.cc.
 #pragma once
 #include <deque>
-#include <unordered_map>
 
 #include "platform/io/host.h"
 #include "storage/store/calls.h"
@@ -14,6 +13,7 @@
 #include "storage/store/discarder.h"
 #include "storage/store/index_saver.h"
 #include "storage/store/lanes.h"
+#include "storage/store/packer.h"
 #include "storage/store/round.h"
 #include "storage/store/shared_device.h"
 #include "storage/store/store.h"
@@ -46,6 +46,10 @@ class StoreImpl final : public Store {
   Version changed(ObjectId object) const override;
   void add_present(ObjectId object, uint16_t first_block, uint16_t block_count,
                    BlockSet& into) const override;
+  std::optional<uint64_t> crc_in_memory(ObjectId object, uint16_t block) override;
+  uint32_t first_slot(ObjectId object) const override;
+  void verify_slots(uint32_t from_slot, uint32_t count,
+                    std::function<void(Result<VerifiedSlots>)> done) override;
   std::optional<SetRecord> set_record(SetId set) const override;
   std::vector<SetRecord> sets() const override;
   void put_set(const SetRecord& record, Done durable) override;
@@ -67,6 +71,8 @@ class StoreImpl final : public Store {
   void save_index(Done durable) override;
   void raise_format() override;
   bool discard_free_space() override { return discarder_.discard_all(); }
+  void pack(const PackRequest& request, std::function<void(PackStep)> done) override;
+  PackCounts pack_counts() const override;
   uint16_t format_minor() const override { return superblock_.minor; }
   WriteCounts write_counts() const override;
   Space space() const override;
@@ -84,6 +90,7 @@ class StoreImpl final : public Store {
   const TableLoader& loader() const { return loader_; }
   std::unique_ptr<io::Disk> take_disk() { return std::move(disk_); }  // nothing is on its way
   void set_damage(Damage damage) { damage_ = std::move(damage); }
+  void note_removal() { volume_removals_++; }
   const disk::Superblock& superblock() const { return superblock_; }
   const LogPosition& log_position() const { return recovered_; }
   bool is_proven(uint32_t slot) const;  // false: a crash may have torn the round that wrote it
@@ -96,6 +103,9 @@ class StoreImpl final : public Store {
   // calls
   Operation* new_operation(Operation::Kind kind, Done done);
   void enqueue(Operation* operation);
+  void consider_writing_ahead(Operation& write);
+  void start_write_ahead(Operation& write);
+  void end_write_ahead(const Operation& write);
   void refuse(Done done, Error error);
   Status check_write(const WriteRecord& record, std::span<const uint64_t> crcs, const Buffer& data,
                      size_t data_offset) const;
@@ -140,6 +150,7 @@ class StoreImpl final : public Store {
   void take_owner(ReadCall* call, uint32_t index, const Descriptor& owner);
   void load_owners(ReadCall*), verify_read(ReadCall*), probe_device(ReadCall*);
   void start_read(ReadCall* call, Bytes alignment_of);
+  void read_content(ReadCall* call, std::byte* memory);
   void read_step(ReadCall* call, Status status);
   void device_probed(Status status);
   void finish_read(ReadCall* call);
@@ -194,6 +205,10 @@ class StoreImpl final : public Store {
   std::deque<Operation*> queue_, removals_;             // of removals the first is at work
   std::vector<std::unique_ptr<Operation>> operations_;  // all that were ever made
   std::vector<Operation*> operations_free_;
+  std::vector<Operation*> held_;  // not in the queue yet, see writing_ahead.cc
+  uint32_t writes_ahead_left_ = 0;
+  size_t blocks_ahead_ = 0;  // at the device
+  uint64_t changes_asked_ = 0, volume_removals_ = 0;
   uint64_t blocks_queued_ = 0;  // of writes that have not completed
   RoundBuilder builder_;
   bool round_active_ = false, round_flushing_ = false, waking_ = false, want_round_ = false;
@@ -201,8 +216,8 @@ class StoreImpl final : public Store {
   bool round_capped_ = false;    // while it is formed: as far as is known
   bool round_by_flush_ = false;  // else by durable writes
   uint64_t rounds_ = 0, rounds_of_one_command_ = 0;
-  io::Instant lazy_since_;                           // when lazy_timer_ was armed
-  std::unordered_map<SetId, Version> round_newest_;  // of the prepares taken into it
+  io::Instant lazy_since_;                // when lazy_timer_ was armed
+  FlatMap<SetId, Version> round_newest_;  // of the prepares taken into it
   uint32_t round_outstanding_ = 0, round_blocks_ = 0, round_growth_ = 0;
   uint64_t round_tail_ = 0, device_bytes_written_ = 0;
   std::vector<Operation*> round_operations_;
@@ -240,6 +255,8 @@ class StoreImpl final : public Store {
   enum class Raise : uint8_t { no, wanted, writing };
   Raise raise_ = Raise::no;
   Discarder discarder_;
+  SlotIo slot_io_;
+  Packer packer_;
   uint8_t writes_to_refuse_ = 2, recoveries_to_refuse_ = 2;  // by points of io/buggify.def
   IndexSaver saver_;
   SavedIndexes saved_;

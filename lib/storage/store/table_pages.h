@@ -48,6 +48,10 @@ class TablePages {
   TablePages(uint32_t pages, size_t bytes_max);
 
   Descriptor* find(uint32_t slot) const;  // null when it is not here
+  bool is_fresh(uint32_t slot) const {
+    const Page* const page = page_at(slot / per_page);
+    return page != nullptr && page->fresh.test(slot % per_page);
+  }
   bool is_whole(uint32_t page) const;
   void put(uint32_t slot, const Descriptor& entry);  // fresh from here on
   void drop_fresh(uint32_t slot);  // the device need not have this entry: nobody's any more

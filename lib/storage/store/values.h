@@ -3,6 +3,7 @@
 #include <bitset>
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "platform/base/early_version.h"
@@ -81,6 +82,28 @@ struct BlockRead {
 };
 
 using BlockSet = std::bitset<limits::blocks_per_object>;  // of one object
+
+// A decided block, found by its slot.
+struct StoredBlock {
+  uint32_t slot = 0;
+  ObjectId object;
+  SetId set;
+  uint16_t block = 0;  // within the object
+  Version version;
+  uint64_t crc = 0;
+  bool is_intact = false;  // if not, it is damaged, or it was replaced while it was read
+};
+
+struct VerifiedSlots {
+  std::vector<StoredBlock> blocks;
+  std::optional<uint32_t> next_slot;  // none: the end of the disk
+};
+
+struct PackStep {
+  uint32_t blocks_written = 0;
+  bool is_end_of_pass = false;
+  std::vector<StoredBlock> damaged;  // they stay where they are
+};
 
 struct LostBlock {
   uint32_t slot = 0;

@@ -13,6 +13,7 @@ bool StoreImpl::is_ready(const Operation& operation) {
   if (state_.table().pages().has_all()) return true;
   Slots slots;
   need_to_take(state_, operation, slots);
+  keep_absent(state_, slots);
   if (slots.empty()) return true;
   SP_PROBE(store_call_waits_for_table_pages);
   front_loading_ = true;
@@ -29,6 +30,7 @@ void StoreImpl::settle_round() {
   if (state_.table().pages().has_all()) return round_durable();
   Slots slots;
   need_of_round(state_, round_operations_, slots);
+  keep_absent(state_, slots);
   if (slots.empty()) return round_durable();
   SP_PROBE(store_round_waits_for_table_pages);
   loader_.load(*disk_, pages_of(slots), [this](Result<PagePins> loaded) {
@@ -49,6 +51,7 @@ void StoreImpl::object_state(ObjectId id, Callback<void(Result<ObjectState>)> do
 void StoreImpl::tell_state(std::unique_ptr<StateCall> call) {
   Slots slots;
   need_object(state_, call->id, slots);
+  keep_absent(state_, slots);
   loader_.load(*disk_, pages_of(slots),
                [this, call = std::move(call)](Result<PagePins> loaded) mutable {
                  // Pins go before anybody is told, who may destroy the store.
@@ -63,6 +66,7 @@ void StoreImpl::tell_state(std::unique_ptr<StateCall> call) {
                  call->pins.push_back(std::move(loaded).value());
                  Slots missing;
                  need_object(state_, call->id, missing);
+                 keep_absent(state_, missing);
                  if (!missing.empty()) return tell_state(std::move(call));
                  ObjectState state = state_.object_state(
                      call->id, [this](uint32_t slot) { return state_.table().descriptor(slot); });
