@@ -1,6 +1,6 @@
 // sp-disk: the disks of the cluster.
 //   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
-//   sp-disk drain [DISK] | healing | allow-reads DISK
+//   sp-disk drain [DISK] | healing | allow-reads DISK | pack DISK
 //   sp-disk forget DISK DISK [--accept-loss [--keep DISK]]
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
@@ -87,6 +87,9 @@ int main(int argc, char** argv) {
   verb("retrim", "Discard (TRIM) all free space of a disk now.").run([&] {
     return remote.change(v.call("DiskRetrim"), "",
                          fmt::format("the free space of disk {} is being discarded", v.disk));
+  });
+  verb("pack", "Defragment a disk now, without the daily limit.").run([&] {
+    return remote.change(v.call("DiskPack"), "", fmt::format("disk {} is being packed", v.disk));
   });
   auto& forgetting = verb("forget", "Remove a disk from the cluster permanently.");
   v.confirmation.add(forgetting, v.disk);

@@ -99,6 +99,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.disk_paths = found->second.disks;
   options.store.table_bytes_max = found->second.table_memory;
   options.store.sums_bytes_per_tib = found->second.sums_memory;
+  options.tuning.packs = found->second.packing;
   options.tuning.scrub_period = found->second.scrub_period;
 
   member::Options membership;

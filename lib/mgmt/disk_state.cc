@@ -87,7 +87,9 @@ void DiskStates::put_state(Json& json, DiskId disk) const {
       .put_number("ioErrors", news.errors)
       .put_number("blocksRepaired", news.blocks_repaired)
       .put_number("blocksLost", news.blocks_lost)
-      .put_number("latencyUs", news.latency_us);
+      .put_number("latencyUs", news.latency_us)
+      .put_number("runsPerMib", news.runs_per_mib)
+      .put_boolean("packing", news.is_packing);
   drives_.put_drive(json, disk);
 }
 

@@ -110,6 +110,9 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   }
   if (knobs[Knob::scrub_ms] != 0)
     setup.tuning.serve.scrub_period = milliseconds(knobs[Knob::scrub_ms]);
+  if (knobs[Knob::pack_ms] != 0)
+    setup.tuning.serve.pack_pause = setup.tuning.serve.pack_pass_rest =
+        milliseconds(knobs[Knob::pack_ms]);
   setup.tuning.serve.disk_haste = knobs[Knob::disk_haste];
   setup.world.clock_drift_max = static_cast<double>(knobs[Knob::drift_ppm]) * 1e-6;
   if (knobs[Knob::beyond] == beyond_clocks) {

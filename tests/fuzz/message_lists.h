@@ -65,7 +65,8 @@
   X(ListLost) \
   X(ListLostReply) \
   X(InspectCopy) \
-  X(InspectCopyReply)
+  X(InspectCopyReply) \
+  X(ConditionalWrite)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # space_test.sh: a thin volume many times as large as the disks gets a file system and is trimmed, and leaves room to others. When the disks are full writers wait, reads and
 # discards go on; once a volume is deleted the writers go on, too, and the file system is whole. Then a disk whose log is damaged comes back by the commands that sp-status names.
-# At last sp-disk retrim discards the free space of a drive, and nothing else. Needs root, a FUSE device and a loop device.
+# At last sp-disk retrim discards the free space of a drive, and nothing else, and sp-disk pack defragments it. Needs root, a FUSE device and a loop device.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -90,6 +90,11 @@ before=$(held_mib)
 [ "$before" -ge 128 ] || fail "the drive holds only $before MiB before the retrim"
 sp-disk retrim 301 >/dev/null || fail "retrim of a drive is refused"
 wait_for '[ "$(held_mib)" -le $((before - 112)) ]'
+sp-volume create aged --size 4M --template demo >/dev/null
+sp-bench aged --yes --reads 0 --ramp 0s --operations 3000 >/dev/null
+sp-disk pack 301 >/dev/null || fail "pack is refused"
+wait_for 'sp-stat print --parts local --node 3 | grep "^sp_disk_packed_bytes_total.* [1-9]" >/dev/null'
+wait_for 'sp-disk show 301 --json | jq -e ".runsPerMib == 1 and (.packing | not)" >/dev/null'
 cluster stop 3 --only serve
 echo "retrim: the drive held $before MiB, and holds $(held_mib)"
 sp-disk-read kept "$loop" 2>"$dir/read.log" | cmp - "$dir/kept" || fail "the retrim has taken data"

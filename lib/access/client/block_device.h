@@ -48,6 +48,13 @@ class BlockDevice {
   virtual void write_buffer(uint64_t offset, const Buffer& from, Done done) {
     write(offset, from.bytes(), std::move(done));
   }
+  // Writes one block if its content has this CRC-64. Code::stale: nothing was written, because the
+  // content differs, or because finding that out would need a read.
+  virtual bool takes_conditional_writes() const { return false; }
+  virtual void write_if(uint64_t /*offset*/, Bytes /*from*/, uint64_t /*replaced_crc*/,
+                        Done /*done*/) {
+    SP_UNREACHABLE();
+  }
   virtual void write_zeroes(uint64_t offset, uint64_t size,
                             Done done) = 0;  // reads as zeros after; may free the space
   virtual void discard(uint64_t offset, uint64_t size, Done done) = 0;  // reads as zeros after

@@ -13,6 +13,7 @@ bool OpenWrites::overlap(const Entry& entry, const Range& range) {
 
 bool OpenWrites::add(uint64_t id, const Range& range) {
   auto& open = by_object_[range.object];
+  if (open.empty()) open.swap(spare_);
   const auto earlier = std::count_if(open.begin(), open.end(),
                                      [&](const Entry& entry) { return overlap(entry, range); });
   open.push_back({id, range.first_block, range.block_count, static_cast<uint32_t>(earlier)});
@@ -22,7 +23,7 @@ bool OpenWrites::add(uint64_t id, const Range& range) {
 std::vector<uint64_t> OpenWrites::remove(uint64_t id, const Range& range) {
   const auto object = by_object_.find(range.object);
   SP_ASSERT(object != by_object_.end());
-  auto& open = object->second;
+  auto& open = object.value();
   const auto found =
       std::find_if(open.begin(), open.end(), [&](const Entry& entry) { return entry.id == id; });
   SP_ASSERT(found != open.end());
@@ -31,7 +32,9 @@ std::vector<uint64_t> OpenWrites::remove(uint64_t id, const Range& range) {
     if (overlap(*later, range) && --later->waits_for == 0) freed.push_back(later->id);
   }
   open.erase(found);
-  if (open.empty()) by_object_.erase(object);
+  if (!open.empty()) return freed;
+  open.swap(spare_);
+  by_object_.erase(object);
   return freed;
 }
 

@@ -10,8 +10,10 @@
 // values; costs a look at the open writes of one object per write.
 #pragma once
 #include <cstdint>
-#include <map>
 #include <vector>
+
+#include "platform/base/checksum.h"
+#include "platform/base/flat_map.h"
 
 namespace sp::client {
 
@@ -34,7 +36,11 @@ class OpenWrites {
     uint32_t waits_for = 0;  // earlier ones that overlap
   };
   static bool overlap(const Entry& entry, const Range& range);
-  std::map<uint32_t, std::vector<Entry>> by_object_;  // in order of arrival
+  struct Hash {
+    size_t operator()(uint32_t object) const { return mix64(object); }
+  };
+  FlatMap<uint32_t, std::vector<Entry>, Hash> by_object_;  // in order of arrival; never iterated
+  std::vector<Entry> spare_;                               // empty, with its memory
 };
 
 }  // namespace sp::client

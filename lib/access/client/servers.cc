@@ -108,7 +108,7 @@ void Servers::start(Link& link, std::unique_ptr<io::Socket> socket) {
     if (peer.service != link.service)
       return lost(link, Error(Code::not_authorised, "another service answers at " + link.address));
     link.ready = true;
-    link.heard = host_.clock.now();
+    link.heard = host_.clock.recent();
     link.backoff = {};
     if (!link.by) link.direct_since = link.direct_next = link.heard, link.refusals = 0;
     pump(link);
@@ -143,7 +143,7 @@ void Servers::send(Link& link, Waiting request) {
   link.free_slots.pop_back();
   Slot& slot = link.slots[index];
   slot.used = true;
-  slot.since = host_.clock.now();
+  slot.since = host_.clock.recent();
   slot.reply = std::move(request.reply);
   request.message.request = uint64_t{++slot.round} << 32 | index;
   link.connection->send(std::move(request.message));
@@ -159,7 +159,7 @@ void Servers::refuse(Link& link, Waiting request) {
 }
 
 void Servers::received(Link& link, wire::Message message) {
-  link.heard = host_.clock.now();
+  link.heard = host_.clock.recent();
   if (wire::is_of_detour(message.type)) return take_detour_message(link, message);
   const auto index = static_cast<uint32_t>(message.request);
   const auto round = static_cast<uint32_t>(message.request >> 32);

@@ -114,6 +114,16 @@ void VolumeImpl::write_stored(uint64_t offset, Bytes from, Done done) {
   ++counters_.writes;
   start({Kind::write_stored, offset, {}, from, std::move(done)}, from.size());
 }
+bool VolumeImpl::takes_conditional_writes() const {
+  return member_->map().cluster.feature_level >= wire::level_of_conditional_writes;
+}
+void VolumeImpl::write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) {
+  SP_ASSERT_OP(from.size(), ==, limits::block_bytes);
+  ++counters_.writes;
+  Operation operation{Kind::write, offset, {}, from, std::move(done)};
+  operation.replaced_crc = replaced_crc;
+  start(std::move(operation), from.size());
+}
 void VolumeImpl::write_zeroes(uint64_t offset, uint64_t size, Done done) {
   discard(offset, size, std::move(done));
 }
@@ -215,7 +225,7 @@ void VolumeImpl::end_later(const std::shared_ptr<Operation>& operation) {
 void VolumeImpl::end(Operation& operation) {
   if (operation.kind != Kind::look_up && meter_ != nullptr) {
     --operations_open_;
-    if (operation.error) ++meter_->figures.errors;
+    if (operation.error && operation.error->code() != Code::stale) ++meter_->figures.errors;
     if (operation.kind == Kind::discard)
       ++meter_->figures.discards;
     else
@@ -347,8 +357,14 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
     message.body = encode(body);
     return message;
   }
-  message.type = wire::MessageType::write;
-  message.body = encode(make_write(piece, route));
+  if (operation.replaced_crc) {
+    message.type = wire::MessageType::conditional_write;
+    message.body =
+        encode(wire::ConditionalWrite{make_write(piece, route), *operation.replaced_crc});
+  } else {
+    message.type = wire::MessageType::write;
+    message.body = encode(make_write(piece, route));
+  }
   message.data = piece.data;
   return message;
 }
@@ -360,6 +376,7 @@ wire::WriteRequest VolumeImpl::make_write(Piece& piece, const Route& route) {
     piece.data = operation.from_buffer.size() == size
                      ? operation.from_buffer
                      : Buffer::copy_of(operation.from.subspan(piece.at, size));
+    piece.crcs.reserve(piece.block_count);
     for (size_t i = 0; i < piece.block_count; ++i)
       piece.crcs.push_back(
           crc64(piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes)));

@@ -17,6 +17,9 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
   if (found == pieces_.end()) return;
   Piece& piece = found->second;
   if (!message.ok()) {
+    // The volume has moved to a member with older programs.
+    if (message.error().code() == Code::refused && piece.operation->replaced_crc)
+      return finish(piece, Error(Code::stale, message.error().message()));
     if (message.error().code() == Code::refused)
       return finish(piece, std::move(message).error());  // by no server of that version
     SP_PROBE(client_loses_connection_with_requests_open);
@@ -73,6 +76,7 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
     case wire::DataStatus::no_space: return wait_for_room(piece, text);
     case wire::DataStatus::invalid: return finish(piece, Error(Code::invalid, text));
     case wire::DataStatus::garbled: return write_garbled(piece, text);
+    case wire::DataStatus::changed: return finish(piece, Error(Code::stale, text));
     case wire::DataStatus::ok: break;
   }
   SP_UNREACHABLE();
@@ -122,7 +126,7 @@ void VolumeImpl::finish(Piece& piece, std::optional<Error> error) {
   const uint32_t object = piece.object.index;
   const bool numbered = piece.number != 0;
   if (piece.lacks_room) found_room();
-  if (piece.id == pieces_.begin()->first) oldest_since_ = host_.clock.now();
+  if (piece.id == pieces_.begin()->first) oldest_since_ = host_.clock.recent();
   pieces_.erase(piece.id);
   if (pieces_.empty()) crowded_ = false;
   if (numbered) hurry_oldest(object);

@@ -54,6 +54,7 @@ struct DiskFigures {
   Latencies latencies;
   uint64_t reads_without_sums = 0;
   uint64_t rounds = 0, rounds_of_one_command = 0, bytes_discarded = 0, format_minor = 0;
+  uint64_t runs_per_mib = 0, bytes_packed = 0;
 };
 
 // Each kind of service fills in its own lines.
@@ -76,7 +77,7 @@ struct ServiceFigures {
   uint64_t path_moves = 0, segments_resent = 0;
 };
 
-static_assert(sizeof(VolumeFigures) == 168 && sizeof(DiskFigures) == 272 &&
+static_assert(sizeof(VolumeFigures) == 168 && sizeof(DiskFigures) == 288 &&
               sizeof(ServiceFigures) == 616);
 
 struct Snapshot {

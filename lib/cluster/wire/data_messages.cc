@@ -62,9 +62,11 @@ SP_BODY(WriteRequest) {
 }
 
 SP_BODY(WriteReply) {
-  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::garbled));
+  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::changed));
   c(m.current), c.text(m.text, text_max);
 }
+
+SP_BODY(ConditionalWrite) { c(m.write), c(m.replaced_crc); }
 
 SP_BODY(DirectWrite) { c(m.write), c(m.early), c(m.copy); }
 

@@ -25,6 +25,7 @@ enum class DataStatus : uint8_t {
   invalid = 6,  // malformed request, beyond the object
   busy = 7,     // window full: ask again
   garbled = 8,  // a write's blocks do not fit their checksums: send it again. From version 10 on
+  changed = 9,  // a ConditionalWrite was not applied
 };
 
 struct ReadRequest {
@@ -59,6 +60,13 @@ struct WriteRequest {
   uint64_t place = 0;
   std::vector<uint64_t> crcs;
 };
+// A write of one block, which takes effect only if the primary knows that the block has this
+// checksum. So a client can change a part of a block that it remembers, without reading it.
+struct ConditionalWrite {
+  WriteRequest write;
+  uint64_t replaced_crc = 0;
+};
+constexpr uint32_t level_of_conditional_writes = 10;
 struct WriteReply {
   DataStatus status = DataStatus::ok;
   std::optional<map::DiskSet> current;

@@ -40,6 +40,7 @@ SP_FIELDS(DiskNews) {
   c(m.disk), c(m.latency_us), c(m.errors), c(m.blocks_repaired), c(m.blocks_lost);
   c(m.state_index), c(m.scrub_begun_ms), c(m.scrub_ended_ms), c(m.scrub_bytes),
       c(m.scrub_bytes_all), c(m.scrub_bytes_per_second);
+  c.since(11, m.runs_per_mib), c.since(11, m.is_packing);
 }
 
 SP_FIELDS(LostRange) { c(m.layer), c(m.offset), c(m.length); }

@@ -63,6 +63,8 @@ struct DiskNews {  // how one disk is
   int64_t scrub_begun_ms = 0, scrub_ended_ms = 0;  // the last one that was begun, and ended
   uint64_t scrub_bytes = 0, scrub_bytes_all = 0;
   uint64_t scrub_bytes_per_second = 0;  // 0: none runs
+  uint16_t runs_per_mib = 0;            // from protocol version 11 on; 0: not known
+  bool is_packing = false;              // likewise: a pass that was asked for
 };
 struct LostRange {  // no copy that could be asked has it whole
   VolumeId layer = 0;

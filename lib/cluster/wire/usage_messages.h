@@ -37,13 +37,15 @@ struct UsageReply {
   CodedUsage coded;          // version 9: of `held`, what lies in stripes alone
 };
 
-// To the server of a disk: its drive is to be told of all free space. From version 10 on.
+// To the server of a disk: its drive is to be told of all free space. From version 10 on. The
+// message `pack` has the same body and reply.
 struct Retrim {
   DiskId disk = 0;
 };
 struct RetrimReply {
-  bool is_held = false;    // by this server
-  bool has_begun = false;  // else the drive takes no discards
+  bool is_held = false;  // by this server
+  bool has_begun =
+      false;  // else the drive takes no discards, or the feature level is too low to pack
 };
 
 }  // namespace sp::wire

@@ -1,4 +1,5 @@
 // DiskRetrim: the server of a disk tells its drive of all free space (store/discarder.h).
+// DiskPack: it defragments the disk (upkeep/pack_pace.h).
 #include <fmt/format.h>
 
 #include "access/client/servers.h"
@@ -10,7 +11,8 @@ namespace sp::api {
 
 namespace {
 
-void retrim_answered(Context& context, DiskId disk, const Result<wire::Message>& message) {
+void disk_work_answered(Context& context, DiskId disk, wire::MessageType work,
+                        const Result<wire::Message>& message) {
   if (!message.ok()) {
     const bool is_older = message.error().code() == Code::refused;
     return context.fail(is_older ? names::not_supported : names::try_again,
@@ -19,6 +21,9 @@ void retrim_answered(Context& context, DiskId disk, const Result<wire::Message>&
   const auto reply = wire::decode<wire::RetrimReply>(message->body);
   if (!reply || !reply->is_held)
     return context.fail(names::try_again, fmt::format("disk {} is not at its server now", disk));
+  if (!reply->has_begun && work == wire::MessageType::pack)
+    return context.fail(names::not_supported,
+                        "packing needs feature level 10; sp-upgrade(7) says how to raise it");
   if (!reply->has_begun)
     return context.fail(names::not_supported,
                         fmt::format("disk {} takes no discards: it is a file, or its drive has no "
@@ -27,7 +32,8 @@ void retrim_answered(Context& context, DiskId disk, const Result<wire::Message>&
   context.reply_ok();
 }
 
-void disk_retrim(const ContextPtr& context) {
+template <wire::MessageType work>
+void start_disk_work(const ContextPtr& context) {
   const map::Disk* const disk = disk_argument(*context);
   if (disk == nullptr) return;
   Fields fields(context->json());
@@ -44,14 +50,14 @@ void disk_retrim(const ContextPtr& context) {
   if (!context->may_wait()) return;
   const auto answer = std::make_shared<std::optional<Result<wire::Message>>>();
   servers->request(
-      *server, 0, {wire::MessageType::retrim, 0, encode(wire::Retrim{id}), {}},
+      *server, 0, {work, 0, encode(wire::Retrim{id}), {}},
       [answer, core = context->core().weak_from_this()](Result<wire::Message> message) {
         answer->emplace(std::move(message));
         if (const auto alive = core.lock(); alive && !alive->closed) alive->look_at_waits();
       });
   context->wait([answer] { return answer->has_value(); }, limits::api_confirm_timeout,
                 [raw = context.get(), id, answer](bool over) {
-                  if (over) return retrim_answered(*raw, id, **answer);
+                  if (over) return disk_work_answered(*raw, id, work, **answer);
                   raw->fail(names::timeout, fmt::format("the server of disk {} is silent", id));
                 });
 }
@@ -60,7 +66,9 @@ void disk_retrim(const ContextPtr& context) {
 
 CallRows retrim_calls() {
   static constexpr Call rows[] = {
-      {"POST", "DiskRetrim/{disk}", disk_retrim,
+      {"POST", "DiskPack/{disk}", start_disk_work<wire::MessageType::pack>,
+       "Make the server start to defragment the disk.", needs(Role::operator_)},
+      {"POST", "DiskRetrim/{disk}", start_disk_work<wire::MessageType::retrim>,
        "Make the server start to discard all free space of the disk.", needs(Role::operator_)},
   };
   return rows;

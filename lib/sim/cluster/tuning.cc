@@ -52,6 +52,8 @@ void draw_store(const Draw& draw, store::Options& store) {
   draw.one_of<uint64_t>("store.table_bytes", store.table_bytes_max, {9000, 40000, 100000});
   draw.one_of<uint64_t>("store.sums_bytes", store.sums_bytes_per_tib, {100u << 20, 4000u << 20});
   draw.one_of("store.removal_blocks", store.removal_blocks_max, {1u, 40u});
+  draw.one_of("store.ahead_blocks", store.ahead_blocks_min, {2u, 4u});
+  draw.one_of("store.free_cells", store.free_cells_percent, {100u});
   draw.one_of("store.home_batch", store.home_batch_pages, {1u, 2u});
   draw.one_of("store.index_turn", store.index_turn_objects, {1u, 3u});
   draw.one_of("store.discard_stretch", store.discard_stretch_slots, {4u, 32u});

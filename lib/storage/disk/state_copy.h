@@ -19,7 +19,7 @@ namespace sp::disk {
 
 struct DiskNotes {                                 // of the disk, by its server
   int64_t scrub_begun_ms = 0, scrub_ended_ms = 0;  // the last scrub that was begun, and ended
-  uint64_t scrub_at = 0;  // packed ObjectId behind which the one that runs goes on; all ones: none
+  uint64_t scrub_at = 0;     // the slot at which the one that runs goes on; all ones: none
   uint64_t scrub_bytes = 0;  // read by it
   uint64_t scrubs_done = 0;  // the newest that was asked for and has ended: map::DiskCare::scrubs
   uint64_t errors = 0, blocks_repaired = 0, blocks_lost = 0;  // since counted_ms

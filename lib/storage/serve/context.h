@@ -39,6 +39,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::unique_ptr<StateKeeper> keeper;           // null: of a store without a disk of ours under it
   std::shared_ptr<const io::DiskCounts> counts;  // null: not counted
   std::shared_ptr<Scrubbing> scrubber;           // null: without a keeper
+  std::shared_ptr<Packing> packing;              // likewise
   decltype(io::DiskCounts::ended) ended_seen{};  // of counts: so much is in `latencies`
   meter::Latencies latencies;
   // Blocks that were mended, or could not be, lately: until then they are left alone, so that two

@@ -61,7 +61,7 @@ void Links::received(Link& link, wire::Message message) {
   if (message.type == wire::MessageType::ping)
     return link.connection->send({wire::MessageType::pong, message.request, {}, {}});
   if (link.peer.identity.service.kind == ServiceKind::server) {
-    link.heard = host_.clock.now();
+    link.heard = host_.clock.recent();
     if (message.type == wire::MessageType::speaks_here) return speaks_over(link, message.request);
     if (message.type == wire::MessageType::sent_again) return take_again(link, std::move(message));
     if (!wire::is_reply(message.type)) return take_request(link, std::move(message));

@@ -132,7 +132,7 @@ void Peers::use(Peer& p, uint64_t link) {
   p.ready = true;
   p.failing = false;
   p.backoff = {};
-  p.heard = host_.clock.now();
+  p.heard = host_.clock.recent();
   links_.speak_over(link);
   auto waiting = std::move(p.waiting);
   p.waiting.clear();
@@ -202,6 +202,7 @@ void Peers::transmit(Peer& p, Waiting request) {
   message.type = request.type;
   message.body = request.late ? request.late(links_.protocol(p.link)) : std::move(request.body);
   message.data = std::move(request.data);
+  message.may_wait = message.type == wire::MessageType::decided;
   if (request.reply) {
     if (p.free_slots.empty()) {
       p.free_slots.push_back(static_cast<uint32_t>(p.slots.size()));
@@ -212,7 +213,7 @@ void Peers::transmit(Peer& p, Waiting request) {
     Slot& slot = p.slots[index];
     slot.used = true;
     slot.reply = std::move(request.reply);
-    slot.since = host_.clock.now();
+    slot.since = host_.clock.recent();
     slot.data = message.data;
     slot.type = message.type;
     slot.tries = 0;
@@ -231,7 +232,7 @@ void Peers::received(const Links::Peer& from, wire::Message message) {
   const auto found = peers_.find(from.identity.service);
   if (found == peers_.end() || found->second->link != from.link) return;
   Peer& p = *found->second;
-  p.heard = host_.clock.now();
+  p.heard = host_.clock.recent();
   const auto index = static_cast<uint32_t>(message.request);
   const auto round = static_cast<uint32_t>(message.request >> 32);
   const bool open = index < p.slots.size() && p.slots[index].used && p.slots[index].round == round;

@@ -118,6 +118,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void ask_activation();
   // primary_write.cc
   void admit_write(ClientRequest request);
+  std::optional<uint64_t> newest_crc(ObjectId object, uint16_t block) const;
   bool discards_nothing(const wire::WriteRequest& request);
   bool is_held(VolumeId volume) const;
   Space::Answer room_for(uint32_t blocks, DiskId& disk, bool for_holes = false);

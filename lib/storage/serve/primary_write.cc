@@ -69,6 +69,11 @@ void Primary::admit_write(ClientRequest request) {
     uncovered = layers_->uncovered(stand, w.object.index, w.first_block, w.block_count);
   }
   const ObjectId top{stand.layer, w.object.index};
+  if (request.replaced_crc && !SP_PLANTED_BUG(serve_ignores_write_condition) &&
+      (known.was_refused(w.operation) || request.replaced_crc != newest_crc(top, w.first_block))) {
+    known.refuse(w.operation);
+    return reply(request, wire::DataStatus::changed, "the block may have changed");
+  }
   std::optional<stripe::Note> note;
   if (w.discard) {
     const Status known = note_without(top, run_of(w.first_block, w.block_count), note);
@@ -101,6 +106,18 @@ void Primary::admit_write(ClientRequest request) {
     send_ordered(new_note(top, *note));
   }
   order(std::move(request), stand.layer);
+}
+
+// What the block holds after all that is ordered. None: that is not known without a read.
+std::optional<uint64_t> Primary::newest_crc(ObjectId object, uint16_t block) const {
+  for (auto at = undecided_.rbegin(); at != undecided_.rend(); ++at) {
+    const wire::Prepare& ordered = (*at)->prepare;
+    const size_t index = size_t{block} - ordered.record.first_block;
+    if (ordered.record.object != object || index >= ordered.record.block_count) continue;
+    if (ordered.record.discard || !(*at)->loaded) return std::nullopt;
+    return ordered.crcs.at(index);
+  }
+  return disk_.store->crc_in_memory(object, block);
 }
 
 // Whether all blocks of a discard read as zeros already, and nothing on its way could change that.
@@ -154,7 +171,8 @@ Space::Answer Primary::room_for(uint32_t blocks, DiskId& disk, bool for_holes) {
       continue;
     }
     const uint64_t kept = for_holes ? 0 : context_.kept_for_holes(copy.disk);
-    const Space::Answer room = context_.space.room(copy.disk, blocks, kept, context_.now());
+    const Space::Answer room =
+        context_.space.room(copy.disk, blocks, kept, context_.host.clock.recent());
     if (room == Space::Answer::enough) continue;
     if (room == Space::Answer::unknown) context_.ask_space(copy.disk);
     return room;
@@ -216,7 +234,7 @@ OrderedWrite& Primary::new_write(bool discard, ObjectId object, uint16_t first, 
   write.acked = write.failed = write.counts = write.has_early = 0;
   write.early = {};
   write.blocks = discard ? 0 : count;
-  write.since = context_.now();
+  write.since = context_.host.clock.recent();
   write.forget_client();
   undecided_.push_back(&write);
   return write;
@@ -445,7 +463,8 @@ void Primary::send(Copy& copy, const Place& place, Write& write) {
           return;
         }
         auto reply = wire::decode<wire::PrepareReply>(message->body);
-        if (reply && reply->ok) context.space.told(disk, reply->blocks_free, context.now());
+        if (reply && reply->ok)
+          context.space.told(disk, reply->blocks_free, context.host.clock.recent());
         if (!self) return;
         if (!reply || reply->version != version)
           return self->prepared(sent, version, Error(Code::damaged, "a malformed reply"));
@@ -460,7 +479,7 @@ void Primary::prepared(Copy::Mark sent, Version version, const Result<wire::Prep
     copy.acked_to = std::max(copy.acked_to, version);
     copy.trouble.clear();
     if (Write* const write = find_write(version)) {
-      write->note_acked(copy.place, context_.now());
+      write->note_acked(copy.place, context_.host.clock.recent());
       end_count(*write, copy.bit());
       trace(context_.host, "durable on copy", write->prepare.record, copy.disk);
       if (write->answers_direct && copy.disk == disk_.id) answer(*write);

@@ -29,6 +29,12 @@ struct Tuning {
   // Disks are judged and tested in so many times shorter times (serve/disk_guard.h).
   int64_t disk_haste = 1;
 
+  // Packing (upkeep/pack_pace.h).
+  bool packs = true;  // also without being asked
+  io::Duration pack_pass_rest = std::chrono::seconds(20);
+  io::Duration pack_pause = std::chrono::minutes(30);  // after a volume was removed
+  uint32_t pack_burst_blocks = (uint64_t{8} << 30) / limits::block_bytes;
+
   // Erasure coding.
   uint32_t stripes_at_a_time = 2;  // that one server makes; as many objects it thaws
   // Coded, or made anew, at a time. So many blocks in a row are one number of a store's index.

@@ -12,7 +12,8 @@
 
 namespace sp::store {
 struct LostBlock;
-}
+struct StoredBlock;
+}  // namespace sp::store
 
 namespace sp::upkeep {
 class SetWork;
@@ -56,12 +57,24 @@ class Scrubbing {
 
   virtual void tick() = 0;                        // often
   virtual uint64_t bytes_per_second() const = 0;  // 0: no pass is under way
+  virtual void suspect(const std::vector<store::StoredBlock>& blocks) = 0;  // those not intact
   // Somebody has read this block, and no copy that could be asked has it whole.
   virtual void found_lost(SetId set, ObjectId object, uint16_t block) = 0;
   virtual void repaired(ObjectId object, uint16_t block) = 0;  // durably
   // Damaged here, and no other copy that could be asked has it: at most so many.
   virtual std::vector<wire::LostRange> lost(size_t count_max) const = 0;
   virtual void add_lost_blocks(std::vector<store::LostBlock>& blocks) const = 0;  // all of them
+};
+
+// Of one disk, which owns it.
+class Packing {
+ public:
+  virtual ~Packing() = default;
+
+  virtual void tick() = 0;  // often
+  // Begins a pass without the usual limits. False: the feature level is too low.
+  virtual bool force() = 0;
+  virtual bool is_forced() const = 0;  // until that pass has ended
 };
 
 }  // namespace sp::serve

@@ -48,6 +48,7 @@ ServerImpl::ServerImpl(io::Host& host, ServerOptions options, member::Member& me
 ServerImpl::~ServerImpl() {
   // Stores go first: whatever they still hold on to is dropped while everything else is alive.
   for (auto& [id, disk] : context_.disks) {
+    disk->packing.reset();
     disk->scrubber.reset();
     disk->keeper.reset();
     disk->store.reset();

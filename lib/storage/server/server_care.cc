@@ -14,8 +14,11 @@ uint64_t us(io::Duration time) {
 }  // namespace
 
 void ServerImpl::care_for_disks() {
-  for (const auto& [id, disk] : context_.disks)
-    if (!disk->failed && disk->scrubber) disk->scrubber->tick();
+  for (const auto& [id, disk] : context_.disks) {
+    if (disk->failed || !disk->scrubber) continue;
+    disk->scrubber->tick();
+    disk->packing->tick();
+  }
   restore_tables();
   guard_.tick();
 }
@@ -93,6 +96,8 @@ void ServerImpl::report_care(member::Report& report) const {
     news.scrub_bytes = notes.scrub_bytes;
     news.scrub_bytes_all = disk->store->space().blocks_used * limits::block_bytes;
     news.scrub_bytes_per_second = disk->scrubber->bytes_per_second();
+    news.runs_per_mib = runs_per_mib(*disk->store);
+    news.is_packing = disk->packing->is_forced();
     report.news.disks.push_back(news);
     for (const wire::LostRange& range : disk->scrubber->lost(wire::report_lost_max))
       report.news.lost.push_back(range);

@@ -13,6 +13,7 @@
 #include "storage/serve/repair.h"
 #include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
+#include "storage/upkeep/pack_pace.h"
 #include "storage/upkeep/scrubber.h"
 
 namespace sp::server {
@@ -175,7 +176,10 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   row.device = path;
   if (options_.describe_disk) options_.describe_disk(path, row);
   disk->counts = std::move(opened.counts);
-  if (disk->keeper) disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
+  if (disk->keeper) {
+    disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
+    disk->packing = std::make_shared<upkeep::PackPace>(context_, *disk);
+  }
   if (options_.disk_keys && opened.device != nullptr)
     encrypters_[disk->id] = std::make_unique<upkeep::Encrypter>(
         context_, *disk, *opened.device, *opened.superblock, *options_.disk_keys);

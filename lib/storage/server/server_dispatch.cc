@@ -37,8 +37,9 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
                                         : handle_copy(from, std::move(message));
   if (message.type == MessageType::ask_usage && kind == ServiceKind::mgmt)
     return answer_usage(from, message);
-  if (message.type == MessageType::retrim && kind == ServiceKind::mgmt)
-    return answer_retrim(from, message);
+  if ((message.type == MessageType::retrim || message.type == MessageType::pack) &&
+      kind == ServiceKind::mgmt)
+    return start_disk_work(from, message);
   host_.log.warning("a peer said what it may not say", {{"type", type}});
   context_.links.close(from.link);
 }
@@ -109,15 +110,19 @@ void ServerImpl::answer_usage(const Links::Peer& from, const wire::Message& mess
   answer(from.link, message.request, MessageType::usage_reply, reply);
 }
 
-void ServerImpl::answer_retrim(const Links::Peer& from, const wire::Message& message) {
+void ServerImpl::start_disk_work(const Links::Peer& from, const wire::Message& message) {
   const auto body = wire::decode<wire::Retrim>(message.body);
   if (!body) return context_.links.close(from.link);
   LocalDisk* const disk = context_.disk(body->disk);
   wire::RetrimReply reply;
   reply.is_held = disk != nullptr && context_.holds(body->disk);
-  reply.has_begun = reply.is_held && disk->store->discard_free_space();
+  const bool packs = message.type == MessageType::pack;
+  reply.has_begun = reply.is_held && (packs ? disk->packing && disk->packing->force()
+                                            : disk->store->discard_free_space());
   if (reply.has_begun)
-    host_.log.info("free space is discarded, as it was asked for", {{"disk", body->disk}});
+    host_.log.info(packs ? "packing begins, as it was asked for"
+                         : "free space is discarded, as it was asked for",
+                   {{"disk", body->disk}});
   answer(from.link, message.request, MessageType::retrim_reply, reply);
 }
 
@@ -139,7 +144,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   request.link = from.link;
   request.request = message.request;
   request.client_start = from.identity.start_id;
-  request.since = host_.clock.now();
+  request.since = host_.clock.recent();
   bool good = false;
   if (message.type == MessageType::read) {
     if (auto body = wire::decode<wire::ReadRequest>(message.body))
@@ -148,6 +153,13 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::WriteRequest>(message.body))
       request.write = std::move(*body), good = true;
+  } else if (message.type == MessageType::conditional_write) {
+    request.kind = ClientRequest::Kind::write;
+    if (auto body = wire::decode<wire::ConditionalWrite>(message.body)) {
+      request.write = std::move(body->write);
+      request.replaced_crc = body->replaced_crc;
+      good = request.write.block_count == 1;
+    }
   } else if (message.type == MessageType::direct_write) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::DirectWrite>(message.body)) {

@@ -32,6 +32,8 @@ meter::DiskFigures figures_of_disk(LocalDisk& disk, io::Instant now) {
   figures.rounds = written.rounds;
   figures.rounds_of_one_command = written.rounds_of_one_command;
   figures.bytes_discarded = written.bytes_discarded;
+  figures.runs_per_mib = runs_per_mib(*disk.store);
+  figures.bytes_packed = disk.store->pack_counts().blocks_moved * limits::block_bytes;
   figures.format_minor = disk.store->format_minor();
   if (disk.keeper) figures.blocks_repaired = disk.keeper->notes().blocks_repaired;
   if (!disk.counts) return figures;

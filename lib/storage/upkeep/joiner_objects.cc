@@ -85,6 +85,13 @@ void Joiner::take_batch(ObjectBatch batch) {
   objects_all_ += objects_.size();
   scanned_ = batch.is_last;
   if (!objects_.empty()) cursor_ = objects_.back();
+  if (is_freeing_) return;
+  std::vector<std::pair<uint32_t, ObjectId>> by_slot;
+  by_slot.reserve(objects_.size());
+  for (const ObjectId object : objects_)
+    by_slot.emplace_back(primary_.disk_.store->first_slot(object), object);
+  std::ranges::sort(by_slot);
+  for (size_t i = 0; i < objects_.size(); ++i) objects_[i] = by_slot[i].second;
 }
 
 void Joiner::all_sent() {

@@ -18,8 +18,6 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr uint64_t over = UINT64_MAX;  // DiskNotes::scrub_at: none runs
-constexpr size_t objects_at_a_time = 16;
-constexpr uint32_t objects_tried_max = 64;  // in one turn, that hold nothing
 constexpr uint32_t blocks_least = 8;
 // Of a read: what takes longer is made smaller. A drive that has to look for each block has no more
 // than a few of them to do when somebody else comes.
@@ -40,7 +38,6 @@ int64_t ms(io::Duration time) { return std::chrono::duration_cast<milliseconds>(
 
 struct Scrubber::Reading {
   Piece piece;
-  bool again = false;
   io::Instant begun;
   Buffer data;
   std::shared_ptr<LostBlocks> lost = std::make_shared<LostBlocks>();
@@ -86,11 +83,16 @@ void Scrubber::tick() {
     measured_bytes_ = disk_.keeper->notes().scrub_bytes;
   }
   if (paused) return;
+  if (!suspects_.empty()) {
+    read(suspects_.front());
+    return suspects_.pop_front();
+  }
   const int64_t now = now_ms();
+  if (next_at_) advance(now);
   if (is_wanted(care, now)) begin(care, now);
   if (look_again()) return;
   const bool goes_on = context_.tuning.scrub_period > io::Duration::zero() || by_hand();
-  if (runs() && goes_on && is_due(now)) go_on(now);
+  if (runs() && goes_on && is_due(now)) go_on();
 }
 
 // A new pass: somebody asks for it, or the last one began a period ago, or in a future that a wrong
@@ -111,9 +113,6 @@ void Scrubber::begin(const map::DiskCare* care, int64_t now) {
   notes.scrub_bytes = 0;
   if (care != nullptr && care->scrubs != 0) notes.scrubs_begun = care->scrubs;
   disk_.keeper->note(notes);
-  objects_.clear();
-  object_next_ = 0;
-  in_object_ = false;
   measured_from_ = context_.now();
   measured_bytes_ = 0;
   if (by_hand())
@@ -145,62 +144,60 @@ bool Scrubber::is_due(int64_t now) const {
   return static_cast<double>(notes.scrub_bytes) * time <= static_cast<double>(bytes_all()) * passed;
 }
 
-void Scrubber::go_on(int64_t now) {
-  Piece piece;
-  for (uint32_t tried = 0; tried < objects_tried_max; ++tried) {
-    if (!in_object_ && object_next_ == objects_.size()) {
-      find_objects();
-      if (objects_.empty()) return end(now);
-    }
-    if (next_piece(piece)) return read(piece, false);
+void Scrubber::go_on() {
+  disk::DiskNotes notes = disk_.keeper->notes();
+  if (notes.scrub_at > UINT32_MAX) {  // an object, from a release that went by objects
+    notes.scrub_at = notes.scrub_bytes = measured_bytes_ = 0;
+    disk_.keeper->note(notes);
   }
+  reading_ = true;
+  others_ = asked() - asked_last_ > upkeep_max;
+  disk_.store->verify_slots(
+      static_cast<uint32_t>(notes.scrub_at), blocks_at_a_time_,
+      [this, alive = alive_, begun = context_.now()](const Result<store::VerifiedSlots>& verified) {
+        if (!*alive) return;
+        reading_ = false;
+        if (!verified.ok() || disk_.store->failure()) return;
+        take_verified(*verified);
+        regulate(context_.now() - begun);
+      });
 }
 
-// Those of all sets that come next, in one order: so one number says where it is.
-void Scrubber::find_objects() {
-  const uint64_t at = disk_.keeper->notes().scrub_at;
-  const ObjectId cursor{static_cast<VolumeId>(at >> 32), static_cast<uint32_t>(at)};
-  objects_.clear();
-  object_next_ = 0;
-  for (const store::SetRecord& record : disk_.store->sets()) {
-    const map::DiskSet* const row = context_.row(record.set);
+void Scrubber::take_verified(const store::VerifiedSlots& verified) {
+  suspect(verified.blocks);
+  for (const store::StoredBlock& block : verified.blocks) {
+    if (block.is_intact) repaired(block.object, block.block);
+    if (stripe::kind_of(block.object) == stripe::Kind::parity &&
+        block.slot == disk_.store->first_slot(block.object))
+      parity_was_read(block.set, block.object);
+  }
+  next_at_ = verified.next_slot ? *verified.next_slot : over;
+  disk::DiskNotes notes = disk_.keeper->notes();
+  notes.scrub_bytes += verified.blocks.size() * limits::block_bytes;
+  disk_.keeper->note(notes);
+}
+
+void Scrubber::advance(int64_t now) {
+  disk::DiskNotes notes = disk_.keeper->notes();
+  notes.scrub_at = *std::exchange(next_at_, std::nullopt);
+  if (notes.scrub_at == over) return end(now);
+  disk_.keeper->note(notes);
+}
+
+void Scrubber::suspect(const std::vector<store::StoredBlock>& blocks) {
+  if (suspects_.size() >= left_max) return;  // while it is paused; the pass finds them again
+  for (const store::StoredBlock& block : blocks) {
+    if (block.is_intact) continue;
+    const map::DiskSet* const row = context_.row(block.set);
     const bool led_here = row != nullptr && !row->acting.empty() && row->acting.front() == disk_.id;
     if (!led_here && SP_PLANTED_BUG(serve_scrubs_what_it_leads)) continue;
-    for (const ObjectId object :
-         disk_.store->changed_objects(record.set, {}, cursor, objects_at_a_time))
-      objects_.emplace_back(object, record.set);
+    Piece* const last = suspects_.empty() ? nullptr : &suspects_.back();
+    if (last != nullptr && last->object == block.object &&
+        last->first + last->count == block.block && last->count < limits::io_blocks_max)
+      ++last->count;
+    else
+      suspects_.push_back({block.set, block.object, block.block, 1});
   }
-  std::sort(objects_.begin(), objects_.end());
-  if (objects_.size() > objects_at_a_time) objects_.resize(objects_at_a_time);
-}
-
-// False: the object at work holds no more.
-bool Scrubber::next_piece(Piece& piece) {
-  const auto& [object, set] = objects_[object_next_];
-  if (!std::exchange(in_object_, true)) {
-    present_.reset();
-    disk_.store->add_present(object, 0, limits::blocks_per_object, present_);
-    block_next_ = 0;
-  }
-  while (block_next_ < present_.size() && !present_.test(block_next_)) ++block_next_;
-  if (block_next_ == present_.size()) {
-    in_object_ = false;
-    ++object_next_;
-    if (stripe::kind_of(object) == stripe::Kind::parity) parity_was_read(set, object);
-    disk::DiskNotes notes = disk_.keeper->notes();
-    notes.scrub_at = object.packed();
-    disk_.keeper->note(notes);
-    return false;
-  }
-  piece = {set, object, static_cast<uint16_t>(block_next_), 0, 0};
-  const size_t end = std::min<size_t>(block_next_ + size_t{limits::io_blocks_max}, present_.size());
-  for (uint32_t at = block_next_; at < end && piece.blocks < blocks_at_a_time_; ++at) {
-    if (!present_.test(at)) continue;
-    ++piece.blocks;
-    piece.count = static_cast<uint16_t>(at + 1 - piece.first);
-  }
-  block_next_ = uint32_t{piece.first} + piece.count;
-  return true;
 }
 
 // It is as it was written; whether that was right only its data can tell. Others in each pass.
@@ -216,10 +213,9 @@ void Scrubber::parity_was_read(SetId set, ObjectId object) {
                                 stripe::stripe_of(object, number, seat->k()));
 }
 
-void Scrubber::read(const Piece& piece, bool again) {
+void Scrubber::read(const Piece& piece) {
   auto reading = std::make_shared<Reading>();
   reading->piece = piece;
-  reading->again = again;
   reading->begun = context_.now();
   reading->data = Buffer::allocate(size_t{piece.count} * limits::block_bytes);
   reading->lost->wait_for_absent = false;
@@ -247,11 +243,6 @@ void Scrubber::was_read(const Reading& reading, const Status& status) {
   } else {
     leave(piece, false);
   }
-  if (!reading.again) {
-    disk::DiskNotes notes = disk_.keeper->notes();
-    notes.scrub_bytes += uint64_t{piece.blocks} * limits::block_bytes;
-    disk_.keeper->note(notes);
-  }
   regulate(context_.now() - reading.begun);
 }
 
@@ -264,7 +255,7 @@ void Scrubber::leave(const Piece& piece, bool lost) {
 }
 
 void Scrubber::found_lost(SetId set, ObjectId object, uint16_t block) {
-  leave({set, object, block, 1, 1}, true);
+  leave({set, object, block, 1}, true);
 }
 
 void Scrubber::repaired(ObjectId object, uint16_t block) {
@@ -309,7 +300,7 @@ bool Scrubber::look_again() {
     return false;
   }
   left_at_ = next->first;
-  read(Piece(next->second.piece), true);
+  read(Piece(next->second.piece));
   return true;
 }
 

@@ -1,8 +1,8 @@
 // Scrubber: reads and verifies all that one disk holds, again and again, so that damage is found
 // while another copy can still mend it: also of copies that nobody reads.
 //
-// One pass takes Tuning::scrub_period, spread evenly, and goes by ObjectId over all sets of the
-// disk. Late or not, it gives way to other work by measuring itself (after Douceur and Bolosky,
+// One pass takes Tuning::scrub_period, spread evenly, and goes through the slots in the order of
+// the disk. Late or not, it gives way to other work by measuring itself (after Douceur and Bolosky,
 // "Progress-based regulation of low-importance processes", 1999): after each read it rests, and as
 // long as others use the disk it takes a twentieth of its time; it reads less at a time when a read
 // was long. Administrators ask for a pass at once, which rests less, and pause it (map::DiskCare).
@@ -11,6 +11,7 @@
 // Damage that no copy can mend now is remembered, and tried again. Thread rule: the server's
 // reactor. The disk outlives its Scrubber.
 #pragma once
+#include <deque>
 #include <map>
 #include <memory>
 #include <vector>
@@ -27,6 +28,7 @@ class Scrubber final : public Scrubbing {
 
   void tick() override;
   uint64_t bytes_per_second() const override;
+  void suspect(const std::vector<store::StoredBlock>& blocks) override;
   void found_lost(SetId set, ObjectId object, uint16_t block) override;
   void repaired(ObjectId object, uint16_t block) override;
   std::vector<wire::LostRange> lost(size_t count_max) const override;
@@ -37,7 +39,6 @@ class Scrubber final : public Scrubbing {
     SetId set;
     ObjectId object;
     uint16_t first = 0, count = 0;
-    uint32_t blocks = 0;  // of them, those that hold something
   };
   struct Reading;
   struct Left {
@@ -52,13 +53,13 @@ class Scrubber final : public Scrubbing {
   bool is_due(int64_t now_ms) const;
   void begin(const map::DiskCare* care, int64_t now_ms);
   void end(int64_t now_ms);
-  void go_on(int64_t now_ms);
+  void go_on();
   bool look_again();
   void look_at_changed();
-  void find_objects();
-  bool next_piece(Piece& piece);
+  void take_verified(const store::VerifiedSlots& verified);
+  void advance(int64_t now_ms);
   void parity_was_read(SetId set, ObjectId object);
-  void read(const Piece& piece, bool again);
+  void read(const Piece& piece);
   void was_read(const Reading& reading, const Status& status);
   void leave(const Piece& piece, bool lost);
   uint64_t blocks_lost() const;
@@ -69,11 +70,8 @@ class Scrubber final : public Scrubbing {
 
   Context& context_;
   LocalDisk& disk_;
-  std::vector<std::pair<ObjectId, SetId>> objects_;  // next ones, ascending
-  size_t object_next_ = 0;
-  bool in_object_ = false;
-  store::BlockSet present_;  // of the object at work
-  uint32_t block_next_ = 0;
+  std::deque<Piece> suspects_;       // to be read with repair, before the pass goes on
+  std::optional<uint64_t> next_at_;  // DiskNotes::scrub_at, once these are done
   uint32_t blocks_at_a_time_;
   bool reading_ = false, paused_ = false;
   bool others_ = false;      // asked something while it rested last

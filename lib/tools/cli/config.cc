@@ -143,6 +143,7 @@ std::string show_config(const Config& config) {
       if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
       if (server.spin != ServerConfig().spin || server.cpu)
         out += fmt::format("spin = \"{}us\"\n", server.spin.count());
+      if (!server.packing) out += "packing = false\n";
       if (server.sums_memory != ServerConfig().sums_memory)
         out += fmt::format("sums_memory = \"{}\"\n", server.sums_memory);
       out += "disks = [";

@@ -26,8 +26,9 @@ struct ServerConfig {
   uint64_t table_memory = 64u << 20;  // of each disk, see store::Options::table_bytes_max
   io::Duration scrub_period = std::chrono::hours(14 * 24);  // of each disk; 0: never by itself
   std::optional<uint32_t> cpu;                              // the one that it runs on; none: any
-  std::chrono::microseconds spin{0};  // polls for so long after work; default 200 us with `cpu`
-  uint64_t sums_memory = 700u << 20;  // for each TiB of its disks
+  std::chrono::microseconds spin{0};   // polls for so long after work; default 200 us with `cpu`
+  uint64_t sums_memory = 2100u << 20;  // for each TiB of its disks
+  bool packing = true;
 };
 
 struct NodeConfig {

@@ -305,6 +305,7 @@ void read_server(Faults& faults, const toml::table& table, const std::string& na
   section.port("port", server.port);
   section.size("table_memory", 1u << 20, server.table_memory);
   section.size("sums_memory", 0, server.sums_memory);
+  section.boolean("packing", server.packing);
   read_cpu_and_spin(section, table, server);
   if (std::string period; section.text("scrub_period", period)) {
     const auto parsed = parse_duration(period);

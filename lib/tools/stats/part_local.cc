@@ -78,6 +78,8 @@ void add_disk(Samples& out, const Labels& service, const meter::DiskFigures& dis
   out.add(Metric::disk_rounds, labels, disk.rounds);
   out.add(Metric::disk_rounds_of_one_command, labels, disk.rounds_of_one_command);
   out.add(Metric::disk_discarded_bytes, labels, disk.bytes_discarded);
+  out.add(Metric::disk_packed_bytes, labels, disk.bytes_packed);
+  out.add(Metric::disk_runs_per_mib, labels, disk.runs_per_mib);
   out.add(Metric::disk_format_minor, labels, disk.format_minor);
   out.add(Metric::disk_used_bytes, labels, disk.used_bytes);
   out.add(Metric::disk_capacity_bytes, labels, disk.capacity_bytes);

@@ -39,7 +39,8 @@ constexpr std::string_view kinds[] = {
     "Disk;+UpDiskSummary;objects={int:null}",
     // Ours alone.
     "DiskState;state='up'|'down'|'failed'|'testing'|'retired';stateReason=str;timesOut=int;"
-    "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int;drive=Drive",
+    "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int;runsPerMib=int;"
+    "packing=bool;drive=Drive",
     "Drive;way='kernel'|'direct'|'memory'|'model'|'unknown';serial=str;"
     "health='ok'|'unknown'|'hot'|'worn'|'failing';wearPercent=null|int;celsius=null|int",
     "DownDiskSummary;+DiskState;description=description;generationLeft=int;id=0..4095;model=str;"

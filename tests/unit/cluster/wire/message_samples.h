@@ -63,7 +63,7 @@ inline map::DiskSet disk_set() {
 inline ServerNews news() {
   ServerNews news;
   news.strangers.push_back({StrangerKind::twice, 1, 2, "device", "why"});
-  news.disks.push_back({1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11});
+  news.disks.push_back({1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, true});
   news.lost.push_back({1, 2, 3});
   news.target.session_count = 13;
   news.target.sessions.push_back(
@@ -138,6 +138,8 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::open_grant, OpenGrant{{1, 2}, 3, 4, 5, {6, 7}, 8, 9, 10});
   add(to, T::digest_part, DigestPart{{1, 2}, 3, {4, 5}});
   add(to, T::digest_part_reply, DigestPartReply{{true, 1, 2, "t"}, {3, 4}, true});
+  add(to, T::conditional_write,
+      ConditionalWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, 14});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
@@ -230,6 +232,7 @@ inline void add_of_management(std::vector<Sample>& to) {
           DataStatus::busy, {Usage{1, 2}}, {Usage{3, 4}}, {5, 6}, true, "why", {{Usage{7, 8}}}});
   add(to, T::retrim, Retrim{3});
   add(to, T::retrim_reply, RetrimReply{true, false});
+  add(to, T::pack, Retrim{3});
   add(to, T::inspect_copy, InspectCopy{Inspection::blocks, {1, 2}, 3, 4, 5, {6, 7}});
   add(to, T::inspect_copy_reply,
       InspectCopyReply{true,

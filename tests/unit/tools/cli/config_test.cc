@@ -201,7 +201,9 @@ TEST_CASE("a server with a cpu spins unless it is told not to, and has that cpu 
   };
   CHECK_FALSE(server("").cpu.has_value());
   CHECK(server("").spin.count() == 0);
-  CHECK(server("").sums_memory == 700u << 20);
+  CHECK(server("").sums_memory == 2100u << 20);
+  CHECK(server("").packing);
+  CHECK_FALSE(server("packing = false\n").packing);
   CHECK(server("sums_memory = \"0\"").sums_memory == 0);
   CHECK(server("cpu = 0").cpu.value_or(1) == 0);
   CHECK(server("cpu = 4").spin.count() == 200);

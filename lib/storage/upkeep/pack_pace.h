@@ -1,0 +1,42 @@
+// PackPace: decides when the store of one disk takes its next step of packing (store/packer.h).
+//
+// Packing takes a twentieth of the time of a busy disk, and half of that of an idle one. On flash
+// it writes at most a tenth of the disk a day. It pauses after a volume was removed, because it
+// would overwrite what `sp-disk-read --deleted` can still find.
+// Thread rule: the server's reactor. The disk outlives its PackPace.
+#pragma once
+#include "platform/base/lifetime.h"
+#include "storage/upkeep/serving.h"
+
+namespace sp::upkeep {
+
+// An older program would replay many moves slowly, so a cluster that can go back has none.
+constexpr uint32_t level_of_packing = 10;
+
+class PackPace final : public Packing {
+ public:
+  PackPace(Context& context, LocalDisk& disk);
+
+  void tick() override;
+  bool force() override;
+  bool is_forced() const override { return force_ != Force::no; }
+
+ private:
+  enum class Force : uint8_t { no, asked, running };
+
+  bool is_due(io::Instant now);
+  void stepped(const store::PackStep& step, io::Duration took);
+
+  Context& context_;
+  LocalDisk& disk_;
+  Force force_ = Force::no;
+  bool is_stepping_ = false;
+  uint32_t step_blocks_;
+  uint64_t calls_seen_ = 0, removals_seen_ = 0;
+  double credit_blocks_;  // that may be written to flash
+  io::Instant credited_, next_pass_, pause_begun_, pause_end_;
+  io::Timer rest_;
+  Lifetime lifetime_;
+};
+
+}  // namespace sp::upkeep
