@@ -4,251 +4,278 @@
 #include <cstring>
 #include <utility>
 
+#include "platform/base/checksum.h"
 #include "platform/base/limits.h"
 
 namespace sp::attach {
 
 namespace {
+
 constexpr uint64_t block = limits::block_bytes;
-constexpr size_t spare_operations_max = 256;
 uint64_t round_down(uint64_t value) { return value / block * block; }
 uint64_t round_up(uint64_t value) { return (value + block - 1) / block * block; }
+
+template <class T>
+T& take_spare(std::vector<std::unique_ptr<T>>& all, std::vector<T*>& spare) {
+  if (spare.empty()) return *all.emplace_back(std::make_unique<T>());
+  T& taken = *spare.back();
+  spare.pop_back();
+  return taken;
+}
+
 }  // namespace
 
 struct Unaligned::Operation {
-  Kind kind;
-  uint64_t offset, size;
-  std::byte* into;
-  const std::byte* from;
-  Buffer* into_buffer;  // in place of `into`
-  Buffer from_buffer;   // owns `from`
-  bool partial;         // covers a part of a block
-  bool ordered;         // it is partial, or has waited: no change of its blocks may pass it
-  uint32_t parts;       // under way
-  size_t at;            // index in reads_ or active_
+  Kind kind = Kind::read;
+  uint64_t offset = 0, end = 0;
+  std::byte* into = nullptr;
+  const std::byte* from = nullptr;
+  Buffer* into_buffer = nullptr;  // in place of `into`
+  Buffer from_buffer;             // owns `from`
+  uint32_t parts = 0;             // that have not ended
   Status status;
   Done done;
+};
 
-  uint64_t end() const { return offset + size; }
+// Either whole blocks of one operation, or parts of one block, of any number of operations.
+struct Unaligned::Change {
+  uint64_t begin = 0, end = 0;
+  std::vector<Operation*> operations;  // in order of arrival
+  bool is_partial = false;
+  bool is_ordered = false;  // it is partial, or has waited: no change of its blocks may pass it
+  bool takes_more = false;  // it is partial, and has not begun to write
+  size_t at = 0;            // index in active_
+  Buffer content;
+
+  bool conflicts_with(const Change& other) const {
+    return (is_ordered || other.is_ordered) && begin < other.end && other.begin < end;
+  }
+  bool is_stored() const {
+    return std::ranges::count(operations, Kind::write_stored, &Operation::kind) > 0;
+  }
+  // Only parts that arrived from front to back are recognised.
+  bool covers_block() const {
+    uint64_t covered = begin;
+    for (const Operation* const operation : operations)
+      if (operation->offset <= covered) covered = std::max(covered, operation->end);
+    return covered >= end;
+  }
 };
 
 Unaligned::Unaligned(client::BlockDevice& device) : device_(device) {}
 
-Unaligned::~Unaligned() {
-  for (const auto* list : {&reads_, &active_, &waiting_})
-    for (Operation* operation : *list) delete operation;
-}
+Unaligned::~Unaligned() = default;
 
-Unaligned::Operation* Unaligned::make(Kind kind, uint64_t offset, uint64_t size, Done done) {
+Unaligned::Operation& Unaligned::make(Kind kind, uint64_t offset, uint64_t size, Done done) {
   SP_ASSERT_OP(size, >, 0u);
-  std::unique_ptr<Operation> operation;
-  if (spare_.empty()) {
-    operation = std::make_unique<Operation>();
-  } else {
-    operation = std::move(spare_.back());
-    spare_.pop_back();
-  }
-  operation->kind = kind;
-  operation->offset = offset;
-  operation->size = size;
-  operation->into = nullptr;
-  operation->from = nullptr;
-  operation->into_buffer = nullptr;
-  operation->partial = (offset % block != 0 || size % block != 0) && !device_.takes_any_range();
-  operation->ordered = operation->partial;
-  operation->parts = 0;
-  operation->at = none;
-  operation->status = ok_status();
-  operation->done = std::move(done);
-  return operation.release();
+  Operation& operation = take_spare(operations_, spare_operations_);
+  operation = {.kind = kind, .offset = offset, .end = offset + size, .done = std::move(done)};
+  return operation;
 }
 
 void Unaligned::read(uint64_t offset, MutableBytes into, Done done) {
-  Operation* operation = make(Kind::read, offset, into.size(), std::move(done));
-  operation->into = into.data();
-  put(reads_, operation);
-  start(operation);
+  Operation& operation = make(Kind::read, offset, into.size(), std::move(done));
+  operation.into = into.data();
+  split(operation);
 }
 
 void Unaligned::write(uint64_t offset, Bytes from, Done done) {
-  Operation* operation = make(Kind::write, offset, from.size(), std::move(done));
-  operation->from = from.data();
-  enqueue(operation);
+  Operation& operation = make(Kind::write, offset, from.size(), std::move(done));
+  operation.from = from.data();
+  split(operation);
 }
 
 void Unaligned::write_stored(uint64_t offset, Bytes from, Done done) {
-  Operation* operation = make(Kind::write_stored, offset, from.size(), std::move(done));
-  operation->from = from.data();
-  enqueue(operation);
+  Operation& operation = make(Kind::write_stored, offset, from.size(), std::move(done));
+  operation.from = from.data();
+  split(operation);
 }
 
 void Unaligned::read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
-  Operation* operation = make(Kind::read, offset, size, std::move(done));
-  if (operation->partial) {
+  Operation& operation = make(Kind::read, offset, size, std::move(done));
+  if (is_partial(operation)) {
     into = Buffer::allocate(size);
-    operation->into = into.data();
+    operation.into = into.data();
   } else {
-    operation->into_buffer = &into;
+    operation.into_buffer = &into;
   }
-  put(reads_, operation);
-  start(operation);
+  split(operation);
 }
 
 void Unaligned::write_buffer(uint64_t offset, const Buffer& from, Done done) {
-  Operation* operation = make(Kind::write, offset, from.size(), std::move(done));
-  operation->from = from.data();
-  operation->from_buffer = from;
-  enqueue(operation);
+  Operation& operation = make(Kind::write, offset, from.size(), std::move(done));
+  operation.from = from.data();
+  operation.from_buffer = from;
+  split(operation);
 }
 
 void Unaligned::write_zeroes(uint64_t offset, uint64_t size, Done done) {
-  enqueue(make(Kind::zero, offset, size, std::move(done)));
+  split(make(Kind::zero, offset, size, std::move(done)));
 }
 
 void Unaligned::discard(uint64_t offset, uint64_t size, Done done) {
   const uint64_t begin = round_up(offset), end = round_down(offset + size);
   // Nothing whole to discard: the flush completes in a later turn, as a discard would.
   if (begin >= end) return device_.flush(std::move(done));
-  enqueue(make(Kind::discard, begin, end - begin, std::move(done)));
+  split(make(Kind::discard, begin, end - begin, std::move(done)));
 }
 
 void Unaligned::flush(Done done) { device_.flush(std::move(done)); }
 
-bool Unaligned::conflicts(const Operation& a, const Operation& b) const {
-  if (!a.ordered && !b.ordered) return false;
-  return round_down(a.offset) < round_up(b.end()) && round_down(b.offset) < round_up(a.end());
+bool Unaligned::is_partial(const Operation& operation) const {
+  return (operation.offset % block != 0 || operation.end % block != 0) &&
+         !device_.takes_any_range();
 }
 
-void Unaligned::put(std::vector<Operation*>& list, Operation* operation) {
-  operation->at = list.size();
-  list.push_back(operation);
+void Unaligned::split(Operation& operation) {
+  const auto add = [&](uint64_t begin, uint64_t end, bool is_part) {
+    ++operation.parts;
+    if (operation.kind == Kind::read) return start_read(operation, begin, end, is_part);
+    if (!is_part || !join_last_change(operation, begin)) enqueue(operation, begin, end, is_part);
+  };
+  if (!is_partial(operation)) return add(operation.offset, operation.end, false);
+  const uint64_t first_whole = round_up(operation.offset), end_of_whole = round_down(operation.end);
+  if (first_whole > end_of_whole) return add(end_of_whole, first_whole, true);  // inside one block
+  if (operation.offset < first_whole) add(first_whole - block, first_whole, true);
+  if (first_whole < end_of_whole) add(first_whole, end_of_whole, false);
+  if (end_of_whole < operation.end) add(end_of_whole, end_of_whole + block, true);
 }
 
-void Unaligned::remove(std::vector<Operation*>& list, Operation* operation) {
-  Operation* last = list.back();
-  list[operation->at] = last;
-  last->at = operation->at;
-  list.pop_back();
+void Unaligned::start_read(Operation& operation, uint64_t begin, uint64_t end, bool is_part) {
+  const auto done = [this, &operation](const Status& status) { part_done(operation, status); };
+  if (operation.into_buffer != nullptr)
+    return device_.read_buffer(begin, end - begin, *operation.into_buffer, done);
+  if (!is_part)
+    return device_.read(begin, {operation.into + (begin - operation.offset), end - begin}, done);
+  const Buffer content = Buffer::allocate(block);
+  device_.read(
+      begin, content.mutable_bytes(), [this, &operation, begin, content](const Status& status) {
+        const uint64_t first = std::max(operation.offset, begin);
+        if (status.ok())
+          std::memcpy(operation.into + (first - operation.offset), content.data() + (first - begin),
+                      std::min(operation.end, begin + block) - first);
+        part_done(operation, status);
+      });
 }
 
-void Unaligned::enqueue(Operation* operation) {
-  if (operation->ordered) ++ordered_count_;
-  if (ordered_count_ > 0) {
-    const auto blocks = [&](const Operation* other) { return conflicts(*operation, *other); };
-    if (std::any_of(active_.begin(), active_.end(), blocks) ||
-        std::any_of(waiting_.begin(), waiting_.end(), blocks)) {
-      if (!std::exchange(operation->ordered, true)) ++ordered_count_;
-      waiting_.push_back(operation);
-      return;
-    }
+bool Unaligned::join_last_change(Operation& operation, uint64_t offset) {
+  for (const auto* list : {&waiting_, &active_}) {
+    const auto last = std::find_if(list->rbegin(), list->rend(), [offset](const Change* change) {
+      return change->begin <= offset && offset < change->end;
+    });
+    if (last == list->rend()) continue;
+    if ((*last)->takes_more) (*last)->operations.push_back(&operation);
+    return (*last)->takes_more;
   }
-  put(active_, operation);
-  start(operation);
+  return false;
 }
 
-void Unaligned::start(Operation* operation) {
-  const uint64_t offset = operation->offset, end = operation->end();
-  const uint64_t first_whole = round_up(offset), last_whole = round_down(end);
-  operation->parts = 1;  // held until all parts are started
-  if (!operation->partial) {
-    start_middle(operation, offset, end);
-  } else if (first_whole > last_whole) {
-    start_edge(operation, round_down(offset));  // inside one block
-  } else {
-    if (offset < first_whole) start_edge(operation, round_down(offset));
-    if (first_whole < last_whole) start_middle(operation, first_whole, last_whole);
-    if (last_whole < end) start_edge(operation, last_whole);
+void Unaligned::enqueue(Operation& operation, uint64_t begin, uint64_t end, bool is_part) {
+  Change& change = take_spare(changes_, spare_changes_);
+  change.begin = begin;
+  change.end = end;
+  change.operations.assign(1, &operation);
+  change.is_partial = change.is_ordered = change.takes_more = is_part;
+  const auto blocks = [&change](const Change* other) { return change.conflicts_with(*other); };
+  const bool waits = (is_part || ordered_count_ > 0) && (std::ranges::any_of(active_, blocks) ||
+                                                         std::ranges::any_of(waiting_, blocks));
+  change.is_ordered = is_part || waits;
+  if (change.is_ordered) ++ordered_count_;
+  waits ? waiting_.push_back(&change) : start(change);
+}
+
+void Unaligned::start(Change& change) {
+  change.at = active_.size();
+  active_.push_back(&change);
+  if (!change.is_partial) return write_whole(change);
+  change.content = recent_.take(change.begin);
+  const bool is_known = change.content && !change.is_stored() && device_.takes_conditional_writes();
+  if (!change.content) change.content = Buffer::allocate(block);
+  if (change.covers_block()) return write_parts(change, std::nullopt);
+  is_known ? write_parts(change, crc64(change.content.bytes())) : read_and_write(change);
+}
+
+void Unaligned::write_whole(Change& change) {
+  recent_.forget(change.begin, change.end);
+  const Operation& operation = *change.operations.front();
+  const uint64_t begin = change.begin, size = change.end - begin;
+  const auto done = [this, &change](const Status& status) { finish(change, status); };
+  if (operation.kind == Kind::zero) return device_.write_zeroes(begin, size, done);
+  if (operation.kind == Kind::discard) return device_.discard(begin, size, done);
+  if (operation.from_buffer.size() == size)
+    return device_.write_buffer(begin, operation.from_buffer, done);
+  const Bytes from{operation.from + (begin - operation.offset), size};
+  if (operation.kind == Kind::write_stored) return device_.write_stored(begin, from, done);
+  device_.write(begin, from, done);
+}
+
+void Unaligned::read_and_write(Change& change) {
+  device_.read(change.begin, change.content.mutable_bytes(), [this, &change](const Status& status) {
+    status.ok() ? write_parts(change, std::nullopt) : finish(change, status);
+  });
+}
+
+void Unaligned::write_parts(Change& change, std::optional<uint64_t> replaced_crc) {
+  change.takes_more = false;
+  for (const Operation* const operation : change.operations) {
+    const uint64_t first = std::max(operation->offset, change.begin);
+    const uint64_t size = std::min(operation->end, change.end) - first;
+    std::byte* const inside = change.content.data() + (first - change.begin);
+    if (operation->from != nullptr)
+      std::memcpy(inside, operation->from + (first - operation->offset), size);
+    else
+      std::memset(inside, 0, size);
   }
-  part_done(operation, ok_status());
+  const auto done = [this, &change, replaced_crc](const Status& status) {
+    if (replaced_crc && !status.ok() && status.error().code() == Code::stale)
+      return read_and_write(change);
+    if (status.ok() && device_.takes_conditional_writes())
+      recent_.put(change.begin, change.content);
+    finish(change, status);
+  };
+  const Bytes from = change.content.bytes();
+  if (replaced_crc) return device_.write_if(change.begin, from, *replaced_crc, done);
+  if (change.is_stored()) return device_.write_stored(change.begin, from, done);
+  device_.write(change.begin, from, done);
 }
 
-void Unaligned::start_middle(Operation* operation, uint64_t begin, uint64_t end) {
-  ++operation->parts;
-  const uint64_t skip = begin - operation->offset, size = end - begin;
-  const auto done = [this, operation](Status status) { part_done(operation, std::move(status)); };
-  if (operation->into_buffer != nullptr)
-    return device_.read_buffer(begin, size, *operation->into_buffer, done);
-  if (operation->from_buffer.size() == size)
-    return device_.write_buffer(begin, operation->from_buffer, done);
-  switch (operation->kind) {
-    case Kind::read: return device_.read(begin, {operation->into + skip, size}, done);
-    case Kind::write: return device_.write(begin, {operation->from + skip, size}, done);
-    case Kind::write_stored:
-      return device_.write_stored(begin, {operation->from + skip, size}, done);
-    case Kind::zero: return device_.write_zeroes(begin, size, done);
-    case Kind::discard: return device_.discard(begin, size, done);
-  }
+// The owner may destroy the adapter in each completion.
+void Unaligned::finish(Change& change, const Status& status) {
+  active_.back()->at = change.at;
+  active_[change.at] = active_.back();
+  active_.pop_back();
+  if (change.is_ordered) --ordered_count_;
+  if (!waiting_.empty()) start_waiting(change);
+  change.content = {};
+  spare_changes_.push_back(&change);
+  if (change.operations.size() == 1) return part_done(*change.operations.front(), status);
+  auto end_part = lifetime_.guard([&](Operation* operation) { part_done(*operation, status); });
+  for (Operation* const operation : std::exchange(change.operations, {})) end_part(operation);
 }
 
-void Unaligned::start_edge(Operation* operation, uint64_t block_offset) {
-  ++operation->parts;
-  const Buffer buffer = Buffer::allocate(block);
-  device_.read(block_offset, buffer.mutable_bytes(),
-               [this, operation, block_offset, buffer](Status status) {
-                 if (!status.ok()) return part_done(operation, std::move(status));
-                 change_edge(operation, block_offset, buffer);
-               });
-}
-
-void Unaligned::change_edge(Operation* operation, uint64_t block_offset, const Buffer& buffer) {
-  const uint64_t begin = std::max(operation->offset, block_offset);
-  const uint64_t end = std::min(operation->end(), block_offset + block);
-  std::byte* inside = buffer.data() + (begin - block_offset);
-  const uint64_t skip = begin - operation->offset, size = end - begin;
-  if (operation->kind == Kind::read) {
-    std::memcpy(operation->into + skip, inside, size);
-    return part_done(operation, ok_status());
-  }
-  if (operation->from != nullptr)
-    std::memcpy(inside, operation->from + skip, size);
-  else
-    std::memset(inside, 0, size);
-  auto done = [this, operation, buffer](Status status) { part_done(operation, std::move(status)); };
-  if (operation->kind == Kind::write_stored)
-    return device_.write_stored(block_offset, buffer.bytes(), std::move(done));
-  device_.write(block_offset, buffer.bytes(), std::move(done));
-}
-
-void Unaligned::part_done(Operation* operation, Status status) {
-  if (!status.ok() && operation->status.ok()) operation->status = std::move(status);
-  if (--operation->parts == 0) finish(operation);
-}
-
-void Unaligned::finish(Operation* operation) {
-  if (operation->kind == Kind::read) {
-    remove(reads_, operation);
-  } else {
-    remove(active_, operation);
-    if (operation->ordered) --ordered_count_;
-    if (!waiting_.empty()) start_waiting(*operation);
-  }
-  operation->from_buffer = {};
-  Done done = std::move(operation->done);
-  Status status = std::move(operation->status);
-  if (spare_.size() < spare_operations_max)
-    spare_.emplace_back(operation);
-  else
-    delete operation;
-  done.call_once(std::move(status));  // last: the owner may destroy the adapter in it
+void Unaligned::part_done(Operation& operation, const Status& status) {
+  if (!status.ok() && operation.status.ok()) operation.status = status.error();
+  if (--operation.parts > 0) return;
+  operation.from_buffer = {};
+  Done done = std::move(operation.done);
+  Status outcome = std::move(operation.status);
+  spare_operations_.push_back(&operation);
+  done.call_once(std::move(outcome));
 }
 
 // Only those that waited for `ended` are compared with all others: a guest can have many open.
-void Unaligned::start_waiting(const Operation& ended) {
-  std::vector<Operation*> ready;
-  for (size_t i = 0; i < waiting_.size();) {
-    Operation* candidate = waiting_[i];
-    const auto blocks = [&](const Operation* other) { return conflicts(*candidate, *other); };
-    const auto here = waiting_.begin() + static_cast<std::ptrdiff_t>(i);
+void Unaligned::start_waiting(const Change& ended) {
+  for (auto here = waiting_.begin(); here != waiting_.end();) {
+    Change& candidate = **here;
+    const auto blocks = [&](const Change* other) { return candidate.conflicts_with(*other); };
     if (!blocks(&ended) || std::any_of(std::reverse_iterator(here), waiting_.rend(), blocks) ||
-        std::any_of(active_.begin(), active_.end(), blocks)) {
-      ++i;
+        std::ranges::any_of(active_, blocks)) {
+      ++here;
       continue;
     }
-    waiting_.erase(here);
-    put(active_, candidate);
-    ready.push_back(candidate);
+    here = waiting_.erase(here);
+    start(candidate);
   }
-  for (Operation* operation : ready) start(operation);
 }
 
 }  // namespace sp::attach

@@ -5,15 +5,22 @@
 // Aligned operations pass straight through, except behind one that had to wait. Atomicity stays
 // that of the device: a block is old or new.
 //
+// The order is kept for each block, and not for whole requests. All parts that wait for one block
+// go into one write. A block that was just changed in part is not read again: the adapter remembers
+// it, and writes on the condition that it still has that content.
+//
 // One adapter serves all connections to a device, else they could not be ordered: front ends of one
 // device share it. Either the operations end before the adapter goes (idle() tells), or the device
 // goes first, which drops them. Thread rule: the reactor's.
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
+#include "access/attach/recent_blocks.h"
 #include "access/client/block_device.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::attach {
 
@@ -42,32 +49,38 @@ class Unaligned {
                Done done);  // whole blocks inside the range; the rest keeps its content
   void flush(Done done);
 
-  bool idle() const { return active_.empty() && waiting_.empty() && reads_.empty(); }
+  bool idle() const { return spare_operations_.size() == operations_.size(); }
 
  private:
   enum class Kind : uint8_t { read, write, write_stored, zero, discard };
   struct Operation;
-  static constexpr size_t none = ~size_t{0};
+  struct Change;
 
-  Operation* make(Kind kind, uint64_t offset, uint64_t size, Done done);
-  void enqueue(Operation* operation);
-  bool conflicts(const Operation& a, const Operation& b) const;
-  static void put(std::vector<Operation*>& list, Operation* operation);
-  static void remove(std::vector<Operation*>& list, Operation* operation);
-  void start(Operation* operation);
-  void start_middle(Operation* operation, uint64_t begin, uint64_t end);
-  void start_edge(Operation* operation, uint64_t block_offset);
-  void change_edge(Operation* operation, uint64_t block_offset, const Buffer& buffer);
-  void part_done(Operation* operation, Status status);
-  void finish(Operation* operation);
-  void start_waiting(const Operation& ended);
+  Operation& make(Kind kind, uint64_t offset, uint64_t size, Done done);
+  bool is_partial(const Operation& operation) const;
+  void split(Operation& operation);
+  // `is_part`: the range is one block, of which the operation covers only a part.
+  void start_read(Operation& operation, uint64_t begin, uint64_t end, bool is_part);
+  void enqueue(Operation& operation, uint64_t begin, uint64_t end, bool is_part);
+  bool join_last_change(Operation& operation, uint64_t offset);  // false: it needs its own
+  void start(Change& change);
+  void write_whole(Change& change);
+  void read_and_write(Change& change);
+  void write_parts(Change& change, std::optional<uint64_t> replaced_crc);
+  void finish(Change& change, const Status& status);
+  void part_done(Operation& operation, const Status& status);
+  void start_waiting(const Change& ended);
 
   client::BlockDevice& device_;
-  std::vector<Operation*> reads_;    // under way
-  std::vector<Operation*> active_;   // changes under way
-  std::vector<Operation*> waiting_;  // changes that wait for an earlier one, in order of arrival
-  std::vector<std::unique_ptr<Operation>> spare_;
-  size_t ordered_count_ = 0;  // of both: changes that have a part of a block, or have waited
+  std::vector<std::unique_ptr<Operation>> operations_;  // open and spare ones
+  std::vector<std::unique_ptr<Change>> changes_;        // likewise
+  std::vector<Operation*> spare_operations_;
+  std::vector<Change*> spare_changes_;
+  std::vector<Change*> active_;   // under way
+  std::vector<Change*> waiting_;  // for an earlier one, in order of arrival
+  size_t ordered_count_ = 0;      // of both: those that are partial, or have waited
+  RecentBlocks recent_;
+  Lifetime lifetime_;
 };
 
 }  // namespace sp::attach
