@@ -27,6 +27,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "writes||write_costs|What a write costs a drive"
   "index||index_costs|Memory and reads of a disk"
   "snapshots||snapshot_bench.sh|Snapshots"
+  "patterns||patterns_bench.sh|Awkward patterns"
   "erasure||erasure.sh|Erasure coding"
   "scrub||scrub.sh|Scrubbing"
   "limits||limits_bench.sh|Limits and neighbours"
