@@ -10,7 +10,7 @@ Q := $(if $(V),,@)
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
 DEPS := $(addprefix deps-,build demo deb watch format tidy test test-all html)
 # Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
-RELEASE := $(BUILD)-release
+RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
 .DEFAULT_GOAL := programs
@@ -37,7 +37,7 @@ help:
 	@echo "make guest-test stock kernels in emulated machines: drivers, initiators, reboots, migrations under libvirt (root)"
 	@echo "make debian13   build and test in a tree of Debian 13 (root; TESTS=LABELS: only these tests)"
 	@echo "make cross-arm64  compile the programs and the tests for arm64 (EMULATE=1: and run some unit tests in an emulator)"
-	@echo "make release    the programs, fully optimised, into $(RELEASE)/: what install, deb and bench use"
+	@echo "make release    the programs, fully optimised, into $(RELEASE)/: what install, deb and bench use (PGO=1: with a training run)"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
 	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
@@ -66,6 +66,7 @@ programs: configure
 
 release: deps-build
 	$(Q)test -f $(RELEASE)/build.ninja || cmake -S . -B $(RELEASE) -G Ninja -DCMAKE_BUILD_TYPE=Release -DSP_OPTIMISE_ALL=ON >/dev/null
+	$(if $(PGO),$(Q)packaging/pgo.sh $(RELEASE))
 	@echo "building the fully optimised programs into $(RELEASE)/ ..."
 	$(Q)$(COMPILE) $(RELEASE) programs
 

@@ -135,6 +135,19 @@ sp_optimise_less(-O1 api audit mgmt volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
 sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
 
+# packaging/pgo.sh sets this. Code that the training does not reach is optimised as usual.
+set(SP_PGO "" CACHE STRING "profile-guided optimisation of the data path with g++: generate or use")
+foreach(name base wire store serve server client)
+  if(SP_PGO STREQUAL "generate")
+    target_compile_options(sp_${name}_objects PRIVATE -fprofile-generate -w)
+    target_link_options(sp_${name} INTERFACE -fprofile-generate)
+  elseif(SP_PGO STREQUAL "use")
+    target_compile_options(sp_${name}_objects PRIVATE -fprofile-use -fprofile-partial-training -flto=auto -w)
+    target_link_options(sp_${name} INTERFACE -flto=auto)
+    target_link_options(sp_library PRIVATE -flto=auto)
+  endif()
+endforeach()
+
 # Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
 # after it would never run.
 set(catching https api mgmt health cli check stats usage)

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # three_servers.sh, to be sourced: a cluster of three servers on loopback with a disk each, which ends with the script, and what its control API takes.
-# $place: the folder of its files; without it they are in memory.
+# $place: the folder of its files; without it they are in memory. TLS=1: the data is encrypted on the network.
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && cd "${BUILD:-build}" && pwd)
 work=$(mktemp -d "${place:-/dev/shm}/sp-bench.XXXXXX")
@@ -10,7 +10,8 @@ cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster" --port-
 trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
 
 begin_cluster() { # options of local-cluster.sh up...
-  cluster up --clear-data --nodes 3 --disks 1 "$@" >/dev/null
+  [ -n "${TLS:-}" ] || set -- --clear-data "$@"
+  cluster up --nodes 3 --disks 1 "$@" >/dev/null
   sp-status --wait healthy --timeout 60s >/dev/null
 }
 

@@ -6,7 +6,7 @@ namespace sp::upkeep {
 
 namespace {
 
-constexpr uint32_t pack_step_blocks_min = 8, pack_step_blocks_busy = 64;
+constexpr uint32_t pack_step_blocks_min = 8, pack_step_blocks_busy = 32;
 constexpr io::Duration pack_step_long = std::chrono::milliseconds(80);
 constexpr int64_t pack_rest_factor_busy = 19;
 constexpr io::Duration pack_rest_max = std::chrono::seconds(10);
