@@ -264,7 +264,9 @@ class Run {
     const auto unsettled = [this] {
       return faults_.unsettled() + cluster_.unsettled() + targets_.unsettled();
     };
-    const bool settled = advance([&] { return unsettled().empty(); }, heal_limit);
+    const auto healed = [&] { return unsettled().empty(); };
+    make_room_unless(healed);
+    const bool settled = wrong_.empty() && advance(healed, heal_limit);
     if (!wrong_.empty()) return wrong_;
     return settled ? "" : "liveness: not healed after " + what + ": " + unsettled();
   }
