@@ -30,6 +30,13 @@ Tuning tuning_for(const ClusterSetup& setup, uint64_t seed) {
   return tuning;
 }
 
+void tune_disk_care(const Knobs& knobs, serve::Tuning& serve) {
+  if (knobs[Knob::scrub_ms] != 0) serve.scrub_period = milliseconds(knobs[Knob::scrub_ms]);
+  if (knobs[Knob::pack_ms] != 0)
+    serve.pack_pause = serve.pack_pass_rest = milliseconds(knobs[Knob::pack_ms]);
+  serve.disk_haste = knobs[Knob::disk_haste];
+}
+
 }  // namespace
 
 bool is_beyond(const Knobs& knobs) {
@@ -108,12 +115,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
     tune_coding(options.seed, setup.tuning.serve);
     setup.work.quiet_for = milliseconds(2 * knobs[Knob::coding_after_ms]) + seconds(1);
   }
-  if (knobs[Knob::scrub_ms] != 0)
-    setup.tuning.serve.scrub_period = milliseconds(knobs[Knob::scrub_ms]);
-  if (knobs[Knob::pack_ms] != 0)
-    setup.tuning.serve.pack_pause = setup.tuning.serve.pack_pass_rest =
-        milliseconds(knobs[Knob::pack_ms]);
-  setup.tuning.serve.disk_haste = knobs[Knob::disk_haste];
+  tune_disk_care(knobs, setup.tuning.serve);
   setup.world.clock_drift_max = static_cast<double>(knobs[Knob::drift_ppm]) * 1e-6;
   if (knobs[Knob::beyond] == beyond_clocks) {
     setup.world.clock_drift_max = static_cast<double>(knobs[Knob::beyond_ppm]) * 1e-6;
