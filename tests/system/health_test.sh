@@ -39,7 +39,7 @@ serve() { # node, how long a drive may take
   sp-drive --node "$1" --sysfs "$dir/sys$1" --smartctl "$dir/smartctl" --timeout "$2" serve --interval 200ms --smartctl-interval 200ms 2>>"$dir/drive$1.log" &
   services[$1]=$!
 }
-columns() { sp-disk list --format=tsv | awk -F'\t' -v disk="$1" '$1 == disk { print $(NF - 2), $(NF - 1), $NF }'; }
+columns() { sp-disk list --format=tsv | awk -F'\t' -v disk="$1" '$1 == disk { print $15, $16, $17 }'; }
 line() { sp-status | sed -n 's/^drives *//p' || true; }
 findings() { sp-status --json | jq -r '.warnings[] | select(.code | startswith("DRIVE")) | "\(.code) \(.text)"' || true; }
 metric() { sp-stat print --node "$1" --parts local --json | jq -r --arg name "$2" --arg serial "$3" '.[] | select(.name == $name and .labels.serial == $serial).value'; }

@@ -126,7 +126,7 @@ void StoreImpl::form_round() {
   const auto calls_limit =
       static_cast<uint32_t>(std::min<uint64_t>(limit - kept, tight ? 1 : for_calls));
   if (packer_.wants_round() && all_said && builder_.pages() + pages_for_decides() < calls_limit) {
-    if (!SP_PLANTED_BUG(pack_logs_before_decisions)) log_decides();
+    log_decides();
     packer_.log_moves(builder_, calls_limit, !removals_.empty());
   }
   while (!queue_.empty() && round_blocks_ < options_.round_blocks_max) {
