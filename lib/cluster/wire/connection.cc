@@ -13,7 +13,6 @@ namespace {
 constexpr size_t servers_queue_messages_max = size_t{1} << 20;
 // Sent and not confirmed. The buffers of two sockets hold fewer.
 constexpr size_t unconfirmed_messages_max = size_t{1} << 20;
-constexpr auto company_wait_max = std::chrono::milliseconds(4);
 constexpr auto receipt_look_interval = std::chrono::seconds(1);
 
 }  // namespace
@@ -78,7 +77,6 @@ void ConnectionImpl::close(Error why) {
   leave_networks();
   receipt_timer_.cancel();
   watch_timer_.cancel();
-  company_timer_.cancel();
   paths_.clear();
   ledger_ = {};
   host_.reactor.post([anchor = anchor_, reason = std::move(why)] {
@@ -101,11 +99,8 @@ void ConnectionImpl::send(Message message) {
     return close(Error(Code::unreachable, "the peer takes no messages: the send queue is full"));
   if (protocol_ != 0)
     SP_ASSERT(may_say(self_.service.kind, peer_.service.kind, static_cast<uint8_t>(message.type)));
-  const bool may_wait = message.may_wait;
   ledger_.keep(std::move(message));
-  if (!may_wait) return in_use_->want_flush();
-  if (!company_timer_.armed())
-    company_timer_.arm(company_wait_max, [this] { in_use_->want_flush(); });
+  in_use_->want_flush();
 }
 
 void ConnectionImpl::path_ready(Path& path) {
@@ -131,7 +126,6 @@ void ConnectionImpl::path_wants_frames(Path& path) {
     if (is_receipt_wanted) path.add({MessageType::path_taken, 0, {}, {}}, ledger_.lone_receipt());
     return;
   }
-  company_timer_.cancel();
   const bool has_receipts = protocol_ >= protocol_of_paths;
   for (bool is_last = false; !is_last;) {
     const Message& message = ledger_.send_next();

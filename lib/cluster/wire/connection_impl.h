@@ -123,8 +123,7 @@ class ConnectionImpl final : public Connection, private Path::Owner, private Ste
   bool is_receipt_wanted_ = false;
 
   io::Timer watch_timer_;
-  io::Timer company_timer_{host_.reactor};  // see Message::may_wait
-  bool has_progressed_ = false;             // since the timer was armed
+  bool has_progressed_ = false;  // since the timer was armed
   std::optional<Inquiry> inquiry_;
   StallJudge judge_;
 

@@ -69,7 +69,6 @@ struct Message {
   std::vector<std::byte> body;  // up to limits::message_body_bytes_max
   Buffer data;                  // up to limits::message_data_bytes_max; empty for most
   bool verified = false;        // by the receiver: each block of `data` fits its checksum
-  bool may_wait = false;  // by the sender: for a few milliseconds, to share a packet with the next
 };
 
 // Whether the bytes of the body T are the same in every version of the protocol. wire/codec.h

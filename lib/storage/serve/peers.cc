@@ -202,7 +202,6 @@ void Peers::transmit(Peer& p, Waiting request) {
   message.type = request.type;
   message.body = request.late ? request.late(links_.protocol(p.link)) : std::move(request.body);
   message.data = std::move(request.data);
-  message.may_wait = message.type == wire::MessageType::decided;
   if (request.reply) {
     if (p.free_slots.empty()) {
       p.free_slots.push_back(static_cast<uint32_t>(p.slots.size()));
