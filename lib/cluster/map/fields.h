@@ -15,7 +15,7 @@
 //  2. see that apply_one sets it only from that level on, where the value is not from such a field
 //     of the command: older nodes refuse a row in which it is set;
 //  3. keep it where a command replaces a whole row, since older proposers send it unset;
-//  4. raise schema_version (state/database.cc): the database is then rebuilt with the new column;
+//  4. raise schema_version (state/database.cc): the database then gets the new column;
 //  5. add a sample with it to tests/unit/cluster/map/format_test.cc, and let the simulator set it.
 #pragma once
 #include <concepts>

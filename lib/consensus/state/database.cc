@@ -11,49 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 8;
-constexpr char from_schema_2[] =
-    "BEGIN;"
-    "ALTER TABLE cluster ADD COLUMN drained_networks INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN reloads INTEGER DEFAULT 0;"
-    "ALTER TABLE nodes ADD COLUMN other_addresses TEXT DEFAULT '';"
-    "ALTER TABLE cluster ADD COLUMN healing_off INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN heal_after_s INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN move_bytes_per_second INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN splitting_off INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN recovery_key TEXT DEFAULT '';"
-    "ALTER TABLE cluster ADD COLUMN recovery_serial INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN encrypts_disks INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN encryption_paused INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN trust_version INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN node_keys_required INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN api_tls_required INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN data_encrypted INTEGER DEFAULT 0;"
-    "ALTER TABLE cluster ADD COLUMN aes_256 INTEGER DEFAULT 0;"
-    "ALTER TABLE groups ADD COLUMN first_set_count INTEGER DEFAULT 0;"
-    "ALTER TABLE disk_care ADD COLUMN healed_ms INTEGER DEFAULT 0;"
-    "ALTER TABLE codings ADD COLUMN thawing_sets INTEGER DEFAULT 0;"
-    "ALTER TABLE codings ADD COLUMN thawing INTEGER DEFAULT 0;"
-    "ALTER TABLE codings ADD COLUMN thawed INTEGER DEFAULT 0;"
-    "ALTER TABLE groups ADD COLUMN sets_wanted INTEGER DEFAULT 0;"
-    "ALTER TABLE volumes ADD COLUMN tenant TEXT DEFAULT '';"
-    "ALTER TABLE volumes ADD COLUMN born_in INTEGER DEFAULT 0;"
-    "ALTER TABLE volumes ADD COLUMN born_as INTEGER DEFAULT 0;"
-    "ALTER TABLE volumes ADD COLUMN moves INTEGER DEFAULT 0;"
-    "ALTER TABLE volumes ADD COLUMN transit INTEGER DEFAULT 0;"
-    "ALTER TABLE attachments ADD COLUMN device_generation INTEGER DEFAULT 0;"
-    "ALTER TABLE attachments ADD COLUMN pulls INTEGER DEFAULT 0;"
-    "ALTER TABLE losses ADD COLUMN last_coded_layer INTEGER DEFAULT 0;"
-    "UPDATE meta SET value = '7' WHERE name = 'schema_version';"
-    "COMMIT";
-constexpr char from_schema_7[] =
-    "BEGIN;"
-    "ALTER TABLE disk_care ADD COLUMN unhealed_groups TEXT DEFAULT '';"
-    "ALTER TABLE disk_care ADD COLUMN suspended INTEGER DEFAULT 0;"
-    "ALTER TABLE disk_care ADD COLUMN suspensions INTEGER DEFAULT 0;"
-    "ALTER TABLE disk_care ADD COLUMN reads_allowed_at INTEGER DEFAULT 0;"
-    "UPDATE meta SET value = '8' WHERE name = 'schema_version';"
-    "COMMIT";
+constexpr int schema_version = 9, schema_version_oldest = 2;
 
 template <class F>
 void for_each_table(F&& f) {
@@ -199,20 +157,40 @@ void Database::remove(const std::string& path) {
     files->xDelete(files, (full + suffix).c_str(), 0);
 }
 
-Status Database::make_schema() {
-  SP_CHECK(execute("BEGIN"));
-  SP_CHECK(execute("CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID"));
-  SP_CHECK(execute("INSERT INTO meta VALUES ('schema_version', '" + std::to_string(schema_version) +
-                   "')"));
+// With their tables. Later versions only append fields, whose default is zero or empty.
+Status Database::add_missing_columns() {
   for (const auto& [table, name, key_columns, columns] : table_shapes()) {
-    std::string sql = "CREATE TABLE " + name + " (";
+    std::string sql = "CREATE TABLE IF NOT EXISTS " + name + " (";
     std::string keys;
     for (size_t i = 0; i < columns.size(); ++i) {
       sql += columns[i].name + (columns[i].integer ? " INTEGER, " : " TEXT, ");
       if (i < key_columns) keys += (i > 0 ? ", " : "") + columns[i].name;
     }
     SP_CHECK(execute(sql + "PRIMARY KEY (" + keys + ")) WITHOUT ROWID"));
+    sqlite3_stmt* all = nullptr;
+    SP_CHECK(prepare("SELECT * FROM " + name, all));
+    const auto present = static_cast<size_t>(sqlite3_column_count(all));
+    sqlite3_finalize(all);
+    for (size_t i = present; i < columns.size(); ++i)
+      SP_CHECK(execute("ALTER TABLE " + name + " ADD COLUMN " + columns[i].name +
+                       (columns[i].integer ? " INTEGER DEFAULT 0" : " TEXT DEFAULT ''")));
   }
+  return {};
+}
+
+Status Database::upgrade_schema() {
+  SP_CHECK(execute("BEGIN"));
+  SP_CHECK(add_missing_columns());
+  return execute("UPDATE meta SET value = '" + std::to_string(schema_version) +
+                 "' WHERE name = 'schema_version'; COMMIT");
+}
+
+Status Database::make_schema() {
+  SP_CHECK(execute("BEGIN"));
+  SP_CHECK(execute("CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID"));
+  SP_CHECK(execute("INSERT INTO meta VALUES ('schema_version', '" + std::to_string(schema_version) +
+                   "')"));
+  SP_CHECK(add_missing_columns());
   SP_CHECK(prepare_all());
   SP_CHECK(write_rows({to_change(Cluster{})}, 0, row_hash(to_change(Cluster{})), false));
   for (Statement& statement : statements_) {
@@ -253,8 +231,8 @@ Status Database::check() {
   const int version = sqlite3_step(statement) == SQLITE_ROW ? sqlite3_column_int(statement, 0) : 0;
   sqlite3_finalize(statement);
   // A beacon that has lost its log asks the database of the earlier release whether it voted alone.
-  const bool has_schema_7 = version == 7 || (version == 2 && execute(from_schema_2).ok());
-  if (has_schema_7 && execute(from_schema_7).ok()) return {};
+  if (version >= schema_version_oldest && version < schema_version && upgrade_schema().ok())
+    return {};
   if (version != schema_version)
     return Error(Code::damaged, where +
                                     "it is of another version or not a state database; it is "

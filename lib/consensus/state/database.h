@@ -44,6 +44,8 @@ class Database {
   Status run(sqlite3_stmt* statement);
   Status check();
   Status make_schema();
+  Status add_missing_columns();
+  Status upgrade_schema();
   Status prepare_all();
   Status write_rows(const std::vector<map::Change>& changes, uint64_t index, uint64_t content_hash,
                     bool replace);
