@@ -7,6 +7,7 @@
 
 #include "api/errors.h"
 #include "cluster/map/network.h"
+#include "cluster/map/owner.h"
 #include "cluster/map/system_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/token.h"
@@ -122,7 +123,7 @@ Admission judge_member(const map::MemberList& list, ClusterId self, const Member
   if (claim.role.empty()) return {.caller = {.name = "@" + member, .role = Role::admin}};
   const Caller caller{.name = claim.token_name + "@" + member,
                       .role = map::parse_token_role(claim.role).value_or(Role::host),
-                      .tenant = claim.tenant};
+                      .tenant = map::owner_from_text(claim.tenant).name};
   if (caller.role != Role::host) return {.caller = caller};
   return {names::forbidden, fmt::format("token '{}' has no role in this cluster", caller.name),
           caller};

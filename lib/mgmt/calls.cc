@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/owner.h"
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/gate.h"
@@ -152,6 +153,9 @@ Admission admission_of_member(const map::Map& map, const Request& request, bool 
                         "sp-system(7)",
                         caller.name, caller.tenant),
             caller};
+  if (const Status same = map::check_has_owner(map, map::owner_from_text(request.member->tenant));
+      !same.ok())
+    return {names::forbidden, "in this member, " + same.error().message(), caller};
   return admission;
 }
 

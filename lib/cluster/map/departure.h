@@ -61,6 +61,8 @@ struct Departure {
   // handed over while in doubt keeps this mark, because its data may have been freed already.
   bool is_in_doubt = false;
   VolumeId image = 0;  // that the reader has attached (map/replica.h); other moves may read it too
+  // What the destination checks until the hand-over, because nobody has accepted the opposite.
+  bool keeps_protection = false, keeps_machine = false;
 
   bool is_open() const { return phase < DeparturePhase::handed_over; }
 };
@@ -100,6 +102,8 @@ void fields(V& v, R& row) {
   v("hold_ms", row.hold_ms);
   v("in_doubt", row.is_in_doubt);
   v("image", row.image);
+  v.since(10, "keeps_protection", row.keeps_protection);
+  v.since(10, "keeps_machine", row.keeps_machine);
 }
 
 template <class V, class R>
@@ -119,7 +123,7 @@ void fields(V& v, R& row) {
 
 // Commands of an administrator
 
-// Only the members up to `started_ms` of the row count.
+// Only the members up to `started_ms` of the row count, and the two that say what it keeps.
 struct BeginDeparture {
   Departure row;
 };

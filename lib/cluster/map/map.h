@@ -238,6 +238,7 @@ struct Map : TargetTables {
   std::map<VolumeId, RemoteExport> remote_exports;  // by the key of the export
   std::map<VolumeId, ExportMark> export_marks;
   std::map<VolumeId, Replica> replicas;
+  std::map<std::string, FormerTenant> former_tenants;
 
   const Volume* find_volume(std::string_view name) const;  // by name, or "~ID"
   const Service* server_of(DiskId disk) const;             // nullptr when unknown

@@ -11,7 +11,8 @@
 
 namespace sp::map {
 
-constexpr uint32_t tenants_max = 16384;
+constexpr uint32_t level_of_owners = 10;
+constexpr uint32_t tenants_max = 16384, former_tenants_max = 4 * tenants_max;
 constexpr uint64_t no_quota = INT64_MAX;
 
 struct Tenant {
@@ -26,6 +27,15 @@ struct Tenant {
   std::vector<uint32_t> hosts;   // that it may export to: TargetHost::number
   std::vector<VolumeId> images;  // snapshots of others that it may clone
   bool may_set_limits = false;
+  uint32_t generation = 0;  // how many customers had the name before (map/owner.h)
+  std::string policies{};   // of VolumeCare that it may choose, separated by spaces; empty: all
+};
+
+// The name of a deleted tenant. Of too many, the oldest are forgotten.
+struct FormerTenant {
+  std::string name;
+  uint32_t generation = 0;  // the highest that was deleted
+  uint64_t deleted_index = 0;
 };
 
 template <class V, class R>
@@ -42,6 +52,16 @@ void fields(V& v, R& row) {
   v("hosts", row.hosts);
   v("images", row.images);
   v("may_set_limits", row.may_set_limits);
+  v.since(10, "generation", row.generation);
+  v.since(10, "policies", row.policies);
+}
+
+template <class V, class R>
+requires std::same_as<std::remove_const_t<R>, FormerTenant>
+void fields(V& v, R& row) {
+  v("name", row.name);
+  v("generation", row.generation);
+  v("deleted_index", row.deleted_index);
 }
 
 // A quota may be below the usage. Then only growth is refused.

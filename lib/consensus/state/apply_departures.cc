@@ -289,7 +289,9 @@ Status apply_one(Draft& draft, const BeginDeparture& command) {
                                      .template_name = asked.template_name,
                                      .pace = asked.pace,
                                      .started_ms = asked.started_ms,
-                                     .begun_index = draft.map().index};
+                                     .begun_index = draft.map().index,
+                                     .keeps_protection = asked.keeps_protection,
+                                     .keeps_machine = asked.keeps_machine};
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/owner.h"
 #include "mgmt/scope.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/passing.h"
@@ -54,7 +55,7 @@ class Search : public std::enable_shared_from_this<Search> {
       : core_(core.shared_from_this()),
         done_(std::move(done)),
         id_(parse_global_id(sought.name)),
-        tenant_(sought.tenant),
+        tenant_(map::owner_text(map::owner_named(core.member.map(), sought.tenant))),
         avoids_loaded_(sought.avoids_loaded) {
     name_ = id_ ? "~" + global_id(id_->cluster, id_->serial) : sought.name;
   }
@@ -345,7 +346,10 @@ void answer_entries(const PeerStep& step) {
 
 void answer_has(const PeerStep& step) {
   const map::Map& map = step.map();
-  const Caller caller{.role = Role::viewer, .tenant = step.json["tenant"].text_or_empty()};
+  const map::Owner owner = map::owner_from_text(step.json["tenant"].text_or_empty());
+  // Another customer of that name owns nothing here, and no tenant is called "/".
+  const Caller caller{.role = Role::viewer,
+                      .tenant = map::check_has_owner(map, owner).ok() ? owner.name : "/"};
   Json json;
   json.begin_object().put("epoch", hex_text(map::directory_epoch(map)));
   json.put_number("index", map.index).key("answers").begin_array();

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "cluster/map/owner.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/peers.h"
 
@@ -67,7 +68,7 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
   request.careful = asked.careful;
   request.source = asked.source;
   request.member->role = map::role_word(caller.role);
-  request.member->tenant = caller.tenant;
+  request.member->tenant = map::owner_text(map::owner_named(context->map(), caller.tenant));
   request.member->token_name = caller.name;
   courier.send(member, std::move(request), Courier::Kind::single,
                [context, member, done](MemberAnswer answer) {
