@@ -1,4 +1,5 @@
 // Calls about the space that volumes and snapshots take.
+#include "backup/volumecare/point.h"
 #include "mgmt/calls.h"
 #include "mgmt/erasure.h"
 #include "mgmt/holdings.h"
@@ -63,18 +64,39 @@ void reply_total(Context& context, const Usage& usage, const Codings& codings) {
 void volumes_space(const ContextPtr& context) { reply_space(context, false); }
 void snapshots_space(const ContextPtr& context) { reply_space(context, true); }
 
+// The plugin of Proxmox takes each row with virt=pve for one of its images. It would offer a
+// recovery point for deletion, and it gives up the whole list at a row that fits none of its kinds.
+bool misleads_proxmox(const map::Map& map, const map::Volume& row) {
+  const auto tag = [&](const char* key) {
+    const auto found = row.tags.find(key);
+    return found == row.tags.end() ? std::string_view() : std::string_view(found->second);
+  };
+  if (tag("virt") != "pve") return false;
+  if (!map::is_snapshot(map, row.id)) return !row.name.empty();
+  if (!tag(care::tag::slot).empty() || !tag("salvaged").empty()) return true;
+  const bool is_base = !tag("pve-base").empty() && tag("pve-base") != "0";
+  return !tag("pve-vm").empty() && !is_base && tag("pve-snap-v").empty();
+}
+
 // Drivers list their disks by it: so it answers while a disk set cannot be asked, too.
 void volumes_and_snapshots_list(const ContextPtr& context) {
   context->count_usage([context](const Usage& usage) {
     const map::Map& map = context->map();
     const Parents parents(map, &context->caller());
     const Holdings holdings(map, usage);
+    const bool may_be_driver = !context->careful() || context->request().by_default;
     Json json;
     json.begin_object().key("volumes").begin_array();
     for (const auto& [id, volume] : map.volumes) {
       if (!is_shown(map, id) || !context->sees(id)) continue;
       json.begin_object();
-      put_volume(json, map, parents, volume);
+      if (may_be_driver && misleads_proxmox(map, volume)) {
+        map::Volume shown = volume;
+        shown.tags.erase("virt");
+        put_volume(json, map, parents, shown);
+      } else {
+        put_volume(json, map, parents, volume);
+      }
       if (!map::is_snapshot(map, id)) json.put_boolean("snapshot", false);
       json.put_number("storedSize", holdings.of(id).stored).end_object();
     }

@@ -129,14 +129,18 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
   }
 
   // A list is an array of rows, or an object of rows by name. A name may be in several members.
+  // VolumesAndSnapshotsList has its array in "volumes".
   void reply() {
-    const bool is_array = parts_.begin()->second.body["data"].array() != nullptr;
+    const bool is_nested = parts_.begin()->second.body["data"]["volumes"].array() != nullptr;
+    const bool is_array = is_nested || parts_.begin()->second.body["data"].array() != nullptr;
     const bool has_prefix = context_->request().path != fmt::format("{}{}", path_prefix, path_);
     Json json;
     json.begin_object().put_number("generation", context_->map().index).key("data");
+    if (is_nested) json.begin_object().key("volumes");
     is_array ? json.begin_array() : json.begin_object();
     std::set<std::string> names;
     const auto put_part = [&](ClusterId id, Value data) {
+      if (is_nested) data = data.take("volumes");
       if (is_array && data.array() != nullptr) {
         for (Value& row : *data.array()) {
           name_member_in(row, context_->map(), id);
@@ -156,6 +160,7 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
       put_part(self, own->second.body.take("data"));
     for (auto& [id, part] : parts_) put_part(id, part.body.take("data"));
     is_array ? json.end_array() : json.end_object();
+    if (is_nested) json.end_object();
     context_->end_elsewhere({200, json.end_object().take()});
   }
 

@@ -131,6 +131,31 @@ TEST_CASE("members that drivers read are there") {
   CHECK(to_json(bench.data("GET", "VolumesGetStatus")["beta"]["softEjectingDrives"]) == "[300]");
 }
 
+TEST_CASE("Proxmox finds its tag only on the images that it can name") {
+  using Tags = std::map<std::string, std::string>;
+  DriverBench bench;
+  bench.data("POST", "VolumeSnapshot/alpha", R"({"name":"s"})");
+  const auto is_offered = [&](size_t index, Tags tags) {
+    tags["virt"] = "pve";
+    std::next(bench.member.row.volumes.begin(), static_cast<ptrdiff_t>(index))->second.tags = tags;
+    const Value rows = bench.data("GET", "VolumesAndSnapshotsList")["volumes"];
+    return !rows.elements().at(index)["tags"]["virt"].is_null();
+  };
+  constexpr size_t volume = 0, snapshot = 2;
+  CHECK(is_offered(snapshot, {{"pve-type", "iso"}}));
+  CHECK(is_offered(snapshot, {{"pve-vm", "100"}, {"pve-base", "1"}}));
+  CHECK(is_offered(snapshot, {{"pve-vm", "100"}, {"pve-snap", "s"}, {"pve-snap-v", "a.b.c"}}));
+  CHECK_FALSE(is_offered(snapshot, {{"pve-vm", "100"}, {"pve-base", "0"}}));
+  CHECK_FALSE(is_offered(snapshot, {{"pve-vm", "100"}, {"pve-disk", "state"}, {"pve-snap", "s"}}));
+  CHECK_FALSE(is_offered(snapshot, {{"vc-slot", "20270101T0000Z"}}));
+  CHECK_FALSE(is_offered(snapshot, {{"pve-vm", "100"}, {"pve-base", "1"}, {"salvaged", "x"}}));
+  CHECK_FALSE(is_offered(volume, {{"pve-vm", "100"}}));
+  bench.member.row.volumes.begin()->second.name.clear();
+  CHECK(is_offered(volume, {{"pve-vm", "100"}}));
+  bench.careful = true;
+  CHECK(is_offered(snapshot, {{"vc-slot", "20270101T0000Z"}}));
+}
+
 TEST_CASE("a driver adds a writer, and a person is asked") {
   DriverBench bench;
   const char* const second =
