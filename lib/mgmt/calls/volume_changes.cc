@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "api/fields.h"
+#include "backup/volumecare/point.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls.h"
 #include "mgmt/moving.h"
@@ -146,6 +147,19 @@ void create_empty(Context& context, Fields& fields, const Wish& wish) {
   make_volume(context, create, "", create.template_name);
 }
 
+// The plugin of Proxmox gives a clone all tags of its source. If the source was restored, some of
+// them say which volume it replaces and which plan has brought it. The clone is another volume.
+std::map<std::string, std::string> tags_of_clone(const Wish& wish, const map::Volume& source) {
+  auto tags = wish.tags;
+  const auto wanted = tags.find(care::tag::id);
+  const auto inherited = source.tags.find(care::tag::id);
+  if (wanted == tags.end() || inherited == source.tags.end() || *wanted != *inherited) return tags;
+  for (const char* key :
+       {care::tag::id, care::tag::born, care::tag::plan, care::tag::term, "vc-cloud"})
+    tags.erase(key);
+  return tags;
+}
+
 // A volume with the content of `source`, a snapshot, or a volume of which one will be taken.
 map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
                           const map::Volume& source) {
@@ -167,7 +181,7 @@ map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
           .name = wish.name,
           .size_bytes = wish.size.value_or(0),
           .limits = wish.limits.on(source.limits),
-          .tags = wish.tags,
+          .tags = tags_of_clone(wish, source),
           .tenant = wish.tenant};
 }
 
