@@ -36,7 +36,7 @@ struct Policy {
 
 struct Config {
   std::string mode = "normal";
-  std::vector<std::string> groups = {"cvm", "nvm+nloc", "pve-vm", "vmid"};  // of entity_of()
+  std::vector<std::string> groups = {"cvm", "nvm+nloc", "pve-vm", "vmid", "osvm"};  // entity_of()
   std::string id_tag;  // names volumes in the JSON of `status`; empty: their ids do
   uint32_t pace = 50;  // points a second, at most
   std::map<std::string, Policy, std::less<>> policies = {{no_policy, {}}};
