@@ -38,7 +38,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                                     const std::string& way_text, bool release) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, cluster.own(config));
-  SP_TRY(const auto way, wanted_way(way_text));
+  SP_TRY(const auto way, wanted_way(way_text.empty() ? node.block_way : way_text));
   attach::BlockServiceOptions options;
   attach::DriverOptions& driver_options = options.drivers;
   SP_CHECK(cli::create_state_dir(node.state_dir));
@@ -104,7 +104,7 @@ int main(int argc, char** argv) {
   cluster.add(options);
   service.add(options);
   options.choice("--way", {"ublk", "nbd", "fuse"}, way,
-                 "Kernel interface for the block devices (default: the best one that works).");
+                 "Kernel interface for the block devices (default: block_way in sp.toml).");
   options.flag("--release", release,
                "Remove the devices that a stopped sp-block left, and exit. Programs that use them "
                "get errors immediately.");

@@ -19,7 +19,7 @@ sed -i "/^\[node.1\]/a vhost_group = \"disk\"\nvhost_dir = \"$dir/v\"\nblock_cpu
 for volume in a b; do sp-volume create $volume --size 8M --template demo >/dev/null; done
 
 for way in nbd ublk; do
-  [ $way = nbd ] || modprobe ublk_drv
+  [ $way = nbd ] || { modprobe ublk_drv && sed -i '/^\[node.1\]/a block_way = "ublk"' "$SP_CONFIG"; }
   restart stop
   sp-attach a b --timeout 2m >/dev/null
   [[ $(readlink "$dir/dev/b") == /dev/$way* ]] || fail "the device is not of $way"

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "access/attach/sectors.h"
+#include "cluster/wire/small_device.h"
 
 namespace sp::attach {
 
@@ -57,7 +58,9 @@ Follower::Follower(io::Host& host, member::Options options, Presenter& presenter
       writes_(writes),
       volumes_(volumes ? std::move(volumes) : std::make_shared<LocalVolumes>(host)),
       retry_(host.reactor),
-      owners_(host, std::move(options), *volumes_, [this] { look_at_all(); }) {
+      owners_(
+          host, std::move(options), *volumes_, [this] { look_at_all(); },
+          [this](const Owner& owner) { return report_to(owner); }) {
   retry_.arm(retry_interval, [this] { look_again(); });
 }
 
@@ -204,7 +207,7 @@ void Follower::follow_size(Entry& entry, uint64_t size_bytes) {
       resized.busy = false;
       if (status.ok()) {
         resized.complained_of_size = false;
-        return;
+        return look(id);
       }
       resized.size_bytes = 0;  // no volume's: it is tried again
       if (!std::exchange(resized.complained_of_size, true))
@@ -212,6 +215,16 @@ void Follower::follow_size(Entry& entry, uint64_t size_bytes) {
                           {{"volume", resized.item.name}, {"why", status.error().message()}});
     });
   }
+}
+
+member::Report Follower::report_to(const Owner& owner) const {
+  member::Report report = volumes_->report(owner);
+  auto& troubles = report.news.target.troubles;
+  for (const auto& [id, entry] : entries_)
+    if (entry->complained_of_size && entry->owner == owner.self.cluster &&
+        troubles.size() < wire::report_troubles_max)
+      troubles.push_back(wire::small_device_trouble(entry->serial));
+  return report;
 }
 
 void Follower::open(DeviceId id, const Owners::Attached& attached) {
@@ -230,7 +243,8 @@ void Follower::open(DeviceId id, const Owners::Attached& attached) {
   entry.born = attached.born;
   entry.note_owner(attached);
   presenter_.note_owner(entry.item, entry.owner);
-  entry.size_bytes = volume.size_bytes;
+  // The device of an earlier process may have an earlier size.
+  entry.size_bytes = presenter_.left_behind(id) ? 0 : volume.size_bytes;
   entry.busy = true;
   entries_[id] = made;
   auto opened = volumes_->open(*attached.owner, id, options_of(row),

@@ -98,6 +98,7 @@ class Follower {
   void follow_changes(Entry& entry, const Owners::Attached& attached);
   void rename(Entry& entry, const std::string& name);
   void follow_size(Entry& entry, uint64_t size_bytes);
+  member::Report report_to(const Owner& owner) const;
   void tell_ready(const std::shared_ptr<Entry>& entry);
   void leave(DeviceId id, const Owners::Attached& attached);
   const Owners::Attached* attached(DeviceId id) const;

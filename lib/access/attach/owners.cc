@@ -8,16 +8,17 @@
 namespace sp::attach {
 
 Owners::Owners(io::Host& host, member::Options home, Volumes& volumes,
-               std::function<void()> changed)
+               std::function<void()> changed, MakeReport make_report)
     : host_(host),
       volumes_(volumes),
       changed_(std::move(changed)),
+      make_report_(std::move(make_report)),
       home_{nullptr, home.key, home.self},
       visits_(host, home,
               {[this](const Owner& owner, const std::vector<map::Change>& changes) {
                  map_changed(owner, changes);
                },
-               [this](const Owner& owner) { return volumes_.report(owner); },
+               [this](const Owner& owner) { return make_report_(owner); },
                [this](ClusterId owner) { volumes_.forget(owner); }}) {
   home.part = wire::MapPart{};
   member::Member::Events events;
@@ -26,7 +27,7 @@ Owners::Owners(io::Host& host, member::Options home, Volumes& volumes,
     map_changed(home_, changes);
   };
   events.make_report = [this] {
-    member::Report report = volumes_.report(home_);
+    member::Report report = make_report_(home_);
     report.fenced_index = member_->map().index;
     return report;
   };

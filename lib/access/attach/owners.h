@@ -26,8 +26,10 @@ class Owners {
     bool has_namesake = false;  // another owner has attached a volume of this name here
   };
 
+  using MakeReport = std::function<member::Report(const Owner&)>;
   // `changed` runs after each change of a map, once the own cluster's map shows this process.
-  Owners(io::Host& host, member::Options home, Volumes& volumes, std::function<void()> changed);
+  Owners(io::Host& host, member::Options home, Volumes& volumes, std::function<void()> changed,
+         MakeReport make_report);
 
   const member::Member& home() const { return *member_; }
   // False also while a map that did not decode is fetched again. attached() is not valid then.
@@ -60,6 +62,7 @@ class Owners {
   io::Host& host_;
   Volumes& volumes_;
   const std::function<void()> changed_;
+  const MakeReport make_report_;
   std::map<DeviceId, Attached> attached_;
   std::set<DeviceId> forwarded_;
   std::set<RowKey> outdated_;  // a map shows them, although their volumes have moved on

@@ -24,6 +24,7 @@ std::vector<WayReport> probe_ways() {
   add(Way::ublk, why_no_ublk());
   add(Way::nbd, why_no_nbd_kernel());
   add(Way::fuse, why_no_fuse_loop());
+  if (reports[0].works && !ublk_resizes()) std::swap(reports[0], reports[1]);
   return reports;
 }
 

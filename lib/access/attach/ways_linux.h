@@ -20,7 +20,8 @@ struct WayReport {
   std::string why_not;  // empty when it works; else what is missing and how to get it
 };
 
-// In order of preference: ublk, nbd, fuse. Blocking; needs root to say yes.
+// In order of preference: ublk, nbd, fuse. nbd is first if a ublk device cannot grow while it is
+// in use. Blocking; needs root to say yes.
 std::vector<WayReport> probe_ways();
 
 // The first that works, or the one wanted. Code::refused with all the reasons.

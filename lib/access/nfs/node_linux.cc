@@ -3,8 +3,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/attach/nbd_kernel.h"
-#include "access/attach/ublk.h"
 #include "access/nfs/file_system_linux.h"
 #include "access/nfs/server_linux.h"
 #include "access/target/addresses_linux.h"
@@ -24,11 +22,7 @@ Result<std::shared_ptr<Node>> Node::start(io::RealHost& real, NodeOptions option
   std::shared_ptr<Node> node(new Node(real, std::move(options), std::move(ready)));
   SP_TRY(node->lock_, os::lock_folder(folder, std::chrono::seconds(5)));
   ::chmod(folder.c_str(), 0700);  // users of this node are not clients
-  auto way = node->options_.way;
-  // A share grows while it is served.
-  if (!way && !attach::ublk_resizes() && attach::why_no_nbd_kernel().empty())
-    way = attach::Way::nbd;
-  SP_TRY(auto drivers, attach::make_drivers(real, node->options_.drivers, way));
+  SP_TRY(auto drivers, attach::make_drivers(real, node->options_.drivers, node->options_.way));
   node->devices_ = std::make_unique<attach::AttachManager>(
       real.host(), std::move(drivers),
       attach::AttachOptions{folder + "/dev", folder + "/dev-byid"});

@@ -2,7 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "api/fields.h"
+#include "cluster/wire/small_device.h"
 #include "mgmt/in_use.h"
 #include "platform/base/client_id.h"
 
@@ -60,6 +63,30 @@ void client_warnings(const map::Map& map, Findings& findings) {
                     "sp-block, or give them errors by 'sp-block --release'",
                     id, some_of(names), one ? "is" : "are", one ? "its" : "their"));
   }
+}
+
+void small_device_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                           Findings& findings) {
+  std::set<std::pair<ServiceId, std::string>> troubles;
+  for (const member::ServiceReport& one : reports)
+    for (const wire::TargetTrouble& trouble : one.report.news.target.troubles)
+      troubles.emplace(one.service, trouble.text);
+  if (troubles.empty()) return;
+  std::vector<std::string> devices;
+  for (const auto& [key, row] : map.attachments) {
+    const auto volume = map.volumes.find(row.volume);
+    if (volume != map.volumes.end() &&
+        troubles.contains(
+            {map.service_of(row.client), wire::small_device_trouble(row.volume).text}))
+      devices.push_back(
+          fmt::format("{} on client {}", shown_name(map, volume->second), row.client));
+  }
+  if (devices.empty()) return;
+  findings.warn(
+      FindingCode::device_small,
+      fmt::format(
+          "the device is smaller than the volume for {}: detach the volume and attach it again",
+          some_of(devices)));
 }
 
 }  // namespace sp::api

@@ -220,6 +220,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     secret_warnings(map, findings);
     encryption_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
+    small_device_warnings(map, known, findings);
     drives.find(findings);
   }
   if (const auto& warnings = context->core().options.access.certificate_warnings) {

@@ -11,6 +11,7 @@ export const firstCommands = {
   'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
   'CLIENT-DOWN': 'sp-attach --list',
   'HOST-DOWN': 'sp-host list',
+  'DEVICE-SMALL': 'sp-attach --list',
   'CLOCK-WRONG': 'timedatectl',
   'NETWORK': 'sp-node list',
   'NETWORK-DOWN': 'sp-node networks',

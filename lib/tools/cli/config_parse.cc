@@ -463,6 +463,12 @@ void read_client(Section& section, const toml::table& table, NodeConfig& node) {
     else
       section.wrong(*table.get("reactor"), "reactor", R"("auto", "io_uring" or "epoll")");
   }
+  if (std::string way; section.text("block_way", way) && way != "auto") {
+    if (way == "ublk" || way == "nbd" || way == "fuse")
+      node.block_way = way;
+    else
+      section.wrong(*table.get("block_way"), "block_way", R"("auto", "ublk", "nbd" or "fuse")");
+  }
   read_block_threads(section, table, node);
   read_vhost(section, table, node);
 }

@@ -102,6 +102,16 @@ groups:
           when: 'A host that is no node does not answer, and has volumes attached.'
           fix: 'sp-host list'
           see: 'HOST-DOWN'
+      - alert: DeviceSmall
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="DEVICE-SMALL", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a device is smaller than its volume'
+          when: 'An attached volume has grown, and its block device still has the earlier size.'
+          fix: 'sp-status'
+          see: 'DEVICE-SMALL'
       - alert: ExportUnserved
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="EXPORT-UNSERVED", severity="critical"}[30s])) > 0

@@ -67,7 +67,9 @@ class Hypervisor : public attach::Presenter {
     later(std::move(done), {});
   }
   void rename(const Item&, const std::string&, Done done) override { later(std::move(done), {}); }
-  void resized(const Item&, Done done) override { later(std::move(done), {}); }
+  void resized(const Item&, Done done) override {
+    later(std::move(done), can_resize ? Status() : Error(Code::refused, "it cannot grow"));
+  }
   std::string path(const Item&) const override { return "/dev/disk"; }
 
   void start_machine(VolumeId volume) {
@@ -115,7 +117,8 @@ class Hypervisor : public attach::Presenter {
   const NodeId id;
   io::SimHost& process;
   bool taken_away = false;  // from a machine that had it open
-  bool slow = false;        // a device is not there until finish_device()
+  bool can_resize = true;
+  bool slow = false;  // a device is not there until finish_device()
 
  private:
   void later(Done done, Status status) {

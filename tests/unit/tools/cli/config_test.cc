@@ -184,6 +184,9 @@ TEST_CASE("the threads and sockets of sp-block are read, shown and checked") {
     CHECK(contains(faults_of(with("block_cpus = '" + wrong + "'")), "block_cpus must be a list"));
   CHECK(contains(faults_of(with("block_threads = 17")), "1 to 16"));
   CHECK(contains(faults_of(with("block_threads = 3\nblock_cpus = '1-2'")), "1 to 2"));
+  CHECK(node("block_way = 'nbd'").block_way == "nbd");
+  CHECK(node("block_way = 'auto'").block_way.empty());
+  CHECK(contains(faults_of(with("block_way = 'loop'")), "ublk"));
   CHECK(contains(faults_of(with("block_devices = false")), "unless vhost_group"));
   CHECK(contains(faults_of(with("vhost_dir = '/dev/storpool'")), "other than block_dir"));
   const std::string server = "\n[node.1.server.9]\ndisks = ['/x']\ncpu = 4";
