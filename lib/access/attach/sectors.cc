@@ -58,8 +58,21 @@ Mbr mbr_of(Bytes head, uint64_t size_bytes) {
 bool has_small_units(Bytes head) {
   if (has(head, 0, "XFSB")) return !has(head, 102, std::string_view("\x10\0", 2));  // sb_sectsize
   if (has(head, 1080, "\x53\xef")) return number_at<uint32_t>(head, 1048) < 2;  // s_log_block_size
+  if (has(head, 3, "EXFAT   ")) return head[108] < std::byte{12};  // BytesPerSectorShift
   return ends_as_boot_sector(head) &&
          number_at<uint16_t>(head, 11) == small_sector_bytes;  // FAT, NTFS
+}
+
+constexpr std::string_view md_mark = "\xfc\x4e\x2b\xa9", luks_mark = "LUKS\xba\xbe",
+                           lvm_mark = "LABELONE";
+
+// LVM and LUKS pass the sectors of the device on to file systems that cannot be seen from here.
+// Small sectors suit all of these, also those that were created on large ones.
+bool hides_file_systems(Bytes head) {
+  constexpr size_t lvm_label_sectors = 4;
+  for (size_t sector = 0; sector < lvm_label_sectors; ++sector)
+    if (has(head, sector * small_sector_bytes, lvm_mark)) return true;
+  return has(head, 0, luks_mark);
 }
 
 // Whether a partition that is in use begins here, by the marks of what people put on partitions.
@@ -69,14 +82,15 @@ bool is_start_of_content(Bytes bytes) {
     size_t at;
     std::string_view text;
   };
-  constexpr std::array<Mark, 8> marks{{{510, "\x55\xaa"},   // FAT, NTFS, a further table
+  constexpr std::array<Mark, 9> marks{{{510, "\x55\xaa"},   // FAT, NTFS, a further table
                                        {1080, "\x53\xef"},  // ext2 to ext4
                                        {0, "XFSB"},
                                        {0x10040, "_BHRfS_M"},  // btrfs
-                                       {0, "LUKS\xba\xbe"},
-                                       {512, "LABELONE"},  // LVM
+                                       {0, luks_mark},
+                                       {512, lvm_mark},
                                        {4086, "SWAPSPACE2"},
-                                       {4096, "\xfc\x4e\x2b\xa9"}}};  // MD
+                                       {0, md_mark},
+                                       {4096, md_mark}}};
   return std::any_of(marks.begin(), marks.end(),
                      [&](const Mark& mark) { return has(bytes, mark.at, mark.text); });
 }
@@ -96,6 +110,7 @@ class Search : public std::enable_shared_from_this<Search> {
 
   // Any place; what lies beyond the end, or is not readable, is missing from `next`'s bytes.
   void read(uint64_t offset, size_t size, Next next) {
+    offset += array_begin_;
     const uint64_t begin = offset / block * block;
     const uint64_t end =
         std::min((offset + size + block - 1) / block * block, device_.size_bytes());
@@ -113,10 +128,34 @@ class Search : public std::enable_shared_from_this<Search> {
     // so that is the newer one if it is there.
     if (has_gpt(head, large_sector_bytes)) return found_.call_once(large_sector_bytes);
     if (has_gpt(head, small_sector_bytes)) return found_.call_once(small_sector_bytes);
-    mbr_ = mbr_of(head, device_.size_bytes());
+    mbr_ = mbr_of(head, array_begin_ == 0 ? device_.size_bytes() : UINT64_MAX);
     if (!mbr_.fits_large || (mbr_.starts.empty() && has_small_units(head)))
       return found_.call_once(small_sector_bytes);
+    if (mbr_.starts.empty() && usual_ == large_sector_bytes) return try_containers(head);
     try_partition();
+  }
+
+  // An MD array has the largest sectors of its members. So a member gets small ones, unless it
+  // holds a partition table of the array in large ones. md(4) gives the places of the superblock.
+  void try_containers(Bytes head) {
+    static constexpr size_t data_offset_at = 128, end_unit_bytes = 64 << 10;
+    const uint64_t size = device_.size_bytes();
+    for (const uint64_t at : {uint64_t{0}, block}) {  // formats 1.1 and 1.2
+      if (!has(head, at, md_mark)) continue;
+      usual_ = small_sector_bytes;
+      const auto sector = number_at<uint64_t>(head, at + data_offset_at);
+      array_begin_ = std::min(sector, size / small_sector_bytes) * small_sector_bytes;
+      return run();
+    }
+    if (hides_file_systems(head)) return found_.call_once(small_sector_bytes);
+    if (size < end_unit_bytes) return found_.call_once(usual_);
+    read((size / end_unit_bytes - 1) * end_unit_bytes, 2 * end_unit_bytes,
+         [](Search& self, Bytes tail) {
+           // Formats 0.90 and 1.0.
+           const bool is_member = !tail.empty() && (has(tail, 0, md_mark) ||
+                                                    has(tail, tail.size() - 2 * block, md_mark));
+           self.found_.call_once(is_member ? small_sector_bytes : self.usual_);
+         });
   }
 
   // The first one that begins with something known, in either size, decides.
@@ -134,7 +173,8 @@ class Search : public std::enable_shared_from_this<Search> {
   }
 
   client::BlockDevice& device_;
-  const uint32_t usual_;  // where the content does not tell
+  uint64_t array_begin_ = 0;  // of the data of an MD member; reads count from here
+  uint32_t usual_;            // where the content does not tell
   Callback<void(uint32_t)> found_;
   Mbr mbr_;
   size_t next_ = 0;

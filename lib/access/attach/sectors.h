@@ -24,7 +24,7 @@ constexpr uint32_t small_sector_bytes = 512, large_sector_bytes = 4096;
 uint32_t sector_bytes_of(const std::map<std::string, std::string>& tags);
 
 // A volume from before feature level 8 had large sectors. It keeps them unless its content needs
-// small ones.
+// small ones, or may need them inside LVM, LUKS or MD.
 constexpr uint32_t large_sectors_if_possible = 1;
 // What its tag says; else that value for such a volume; else 0.
 uint32_t sector_bytes_of(const map::Map& map, const map::Volume& volume);

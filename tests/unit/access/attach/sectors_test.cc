@@ -145,3 +145,23 @@ TEST_CASE("a volume from before feature level 8 keeps large sectors, unless it n
   map.eras[1].index = 3;  // a new cluster, whose first leader's clock was ahead
   CHECK(attach::sector_bytes_of(map, old) == 0);
 }
+
+TEST_CASE("an old volume with LVM, LUKS or MD keeps the small sectors of its file systems") {
+  constexpr uint64_t size = 256 << 20;
+  const char* const md = "\xfc\x4e\x2b\xa9";
+  const std::pair<uint64_t, const char*> marks[] = {
+      {512, "LABELONE"}, {1536, "LABELONE"}, {0, "LUKS\xba\xbe"}, {0, md},
+      {4096, md},        {size - 8192, md},  {size - 65536, md},  {3, "EXFAT   "}};
+  for (const auto& mark : marks) {
+    CAPTURE(mark.first);
+    Disk disk(size);
+    disk.put(mark.first, mark.second);
+    CHECK(disk.sectors(attach::large_sectors_if_possible) == 512);
+  }
+  Disk partitioned;  // an array whose data begins at 1 MiB, with a GPT in large sectors
+  partitioned.put(4096, md);
+  partitioned.put(4096 + 129, "\x08");
+  partitioned.put((1 << 20) + 4096, "EFI PART");
+  partitioned.put((1 << 20) + 4096 + 24, "\x01");
+  CHECK(partitioned.sectors(attach::large_sectors_if_possible) == 4096);
+}
