@@ -138,8 +138,13 @@ chmod 640 "$dir/v.raw"
 sp-volume export v@two "$dir/v.raw" --overwrite
 [ "$(stat -c '%g %a' "$dir/v.raw")" = "4242 640" ] || fail "the readers of a replaced image have lost it"
 setfacl -m u:4243:rw "$dir/v.raw"
+acl=$(getfacl -p "$dir/v.raw")
 sp-volume export v@two "$dir/v.raw" --overwrite
-[ "$(stat -c %a "$dir/v.raw")" = 600 ] || fail "the mask of an ACL has become the rights of the group"
+[ "$(getfacl -p "$dir/v.raw")" = "$acl" ] || fail "a replaced image has lost its ACL"
+mkdir -m 700 "$dir/backup"
+setfacl -m d:u:4243:r "$dir/backup"
+sp-volume export v@two "$dir/backup/v.raw"
+grep -qx user:4243:r-- <(getfacl -pn "$dir/backup/v.raw") || fail "an image ignores the default ACL of its folder"
 [ "$(stat -c %s "$dir/v.raw")" -eq $((104 << 20)) ] || fail "the image has not the size of the volume"
 [ "$(du -m "$dir/v.raw" | cut -f1)" -lt 25 ] || fail "the image has no holes"
 expect 1 sp-volume export v@two "$dir/v.raw"

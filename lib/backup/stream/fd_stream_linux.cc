@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +22,12 @@ namespace {
 constexpr size_t buffered_bytes = 256u << 10, pipe_bytes = 1u << 20, zeros_bytes = 256u << 10;
 constexpr size_t tail_bytes = 512;
 constexpr size_t room_bytes = 4096;  // that a pipe which is ready to be written takes (pipe(7))
+
+// The mode limits what the default ACL of the folder grants (acl(5)).
+mode_t mode_of_new_output(const std::string& path) {
+  const std::string folder = path.substr(0, path.rfind('/') + 1) + '.';
+  return ::getxattr(folder.c_str(), "system.posix_acl_default", nullptr, 0) > 0 ? 0666 : 0600;
+}
 
 Error os_error(const std::string& what) {
   const Code code = errno == EPIPE || errno == ECONNRESET ? Code::closed
@@ -279,7 +286,8 @@ Result<std::unique_ptr<ByteSink>> open_sink(io::Host& host, io::FdWatcher& watch
   // A device that is mounted, or held by another, is never written to: open(2), O_EXCL.
   if (replace && stat(path.c_str(), &status) == 0 && S_ISBLK(status.st_mode))
     flags = O_WRONLY | O_EXCL | O_CLOEXEC;
-  OwnFd fd(standard ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3) : ::open(path.c_str(), flags, 0600));
+  OwnFd fd(standard ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
+                    : ::open(path.c_str(), flags, mode_of_new_output(path)));
   if (fd.number() < 0 && errno == EBUSY)
     return Error(Code::refused, name + " is in use: it is mounted, or another process holds it");
   if (fd.number() < 0 || fstat(fd.number(), &status) != 0) return os_error("open " + name);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/limits.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -21,6 +22,7 @@ namespace {
 
 namespace fs = std::filesystem;
 constexpr const char* ending = ".sp-part.";  // and the process, so that two of them do not meet
+constexpr const char* access_acl = "system.posix_acl_access";
 
 fs::path folder_of(const fs::path& file) {
   return file.has_parent_path() ? file.parent_path() : fs::path(".");
@@ -82,10 +84,13 @@ Result<WholeFile> WholeFile::of(const std::string& file, bool replace) {
 void WholeFile::keep_readers() const {
   struct stat old {};
   if (part_.empty() || !replaces_ || ::stat(file_.c_str(), &old) != 0) return;
-  // With an ACL, the group bits of the mode are its mask, which may allow more than the group may.
-  if (::getxattr(file_.c_str(), "system.posix_acl_access", nullptr, 0) > 0) return;
-  // The mode would open the file to another owner or group.
-  if (::lchown(part_.c_str(), old.st_uid, old.st_gid) == 0)
+  // The rights would open the file to another owner or group.
+  if (::lchown(part_.c_str(), old.st_uid, old.st_gid) != 0) return;
+  std::string acl(XATTR_SIZE_MAX, '\0');
+  const ssize_t size = ::getxattr(file_.c_str(), access_acl, acl.data(), acl.size());
+  if (size > 0)  // this sets the mode too
+    ::lsetxattr(part_.c_str(), access_acl, acl.data(), static_cast<size_t>(size), 0);
+  else
     ::fchmodat(AT_FDCWD, part_.c_str(), old.st_mode & 0666, AT_SYMLINK_NOFOLLOW);
 }
 
@@ -106,6 +111,7 @@ Status WholeFile::end(bool whole) const {
 }
 
 void keep_output_private() {
+  if (::fgetxattr(STDOUT_FILENO, access_acl, nullptr, 0) > 0) return;
   struct stat output {};
   if (fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode))
     fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR);  // FAT has no modes

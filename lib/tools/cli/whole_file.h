@@ -12,7 +12,7 @@ class WholeFile {
   // Code::exists for a file that is there, unless `replace`.
   static Result<WholeFile> of(const std::string& file, bool replace);
   const std::string& path() const { return part_.empty() ? file_ : part_; }
-  // Gives the output the owner, group and mode of the file that it replaces, if that is allowed.
+  // Gives the output the owner, group, mode and ACL of the file that it replaces, if allowed.
   void keep_readers() const;
   // The file has its name from now on, also after a loss of power; or nothing is left of it. If
   // another file has got the name meanwhile, both stay.
@@ -23,7 +23,7 @@ class WholeFile {
   bool replaces_ = false;
 };
 
-// If standard output is a file, only its owner may read it.
+// If standard output is a file without an ACL, only its owner may read it.
 void keep_output_private();
 
 }  // namespace sp::replicate

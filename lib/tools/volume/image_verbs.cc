@@ -46,6 +46,7 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
   DamageMap damage;
   const auto work = [&](cli::Daemon& daemon) -> Result<std::shared_ptr<void>> {
     SP_TRY(auto sink, open_sink(daemon.host(), daemon.real().watcher(), target->path(), true));
+    target->keep_readers();
     auto running = std::make_shared<Running>();
     Running* const raw = running.get();
     auto begin = [raw, &v, &damage,
@@ -66,7 +67,6 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
     return std::shared_ptr<void>(std::move(running));
   };
   const int code = run_work("sp-volume", work);
-  target->keep_readers();
   const Status settled = target->end(code == cli::exit_done);
   if (code != cli::exit_done) return code;
   if (!settled.ok()) return remote.failed(settled.error());
