@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "api/trash_words.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/holdings.h"
@@ -12,6 +13,7 @@
 #include "mgmt/permits.h"
 #include "mgmt/reassign.h"
 #include "mgmt/trash.h"
+#include "mgmt/trash_room.h"
 #include "mgmt/views.h"
 
 namespace sp::api {
@@ -72,6 +74,30 @@ void undelete(const ContextPtr& context) {
   });
 }
 
+void note_full_disks(Context& context, VolumeId id, const std::string& name,
+                     const Shortages& full) {
+  if (full.empty()) return;
+  const auto row = context.map().volumes.find(id);
+  const auto is_full = [&full](const auto& share) { return full.contains(share.first); };
+  if (row == context.map().volumes.end() ||
+      std::ranges::any_of(disk_shares_of(context.map(), row->second.group), is_full))
+    context.note(
+        fmt::format("disks are nearly full, so the cluster may delete {} from the trash "
+                    "permanently within seconds, to make room",
+                    name));
+}
+
+void note_namesakes(Context& context, const map::Volume& meant) {
+  const map::Map& map = context.map();
+  std::vector<std::string> ids;
+  for (const auto& [id, row] : map.trash)
+    if (row.name == meant.name && context.sees(id) &&
+        map::is_snapshot(map, id) == map::is_snapshot(map, meant.id))
+      ids.push_back(text_of(map, id, ""));
+  if (!ids.empty())
+    context.note(namesakes_in_trash_text(meant.name, text_of(map, meant.id, ""), ids));
+}
+
 void propose_deletion(const ContextPtr& context, VolumeId id, bool at_once) {
   const map::Map& map = context->map();
   const auto row = map.volumes.find(id);
@@ -81,9 +107,17 @@ void propose_deletion(const ContextPtr& context, VolumeId id, bool at_once) {
                                                       : shown_name(map, row->second);
   const map::Command command = deletion_of(*context, id, at_once);
   const bool kept = command.is<map::TrashVolume>();
-  context->command(command, [context, name, kept](uint64_t index) {
+  context->command(command, [context, id, name, kept](uint64_t index) {
     say_deleted(*context, name, kept);
-    context->confirm(index, [context] { context->reply_ok(); });
+    const auto answer = [context, index] {
+      context->confirm(index, [context] { context->reply_ok(); });
+    };
+    // Drivers read no notes, and the reports of a large cluster are large.
+    if (!kept || !context->careful()) return answer();
+    context->reports([context, id, name, answer](const Context::Reports& reports) {
+      if (reports.ok()) note_full_disks(*context, id, name, shortages_of(*reports));
+      answer();
+    });
   });
 }
 
@@ -133,6 +167,7 @@ void delete_named(const ContextPtr& context, const Result<const map::Volume*>& f
   if (!found.ok()) return purge_deleted(context, **trashed);
   const VolumeId id = (*found)->id;
   if (refuse_command(*context, deletion_of(*context, id, at_once))) return;
+  if (at_once && name == (*found)->name) note_namesakes(*context, **found);
   const bool detaches = on_attached.starts_with("detach") && user_of(context->map(), id) != nullptr;
   if (!detaches) return delete_volume(context, id, at_once);
   // The deletion would be refused, and the hosts would have lost the volume for nothing.

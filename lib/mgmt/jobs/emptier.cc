@@ -6,8 +6,8 @@
 #include "api/fields.h"
 #include "mgmt/core.h"
 #include "mgmt/room.h"
+#include "mgmt/settings.h"
 #include "mgmt/views.h"
-#include "platform/base/limits.h"
 
 namespace sp::api {
 
@@ -23,23 +23,6 @@ constexpr auto slow_room_interval = 30s;
 constexpr size_t going_max = 64;
 constexpr size_t round_first = 8;
 
-uint64_t fill_percent(const member::DiskReport& disk) {
-  const auto percent = [](uint64_t used, uint64_t all) { return all == 0 ? 0 : used * 100 / all; };
-  return std::max(percent(disk.blocks_used, disk.blocks_total),
-                  percent(disk.objects_used, disk.objects_total));
-}
-
-// What part of a group's content each disk holds.
-std::map<DiskId, double> shares_of(const map::Map& map, GroupId group) {
-  std::map<DiskId, double> shares;
-  const auto row = map.groups.find(group);
-  if (row == map.groups.end()) return shares;
-  for (auto at = map.sets.lower_bound({group, 0}); at != map.sets.end() && at->first.group == group;
-       ++at)
-    for (const DiskId disk : at->second.acting) shares[disk] += 1.0 / row->second.set_count;
-  return shares;
-}
-
 }  // namespace
 
 Emptier::Emptier(std::shared_ptr<Core> core)
@@ -54,9 +37,10 @@ void Emptier::map_changed() {
 }
 
 void Emptier::look() {
-  if (core_->member.map().trash.empty()) return;
+  if (core_->member.map().trash.empty() && unrecorded_.empty()) return;
   timer_.arm(look_interval, [this] { look(); });
   if (!core_->active()) return;
+  record();
   drop_due();
   const io::Instant now = core_->host.clock.now();
   if (now < disks_next_) return;
@@ -76,21 +60,12 @@ void Emptier::ask_disks() {
   using Reports = Result<std::vector<member::ServiceReport>>;
   core_->member.reports([this, alive = std::weak_ptr<char>(alive_)](const Reports& reports) {
     if (alive.expired() || !reports.ok()) return;
-    Excess excess;
+    Shortages excess = shortages_of(*reports);
+    const bool critical =
+        std::ranges::any_of(excess, [](const auto& disk) { return disk.second.is_critical; });
     uint64_t used = 0;
-    bool critical = false;
-    for (const auto& service : *reports) {
-      for (const member::DiskReport& disk : service.report.disks) {
-        used += disk.blocks_used;
-        const uint64_t percent = fill_percent(disk);
-        if (percent < limits::fill_percent_warning) continue;
-        critical = critical || percent >= limits::fill_percent_critical;
-        const uint64_t enough = disk.blocks_total / 100 * (limits::fill_percent_warning - 1);
-        const uint64_t beyond = disk.blocks_used - std::min(disk.blocks_used, enough);
-        excess[disk.disk] =
-            static_cast<double>(std::max<uint64_t>(beyond, 1)) * limits::block_bytes;
-      }
-    }
+    for (const auto& service : *reports)
+      for (const member::DiskReport& disk : service.report.disks) used += disk.blocks_used;
     const bool comes_back = used < std::exchange(used_before_, used);
     const io::Instant now = core_->host.clock.now();
     if (excess.empty()) round_max_ = round_first;
@@ -106,10 +81,12 @@ void Emptier::ask_disks() {
 
 // The oldest first, until what they free is enough. What several of them share is not counted: so
 // there is a bound, which grows. `usage`: null when it is not known; then they go one by one.
-void Emptier::make_room(Excess excess, const Usage* usage) {
+void Emptier::make_room(Shortages excess, const Usage* usage) {
   const map::Map& map = core_->member.map();
   std::vector<std::tuple<int64_t, VolumeId>> oldest;
-  for (const auto& [id, row] : map.trash) oldest.emplace_back(row.deleted_ms, id);
+  const std::set<VolumeId> spared = negligible_trash(map, excess, usage);
+  for (const auto& [id, row] : map.trash)
+    if (!spared.contains(id)) oldest.emplace_back(row.deleted_ms, id);
   std::sort(oldest.begin(), oldest.end());
   std::map<GroupId, std::map<DiskId, double>> shares;
   size_t left = usage == nullptr ? 1 : round_max_;
@@ -117,25 +94,26 @@ void Emptier::make_room(Excess excess, const Usage* usage) {
     if (excess.empty() || left == 0) return;
     const GroupId group = map.volumes.at(id).group;
     const auto [of_group, is_new] = shares.try_emplace(group);
-    if (is_new) of_group->second = shares_of(map, group);
+    if (is_new) of_group->second = disk_shares_of(map, group);
     bool helps = false;
     const double freed = usage == nullptr ? 0 : static_cast<double>(freed_without(*usage, id));
     for (const auto& [disk, share] : of_group->second) {
       const auto full = excess.find(disk);
       if (full == excess.end()) continue;
       helps = true;
-      full->second -= share * freed;
-      if (full->second <= 0) excess.erase(full);
+      full->second.excess_bytes -= share * freed;
+      if (full->second.excess_bytes <= 0) excess.erase(full);
     }
     if (!helps) continue;
     if (--left == 0 && usage != nullptr) round_max_ = std::min(round_max_ * 2, going_max);
-    remove(id, "its room is needed");
+    if (remove(id, "its room is needed"))
+      unrecorded_[id] = early_deletion_of(map, id, core_->time_ms());
   }
 }
 
 // One that is refused, or whose outcome is not known, is looked at again.
-void Emptier::remove(VolumeId volume, const char* why) {
-  if (going_.size() >= going_max || !going_.insert(volume).second) return;
+bool Emptier::remove(VolumeId volume, const char* why) {
+  if (going_.size() >= going_max || !going_.insert(volume).second) return false;
   const map::Map& map = core_->member.map();
   const std::string& name = map.trash.at(volume).name;
   core_->host.log.info(
@@ -144,6 +122,28 @@ void Emptier::remove(VolumeId volume, const char* why) {
   purger_.propose(map::PurgeVolumes{{{map::seen_of(map, volume)}, {}}},
                   [this, volume, alive = std::weak_ptr<char>(alive_)] {
                     if (!alive.expired()) going_.erase(volume);
+                  });
+  return true;
+}
+
+// The map tells which deletions were agreed, and which are on record. So lost answers do no harm.
+void Emptier::record() {
+  if (is_recording_) return;
+  const map::Map& map = core_->member.map();
+  std::erase_if(unrecorded_, [&map](const auto& one) {
+    const bool is_restored = map.volumes.contains(one.first) && !map.trash.contains(one.first);
+    return is_restored || pairs_of(map, emptied_bucket).contains(one.second.key);
+  });
+  std::vector<EarlyDeletion> gone;
+  for (const auto& [id, deletion] : unrecorded_)
+    if (!map.volumes.contains(id) && gone.size() < going_max) gone.push_back(deletion);
+  if (gone.empty()) return;
+  is_recording_ = true;
+  purger_.propose(map.buckets.contains(emptied_bucket)
+                      ? map::Command(record_early_deletions(map, gone))
+                      : map::Command(map::CreateBucket{emptied_bucket}),
+                  [this, alive = std::weak_ptr<char>(alive_)] {
+                    if (!alive.expired()) is_recording_ = false;
                   });
 }
 

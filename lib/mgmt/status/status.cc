@@ -24,6 +24,7 @@
 #include "mgmt/status/state_warnings.h"
 #include "mgmt/status/target_warnings.h"
 #include "mgmt/target_views.h"
+#include "mgmt/trash_room.h"
 
 namespace sp::api {
 
@@ -221,6 +222,7 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     encryption_warnings(map, known, findings);
     disk_warnings(map, known, context->time_ms(), findings);
     small_device_warnings(map, known, findings);
+    find_early_deletions(map, now_ms, findings);
     drives.find(findings);
   }
   if (const auto& warnings = context->core().options.access.certificate_warnings) {

@@ -34,6 +34,7 @@ export const firstCommands = {
   'DISK-LOCKED': 'sp-encrypt status',
   'ENCRYPTION': 'sp-encrypt status',
   'DISK-FULL': 'sp-volume space',
+  'TRASH-EMPTIED': 'sp-kv list sp-trash-emptied',
   'DISK-DRAINED': 'sp-disk drain',
   'HEALING': 'sp-disk healing',
   'SCRUB-LATE': 'sp-scrub status',

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "api/trash_words.h"
 #include "api/utf8.h"
 #include "cluster/map/system_rules.h"
 #include "platform/base/units.h"
@@ -137,13 +138,18 @@ Error without_element_number(const Error& error) {
 }
 
 // `describe`: "Volume/NAME" or "Snapshot/NAME".
-bool is_in_trash(Remote& remote, const std::string& describe) {
+std::vector<std::string> ids_in_trash(Remote& remote, const std::string& describe) {
+  std::vector<std::string> ids;
   const auto deleted = remote.get("SpVolumesDeleted");
-  return deleted.ok() && std::ranges::any_of(deleted->elements(), [&](const api::Value& row) {
-           const std::string kind = row["snapshot"].boolean_or_false() ? "Snapshot/" : "Volume/";
-           return describe == kind + api::path_part(row["name"].text_or_empty()) ||
-                  describe == kind + api::path_part("~" + row["globalId"].text_or_empty());
-         });
+  if (!deleted.ok()) return ids;
+  for (const api::Value& row : deleted->elements()) {
+    const std::string kind = row["snapshot"].boolean_or_false() ? "Snapshot/" : "Volume/";
+    const std::string id = "~" + row["globalId"].text_or_empty();
+    if (describe == kind + api::path_part(row["name"].text_or_empty()) ||
+        describe == kind + api::path_part(id))
+      ids.push_back(id);
+  }
+  return ids;
 }
 
 }  // namespace
@@ -524,8 +530,9 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
                     const std::string& call, const std::string& what) {
   if (!confirmation.dry_run) return change(call, confirmation.now ? for_good : "", what);
   const auto there = get(describe);
-  if (!there.ok() && confirmation.now && there.error().code() == Code::not_found &&
-      is_in_trash(*this, describe)) {
+  const auto trashed =
+      confirmation.now ? ids_in_trash(*this, describe) : std::vector<std::string>();
+  if (!there.ok() && there.error().code() == Code::not_found && !trashed.empty()) {
     print_line("would do: " + what);
     return exit_done;
   }
@@ -543,6 +550,10 @@ int Remote::destroy(const Confirmation& confirmation, const std::string& describ
             : row["export"].text_or_empty() + "; end that first";
     return failed(Error(Code::refused, row["volume"].text_or_empty() + " is " + how));
   }
+  if (!trashed.empty() && !id.empty())
+    fmt::print(
+        stderr, "note: {}\n",
+        api::namesakes_in_trash_text((*found.front())["name"].text_or_empty(), "~" + id, trashed));
   print_line("would do: " + what);
   return exit_done;
 }

@@ -705,6 +705,16 @@ groups:
           when: 'A server reports that one of its disks is slow or has needed many repairs.'
           fix: 'sp-status'
           see: 'DISK-ERRORS'
+      - alert: TrashEmptied
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="TRASH-EMPTIED", severity="note"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'entries have left the trash early'
+          when: 'In the last 24 hours, the cluster has deleted entries of the trash before their time, because disks were nearly full.'
+          fix: 'sp-kv list sp-trash-emptied'
+          see: 'TRASH-EMPTIED'
       - alert: DrainStuck
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="DISK-DRAINED", severity="warning"}[30s])) > 0

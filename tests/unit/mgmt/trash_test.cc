@@ -162,10 +162,50 @@ TEST_CASE("the trash still makes room when disks have been full through many del
   report.report.disks = {{.disk = 300, .blocks_total = 1'000'000, .blocks_used = 950'000}};
   bench.member.report_list = {report};
   for (int round = 0; round < 70; ++round) {
-    bench.create("a");
+    bench.stored->usage.alone[bench.create("a")] = 2 << 20;
     bench.data("POST", "VolumeDelete/a");
     bench.world.run_for(10s);
     REQUIRE(bench.names("SpVolumesDeleted") == Names{});
+  }
+}
+
+TEST_CASE("a full disk spares the smallest entries, and an early deletion is announced and shown") {
+  TrashBench bench;
+  member::ServiceReport report;
+  report.service = {ServiceKind::server, 3, 1};
+  report.report.disks = {{.disk = 300, .blocks_total = 1'000'000, .blocks_used = 870'000}};
+  CHECK(bench.data("POST", "VolumeDelete/beta")["note"].is_null());
+  bench.member.report_list = {report};
+  uint64_t blocks = 400;  // each is below 0.1 % of the disk, but not all three together
+  for (const std::string name : {"a", "b", "c"}) {
+    bench.stored->usage.alone[bench.create(name)] = ++blocks * limits::block_bytes;
+    const Value answer = bench.data("POST", "VolumeDelete/" + name);
+    CHECK(answer["note"].text_or_empty().find("permanently") != std::string::npos);
+  }
+  bench.world.run_for(30s);
+  CHECK(bench.names("SpVolumesDeleted") == Names{"a", "b", "beta"});
+  CHECK(bench.call("GET", "SpStatus").body.find("to free space: c\"") != std::string::npos);
+  const int64_t later_ms = bench.host.host().clock.wall_ms() + 86'400'000;
+  bench.member.cluster_time = wire::ClusterTime{later_ms, later_ms};
+  bench.world.run_for(5s);
+  CHECK(bench.call("GET", "SpStatus").body.find("TRASH-EMPTIED") == std::string::npos);
+}
+
+TEST_CASE("a permanent deletion says which one it means if the trash has the name too") {
+  TrashBench bench;
+  for (const bool is_snapshot : {false, true}) {
+    const auto create = [&] {
+      if (!is_snapshot) return bench.global(bench.create("a"));
+      bench.data("POST", "VolumeSnapshot/beta", R"({"name":"a"})");
+      return bench.global(bench.member.named("a"));
+    };
+    const std::string call = is_snapshot ? "SnapshotDelete/a" : "VolumeDelete/a";
+    const std::string old = create();
+    bench.data("POST", call);
+    const std::string current = create();
+    const std::string note = bench.data("POST", call, R"({"now":true})")["note"].text_or_empty();
+    CHECK(note.find("current 'a' (" + current + ")") != std::string::npos);
+    CHECK(note.find("in the trash (" + old + ")") != std::string::npos);
   }
 }
 
