@@ -2,6 +2,7 @@
 //   sp-audit [list] [--since TIME] [--token NAME] [--volume NAME] ... | verify [--expect HASH]
 // Exit codes: sp(7); 9 when a chain is not intact.
 #include "tools/admin/audit_verbs.h"
+#include "tools/cli/member_scope.h"
 
 using namespace sp;
 
@@ -9,7 +10,10 @@ int main(int argc, char** argv) {
   auditctl::Values v;
   cli::Options options("sp-audit", "Read and verify the audit log of the cluster.");
   cli::Remote remote(options, cli::Remote::Reach::own_cluster);
-  const auto list = [&] { return auditctl::list(remote, v); };
+  const auto noted = [&](int code) {
+    return v.directories.empty() ? cli::of_one_member(remote, code, cli::ask_on_its_node) : code;
+  };
+  const auto list = [&] { return noted(auditctl::list(remote, v)); };
   options
       .text("--since", "TIME", v.since,
             "List only records from this time on, like 2h or 2026-03-01T14:30 (UTC).")
@@ -31,6 +35,6 @@ int main(int argc, char** argv) {
   options.verb("list", "List records, the oldest first. This is the default.").run(list);
   options.verb("verify", "Check that no record was changed or removed.")
       .list("--expect", "HASH", v.expected, "Fail unless a record has this hash.")
-      .run([&] { return auditctl::verify(remote, v); });
+      .run([&] { return noted(auditctl::verify(remote, v)); });
   return options.execute(argc, argv);
 }

@@ -4,6 +4,7 @@
 //   sp-encrypt new-secret | rotate-secret | adopt DEVICE | erase DEVICE DEVICE
 // Exit codes: sp(7).
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 #include "tools/encryption/verbs.h"
 
 using namespace sp;
@@ -26,10 +27,13 @@ int main(int argc, char** argv) {
   };
 
   options.verb("status", "List which disks are encrypted, and which keys open them.").run([&] {
-    return remote.list_inside("SpEncryption", "disks",
-                              "id DISK number, node NODE number, up UP boolean, state STATE, "
-                              "percent PERCENT number, secretId SECRET_ID, "
-                              "recoveryKey RECOVERY_KEY, problem PROBLEM");
+    return cli::of_one_member(
+        remote,
+        remote.list_inside("SpEncryption", "disks",
+                           "id DISK number, node NODE number, up UP boolean, state STATE, "
+                           "percent PERCENT number, secretId SECRET_ID, "
+                           "recoveryKey RECOVERY_KEY, problem PROBLEM"),
+        cli::ask_on_its_node);
   });
   verb("start", start_conversion, "Encrypt disks in place. They stay in use meanwhile.")
       .optional_arguments("DISK", v.disks, "Numbers of the disks.")

@@ -5,6 +5,7 @@
 //   sp-replicate receive
 // Exit codes: sp(7); of `status` 4 when a point is late, of `verify` 9 when a copy differs.
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 #include "tools/replicate/receiver.h"
 #include "tools/replicate/verbs.h"
 
@@ -23,6 +24,8 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
       const Status status = work(remote, v);
+      if (status.ok() && options.chosen() == "status")
+        cli::note_left_out(remote.cluster_options(), remote.output, cli::ask_on_its_node);
       return status.ok() ? cli::exit_done : remote.failed(status.error());
     });
   };

@@ -2,6 +2,7 @@
 //   sp-share list [NAME] | create NAME --volume V --address IP --client NET... | update NAME ...
 //   | move NAME [--to NODE] | delete NAME NAME
 // Exit codes: sp(7).
+#include "tools/cli/member_scope.h"
 #include "tools/exports/share_verbs.h"
 
 using namespace sp;
@@ -27,7 +28,10 @@ int main(int argc, char** argv) {
   };
   options.verb("list", "List all shares, or one share.")
       .optional_argument("NAME", v.name, "Name of the share.")
-      .run([&] { return remote.list_named("SpSharesList", cli::share_columns, v.name); });
+      .run([&] {
+        const int code = remote.list_named("SpSharesList", cli::share_columns, v.name);
+        return v.name.empty() ? cli::of_one_member(remote, code) : code;
+      });
 
   auto& create = verb("create", "Share a volume, and wait until it is served.");
   create

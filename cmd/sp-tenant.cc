@@ -3,6 +3,7 @@
 //   | assign NAME VOLUME... | release VOLUME...
 // Exit codes: sp(7).
 #include "tools/admin/tenant_verbs.h"
+#include "tools/cli/member_scope.h"
 
 using namespace sp;
 
@@ -19,6 +20,10 @@ cli::Options& with_settings(cli::Options& verb, cli::TenantValues& v) {
             "The text that its names must begin with, or 'none' (default).");
   verb.text("--templates", "LIST", v.templates,
             "The templates that it may use, or 'all' (default).");
+  verb.text("--policies", "LIST", v.policies,
+            "The policies of VolumeCare that it may choose, or 'all' (default).");
+  verb.text("--generation", "N", v.generation,
+            "Which customer of this name it is (default: chosen at its creation).");
   verb.text("--nodes", "LIST", v.nodes,
             "The nodes where it may attach volumes, 'all', or 'none' (default).");
   verb.text("--hosts", "LIST", v.hosts,
@@ -45,9 +50,9 @@ int main(int argc, char** argv) {
   };
   options.verb("list", "List the tenants with their usage and quotas.")
       .optional_argument("NAME", v.name, "Name of the tenant.")
-      .run([&] { return cli::list_tenants(remote, v); });
+      .run([&] { return cli::of_one_member(remote, cli::list_tenants(remote, v)); });
   verb("volumes", "List the volumes and snapshots of a tenant.").run([&] {
-    return cli::list_tenant_volumes(remote, v);
+    return cli::of_one_member(remote, cli::list_tenant_volumes(remote, v));
   });
   with_settings(verb("create", "Create a tenant."), v).run([&] {
     return cli::create_tenant(remote, v);
@@ -56,13 +61,17 @@ int main(int argc, char** argv) {
     return cli::update_tenant(remote, v);
   });
   auto& deleting = verb("delete", "Delete a tenant that has no volumes, snapshots or tokens.");
+  deleting.flag("--force", v.force, "Delete it here although it has volumes in another member.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] { return cli::delete_tenant(remote, v); });
-  verb("assign", "Give volumes, with their snapshots, to a tenant.")
-      .arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
-      .run([&] { return cli::assign_volumes(remote, v); });
-  options.verb("release", "Take volumes, with their snapshots, from their tenant.")
-      .arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
-      .run([&] { return cli::assign_volumes(remote, v); });
+  for (cli::Options* const changing :
+       {&verb("assign", "Give volumes, with their snapshots, to a tenant."),
+        &options.verb("release", "Take volumes, with their snapshots, from their tenant.")}) {
+    changing->arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
+        .flag("--keep-access", v.keep_access,
+              "Continue although a host of the former tenant uses the volume.")
+        .flag("--merge", v.merge, "Join a virtual machine of the new owner that has the same tags.")
+        .run([&] { return cli::assign_volumes(remote, v); });
+  }
   return options.execute(argc, argv);
 }

@@ -8,6 +8,7 @@
 
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 #include "tools/cli/options.h"
 #include "tools/cli/tenant_tag.h"
 #include "tools/usage/print.h"
@@ -35,7 +36,7 @@ Status choose_period(Values& v) {
   return {};
 }
 
-Result<std::vector<usage::Source>> sources_of(const Values& v) {
+Result<std::vector<usage::Source>> sources_of(const Values& v, std::set<ClusterId>& ids) {
   std::vector<cli::ClusterOptions> clusters{v.cluster};
   for (const std::string& path : v.others) {
     if (path.empty()) return Error(Code::invalid, "--with needs the path of an sp.toml");
@@ -43,7 +44,6 @@ Result<std::vector<usage::Source>> sources_of(const Values& v) {
   }
   std::vector<usage::Source> sources;
   std::set<std::pair<std::string, std::string>> seen;
-  std::set<ClusterId> ids;
   for (const cli::ClusterOptions& cluster : clusters) {
     SP_TRY(const auto config, cluster.load());
     if (!seen.emplace(config.minute_series.text(), config.cluster_name).second ||
@@ -62,13 +62,17 @@ Status print_report(const Values& v, usage::By by) {
   if (by == usage::By::tag && v.tag.empty()) return Error(Code::invalid, "KEY is empty");
   if (v.csv && v.output.format != cli::Format::table)
     return Error(Code::invalid, "--csv contradicts --json and --format");
-  SP_TRY(const auto sources, sources_of(v));
+  std::set<ClusterId> ids;
+  SP_TRY(const auto sources, sources_of(v, ids));
   SP_TRY(const auto report, usage::make_report(sources, v.period, {by, v.tag}));
   const auto text =
       v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);
   if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() || std::fflush(stdout) != 0)
     return Error(Code::io, "the report is not whole: writing it failed");
   std::fputs(usage::gap_warnings(report).c_str(), stderr);
+  cli::OutputOptions output = v.output;
+  if (v.csv) output.format = cli::Format::tsv;  // both are for programs
+  cli::note_left_out(v.cluster, output, "use --with FILE", {ids.begin(), ids.end()});
   return {};
 }
 

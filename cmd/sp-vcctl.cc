@@ -4,6 +4,7 @@
 //   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 #include "tools/vcctl/verbs.h"
 
 using namespace sp;
@@ -19,6 +20,10 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
       const Status status = work(cluster, v);
+      const bool lists_all =
+          v.entity.empty() && (options.chosen() == "status" || options.chosen() == "plan");
+      if (status.ok() && lists_all)
+        cli::note_left_out(remote.cluster_options(), remote.output, cli::ask_on_its_node);
       return status.ok() ? cli::exit_done : remote.failed(status.error());
     });
   };

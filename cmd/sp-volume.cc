@@ -6,6 +6,7 @@
 // Exit codes: sp(7). A change is reported as done when every server has it in force.
 #include <fmt/format.h>
 
+#include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 #include "tools/cli/volume_options.h"
 #include "tools/volume/image_verbs.h"
@@ -76,7 +77,9 @@ int main(int argc, char** argv) {
   status.run([&] {
     if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok())
       return remote.failed(owner.error());
-    return remote.list_named("VolumesGetStatusQuick", cli::columns::volume_status, v.name);
+    const int code =
+        remote.list_named("VolumesGetStatusQuick", cli::columns::volume_status, v.name);
+    return v.name.empty() ? cli::of_one_member(remote, code) : code;
   });
   cli::add_volume_space(options, remote, v.space);
   auto& info = verb("info", "Show which disks hold a volume.");

@@ -1,4 +1,5 @@
 // The tables. Their columns are written as those of cli/columns.h, and promised likewise.
+#include "tools/cli/member_scope.h"
 #include "tools/exports/verbs.h"
 
 namespace sp::targetctl {
@@ -22,7 +23,7 @@ int hosts(cli::Remote& remote, const Values&) {
 }
 
 int exports(cli::Remote& remote, const Values&) {
-  return remote.list("SpTargetExports", export_columns);
+  return cli::of_one_member(remote, remote.list("SpTargetExports", export_columns));
 }
 
 int sessions(cli::Remote& remote, const Values& v) {

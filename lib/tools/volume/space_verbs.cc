@@ -1,6 +1,7 @@
 #include "tools/volume/space_verbs.h"
 
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 
 namespace sp::cli {
 
@@ -18,7 +19,8 @@ void add_volume_space(Options& options, Remote& remote, SpaceValues& v) {
     if (v.total) return remote.show("SpSpaceTotal", columns::space_total);
     if (const Status owner = remote.turn_to_owner_of(v.name); !owner.ok())
       return remote.failed(owner.error());
-    return remote.list_named("VolumesSpace", columns::volume_space, v.name);
+    const int code = remote.list_named("VolumesSpace", columns::volume_space, v.name);
+    return v.name.empty() ? of_one_member(remote, code) : code;
   });
 }
 
@@ -34,7 +36,8 @@ void add_snapshot_space(Options& options, Remote& remote, SpaceValues& v) {
       found = found || is_of;
       return is_of;
     });
-    if (code != exit_done || found || v.name.empty()) return code;
+    if (v.name.empty()) return of_one_member(remote, code);
+    if (code != exit_done || found) return code;
     const auto volume = remote.get("Volume/" + api::path_part(v.name));
     return volume.ok() ? exit_done : remote.failed(volume.error());
   });

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 
 namespace sp::cli {
@@ -26,10 +27,12 @@ void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) 
 }
 
 int list(Remote& remote, bool snapshots) {
-  return remote.list("SpVolumesDeleted", columns::deleted, [snapshots](const api::Value& row) {
-    const bool* const is_one = row["snapshot"].boolean();
-    return is_one != nullptr && *is_one == snapshots;
-  });
+  const int code =
+      remote.list("SpVolumesDeleted", columns::deleted, [snapshots](const api::Value& row) {
+        const bool* const is_one = row["snapshot"].boolean();
+        return is_one != nullptr && *is_one == snapshots;
+      });
+  return of_one_member(remote, code);
 }
 
 }  // namespace
