@@ -6,6 +6,7 @@
 #include "api/findings.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/doubt_rules.h"
 #include "cluster/wire/route.h"
 #include "mgmt/audit.h"
 #include "mgmt/calls.h"
@@ -325,14 +326,14 @@ void Context::propose(map::Command command, const std::shared_ptr<Proposal>& pro
   core_->member.command(command, [self = shared_from_this(), proposal](Result<uint64_t> result) {
     if (self->core_->closed) return;
     // A doubt lasts while another member is silent, and all other changes would wait for the turn.
-    const auto may_hold_up = [&self](const auto& departure) {
-      return self->in_turn_ && departure.second.is_in_doubt;
+    const auto would_hold_up = [&] {
+      return self->in_turn_ && map::concerns_doubt(self->map(), *proposal->again);
     };
     const bool for_a_moment = !result.ok() && result.error().code() == Code::transient &&
-                              std::ranges::none_of(self->map().departures, may_hold_up) &&
+                              proposal->again && !would_hold_up() &&
                               !(self->has_moved_ && self->has_moved_());
-    if (for_a_moment && proposal->again && self->host().clock.now() < proposal->until &&
-        self->active() && !self->waits_full() && !has_used_its_waits(*self->core_, self->caller_))
+    if (for_a_moment && self->host().clock.now() < proposal->until && self->active() &&
+        !self->waits_full() && !has_used_its_waits(*self->core_, self->caller_))
       return self->wait([] { return false; }, moment_pause,
                         [self, proposal](bool) { self->propose(*proposal->again, proposal); });
     self->end_turn();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/doubt_rules.h"
 #include "cluster/map/merges.h"
 #include "platform/base/assert.h"
 #include "platform/base/planted.h"
@@ -99,15 +100,7 @@ Status check_not_in_cut(const Draft& draft, const std::string& who, VolumeId vol
 }
 
 Status check_not_in_doubt(const Draft& draft, const std::string& who, VolumeId volume) {
-  const Map& map = draft.map();
-  const auto may_have_taken_it = [&](const auto& entry) {
-    return entry.second.is_in_doubt &&
-           std::ranges::binary_search(snapshots_along(map, entry.second), volume);
-  };
-  const bool may_have_moved = is_snapshot(map, volume)
-                                  ? std::ranges::any_of(map.departures, may_have_taken_it)
-                                  : is_in_doubt(map, volume);
-  if (!may_have_moved) return {};
+  if (!may_have_moved(draft.map(), volume)) return {};
   return Error(Code::transient, who + " may have moved, and the other member has not answered yet");
 }
 

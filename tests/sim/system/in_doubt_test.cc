@@ -11,7 +11,7 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
   REQUIRE_EQ(services.set_up(), "");
   const auto disk = rig.use(1, rig.create(0, "disk"));
   rig.snapshot(0, disk, R"({"name":"expiring","deleteAfter":3600})");
-  rig.create(0, "other");
+  const std::string other_id = rig.create(0, "other");
   SystemRig::ok(rig.post(0, "VolumeSnapshot/other", R"({"name":"staying"})"));
   SystemRig::ok(rig.move(0, disk.id, 1));
   rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
@@ -41,6 +41,13 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
       rig.send(0, Management::post("SnapshotUpdate/staying", R"({"deleteAfter":60})"));
   CHECK(rig.within(std::chrono::seconds(1), [&] { return other->has_value(); }));
   SystemRig::ok(rig.await(other));
+  // A change of another volume still waits for the end of its snapshot.
+  rig.member(0).node(2).server->host->pause(std::chrono::milliseconds(400));
+  const auto taken = rig.send(0, Management::post("VolumeSnapshot/other", "{}"));
+  rig.until([&] { return map::in_open_cut(rig.map(0), rig.row_in(0, other_id)->id); });
+  SystemRig::ok(
+      rig.ask(0, Management::post("VolumeUpdate/other", R"({"size":4194304,"shrinkOk":true})")));
+  SystemRig::ok(rig.await(taken));
   // Without force, the host would first be asked to give its device up.
   const VolumeId serial = rig.row_in(0, disk.id)->id;
   const ClientId client = rig.map(0).attachments.lower_bound({serial, 0})->second.client;
