@@ -19,7 +19,7 @@ namespace sp::map {
 
 struct Map;
 
-constexpr uint32_t level_of_eras = 8;
+constexpr uint32_t level_of_eras = 8, level_of_unwritten_layers = 10;
 constexpr uint32_t eras_max = 4096;  // the oldest go
 
 struct Era {
@@ -28,6 +28,9 @@ struct Era {
   uint64_t index = 0;   // the last one of the map before it
   uint32_t incarnation = 1;
   int64_t begun_ms = 0;
+  // Not 0: a rebuild began the era. It read all copies of all disk sets, and found no data in this
+  // layer or a later one. So the snapshots that it has lost took no write with them.
+  VolumeId unwritten_from = 0;
 };
 
 template <class V, class R>
@@ -38,6 +41,7 @@ void fields(V& v, R& row) {
   v("map_index", row.index);
   v("incarnation", row.incarnation);
   v("begun_ms", row.begun_ms);
+  v.since(level_of_unwritten_layers, "unwritten_from", row.unwritten_from);
 }
 
 // A moment of an agreed state.

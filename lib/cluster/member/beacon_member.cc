@@ -588,6 +588,7 @@ void BeaconMember::on_lease_grant(const Message& message) {
         SP_PLANTED_BUG(member_lease_from_grant) ? host_.clock.now() : io::Instant{sent};
     lease_until_ = std::max(lease_until_, from + io::Duration(length));
     served_ = host_.clock.now();
+    write_places_.note_lease(served_, told_index_);
     const bool follows = map_.index != 0 && std::exchange(has_new_addresses_, false);
     if (follows) networks_.follow(map_);
     if (follows && keys_) learn_all_beacons();

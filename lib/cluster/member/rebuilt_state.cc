@@ -12,6 +12,9 @@ namespace sp::member {
 
 namespace {
 
+// Servers copy the state to their disks within about a second.
+constexpr auto state_settles_within = std::chrono::seconds(5);
+
 bool was_rebuilt_shortly_before(const map::Map& own, const map::Map& rebuilt) {
   const auto first = map::era_after(rebuilt, own.cluster.incarnation);
   if (first == rebuilt.eras.begin() || first == rebuilt.eras.end()) return false;
@@ -29,16 +32,18 @@ bool has_passed_all_numbers(const map::Cluster& own, const map::Cluster& rebuilt
 // Otherwise acknowledged writes may be missing, and an application must not go on as if they were
 // there. An attachment that the rebuilt state lacks ends in the usual way.
 bool keeps_place_of_writes(const map::Map& own, const map::Map& rebuilt,
-                           const map::AttachmentKey& key) {
+                           const map::AttachmentKey& key, VolumeId unwritten_from) {
   const auto kept = rebuilt.attachments.find(key);
   if (kept == rebuilt.attachments.end() ||
       kept->second.generation != own.attachments.at(key).generation)
     return true;
   const auto was = own.volumes.find(key.first), is = rebuilt.volumes.find(key.first);
+  const VolumeId layer = map::layer_of(own, key.first);
+  const bool is_unwritten = unwritten_from != 0 && layer >= unwritten_from;
   return was != own.volumes.end() && is != rebuilt.volumes.end() &&
          was->second.size_bytes == is->second.size_bytes && was->second.group == is->second.group &&
          was->second.root == is->second.root &&
-         map::layer_of(own, key.first) == map::layer_of(rebuilt, key.first);
+         (is_unwritten || layer == map::layer_of(rebuilt, key.first));
 }
 
 }  // namespace
@@ -85,12 +90,20 @@ bool WritePlaces::is_known_at(VolumeId volume, uint64_t index) const {
   return found != places_.end() && found->second.since <= index;
 }
 
+void WritePlaces::note_lease(io::Instant now, uint64_t index) {
+  if (settling_index_ != 0 && now - settling_since_ < state_settles_within) return;
+  settled_index_ = std::exchange(settling_index_, index);
+  settling_since_ = now;
+}
+
 RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, const ServiceId& self,
                                  const WritePlaces& places) {
   if (self.kind == ServiceKind::server || !was_rebuilt_shortly_before(own, other) ||
       !has_passed_all_numbers(own.cluster, other.cluster))
     return RebuiltState::refuse;
-  const uint64_t found = map::era_after(other, own.cluster.incarnation)->second.index;
+  const map::Era& era = map::era_after(other, own.cluster.incarnation)->second;
+  const uint64_t found = era.index;
+  const VolumeId unwritten_from = found >= places.settled_index() ? era.unwritten_from : 0;
   // Only the size can have changed and come back while the service was not connected.
   const auto was_in_found_state = [&](VolumeId id) {
     const auto was = own.volumes.find(id), is = other.volumes.find(id);
@@ -99,7 +112,7 @@ RebuiltState judge_rebuilt_state(const map::Map& own, const map::Map& other, con
   };
   for (const auto& [key, row] : own.attachments) {
     if (row.rights == map::Rights::read_write && own.service_of(row.client) == self &&
-        !was_in_found_state(key.first) && !keeps_place_of_writes(own, other, key))
+        !was_in_found_state(key.first) && !keeps_place_of_writes(own, other, key, unwritten_from))
       return RebuiltState::refuse;
   }
   const bool has_served =

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "cluster/map/map.h"
+#include "cluster/map/rows.h"
+#include "platform/io/clock.h"
 
 namespace sp::member {
 
@@ -26,6 +28,11 @@ class WritePlaces {
   void note(const map::Map& map, const ServiceId& self, const std::vector<map::Change>& changes);
   bool is_known_at(VolumeId volume, uint64_t index) const;
 
+  // The beacons have granted a lease, while the map of the service has this index.
+  void note_lease(io::Instant now, uint64_t index);
+  // The cluster has worked for seconds after this index. Disks that lack it may be old copies.
+  uint64_t settled_index() const { return settled_index_; }
+
  private:
   struct Place {
     std::tuple<uint64_t, GroupId, VolumeId, VolumeId> facts;
@@ -34,6 +41,8 @@ class WritePlaces {
   void note_volume(const map::Map& map, const map::AttachmentKey& key);
 
   std::map<VolumeId, Place> places_;
+  uint64_t settled_index_ = 0, settling_index_ = 0;
+  io::Instant settling_since_;
 };
 
 // `own`: the last map of the service. `other`: a map that does not have `own` in its past. Both may

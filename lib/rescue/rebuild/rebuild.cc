@@ -263,6 +263,8 @@ class Work {
                                                : complete_copies(row, min_copies, copies);
       if (!complete.known && has_not_begun_after_loss(id, copies)) complete = {row.base, true};
       if (complete.known) note_if_unproven(row, min_copies);
+      has_all_copies_ =
+          has_all_copies_ && complete.known && are_here(row.base) && are_here(row.acting);
       SP_CHECK(wake(row, complete.disks, copies));
       drop_other_side(row, *reunion);
       least = std::min(least, row.epoch), most = std::max(most, row.epoch);
@@ -287,6 +289,10 @@ class Work {
                                        "{}; give that one, too, if you have it",
                                        listed(sets), disks));
     return {};
+  }
+
+  bool are_here(const std::vector<DiskId>& disks) const {
+    return std::ranges::all_of(disks, [this](DiskId disk) { return disks_.contains(disk); });
   }
 
   // Enough copies are away to have gone on without those that are here, in an unknown epoch.
@@ -512,6 +518,10 @@ class Work {
         marks.emplace(source->mark.era_id, source->mark.index, source->mark.incarnation);
     for (const auto& [id, index, of] : marks) add_era(id, index, of);
     add_era(how_.era_id, old_.index, incarnation);
+    // After the end of a move to another template, writes go to a layer that the state knows.
+    if (has_all_copies_ && !drops_writes_ && late_.empty() && old_.moves.empty() &&
+        map_.cluster.feature_level >= map::level_of_unwritten_layers)
+      map_.eras.rbegin()->second.unwritten_from = old_.cluster.volume_last + 1;
   }
 
   void add_era(uint64_t id, uint64_t index, uint32_t incarnation) {
@@ -547,6 +557,7 @@ class Work {
   uint32_t undone_epoch_ = 0, sets_won_ = 0, sets_refilled_ = 0, sets_unproven_ = 0;
   std::vector<Remark> remarks_;
   std::string outdated_;
+  bool has_all_copies_ = true;
   bool drops_writes_ = false;  // a disk has a layer that the state does not know
 };
 

@@ -185,14 +185,14 @@ class Chaos {
     if (refusals_.first().empty()) return;
     for (const SystemRig::Disk& disk : disks_) {
       BlockHost& host = rig_.hosts[disk.host];
-      if (!rebuild_.lacks_change_of(disk.id) || !refusals_.take(host.process)) continue;
+      if (!rebuild_.lacks_size_of(disk.id) || !refusals_.take(host.process)) continue;
       ++tally_["services restarted after a rebuild"];
       host.kill();
       host.start();
       for (size_t i = 0; i < disks_.size(); ++i)
         if (disks_[i].host == disk.host) interrupted_.insert(i);
     }
-    if (exporter_ && rebuild_.lacks_change_of(exporter_->id)) {
+    if (exporter_ && rebuild_.lacks_size_of(exporter_->id)) {
       for (TargetServices::Process& process : exporter_->services.processes()) {
         if (!refusals_.take(*process.host)) continue;
         ++tally_["services restarted after a rebuild"];

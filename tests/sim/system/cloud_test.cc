@@ -57,12 +57,7 @@ void run_cloud(uint64_t seed, Tally& tally) {
   SystemRig rig(seed, 2 + draws.below(4), refusals.listening(setup));
   RoamingMachine machine(rig, rig.hosts, seed, tally);
   ScratchVolumes scratch(rig, seed, tally);
-  // The last step of STATE-LOST in sp-recovery(7). chaos_test.cc checks when it may be needed.
-  rig.each_turn["refusals"] = [&] {
-    for (BlockHost& host : rig.hosts) {
-      if (!refusals.first().empty() && refusals.take(host.process)) machine.restart_at_once(host);
-    }
-  };
+  rig.each_turn["refusals"] = [&] { REQUIRE_EQ(refusals.first(), ""); };
   rig.net.is_lossy = draws.below(3) == 0;
   rig.world().set_buggify(draws.below(3) == 0);
   for (int round = 0; round < 12; ++round) {

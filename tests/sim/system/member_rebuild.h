@@ -62,8 +62,8 @@ class MemberRebuild {
   bool may_have_lost(const std::string& snapshot, io::Instant taken_at) const {
     return missing_.contains(snapshot) && taken_at + state_on_disks_within >= stopped_at_;
   }
-  // A service that writes this volume may refuse the rebuilt state.
-  bool lacks_change_of(const std::string& volume) const { return changed_.contains(volume); }
+  // The rebuilt state lacks a new size. A service that writes this volume has to refuse it.
+  bool lacks_size_of(const std::string& volume) const { return changed_.contains(volume); }
   // The source had handed the volume over, and the rebuilt destination lacks the end of its copy.
   // It has become a snapshot in the source, which has to have all writes.
   bool is_salvaged(const std::string& volume) const { return salvaged_.contains(volume); }
@@ -91,8 +91,7 @@ class MemberRebuild {
       const auto kept = rebuilt.volumes.find(serial);
       if (kept == rebuilt.volumes.end())
         missing_.insert(id_of(lost, serial));
-      else if (kept->second.size_bytes != row.size_bytes ||
-               map::layer_of(rebuilt, serial) != map::layer_of(lost, serial))
+      else if (kept->second.size_bytes != row.size_bytes)
         changed_.insert(id_of(lost, serial));
     }
   }

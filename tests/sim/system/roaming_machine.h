@@ -23,15 +23,6 @@ class RoamingMachine {
 
   CloudScript& script() { return script_; }
 
-  // At any moment of the script. The device may then be missing, until a later failover.
-  void restart_at_once(BlockHost& host) {
-    if (!host.process.alive()) return;
-    host.kill();
-    host.start();
-    may_lack_device_ = true;
-    restarts_until_ = rig_.world().now() + std::chrono::seconds(10);
-  }
-
   // After the faults.
   void finish() {
     script_.suspend();
@@ -150,7 +141,7 @@ class RoamingMachine {
     script_.run([this] {
       Linearizability& history = rig_.member(0).history;
       history.session_fenced(session_++, history.next());
-      may_lack_device_ = rig_.world().now() < restarts_until_;
+      may_lack_device_ = false;
     });
     start_work(host, "failovers of a virtual machine");
   }
@@ -201,8 +192,8 @@ class RoamingMachine {
   std::deque<BlockHost>& hosts_;
   size_t at_ = 0;
   uint64_t session_ = uint64_t{book} << 32;
-  bool may_lack_device_ = false;  // because of a late call or a restart
-  io::Instant phase_due_, restarts_until_;
+  bool may_lack_device_ = false;  // because of a late call
+  io::Instant phase_due_;
   std::vector<std::string> tags_;
   CloudScript script_{rig_, "the roaming machine", [this] { plan(); }};
 };

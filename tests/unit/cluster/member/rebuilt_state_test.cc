@@ -103,6 +103,28 @@ TEST_CASE("a writer follows what was changed after the rebuild, unless its volum
   CHECK(verdict() == RebuiltState::refuse);
 }
 
+TEST_CASE("a writer follows a state that lacks a snapshot, if current disks have no later write") {
+  AfterRebuild after;
+  WritePlaces places;
+  const auto verdict = [&] {
+    return judge_rebuilt_state(after.own, after.rebuilt, after.self, places);
+  };
+  const auto lease_at = [&places](int seconds, uint64_t index) {
+    places.note_lease(io::Instant() + std::chrono::seconds(seconds), index);
+  };
+  after.own.lineages[attached_volume] = {attached_volume, 8};
+  after.rebuilt.eras[3].unwritten_from = 8;
+  lease_at(10, index_found);
+  lease_at(20, after.own.index);
+  lease_at(21, after.own.index);
+  CHECK(verdict() == RebuiltState::follow);
+  SUBCASE("the disks are older than the failure") { lease_at(30, after.own.index); }
+  SUBCASE("a disk was not read") { after.rebuilt.eras[3].unwritten_from = 0; }
+  SUBCASE("the layer may have data") { after.rebuilt.eras[3].unwritten_from = 9; }
+  SUBCASE("a growth is lost too") { after.own.volumes[attached_volume].size_bytes *= 2; }
+  CHECK(verdict() == RebuiltState::refuse);
+}
+
 TEST_CASE("a client waits until a disk has accepted the rebuilt state") {
   AfterRebuild after;
   after.rebuilt.sets.begin()->second.activated = false;
