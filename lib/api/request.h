@@ -15,7 +15,8 @@ struct MemberClaim {
            own_membership = 0;  // in its list: of itself, and of the cluster that it asks
   // Of its caller. `role` is empty if the request is the member's own.
   std::string role{}, tenant{}, token_name{};
-  bool is_proven = false;  // a management node of that cluster vouches for the connection
+  bool is_proven = false;   // a management node of that cluster vouches for the connection
+  uint32_t host_token = 0;  // the id of the token, if its role is host
 };
 
 struct Request {

@@ -125,6 +125,8 @@ Admission judge_member(const map::MemberList& list, ClusterId self, const Member
                       .role = map::parse_token_role(claim.role).value_or(Role::host),
                       .tenant = map::owner_from_text(claim.tenant).name};
   if (caller.role != Role::host) return {.caller = caller};
+  // It has no rights until its member has stated them (system/host_tokens.h).
+  if (claim.host_token != 0) return {.caller = {.name = caller.name, .home = claim.cluster}};
   return {names::forbidden, fmt::format("token '{}' has no role in this cluster", caller.name),
           caller};
 }

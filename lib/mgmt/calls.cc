@@ -21,6 +21,7 @@
 #include "mgmt/settings.h"
 #include "mgmt/system/export_keeper.h"
 #include "mgmt/system/guest_keeper.h"
+#include "mgmt/system/host_tokens.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/outdated.h"
 #include "mgmt/system/passing.h"
@@ -142,7 +143,7 @@ bool matches(std::string_view pattern, std::string_view path, std::vector<std::s
 Admission admission_of_member(const map::Map& map, const Request& request, bool is_current) {
   Admission admission =
       judge_member(map.system_members, map.cluster.id, *request.member, is_current);
-  if (!admission.error.empty()) return admission;
+  if (!admission.error.empty() || admission.caller.home != 0) return admission;
   const Caller& caller = admission.caller;
   if (request.member->role.empty() && request.path != fmt::format("{}{}", path_prefix, news_call) &&
       !request.path.starts_with(fmt::format("{}{}/", path_prefix, step_call)))
@@ -214,9 +215,9 @@ void run_call(const ContextPtr& context, const Call& call, const Prefixes& prefi
               std::string_view path, bool is_own_part) {
   const bool is_across = (prefixes.multi_cluster && !prefixes.all_clusters) || prefixes.at_owner ||
                          (!is_own_part && updates_new_snapshot(*context, call));
-  // The token of a node is valid only in its own cluster.
+  // Only its own member can pass on the call of a host's token.
   if (!is_across || call.without_quorum || !context->core().options.access.links ||
-      context->caller().role == Role::host)
+      (context->caller().home != 0 && !prefixes.at_owner))
     return call.run(context);
   const auto& member = context->request().member;
   const ClusterId self = context->map().cluster.id;
@@ -401,7 +402,9 @@ void CallRunner::run(const std::shared_ptr<Core>& core, Request request,
   if (other != nullptr)
     return pass_to_member(context, *other,
                           fmt::format("{}{}", prefixes.multi_cluster ? "MultiCluster/" : "", path));
-  if (!refuse_call(*context, *found)) run_call(context, *found, prefixes, path, is_own_part);
+  if (refuse_call(*context, *found)) return;
+  if (context->caller_.home == 0) return run_call(context, *found, prefixes, path, is_own_part);
+  fetch_host_rights(context, *found, [=] { run_call(context, *found, prefixes, path, false); });
 }
 
 }  // namespace sp::api

@@ -67,6 +67,7 @@ class Context : public std::enable_shared_from_this<Context> {
   // For calls across members (system/routing.h).
   void run(const Call& call);
   void set_json(Value json) { json_ = std::move(json); }
+  void set_caller(Caller caller) { caller_ = std::move(caller); }
   void set_asker(ClusterId member) { caller_.asker = member; }
   void hold(std::shared_ptr<void> claim) { claims_.push_back(std::move(claim)); }  // to the end
   // If the request would fail, has changed nothing, and `has_moved` holds, `again` runs instead.

@@ -2,10 +2,23 @@
 
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
+#include "cluster/map/global_id.h"
+#include "cluster/map/owner.h"
 #include "cluster/map/tenant_rules.h"
 #include "platform/base/client_id.h"
 
 namespace sp::api {
+
+namespace {
+
+bool is_at_own_node(const map::Map& map, const Caller& host, ClientId client) {
+  if (host.home == 0) return map.service_of(client).node == host.node;
+  const map::SystemClient guest = map::system_client(map, client);
+  return guest.home == host.home && guest.client == host.node;
+}
+
+}  // namespace
 
 const map::Tenant* tenant_of(const map::Map& map, const Caller& caller) {
   static const map::Tenant deleted;
@@ -20,6 +33,11 @@ bool is_given_to(const map::Map& map, const Caller& caller, VolumeId volume) {
   if (row == map.volumes.end()) return false;
   if (!caller.tenant.empty() && row->second.tenant == caller.tenant)
     return !map::is_work_volume(row->second);
+  if (caller.home != 0) {
+    const auto listed = caller.volumes.find(map::global_id_text(map, volume));
+    return listed != caller.volumes.end() &&
+           listed->second == map::owner_text(map::owner_named(map, row->second.tenant));
+  }
   const auto token = map.tokens.find(caller.token_id);
   return token != map.tokens.end() && std::ranges::binary_search(token->second.volumes, volume);
 }
@@ -29,7 +47,7 @@ bool is_held_by(const map::Map& map, const Caller& caller, VolumeId volume) {
   if (caller.role != Role::host) return false;
   for (auto at = map.attachments.lower_bound({volume, 0});
        at != map.attachments.end() && at->first.first == volume; ++at) {
-    if (map.service_of(at->second.client).node == caller.node) return true;
+    if (is_at_own_node(map, caller, at->second.client)) return true;
   }
   return false;
 }
@@ -62,12 +80,12 @@ bool sees_target_host(const map::Map& map, const Caller& caller, const map::Targ
 }
 
 bool may_attach_at(const map::Map& map, const Caller& caller, ClientId client) {
+  if (caller.role == Role::host) return is_at_own_node(map, caller, client);
   const NodeId node = map.service_of(client).node;
   const auto guest = map.client_hosts.find(client);
   if (guest != map.client_hosts.end() && guest->second.home != 0 &&
       guest->second.home == caller.asker)
     return true;
-  if (caller.role == Role::host) return node == caller.node;
   const map::Tenant* const tenant = tenant_of(map, caller);
   return tenant == nullptr || tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;
 }

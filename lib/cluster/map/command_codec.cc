@@ -111,7 +111,7 @@ SP_FIELDS(ResealSecrets, F(revision), F(rows))
 SP_FIELDS(NoteWiped, F(node), F(round))
 SP_FIELDS(CreateToken, F(row))
 SP_FIELDS(UpdateToken, F(id), F(expires_ms), F(networks), F(allows_plain_http), F(rules),
-          F(volumes), F(resume), F(end_old))
+          F(volumes), F(resume), F(end_old), v.since(10, "volumes_elsewhere", c.volumes_elsewhere))
 SP_FIELDS(RotateToken, F(id), F(digest), F(old_until_ms))
 SP_FIELDS(RevokeToken, F(id), F(now_ms), F(force))
 SP_FIELDS(NoteTokenUse::Use, F(id), F(digest), F(used_ms), F(from))

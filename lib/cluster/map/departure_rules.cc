@@ -8,10 +8,12 @@
 #include "cluster/map/row_walk.h"
 #include "cluster/map/sector_rules.h"
 #include "cluster/map/share_options.h"
+#include "cluster/map/taken_of.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
+#include "platform/base/units.h"
 
 namespace sp::map {
 
@@ -65,17 +67,15 @@ class PointsAlong {
 
   void add(const Volume& snapshot) {
     const std::string& label = snapshot.tags.at("vc-entity");
-    Point& point = points_[{label, tag_value(snapshot, "vc-slot")}];
-    point.snapshots.push_back(&snapshot);
-    point.has_label = label == departure_.entity;
-    point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
-    point.is_taken = point.is_taken || others_.snapshots.contains(snapshot.id);
+    points_[{label, tag_value(snapshot, "vc-slot")}].push_back(&snapshot);
   }
 
   void append_to(std::vector<VolumeId>& snapshots) {
-    for (const auto& [name, point] : points_) {
-      if (!goes(point)) continue;
-      for (const Volume* const row : point.snapshots) snapshots.push_back(row->id);
+    for (const auto& [name, rows] : points_) {
+      for (const auto& [machine, point] : points_among(name.first, rows)) {
+        if (!goes(point)) continue;
+        for (const Volume* const row : point.snapshots) snapshots.push_back(row->id);
+      }
     }
   }
 
@@ -85,6 +85,23 @@ class PointsAlong {
     bool has_label = false, has_volume = false;
     bool is_taken = false;  // by another departure
   };
+
+  // More snapshots than a point has are of several machines that a move has brought together.
+  std::map<std::string, Point> points_among(const std::string& label,
+                                            const std::vector<const Volume*>& rows) const {
+    const auto of = parse_number(tag_value(*rows[0], "vc-of"), UINT32_MAX);
+    const bool are_several =
+        map_.cluster.feature_level >= level_of_owners && of.ok() && rows.size() > *of;
+    std::map<std::string, Point> points;
+    for (const Volume* const row : rows) {
+      Point& point = points[are_several ? row->tenant + " " + tag_value(*row, "pve-loc") : ""];
+      point.snapshots.push_back(row);
+      point.has_label = label == departure_.entity;
+      point.has_volume = point.has_volume || moving_.contains(tag_value(*row, "vc-volume"));
+      point.is_taken = point.is_taken || others_.snapshots.contains(row->id);
+    }
+    return points;
+  }
 
   bool goes(const Point& point) {
     if (point.is_taken) return false;
@@ -113,7 +130,8 @@ class PointsAlong {
   const OtherDepartures& others_;
   std::set<std::string> moving_;
   std::optional<std::unordered_set<std::string>> living_;
-  std::map<std::pair<std::string, std::string>, Point> points_;  // by label and slot
+  // By label and slot.
+  std::map<std::pair<std::string, std::string>, std::vector<const Volume*>> points_;
 };
 
 // The recovery points that go along, and the other snapshots of `families`, which is sorted.
@@ -270,7 +288,10 @@ Manifest manifest_of(const Map& map, const Departure& departure,
     const VolumeId content = i < departure.pass.size() ? departure.pass[i] : 0;
     manifest.rows.push_back(moved_row(map, departure, departure.volumes[i], content));
   }
-  for (const VolumeId id : snapshots) manifest.rows.push_back(moved_row(map, departure, id, id));
+  for (const VolumeId id : snapshots) {
+    MovedRow& row = manifest.rows.emplace_back(moved_row(map, departure, id, id));
+    if (!moves_volume(departure, row.family)) put_taken_of(map, id, row);
+  }
   for (const MovedRow& row : manifest.rows) {
     add_moved_attachments(map, row.serial, manifest.attachments);
     if (const auto mark = export_mark_of(map, row.serial)) manifest.marks.push_back(*mark);

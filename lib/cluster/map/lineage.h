@@ -49,6 +49,9 @@ struct Lineage {
   VolumeId cut = 0;  // the open cut that it is part of, or 0
   // A snapshot: when it is to be deleted (seconds since 1970), with_last_child, or 0: never.
   int64_t delete_at_s = 0;
+  // A snapshot: the global id of `source`, if that row is gone and its serial does not tell the id.
+  ClusterId source_born_in = 0;
+  VolumeId source_born_as = 0;
 };
 
 // A snapshot of some volumes that is being taken: servers finish the writes that they have ordered
@@ -79,6 +82,8 @@ void fields(V& v, R& row) {
   v("source", row.source);
   v("cut", row.cut);
   v("delete_at_s", row.delete_at_s);
+  v.since(10, "source_born_in", row.source_born_in);
+  v.since(10, "source_born_as", row.source_born_as);
 }
 
 template <class V, class R>

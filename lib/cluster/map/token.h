@@ -6,6 +6,7 @@
 #pragma once
 #include <concepts>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -17,9 +18,13 @@ namespace sp::map {
 
 struct Map;
 
-constexpr uint32_t level_of_tokens = 9;
+constexpr uint32_t level_of_tokens = 9, level_of_volumes_elsewhere = 10;
 constexpr uint32_t tokens_max = 16384;
 constexpr uint32_t first_token_id = 1;
+
+// Volumes of a token that are in other members: by global id, the owner_text() of their tenant. An
+// entry counts only while its volume has that tenant.
+using VolumesElsewhere = std::map<std::string, std::string>;
 
 struct Token {
   uint32_t id = 0;
@@ -41,6 +46,7 @@ struct Token {
   int64_t used_ms = 0;
   int64_t old_used_ms = 0;
   std::string used_from;
+  VolumesElsewhere volumes_elsewhere{};
 
   bool is_valid_at(int64_t now_ms) const {
     return revoked_ms == 0 && !is_suspended && (expires_ms == 0 || now_ms < expires_ms);
@@ -69,6 +75,7 @@ void fields(V& v, R& row) {
   v("used_ms", row.used_ms);
   v("old_used_ms", row.old_used_ms);
   v("used_from", row.used_from);
+  v.since(level_of_volumes_elsewhere, "volumes_elsewhere", row.volumes_elsewhere);
 }
 
 // Whether an administrator has revoked the token of token_file.
@@ -86,7 +93,8 @@ struct UpdateToken {
   std::optional<std::string> rules;
   std::optional<std::vector<VolumeId>> volumes;
   bool resume = false;
-  bool end_old = false;  // ends a rotation
+  bool end_old = false;                  // ends a rotation
+  VolumesElsewhere volumes_elsewhere{};  // counts only with `volumes`
 };
 struct RotateToken {
   uint32_t id = 0;

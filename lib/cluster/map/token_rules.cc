@@ -49,7 +49,10 @@ void update_token(Token& row, const UpdateToken& update) {
   if (update.networks) row.networks = *update.networks;
   if (update.allows_plain_http) row.allows_plain_http = *update.allows_plain_http;
   if (update.rules) row.rules = *update.rules;
-  if (update.volumes) row.volumes = *update.volumes;
+  if (update.volumes) {
+    row.volumes = *update.volumes;
+    row.volumes_elsewhere = update.volumes_elsewhere;
+  }
   if (update.resume) row.is_suspended = false;
   if (update.end_old) row.old_until_ms = 0;
 }

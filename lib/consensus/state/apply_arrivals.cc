@@ -7,6 +7,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/loss_rules.h"
 #include "cluster/map/replica_rules.h"
+#include "cluster/map/taken_of.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
 #include "consensus/state/system_ties.h"
@@ -357,20 +358,25 @@ Status apply_one(Draft& draft, const Arrive& command) {
       return Error(Code::transient, "the copy at the destination cannot be read just now");
   }
   describe_rows(draft, *arrival, command.manifest, own);
+  std::vector<VolumeId> arrived;
   for (const MovedRow& moved : command.manifest.rows) {
     const VolumeId id = own.at(moved.serial);
     draft.edit<Volume>(id).transit = 0;
+    arrived.push_back(id);
     if (const Shadow* const shadow = draft.find<Shadow>(moved.name);
         shadow != nullptr && shadow->other == arrival->from)
       draft.erase<Shadow>(moved.name);
     if (!moved.is_snapshot) continue;
     Lineage& lineage = draft.edit<Lineage>(id);
     lineage.source = arrival->copies[position_in(arrival->families, moved.family)];
+    if (draft.map().cluster.feature_level >= level_of_taken_of)
+      store_taken_of(draft.edit<Volume>(id), lineage);
     // Without its volume, nothing stands on it here.
     const bool is_loose = moved.delete_at_s == with_last_child &&
                           (moved.family == moved.serial || !own.contains(moved.family));
     lineage.delete_at_s = is_loose ? 0 : moved.delete_at_s;
   }
+  return_to_tokens(draft, arrived);
   uint32_t& generation_last = draft.edit_cluster().generation_last;
   if (!SP_PLANTED_BUG(arrival_repeats_generations))
     generation_last = std::max(generation_last, command.generation_last);

@@ -13,6 +13,7 @@
 #include "consensus/state/layers.h"
 #include "consensus/state/system_ties.h"
 #include "consensus/state/targets.h"
+#include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -120,6 +121,7 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
   rows.insert(rows.end(), departure.volumes.begin(), departure.volumes.end());
   for (const VolumeId bound : bound_across_members(draft.map(), {rows.begin(), rows.end()}))
     draft.edit<Lineage>(bound).delete_at_s = 0;
+  keep_for_tokens(draft, rows);
   for (const VolumeId row : rows) {
     keep_export_behind(draft, row, departure.to);
     forward_attachments(draft, row, departure.to);
@@ -227,6 +229,7 @@ Status retire_row(Draft& draft, VolumeId id, ClusterId owner) {
   draft.erase<Shadow>(old.name);
   const VolumeId key = export_key(draft.map(), id);
   keep_export_behind(draft, id, owner);
+  keep_for_tokens(draft, {id});
   drop_hidden_volume(draft, id);
   if (draft.find<RemoteExport>(key) != nullptr) choose_service_again(draft, key);
   return {};

@@ -1,6 +1,8 @@
 // Tokens of the control API (map/token.h).
 #include <algorithm>
 
+#include "cluster/map/global_id.h"
+#include "cluster/map/owner.h"
 #include "cluster/map/token_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/tenants.h"
@@ -32,7 +34,8 @@ Status check_token(const Draft& draft, const Token& row) {
   const auto role = parse_token_role(row.role);
   if (!role) return invalid("the role is one of viewer, host, volumes, operator and admin");
   if (*role == TokenRole::host && row.node == 0) return invalid("the role host needs its node");
-  if (*role != TokenRole::host && (row.node != 0 || !row.volumes.empty()))
+  if (*role != TokenRole::host &&
+      (row.node != 0 || !row.volumes.empty() || !row.volumes_elsewhere.empty()))
     return invalid("only the role host has a node and a list of volumes");
   if (row.node != 0 && draft.find<Node>(row.node) == nullptr &&
       draft.find<ClientHost>(row.node) == nullptr)
@@ -61,6 +64,10 @@ bool has_valid_admin(const Map& map, int64_t now_ms) {
   return std::ranges::any_of(map.tokens, [&](const auto& row) {
     return row.second.role == role_word(TokenRole::admin) && row.second.is_valid_at(now_ms);
   });
+}
+
+std::string owner_text_of_row(const Map& map, VolumeId volume) {
+  return owner_text(owner_named(map, map.volumes.at(volume).tenant));
 }
 
 }  // namespace
@@ -117,6 +124,36 @@ Status apply_one(Draft& draft, const NoteTokenUse& command) {
     note_use(draft.edit<Token>(use.id), use);
   }
   return {};
+}
+
+// The serial stays in the list, for a row that is salvaged here.
+void keep_for_tokens(Draft& draft, const std::vector<VolumeId>& leaving) {
+  const Map& map = draft.map();
+  if (map.cluster.feature_level < level_of_volumes_elsewhere) return;
+  for (const auto& [id, token] : map.tokens) {
+    if (token.revoked_ms != 0 || token.volumes.empty()) continue;
+    for (const VolumeId volume : leaving) {
+      if (std::ranges::binary_search(token.volumes, volume))
+        draft.edit<Token>(id).volumes_elsewhere[global_id_text(map, volume)] =
+            owner_text_of_row(map, volume);
+    }
+  }
+}
+
+void return_to_tokens(Draft& draft, const std::vector<VolumeId>& arrived) {
+  const Map& map = draft.map();
+  for (const auto& [id, token] : map.tokens) {
+    if (token.volumes_elsewhere.empty()) continue;
+    for (const VolumeId volume : arrived) {
+      const std::string global_id = global_id_text(map, volume);
+      if (!token.volumes_elsewhere.contains(global_id)) continue;
+      Token& row = draft.edit<Token>(id);
+      std::erase_if(row.volumes, [&map](VolumeId old) { return !map.volumes.contains(old); });
+      if (row.volumes_elsewhere.at(global_id) == owner_text_of_row(map, volume))
+        row.volumes.insert(std::ranges::lower_bound(row.volumes, volume), volume);
+      row.volumes_elsewhere.erase(global_id);
+    }
+  }
 }
 
 void revoke_tokens_of_node(Draft& draft, NodeId node) {

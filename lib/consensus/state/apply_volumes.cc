@@ -1,6 +1,7 @@
 // Volumes. What a snapshot and a volume have in common is here too; the rest: apply_snapshots.cc.
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
+#include "cluster/map/taken_of.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
 #include "consensus/state/system_ties.h"
@@ -170,7 +171,29 @@ Status check_deletable(Draft& draft, VolumeId volume) {
   return check_detached(draft, who, volume);
 }
 
+namespace {
+
+void leave_id_to_snapshots(Draft& draft, VolumeId volume) {
+  const Map& map = draft.map();
+  const Volume* const row = draft.find<Volume>(volume);
+  if (row == nullptr || row->moves == 0 || map.cluster.feature_level < level_of_taken_of) return;
+  const Lineage* const own = draft.find<Lineage>(volume);
+  if (own != nullptr && own->frozen && own->source != volume) return;  // it was never a volume
+  const GlobalId born = born_of(map, volume);
+  std::vector<VolumeId> snapshots;
+  for (const auto& [id, lineage] : map.lineages)
+    if (lineage.frozen && lineage.source == volume && id != volume) snapshots.push_back(id);
+  for (const VolumeId id : snapshots) {
+    Lineage& lineage = draft.edit<Lineage>(id);
+    lineage.source_born_in = born.cluster;
+    lineage.source_born_as = born.serial;
+  }
+}
+
+}  // namespace
+
 void drop_volume_rows(Draft& draft, VolumeId volume) {
+  leave_id_to_snapshots(draft, volume);
   drop_export(draft, volume);
   draft.erase<Volume>(volume);
   draft.erase<Replica>(volume);

@@ -133,6 +133,13 @@ class Loader {
   }
   template <class T>
   void since(uint32_t, const char* name, T& value) {
+    // A column that was added to an existing table is empty.
+    if (std::is_class_v<T> && sqlite3_column_type(statement_, at_) == SQLITE_TEXT &&
+        sqlite3_column_bytes(statement_, at_) == 0) {
+      value = T{};
+      ++at_;
+      return;
+    }
     (*this)(name, value);
   }
 

@@ -1,6 +1,7 @@
 // What other commands have to do about tenants and tokens.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "cluster/map/command.h"
 #include "consensus/state/draft.h"
@@ -16,5 +17,8 @@ void rename_template_of_tenants(Draft& draft, const std::string& from, const std
 // Another computer may get the number of a node that was removed.
 void drop_node_of_tenants(Draft& draft, NodeId node);
 void revoke_tokens_of_node(Draft& draft, NodeId node);
+// The list of a token follows these volumes and snapshots to another member, and back.
+void keep_for_tokens(Draft& draft, const std::vector<VolumeId>& leaving);
+void return_to_tokens(Draft& draft, const std::vector<VolumeId>& arrived);
 
 }  // namespace sp::state

@@ -10,6 +10,7 @@
 #include "mgmt/gate.h"
 #include "mgmt/prefixes.h"
 #include "mgmt/scope.h"
+#include "mgmt/system/host_tokens.h"
 #include "mgmt/target_steps.h"
 
 namespace sp::api {
@@ -44,7 +45,12 @@ void put_token(Json& json, const Context& context, map::Token row, const Gate::U
     if (const auto use = uses.find(digest); use != uses.end()) map::note_use(row, use->second);
   const int64_t now_ms = context.time_ms();
   put_holder(json.begin_object().put_number("id", row.id), row);
-  put_volume_names(json.key("volumes"), context.map(), row.volumes);
+  json.key("volumes").begin_array();
+  for (const VolumeId id : row.volumes)
+    if (context.map().volumes.contains(id) && is_shown(context.map(), id))
+      json.text(shown_name(context.map(), context.map().volumes.at(id)));
+  for (const auto& [id, owner] : row.volumes_elsewhere) json.text("~" + id);
+  json.end_array();
   json.put("state", token_state(row, now_ms)).key("networks").begin_array();
   for (const std::string& network : map::listed_words(row.networks)) json.text(network);
   const bool is_closed = row.id == map::first_token_id && context.map().cluster.api_tls_required;
@@ -141,7 +147,7 @@ void agree_on_token(const ContextPtr& context, const map::Command& command, cons
   });
 }
 
-void create_token_in_turn(const ContextPtr& context) {
+void create_token_in_turn(const ContextPtr& context, const map::VolumesElsewhere& elsewhere) {
   Fields fields(context->json());
   fields.require("name");
   fields.require("role");
@@ -153,6 +159,7 @@ void create_token_in_turn(const ContextPtr& context) {
   if (fields.has("tenant") && row.tenant.empty()) fields.fault("tenant must not be empty");
   row.node = static_cast<NodeId>(fields.number("node", 1, map::host_number_last).value_or(0));
   map::update_token(row, read_token_settings(fields, *context));
+  row.volumes_elsewhere = elsewhere;
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const std::string token = draw_token(row.id, context->host().random);
   row.digest = digest_of_token(token);
@@ -160,7 +167,9 @@ void create_token_in_turn(const ContextPtr& context) {
 }
 
 void token_create(const ContextPtr& context) {
-  context->in_turn([context] { create_token_in_turn(context); });
+  take_volumes_elsewhere(context, [context](const map::VolumesElsewhere& elsewhere) {
+    context->in_turn([context, elsewhere] { create_token_in_turn(context, elsewhere); });
+  });
 }
 
 // Ends the reading of `fields`. Null: the request has failed.
@@ -192,7 +201,7 @@ void fail_as_lockout(Context& context) {
                            context.caller().name));
 }
 
-void token_update(const ContextPtr& context) {
+void update_token_with(const ContextPtr& context, const map::VolumesElsewhere& elsewhere) {
   Fields fields(context->json());
   map::UpdateToken update = read_token_settings(fields, *context);
   update.resume = fields.boolean("resume").value_or(false);
@@ -200,8 +209,15 @@ void token_update(const ContextPtr& context) {
   const map::Token* const row = token_argument(*context, fields);
   if (row == nullptr) return;
   update.id = row->id;
+  update.volumes_elsewhere = elsewhere;
   if (!force && shuts_caller_out(*context, *row, update)) return fail_as_lockout(*context);
   agree_on_token(context, update, row->name, "");
+}
+
+void token_update(const ContextPtr& context) {
+  take_volumes_elsewhere(context, [context](const map::VolumesElsewhere& elsewhere) {
+    update_token_with(context, elsewhere);
+  });
 }
 
 void rotate_token_in_turn(const ContextPtr& context) {

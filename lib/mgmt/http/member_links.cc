@@ -130,6 +130,7 @@ std::string claim_text(const MemberClaim& claim) {
       .put("membership", hex_text(claim.membership));
   json.put("yourMembership", hex_text(claim.own_membership)).put("role", claim.role);
   json.put("tenant", claim.tenant).put("token", claim.token_name);
+  if (claim.host_token != 0) json.put_number("hostToken", claim.host_token);
   return to_hex(as_bytes(json.end_object().take()));
 }
 
@@ -144,7 +145,9 @@ MemberClaim read_claim(const std::string& text) {
           read_hex(json["yourMembership"]).value_or(0),
           json["role"].text_or_empty(),
           json["tenant"].text_or_empty(),
-          json["token"].text_or_empty()};
+          json["token"].text_or_empty(),
+          false,
+          static_cast<uint32_t>(json["hostToken"].integer_or_zero())};
 }
 
 std::shared_ptr<MemberLinks> make_member_links(std::shared_ptr<Keyring> keyring,

@@ -1,5 +1,7 @@
 // What sp-stat asks: SpFigures, which is SpStatus with more numbers, and SpSpaceFigures.
 #include "api/fields.h"
+#include "cluster/map/owner.h"
+#include "cluster/map/taken_of.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/meter/names.h"
 #include "mgmt/calls.h"
@@ -103,8 +105,12 @@ void space_figures(const ContextPtr& context) {
       if (!is_shown(map, id)) continue;
       json.begin_object().put("id", global_id(map, id));
       json.put("name", shown_name(map, volume)).put("template", volume.template_name);
-      if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
-      if (map::is_snapshot(map, id)) json.put("of", global_id(map, map.lineages.at(id).source));
+      if (!volume.tenant.empty())
+        json.put("tenant", map::owner_text(map::owner_named(map, volume.tenant)));
+      if (map::is_snapshot(map, id)) {
+        const map::GlobalId of = map::taken_of(map, id);
+        json.put("of", global_id(of.cluster, of.serial));
+      }
       json.put_number("size", volume.size_bytes);
       if (usage.missing.empty()) json.put_number("stored", holdings.of(id).stored);
       json.key("tags").begin_object();

@@ -10,6 +10,7 @@
 #include "cluster/map/owner.h"
 #include "mgmt/scope.h"
 #include "mgmt/system/forms.h"
+#include "mgmt/system/host_tokens.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
@@ -24,19 +25,38 @@ constexpr auto search_pause = std::chrono::milliseconds(50);
 constexpr int directory_readings_max = 16;  // of one search
 constexpr size_t owners_remembered_max = 1u << 16;
 
+// Between two members, a volume has neither its attachments nor its serial in a token's list.
+bool is_found_by(const map::Map& map, const Caller& caller, const map::Volume& row) {
+  return is_seen_by(map, caller, row.id) || (caller.role == Role::host && row.transit != 0);
+}
+
 void put_presence(Json& json, Core& core, const std::string& name, const Caller& caller) {
   const map::Map& map = core.member.map();
   const map::Volume* const row = find_any_row(map, core.names, name);
   json.begin_object();
-  if (row == nullptr || map::is_in_trash(map, row->id) || !is_seen_by(map, caller, row->id)) {
+  if (row == nullptr || map::is_in_trash(map, row->id) || !is_found_by(map, caller, *row)) {
     json.put("state", core.publisher->is_claimed(name) ? "claimed" : "none");
     if (row != nullptr && is_seen_by(map, caller, row->id)) json.put_boolean("deleted", true);
   } else {
     json.put("state", row->transit == 0 ? "here" : "moving").put("id", global_id(map, row->id));
+    json.put("owner", map::owner_text(map::owner_named(map, row->tenant)));
     if (map.shadows.contains(name)) json.put_boolean("twice", true);
     if (map::has_departed(map, *row)) json.put("to", hex_text(map.departures.at(row->transit).to));
   }
   json.end_object();
+}
+
+Caller seeker_of(const PeerStep& step) {
+  const map::Map& map = step.map();
+  if (!step.json["host"].is_null()) {
+    if (step.from != map.cluster.id) return host_with_rights(map, step.from, step.json["host"]);
+    Caller own = host_with_rights(map, 0, step.json["host"]);
+    own.token_id = static_cast<uint32_t>(step.json["hostToken"].integer_or_zero());
+    return own;
+  }
+  const map::Owner owner = map::owner_from_text(step.json["tenant"].text_or_empty());
+  // Another customer of that name owns nothing here, and no tenant is called "/".
+  return {.role = Role::viewer, .tenant = map::check_has_owner(map, owner).ok() ? owner.name : "/"};
 }
 
 // What one search has found out.
@@ -56,7 +76,8 @@ class Search : public std::enable_shared_from_this<Search> {
         done_(std::move(done)),
         id_(parse_global_id(sought.name)),
         tenant_(map::owner_text(map::owner_named(core.member.map(), sought.tenant))),
-        avoids_loaded_(sought.avoids_loaded) {
+        avoids_loaded_(sought.avoids_loaded),
+        host_token_(sought.host_token) {
     name_ = id_ ? "~" + global_id(id_->cluster, id_->serial) : sought.name;
   }
 
@@ -148,6 +169,10 @@ class Search : public std::enable_shared_from_this<Search> {
   void ask_members(const std::set<ClusterId>& members) {
     Json json;
     json.begin_object().put("tenant", tenant_).key("names").begin_array().text(name_).end_array();
+    if (host_token_ != 0) {
+      json.put_number("hostToken", host_token_);
+      json.key("host").raw(host_rights_json(core_->member.map(), host_token_));
+    }
     const std::string text = json.end_object().take();
     open_ += members.size();
     for (const ClusterId member : members) {
@@ -187,7 +212,9 @@ class Search : public std::enable_shared_from_this<Search> {
   void note_presence(ClusterId member, const Value& answer) {
     const auto& answers = answer["answers"].elements();
     const std::string state = answers.size() == 1 ? answers.front()["state"].text_or_empty() : "";
-    if (state == "here") {
+    if (state == "here" && host_token_ != 0 && answers.front()["owner"].is_null()) {
+      outcome_.trouble = knows_no_host_tokens(core_->member.map(), member);
+    } else if (state == "here") {
       outcome_.owners.insert(member);
       outcome_.ids.insert(answers.front()["id"].text_or_empty());
       outcome_.was_twice = outcome_.was_twice || answers.front()["twice"].boolean_or_false();
@@ -212,6 +239,7 @@ class Search : public std::enable_shared_from_this<Search> {
   std::optional<map::GlobalId> id_;
   std::string tenant_, name_;
   bool avoids_loaded_;
+  uint32_t host_token_;
   std::vector<ClusterId> members_;
   uint64_t epoch_ = 0;
   size_t open_ = 0;
@@ -346,10 +374,7 @@ void answer_entries(const PeerStep& step) {
 
 void answer_has(const PeerStep& step) {
   const map::Map& map = step.map();
-  const map::Owner owner = map::owner_from_text(step.json["tenant"].text_or_empty());
-  // Another customer of that name owns nothing here, and no tenant is called "/".
-  const Caller caller{.role = Role::viewer,
-                      .tenant = map::check_has_owner(map, owner).ok() ? owner.name : "/"};
+  const Caller caller = seeker_of(step);
   Json json;
   json.begin_object().put("epoch", hex_text(map::directory_epoch(map)));
   json.put_number("index", map.index).key("answers").begin_array();

@@ -19,6 +19,7 @@ struct Sought {
   std::string tenant{};        // not empty: only what this tenant sees exists
   bool is_change = false;      // it fails unless the name is known to be in one member only
   bool avoids_loaded = false;  // it fails with loaded_error() if it needs such a member (passing.h)
+  uint32_t host_token = 0;     // not 0: only what this token sees exists (host_tokens.h)
 };
 
 // Code::not_found. Code::unreachable: a member that may have it is silent. Code::transient: it has

@@ -47,11 +47,6 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
   Core& core = context->core();
   const Caller& caller = context->caller();
   Courier& courier = core.system->courier();
-  if (caller.role == Role::host)
-    return done(passing_error(
-        names::forbidden,
-        fmt::format("token '{}' is for a node of this cluster, and is not valid in cluster '{}'",
-                    caller.name, member.name)));
   if (courier.is_unreachable(member))
     return done(passing_error(names::cluster_unreachable,
                               unreachable_text(member, courier.trouble_of(member))));
@@ -70,6 +65,7 @@ void ask_member(const ContextPtr& context, const map::SystemMember& member, std:
   request.member->role = map::role_word(caller.role);
   request.member->tenant = map::owner_text(map::owner_named(context->map(), caller.tenant));
   request.member->token_name = caller.name;
+  if (caller.role == Role::host) request.member->host_token = caller.token_id;
   courier.send(member, std::move(request), Courier::Kind::single,
                [context, member, done](MemberAnswer answer) {
                  --context->core().passed_to[member.id];
@@ -213,6 +209,25 @@ void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view 
   if (!place) return;
   if (context->request().json.empty()) json.clear();
   ask_owner(context, owner, call, std::move(json), end_of_wait(std::move(place), done));
+}
+
+void ask_all_peers(const ContextPtr& context, std::string_view step, const std::string& json,
+                   const std::function<void(const PeerAnswers&)>& done) {
+  const map::Map& map = context->map();
+  std::vector<ClusterId> asked;
+  for (const auto* const peer : map::peers_of(map.system_members, map.cluster.id))
+    if (peer->state == map::MemberState::active) asked.push_back(peer->id);
+  if (asked.empty()) return done({});
+  const auto place = wait_for_members(*context);
+  if (!place) return;
+  const auto answers = std::make_shared<PeerAnswers>();
+  for (const ClusterId id : asked) {
+    ask_peer(context->core(), id, step, json,
+             [id, answers, done, place, all = asked.size()](const Result<Value>& answer) {
+               answers->emplace(id, answer);
+               if (answers->size() == all) done(*answers);
+             });
+  }
 }
 
 void fail_for_member(Context& context, const Error& error) {

@@ -66,7 +66,8 @@ void run_step(std::string_view name, const PeerStep& step) {
       {"departure", answer_departure}, {"share", answer_share},
       {"entries", answer_entries},     {"has", answer_has},
       {"exports", answer_exports},     {"marks", answer_marks},
-      {"moved", answer_moved},         {"ties", answer_ties}};
+      {"moved", answer_moved},         {"ties", answer_ties},
+      {"tenant", answer_tenant},       {"host", answer_host}};
   for (const auto& [known, answer] : steps) {
     if (known == name) return answer(step);
   }

@@ -37,10 +37,12 @@ void answer_departure(const PeerStep& step);
 void answer_share(const PeerStep& step);
 void answer_entries(const PeerStep& step);
 void answer_has(const PeerStep& step);
+void answer_host(const PeerStep& step);
 void answer_exports(const PeerStep& step);
 void answer_marks(const PeerStep& step);
 void answer_moved(const PeerStep& step);
 void answer_ties(const PeerStep& step);
+void answer_tenant(const PeerStep& step);
 void run_step(std::string_view name, const PeerStep& step);
 
 // Code::unreachable, and the name of the member, if it does not answer. `done` runs in a later

@@ -10,6 +10,7 @@
 #include "cluster/map/directory_rules.h"
 #include "mgmt/permits.h"
 #include "mgmt/system/departing.h"
+#include "mgmt/system/host_tokens.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/locator.h"
 #include "mgmt/system/passing.h"
@@ -228,7 +229,9 @@ class Route : public std::enable_shared_from_this<Route> {
     owners_.assign(subjects_.size(), self());
     missing_.reset();
     const auto here = [this](const std::string& name) { return is_here(context_->core(), name); };
-    if (std::ranges::all_of(subjects_, here)) return found();
+    if (std::ranges::all_of(subjects_, here) ||
+        !may_have_volumes_elsewhere(context_->map(), context_->caller()))
+      return found();
     place_ = wait_for_members(*context_);
     if (place_) look_up(0);
   }
@@ -239,9 +242,10 @@ class Route : public std::enable_shared_from_this<Route> {
       place_.reset();
       return found();
     }
+    const Caller& caller = context_->caller();
     locate(context_->core(),
-           {subjects_[index], context_->caller().tenant, call_.method == "POST",
-            has_spare_place(*context_)},
+           {subjects_[index], caller.tenant, call_.method == "POST", has_spare_place(*context_),
+            caller.role == Role::host ? caller.token_id : 0},
            [route = shared_from_this(), index](const Result<ClusterId>& owner) {
              if (!owner.ok() && owner.error().code() == Code::no_space)
                return route->context_->fail(names::busy, owner.error().message());
@@ -377,8 +381,9 @@ class Route : public std::enable_shared_from_this<Route> {
 }  // namespace
 
 void route_call(const ContextPtr& context, const Call& call, std::string_view path) {
-  if (is_system_list(call)) return gather_list(context, path);
-  std::make_shared<Route>(context, call, path)->start();
+  if (!is_system_list(call)) return std::make_shared<Route>(context, call, path)->start();
+  if (!may_have_volumes_elsewhere(context->map(), context->caller())) return call.run(context);
+  gather_list(context, path);
 }
 
 bool updates_new_snapshot(Context& context, const Call& call) {

@@ -82,11 +82,12 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
   };
 
   void fetched() {
-    // A member that does not know the tenant has nothing of it.
+    // A member that does not know the tenant has nothing of it. One that refuses host tokens
+    // must not keep a host from the volumes in its own member.
     std::erase_if(parts_, [this](const auto& part) {
       if (SP_PLANTED_BUG(list_omits_silent_member) && part.second.response.status != 200)
         return true;
-      return !context_->caller().tenant.empty() && part.first != context_->map().cluster.id &&
+      return context_->caller().is_confined() && part.first != context_->map().cluster.id &&
              error_name_in(part.second.response) == names::forbidden;
     });
     for (auto& [id, part] : parts_) {

@@ -87,8 +87,9 @@ class Bookkeeper {
   bool in_period() const { return day_.begin >= period_.begin; }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
 
-  // A member knows the id of a volume that has moved there only while that volume exists. Then its
-  // snapshots name another parent. So a parent that exists counts first, then that of yesterday.
+  // Below feature level 10, a member knows the id of a volume that has moved there only while that
+  // volume exists. Then its snapshots name another parent. So a parent that exists counts first,
+  // then that of yesterday.
   std::string parent_of(const std::string& id) const {
     std::set<std::string> named;
     for (const Bookkeeper& source : all_)
