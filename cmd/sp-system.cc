@@ -38,11 +38,13 @@ int main(int argc, char** argv) {
       .argument("NAME", v.name, "Name of the member.")
       .check(check_name)
       .run([&] { return cli::leave_system(remote, v); });
-  verb("drain", "Move all volumes and snapshots of a member to the other members.")
-      .argument("NAME", v.name, "Name of the member.")
-      .text("--to", "MEMBER", v.to, "Move all to this member (default: where most space is free).")
-      .check(check_name)
-      .run([&] { return cli::drain_member(remote, v); });
+  auto& draining = verb("drain", "Move all volumes and snapshots of a member to the other members.")
+                       .argument("NAME", v.name, "Name of the member.")
+                       .text("--to", "MEMBER", v.to,
+                             "Move all to this member (default: where most space is free).")
+                       .check(check_name);
+  v.accepted.add(draining);
+  draining.run([&] { return cli::drain_member(remote, v); });
   options.verb("names", "List the names that this cluster and another member both have, or had.")
       .text("--clear", "NAME", v.name, "Let this name mean the volume of another member again.")
       .run([&] { return cli::shadowed_names(remote, v); });

@@ -59,13 +59,19 @@ struct Core : std::enable_shared_from_this<Core> {
   struct Departing {
     std::string waits_for;
     std::map<VolumeId, uint64_t> positions;  // by volume
-    // By template at the destination. Known only for moves that this process has begun.
+    // By template at the destination. Empty until this process has counted it.
     std::map<std::string, uint64_t> bytes_left;
     std::optional<std::set<VolumeId>> needed;  // see jobs/departure_needs.h; none: not known
     std::optional<io::Instant> stuck_since;
     std::optional<io::Instant> refused_since;  // it is handed over, and cannot arrive
   };
   std::map<map::MoveId, Departing> departures;
+  // What moves from other members have yet to bring (system/arrival_space.h).
+  struct Arriving {
+    std::map<std::string, uint64_t> bytes;  // by template
+    io::Instant until;
+  };
+  std::map<map::MoveId, Arriving> arriving;
   std::list<std::pair<io::Timer, std::function<void()>>> delayed;
 
   bool active() const;      // this service is the active one, under a lease

@@ -1,6 +1,7 @@
 #include "mgmt/moving.h"
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/protection.h"
 #include "mgmt/space_check.h"
 #include "mgmt/system/peers.h"
 
@@ -9,6 +10,17 @@ namespace sp::api {
 namespace {
 
 constexpr auto switched_within = std::chrono::seconds(10);
+
+// The request has named the template, and so has accepted what it provides.
+void note_weakening(Context& context, const map::MoveVolume& move) {
+  const map::Map& map = context.map();
+  const auto volume = map.volumes.find(move.volume);
+  const auto to = map.templates.find(move.template_name);
+  if (!context.careful() || volume == map.volumes.end() || to == map.templates.end()) return;
+  const std::string loss = map::weakening(map::protection_of(map, volume->second.group),
+                                          map::protection_of(map, to->second.group));
+  if (!loss.empty()) context.note(fmt::format("template '{}' has {}", to->first, loss));
+}
 
 }  // namespace
 
@@ -76,6 +88,7 @@ void propose_move(const ContextPtr& context, const map::MoveVolume& move, bool f
           return error.code() == Code::not_found;
         });
   };
+  note_weakening(*context, move);
   context->command_or(move, begun, std::move(copes));
 }
 

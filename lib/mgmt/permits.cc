@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
 #include "cluster/map/departure_rules.h"
@@ -138,20 +139,24 @@ class TenantPermits {
     return why_not_use(id);
   }
 
-  static std::string why_not_tags(const Pairs& changes, const Pairs& before) {
+  std::string why_not_tags(const Pairs& changes, const Pairs& before) const {
+    const std::string& policies = tenant_of(map_, caller_)->policies;
     size_t count = before.size();
     for (const auto& [key, value] : changes) {
       const auto old = before.find(key);
       if (value == (old == before.end() ? "" : old->second)) continue;
       if (is_system_tag(key)) return fmt::format("may not change the tag '{}' of the system", key);
+      if (key == care::tag::policy && !value.empty() && !policies.empty() &&
+          std::ranges::count(map::listed_words(policies), value) == 0)
+        return fmt::format("may choose only among these policies: {}", policies);
       if (old == before.end() && ++count > tenant_tags_max)
         return fmt::format("may give a volume at most {} tags", tenant_tags_max);
     }
     return "";
   }
 
-  // VolumeCare groups volumes into virtual machines by their tags. A foreign volume with another
-  // policy in the group would stop the recovery points of the virtual machine.
+  // A second virtual machine with the label of another changes the name of that one. Only a cloud
+  // that cannot choose its numbers may cause that.
   std::string why_not_join(const Pairs& changes, const Pairs& before) const {
     const Pairs& settings = pairs_of(map_, care::config_bucket);
     const auto text = settings.find(care::config_key);
@@ -169,6 +174,10 @@ class TenantPermits {
     for (const auto& [id, other] : map_.volumes) {
       const auto tag = other.tags.find(key);
       if (tag == other.tags.end() || tag->second != after[key]) continue;
+      const auto cloud = other.tags.find(care::tag::cloud);
+      if (cloud != other.tags.end() && !after[cloud->first].empty() &&
+          after[cloud->first] != cloud->second)
+        continue;
       if (other.tenant != caller_.tenant && is_shown(map_, id) && !map::is_snapshot(map_, id) &&
           entity_with(other.tags) == entity)
         return fmt::format("may not use {}, which is reserved: choose another value", entity);

@@ -8,6 +8,7 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/loss_rules.h"
+#include "cluster/map/owner.h"
 #include "cluster/map/striping.h"
 #include "mgmt/band_state.h"
 #include "mgmt/scope.h"
@@ -309,9 +310,16 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   json.end_object();
   json.put("templateName", volume.template_name).put_number("visibleVolumeId", volume.id);
   json.put_number("vagId", volume.group);
-  if (!volume.tenant.empty()) json.put("tenant", volume.tenant);
+  put_owner(json, map, volume);
   put_losses(json, map, volume);
   if (map::is_snapshot(map, volume.id)) put_snapshot(json, map, parents, volume);
+}
+
+void put_owner(Json& json, const map::Map& map, const map::Volume& volume) {
+  if (volume.tenant.empty()) return;
+  json.put("tenant", volume.tenant);
+  if (const uint32_t generation = map::owner_named(map, volume.tenant).generation)
+    json.put_number("tenantGeneration", generation);
 }
 
 }  // namespace sp::api

@@ -216,7 +216,8 @@ care::Row row_of(const map::Map& map, const map::Volume& volume) {
           .created_s = std::max<int64_t>(volume.created_ms, 0) / 1000,
           .delete_at_s =
               lineage == map.lineages.end() ? 0 : std::max<int64_t>(lineage->second.delete_at_s, 0),
-          .tags = {volume.tags.begin(), volume.tags.end()}};
+          .tags = {volume.tags.begin(), volume.tags.end()},
+          .tenant = map::owner_named(map, volume.tenant)};
 }
 
 care::Points points_in(const map::Map& map, const std::function<bool(const map::Volume&)>& chosen) {
@@ -244,8 +245,10 @@ care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horiz
 
 bool is_called(const care::Point& point, const std::string& word) {
   return point.entity == word ||
-         std::any_of(point.snapshots.begin(), point.snapshots.end(),
-                     [&](const care::Row& row) { return care::volume_name_of(row) == word; });
+         std::any_of(point.snapshots.begin(), point.snapshots.end(), [&](const care::Row& row) {
+           return care::volume_name_of(row) == word ||
+                  std::ranges::count(care::names_for(point.entity, row), word) != 0;
+         });
 }
 
 std::string kept_there(const care::Policy& policy) {

@@ -74,8 +74,12 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   Tags tags = volume.tags;
   std::erase_if(tags, [](const auto& pair) {
     return pair.first.starts_with("sp-") || pair.first == tag::id || pair.first == tag::name ||
-           pair.first == tag::born || pair.first == tag::limits || pair.first == tag::last;
+           pair.first == tag::born || pair.first == tag::limits || pair.first == tag::last ||
+           pair.first == map::owner_tag;
   });
+  // A snapshot gets the tenant of its volume, and that becomes a tag when it is sent.
+  if (volume.tenant.is_none() && !entity.identity.owner.is_none())
+    tags[map::owner_tag] = map::owner_to_tag(entity.identity.owner);
   if (!entity.policy.empty()) tags[tag::policy] = entity.policy;
   if (volume.tags.contains(tag::policy)) tags[tag::by_tag] = "1";
   tags[tag::entity] = entity_tag(entity.name);
@@ -158,6 +162,15 @@ const Series* Estate::series(const std::string& entity, const std::string& site)
   return at == points.end() ? nullptr : &at->second;
 }
 
+std::vector<const Entity*> Estate::entities_labelled(const std::string& label) const {
+  std::vector<const Entity*> found;
+  // ',' follows '+', and the characters of tags come later.
+  for (auto at = entities.lower_bound(label), end = entities.lower_bound(label + ','); at != end;
+       ++at)
+    if (at->second.identity.label == label) found.push_back(&at->second);
+  return found;
+}
+
 const Policy* Estate::policy_of(const Entity& entity) const {
   const Policy* const policy = config.find(entity.policy);
   return policy != nullptr && policy->every_s != 0 && entity.problem.empty() ? policy : nullptr;
@@ -165,11 +178,14 @@ const Policy* Estate::policy_of(const Entity& entity) const {
 
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots) {
   Estate estate{.config = std::move(config), .rows = volumes.size() + snapshots.size()};
-  for (Row& volume : volumes) {
-    if (is_unfinished(volume))
-      estate.other_names.try_emplace(volume.name);
-    else
-      estate.entities[entity_of(volume, estate.config.groups)].volumes.push_back(std::move(volume));
+  for (const Row& volume : volumes)
+    if (is_unfinished(volume)) estate.other_names.try_emplace(volume.name);
+  std::erase_if(volumes, is_unfinished);
+  std::vector<Membership> memberships = memberships_of(volumes, estate.config.groups);
+  for (size_t i = 0; i < volumes.size(); ++i) {
+    Entity& entity = estate.entities[memberships[i].entity];
+    entity.identity = std::move(memberships[i].identity);
+    entity.volumes.push_back(std::move(volumes[i]));
   }
   VolumesByEntity today;
   for (auto& [name, entity] : estate.entities) {
@@ -222,6 +238,22 @@ std::vector<const Point*> history_of(const Estate& estate, const Entity& entity)
     }
   }
   return all;
+}
+
+map::Owner owner_to_restore(const Estate& estate, const Row& snapshot) {
+  if (!snapshot.tenant.is_none() || !snapshot.tags.contains(tag::from)) return owner_of(snapshot);
+  const VolumeMark mark = mark_of_snapshot(snapshot);
+  const Point* newest = nullptr;
+  for (const Series* const series : estate.series_with(mark)) {
+    for (const Point& point : *series) {
+      if (!point.site.empty() && point.site != snapshot.tag(tag::from)) break;
+      if (point.of_volume(mark) != nullptr &&
+          (newest == nullptr ||
+           std::tie(point.time_s, point.serial) > std::tie(newest->time_s, newest->serial)))
+        newest = &point;
+    }
+  }
+  return owner_of(newest == nullptr ? snapshot : *newest->of_volume(mark));
 }
 
 Take take_of(const Estate& estate, const Entity& entity, const std::string& label, int64_t now_s) {

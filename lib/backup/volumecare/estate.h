@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
 
@@ -27,6 +28,7 @@ struct Entity {
   std::vector<Row> volumes;
   std::string policy;   // that all of them have; empty: they have none that is sound
   std::string problem;  // why no point can be taken, and what to do; empty: none
+  Identity identity{};
 };
 
 VolumeSet volumes_of(const Entity& entity);
@@ -52,6 +54,7 @@ struct Estate {
   // Of the last machine of that name; null: it has none.
   const Series* series(const std::string& entity, const std::string& site = "") const;
   std::vector<const Series*> series_with(const VolumeMark& volume) const;
+  std::vector<const Entity*> entities_labelled(const std::string& label) const;
   const Policy* policy_of(const Entity& entity) const;  // null: it takes no points
 };
 
@@ -66,6 +69,10 @@ std::string shown_volume(const Row& volume);  // its name, or "~ID"
 std::vector<const Point*> all_points(const Estate& estate, const std::string& entity);
 // These, and then the points that have one of its volumes under the name of another entity.
 std::vector<const Point*> history_of(const Estate& estate, const Entity& entity);
+
+// Who gets a volume that is restored from this snapshot of a point. A copy cannot follow a change
+// of the owner, so for a copy the newest point of the volume counts.
+map::Owner owner_to_restore(const Estate& estate, const Row& snapshot);
 
 // A point that is to be taken.
 struct Take {

@@ -87,10 +87,12 @@ Call delete_volume(const std::string& global_id, bool for_good) {
   return post("VolumeDelete/~" + global_id, deletion(for_good));
 }
 
-Call clone_snapshot(const care::Row& snapshot, const std::string& name, const care::Tags& tags) {
+Call clone_snapshot(const care::Row& snapshot, const std::string& name, const care::Tags& tags,
+                    const std::string& tenant) {
   api::Json json;
   json.begin_object().put("parent", "~" + snapshot.global_id);
   if (!name.empty()) json.put("name", name);
+  if (!tenant.empty()) json.put("tenant", tenant);
   put_limits_of(json, snapshot);
   return post("VolumeCreate", put_texts(json, "tags", tags).end_object().take());
 }

@@ -46,7 +46,9 @@ Call delete_volume(const std::string& global_id, bool for_good);
 using BucketVersions = std::map<std::string, uint64_t>;
 Call purge_snapshots(const std::vector<care::Row>& snapshots, const BucketVersions& buckets,
                      bool for_good);
-Call clone_snapshot(const care::Row& snapshot, const std::string& name, const care::Tags& tags);
+// Without a `tenant`, the volume gets that of the snapshot.
+Call clone_snapshot(const care::Row& snapshot, const std::string& name, const care::Tags& tags,
+                    const std::string& tenant = "");
 Call revert_volume(const std::string& global_id, const std::string& snapshot_id);
 
 }  // namespace sp::keeper

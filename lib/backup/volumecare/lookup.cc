@@ -19,7 +19,21 @@ bool is_volume_called(const Row& volume, std::string_view text) {
   return !text.empty() && (volume.name == text || "~" + volume.global_id == text);
 }
 
+bool has_name(std::string_view entity, const Row& row, std::string_view text) {
+  return entity.starts_with(text.substr(0, text.find('+'))) &&
+         std::ranges::count(names_for(entity, row), text) != 0;
+}
+
+bool is_entity_called(const Entity& entity, std::string_view text) {
+  return entity.name == text || std::ranges::any_of(entity.volumes, [&](const Row& volume) {
+           return is_volume_called(volume, text) || has_name(entity.name, volume, text);
+         });
+}
+
+// By the name of its volume, or by a name of its machine.
 bool is_snapshot_of_called(const Row& snapshot, std::string_view text) {
+  if (text.find('=') != std::string_view::npos)
+    return has_name(entity_from_tag(snapshot.tag(tag::entity)), snapshot, text);
   return (!text.empty() && volume_name_of(snapshot) == text) ||
          (text.starts_with('~') && snapshot.tag(tag::volume) == text.substr(1));
 }
@@ -36,6 +50,28 @@ std::vector<std::pair<const Point*, const Row*>> former_volumes(const Estate& es
   std::stable_sort(found.begin(), found.end(),
                    [](const auto& a, const auto& b) { return a.first->time_s > b.first->time_s; });
   return found;
+}
+
+Error several_machines(std::string_view text, const std::set<std::string>& names) {
+  return {Code::invalid, fmt::format("{} is the name of several machines: name one of {}", text,
+                                     fmt::join(names, ", "))};
+}
+
+// The last name of the deleted machine that `text` means. Empty: its points have only that name.
+Result<std::string> find_renamed(const Estate& estate, std::string_view text) {
+  const auto former = former_volumes(estate, text, 1);
+  if (std::ranges::all_of(former, [&](const auto& one) { return one.first->entity == text; }))
+    return std::string();
+  VolumeSet seen;
+  std::set<std::string> machines;
+  for (const auto& [point, snapshot] : former) {
+    if (!seen.overlaps(volumes_of(*point)))
+      machines.insert(full_name(identity_of(point->entity, *snapshot)));
+    seen.add(volumes_of(*point));
+  }
+  if (machines.size() > 1 && !machines.contains(std::string(text)))
+    return several_machines(text, machines);
+  return former[0].first->entity;
 }
 
 std::string choice_text(const Point& point) {
@@ -82,9 +118,9 @@ class PointSearch {
     }
     if (const auto at = estate.entities.find(entity); at != estate.entities.end())
       alive_ = &at->second;
-    const auto is_it = [&](const Row& volume) { return is_volume_called(volume, called); };
+
     if (!called.empty() && called != entity &&
-        (alive_ == nullptr || std::ranges::none_of(alive_->volumes, is_it)))
+        (alive_ == nullptr || !is_entity_called(*alive_, called)))
       former_ = called;
     gather();
   }
@@ -116,7 +152,10 @@ class PointSearch {
     SP_TRY(std::vector<const Point*> points, of_the_machine());
     const Point* found = latest_among(points);
     // A volume that has joined from another machine does not make that one's points its own.
-    std::erase_if(points, [this](const Point* point) { return point->entity != entity_; });
+    std::erase_if(points, [this](const Point* point) {
+      return point->entity != entity_ &&
+             (alive_ == nullptr || identity_of(*point).label != alive_->identity.label);
+    });
     if (const Point* const own = latest_among(points)) found = own;
     if (found == nullptr) return none();
     std::erase_if(points, [](const Point* point) { return !point->site.empty(); });
@@ -161,23 +200,39 @@ class PointSearch {
                                [&](const Row& volume) { return volume.serial > received.serial; });
   }
 
+  void gather_former() {
+    VolumeSet named;
+    std::vector<Identity> machines;
+    const auto former = former_volumes(estate_, former_, SIZE_MAX);
+    for (const auto& [point, snapshot] : former) {
+      if (point->entity != entity_) continue;
+      named.add(mark_of_snapshot(*snapshot));
+      if (Identity one = identity_of(entity_, *snapshot); std::ranges::count(machines, one) == 0)
+        machines.push_back(std::move(one));
+    }
+    // It had another name while another machine had its label.
+    std::set<std::string> names{entity_};
+    for (const auto& [point, snapshot] : former)
+      if (!machines.empty() && identity_of(*point).label == machines[0].label &&
+          names.insert(point->entity).second)
+        std::ranges::copy(all_points(estate_, point->entity), std::back_inserter(points_));
+    std::vector<const Point*> kept;
+    for (const MachinePoints& machine : machines_among(points_))
+      if (machine.volumes.overlaps(named))
+        kept.insert(kept.end(), machine.points.begin(), machine.points.end());
+    points_ = std::move(kept);
+    // The machine may have newer points that lack the deleted volume.
+    std::erase_if(points_, [&](const Point* point) {
+      const auto is_its = [&](const Identity& one) { return is_same(one, identity_of(*point)); };
+      return !volumes_of(*point).overlaps(named) &&
+             (word_ == "latest" || std::ranges::none_of(machines, is_its));
+    });
+  }
+
   void gather() {
     points_ = alive_ != nullptr && former_.empty() ? history_of(estate_, *alive_)
                                                    : all_points(estate_, entity_);
-    if (!former_.empty()) {
-      VolumeSet named;
-      for (const auto& [point, snapshot] : former_volumes(estate_, former_, SIZE_MAX))
-        if (point->entity == entity_) named.add(mark_of_snapshot(*snapshot));
-      std::vector<const Point*> kept;
-      for (const MachinePoints& machine : machines_among(points_))
-        if (machine.volumes.overlaps(named))
-          kept.insert(kept.end(), machine.points.begin(), machine.points.end());
-      points_ = std::move(kept);
-      // The machine may have newer points that lack the deleted volume.
-      if (word_ == "latest")
-        std::erase_if(points_,
-                      [&](const Point* point) { return !volumes_of(*point).overlaps(named); });
-    }
+    if (!former_.empty()) gather_former();
     // A copy in an archive is meant by its time, or when nothing else is left.
     const auto is_copy = [](const Point* point) { return point->site == site_of_copies; };
     if (!site_ && (word_ == "latest" || word_ == "all") && !std::ranges::all_of(points_, is_copy))
@@ -219,10 +274,17 @@ class PointSearch {
 
 Result<std::string> find_entity(const Estate& estate, std::string_view text) {
   const std::string given(text);
-  if (estate.entities.contains(given) || !all_points(estate, given).empty()) return given;
+  if (estate.entities.contains(given)) return given;
+  std::set<std::string> living;
   for (const auto& [name, entity] : estate.entities)
-    for (const Row& volume : entity.volumes)
-      if (is_volume_called(volume, text)) return name;
+    if (is_entity_called(entity, text)) living.insert(name);
+  if (living.size() > 1) return several_machines(text, living);
+  if (!living.empty()) return *living.begin();
+  if (given.find('=') != std::string::npos) {
+    SP_TRY(std::string renamed, find_renamed(estate, text));
+    if (!renamed.empty()) return renamed;
+  }
+  if (!all_points(estate, given).empty()) return given;
   auto former = former_volumes(estate, text, 1);
   if (former.empty()) former = former_volumes(estate, text, SIZE_MAX);
   if (former.empty())
@@ -255,6 +317,44 @@ Result<std::vector<const Point*>> find_points(const Estate& estate, const std::s
   if (search.word() == "all") return search.of_the_machine();
   SP_TRY(const Point* const point, search.word() == "latest" ? search.latest() : search.named());
   return std::vector{point};
+}
+
+Result<PointPart> find_part(const Estate& estate, const std::string& entity, const Point& point,
+                            std::string_view called) {
+  PointPart part;
+  if (const auto at = estate.entities.find(entity);
+      at != estate.entities.end() && is_entity_called(at->second, called))
+    part.machine = &at->second;
+  const VolumeSet today = part.machine == nullptr ? VolumeSet() : volumes_of(*part.machine);
+  const std::vector<Identity> identities = identities_in(point);
+  std::set<std::string> all, meant;
+  for (size_t i = 0; i < identities.size(); ++i) {
+    const Row& snapshot = point.snapshots[i];
+    all.insert(full_name(identities[i]));
+    if (part.machine != nullptr ? today.has(mark_of_snapshot(snapshot))
+                                : is_snapshot_of_called(snapshot, called))
+      meant.insert(full_name(identities[i]));
+  }
+  if (all.size() == 1) meant = all;
+  if (meant.empty() || (part.machine == nullptr && meant.size() > 1))
+    return several_machines(point.entity, all);
+  VolumeSet volumes;
+  const Identity* identity = &identities.front();
+  for (size_t i = 0; i < identities.size(); ++i) {
+    if (!meant.contains(full_name(identities[i]))) continue;
+    part.snapshots.push_back(&point.snapshots[i]);
+    volumes.add(mark_of_snapshot(point.snapshots[i]));
+    identity = &identities[i];
+  }
+  if (part.machine != nullptr) return part;
+  // The machine that has its other volumes, or else the one that the restored volumes would join.
+  const Identity restored{identity->label, owner_to_restore(estate, *part.snapshots[0]),
+                          identity->cloud};
+  for (const Entity* const other : estate.entities_labelled(identity->label))
+    if (volumes_of(*other).overlaps(volumes) ||
+        (part.machine == nullptr && is_same(other->identity, restored)))
+      part.machine = other;
+  return part;
 }
 
 std::vector<MachinePoints> machines_among(const std::vector<const Point*>& points) {

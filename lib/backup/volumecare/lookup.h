@@ -23,6 +23,15 @@ Result<const Point*> find_point(const Estate& estate, const std::string& entity,
 Result<std::vector<const Point*>> find_points(const Estate& estate, const std::string& entity,
                                               std::string_view text, std::string_view called);
 
+// What a revert to this point is about. `entity` and `called` are as for find_point().
+struct PointPart {
+  const Entity* machine = nullptr;    // null: it has no volume here
+  std::vector<const Row*> snapshots;  // without those of other machines with the same label
+};
+// Code::invalid if the point has several machines, and `called` means none of them alone.
+Result<PointPart> find_part(const Estate& estate, const std::string& entity, const Point& point,
+                            std::string_view called);
+
 // Points that have a volume in common, or do so by way of others, are of one machine.
 struct MachinePoints {
   VolumeSet volumes;

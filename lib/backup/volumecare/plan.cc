@@ -251,6 +251,7 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   for (size_t i = 0; i < series.size(); ++i)
     if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));
   const bool is_renewed = !outlived && successor_of(estate, series) == nullptr;
+  const size_t first_deletion = pruning.deletions.size(), unusual_before = pruning.unusual;
   size_t first_staying = 0;
   while (first_staying < series.size() &&
          (whys[first_staying] == Why::none || !is_regular(series[first_staying])))
@@ -264,6 +265,14 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
     if (!outlived && !usual && let_go > 0) usual = true, --let_go;
     pruning.deletions.push_back({&series[i], usual, usual && for_good, &series, i < first_staying});
     pruning.unusual += usual ? 0 : 1;
+  }
+  if (SP_PLANTED_BUG(care_purges_after_policy_change)) return;
+  // Under other rules than a point was taken with, its deletion only looks like rotation.
+  for (Pruning::Deletion& deletion : std::span(pruning.deletions).subspan(first_deletion)) {
+    const Point& point = *deletion.point;
+    if (pruning.unusual != unusual_before ||
+        estate.config.find(point.policy) != policy_for(estate, series, point))
+      deletion.for_good = false;
   }
 }
 

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "backup/volumecare/identity.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -61,6 +62,23 @@ void sort_snapshots(Point& point) {
   }
 }
 
+// Two members can take points of two machines with one name in the same second, and a move brings
+// them together.
+void add_each_machine(Series& all, Point point) {
+  if (point.snapshots.size() <= point.of || !has_several_machines(point))
+    return sort_snapshots(all.emplace_back(std::move(point)));
+  const std::vector<Identity> identities = identities_in(point);
+  std::vector<Row> rows = std::exchange(point.snapshots, {});
+  std::map<std::string, Point> parts;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    Point& part = parts.try_emplace(full_name(identities[i]), point).first->second;
+    part.of = static_cast<uint32_t>(*parse_number(rows[i].tag(tag::of), UINT32_MAX));
+    part.policy = rows[i].tag(tag::policy);
+    part.snapshots.push_back(std::move(rows[i]));
+  }
+  for (auto& [name, part] : parts) sort_snapshots(all.emplace_back(std::move(part)));
+}
+
 // Given oldest first, by time.
 void sort_points(Series& series) {
   const auto fetched = std::stable_partition(
@@ -114,7 +132,9 @@ const std::vector<std::string>& row_members() {
                                                    "limitType",
                                                    "guaranteedIops",
                                                    "olderThanLoss",
-                                                   "standsOnLoss"};
+                                                   "standsOnLoss",
+                                                   "tenant",
+                                                   "tenantGeneration"};
   return members;
 }
 
@@ -293,7 +313,7 @@ Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {
   Points points;
   for (auto& [id, by_time] : found) {
     Series all;
-    for (auto& [when, point] : by_time) sort_snapshots(all.emplace_back(std::move(point)));
+    for (auto& [when, point] : by_time) add_each_machine(all, std::move(point));
     sort_points(all);
     const auto volumes = id.site.empty() ? today.find(id.entity) : today.end();
     add_machines(points, id, std::move(all), volumes == today.end() ? nullptr : &volumes->second);
@@ -316,8 +336,8 @@ std::string volume_name_of(const Row& snapshot) {
 Tags volume_tags_of(const Row& snapshot) {
   Tags tags = snapshot.tags;
   std::erase_if(tags, [](const auto& pair) { return pair.first.starts_with("sp-"); });
-  for (const char* own :
-       {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name, tag::limits, tag::last})
+  for (const char* own : {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name,
+                          tag::limits, tag::last, map::owner_tag})
     tags.erase(own);
   tags.insert_or_assign(tag::id, std::string(snapshot.tag(tag::volume)));
   return tags;

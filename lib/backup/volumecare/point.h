@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "backup/volumecare/volume_set.h"
+#include "cluster/map/owner.h"
 #include "platform/base/result.h"
 
 namespace sp::care {
@@ -67,6 +68,7 @@ struct Row {
   std::string limits;  // "IOPS:BYTES:TYPE:GUARANTEED" as the API has them; empty: it has none
   bool older_than_loss = false;  // that was accepted in its template
   bool stands_on_loss = false;   // its lowest layer is; the lost ranges may have been written again
+  map::Owner tenant{};
   std::string_view tag(std::string_view key) const;  // empty when it is absent
 };
 
@@ -87,6 +89,8 @@ Row row_of(const Value& value) {
   row.delete_at_s = value["targetDeleteDate"].integer_or_zero();
   row.older_than_loss = value["olderThanLoss"].boolean_or_false();
   row.stands_on_loss = value["standsOnLoss"].boolean_or_false();
+  row.tenant = {value["tenant"].text_or_empty(),
+                static_cast<uint32_t>(value["tenantGeneration"].integer_or_zero())};
   for (const auto& [key, text] : value["tags"].members())
     row.tags.emplace_hint(row.tags.end(), key, text.text_or_empty());
   row.limits =
@@ -102,7 +106,7 @@ VolumeMark mark_of_volume(const Row& volume);
 VolumeMark mark_of_snapshot(const Row& snapshot);  // of a point
 
 // Entities are written "cvm=UUID", "nvm=12+nloc=0", or "volume=KEY". `groups`: {"cvm", "nvm+nloc"};
-// the first whose first tag the volume has counts.
+// the first whose first tag the volume has counts. Several machines can have it: see identity.h.
 std::string entity_of(const Row& volume, const std::vector<std::string>& groups);
 bool is_machine(std::string_view entity);
 // In the characters of a tag, and back.

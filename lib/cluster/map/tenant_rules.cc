@@ -1,4 +1,5 @@
 #include "cluster/map/tenant_rules.h"
+#include "platform/base/planted.h"
 
 #include <algorithm>
 
@@ -36,10 +37,17 @@ bool is_backup(const Volume& snapshot) {
   return snapshot.tags.contains("vc-slot") || snapshot.tags.contains("sp-origin");
 }
 
+bool needs_quota(const Map& map, const Volume& snapshot) {
+  const bool is_saved = snapshot.tags.contains("sp-saves") &&
+                        map.cluster.feature_level >= level_of_owners &&
+                        !SP_PLANTED_BUG(quota_counts_safety_snapshots);
+  return !is_backup(snapshot) && !is_saved;
+}
+
 void TenantUsage::add(const Map& map, const Volume& volume) {
   if (is_in_trash(map, volume.id) || is_work_volume(volume)) return;
   if (is_snapshot(map, volume.id)) {
-    if (!is_backup(volume)) ++snapshots;
+    if (needs_quota(map, volume)) ++snapshots;
     if (!is_being_frozen(map, volume.id)) return;
   }
   ++volumes;

@@ -17,6 +17,8 @@ bool may_use_template(const Tenant& tenant, const std::string& name);
 bool is_work_volume(const Volume& volume);
 // A snapshot that VolumeCare has taken, or that came from another site. Quotas do not count it.
 bool is_backup(const Volume& snapshot);
+// Neither do they count what a rejoin of sp-dr or a revert saves before it changes a volume.
+bool needs_quota(const Map& map, const Volume& snapshot);
 
 struct TenantUsage {
   uint64_t bytes = 0;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/owner.h"
 #include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -45,6 +46,21 @@ void take_from_other_tenants(Draft& draft, const std::vector<VolumeId>& family,
         std::ranges::any_of(token.volumes, is_given))
       tokens.push_back(id);
   for (const uint32_t id : tokens) std::erase_if(draft.edit<Token>(id).volumes, is_given);
+}
+
+bool knows_owners(const Draft& draft) {
+  return draft.map().cluster.feature_level >= level_of_owners;
+}
+
+void remember_tenant(Draft& draft, const Tenant& tenant) {
+  const auto& former = draft.map().former_tenants;
+  if (former.size() >= former_tenants_max) {
+    const auto age = [](const auto& row) { return row.second.deleted_index; };
+    const std::string oldest = std::ranges::min_element(former, {}, age)->first;
+    draft.erase<FormerTenant>(oldest);
+  }
+  FormerTenant& row = draft.edit<FormerTenant>(tenant.name);
+  row = {tenant.name, std::max(row.generation, tenant.generation), draft.map().index};
 }
 
 }  // namespace
@@ -94,6 +110,7 @@ Status apply_one(Draft& draft, const DeleteTenant& command) {
   for (const auto& [id, token] : draft.map().tokens)
     if (token.tenant == command.name && token.revoked_ms == 0)
       return Error(Code::refused, who + " still has token '" + token.name + "'; revoke it first");
+  if (knows_owners(draft)) remember_tenant(draft, *draft.find<Tenant>(command.name));
   draft.erase<Tenant>(command.name);
   return {};
 }
@@ -118,8 +135,14 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
   // The hosts of the former tenant must not read what the next one writes.
   if (!volume->tenant.empty() && !command.tenant.empty() && volume->tenant != command.tenant)
     SP_CHECK(check_detached(draft, volume_text(draft, *volume), volume->id));
-  for (const VolumeId id : family) draft.edit<Volume>(id).tenant = command.tenant;
-  if (!command.tenant.empty()) take_from_other_tenants(draft, family, command.tenant);
+  const bool is_released = knows_owners(draft) && !volume->tenant.empty();
+  for (const VolumeId id : family) {
+    Volume& row = draft.edit<Volume>(id);
+    row.tenant = command.tenant;
+    if (knows_owners(draft)) row.tags.erase(owner_tag);
+  }
+  if (!command.tenant.empty() || is_released)
+    take_from_other_tenants(draft, family, command.tenant);
   return {};
 }
 

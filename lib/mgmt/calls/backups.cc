@@ -201,6 +201,8 @@ void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) 
   const std::string others =
       fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
   const bool is_dry_run = fields.boolean("dryRun").value_or(false);
+  const bool allows_weaker = fields.boolean("allowWeaker").value_or(false);
+  const bool merges = fields.boolean("merge").value_or(false);
   const bool with_remains =
       find == &Context::snapshot && fields.boolean("withRemains").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
@@ -211,7 +213,10 @@ void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) 
                               .to = member->id,
                               .is_dry_run = is_dry_run,
                               .on_attached = others.empty() ? "fail" : others,
-                              .with_remains = with_remains});
+                              .with_remains = with_remains,
+                              .allows_weaker = allows_weaker,
+                              .merges = merges,
+                              .is_for_cloud = !context->careful()});
 }
 void volume_move_to_remote(const ContextPtr& context) { move_to_remote(context, &Context::volume); }
 void snapshot_move_to_remote(const ContextPtr& context) {

@@ -65,7 +65,9 @@ void move_to_member(const ContextPtr& context) {
   const std::string to = fields.text("to").value_or("");
   DepartureWish wish{.template_name = fields.name("template", NameKind::template_).value_or(""),
                      .pace = LimitsWish(fields).on({}),
-                     .is_dry_run = fields.boolean("dryRun").value_or(false)};
+                     .is_dry_run = fields.boolean("dryRun").value_or(false),
+                     .allows_weaker = fields.boolean("allowWeaker").value_or(false),
+                     .merges = fields.boolean("merge").value_or(false)};
   const map::Volume* const volume = named_volume(*context, fields);
   const map::SystemMember* const member = volume != nullptr ? named_member(*context, to) : nullptr;
   if (member == nullptr) return;

@@ -26,7 +26,8 @@ void volume_acquire(const ContextPtr& context) {
   begin_departure(context, {.volume = (*volume)->id,
                             .to = asker,
                             .on_attached = others.empty() ? "fail" : others,
-                            .may_stay = true});
+                            .may_stay = true,
+                            .is_for_cloud = true});
 }
 
 // A snapshot needs the layers below it, not their snapshots: each of those can be deleted at any

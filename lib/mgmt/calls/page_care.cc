@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/sites/home.h"
 #include "backup/volumecare/coverage.h"
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/site_config.h"
@@ -55,11 +56,7 @@ care::Estate estate_in(const map::Map& map, care::Config config) {
     if (!is_shown(map, id)) continue;
     const bool snapshot = map::is_snapshot(map, id);
     if (snapshot && !volume.tags.contains(entity_key)) continue;
-    (snapshot ? snapshots : volumes)
-        .push_back({id, shown_name(map, volume), global_id(map, id), volume.template_name,
-                    volume.size_bytes, volume.created_ms / 1000,
-                    snapshot ? std::max<int64_t>(map.lineages.at(id).delete_at_s, 0) : 0,
-                    care::Tags(volume.tags.begin(), volume.tags.end())});
+    (snapshot ? snapshots : volumes).push_back(sites::row_of(map, volume));
   }
   care::Estate estate =
       care::estate_of(std::move(config), std::move(volumes), std::move(snapshots));

@@ -7,7 +7,10 @@
 #include <set>
 
 #include "api/fields.h"
+#include "cluster/map/owner.h"
 #include "mgmt/calls.h"
+#include "mgmt/machines.h"
+#include "mgmt/owners.h"
 #include "mgmt/target_steps.h"
 #include "mgmt/target_views.h"
 
@@ -37,17 +40,22 @@ namespace {
 
 constexpr size_t tenant_templates_max = 64, tenant_list_max = 4096;
 
+void put_words_or_all(Json& json, const std::string& words) {
+  if (words.empty()) {
+    json.text("all");
+    return;
+  }
+  json.begin_array();
+  for (const std::string& word : map::listed_words(words)) json.text(word);
+  json.end_array();
+}
+
 void put_tenant(Json& json, const Context& context, const map::Tenant& row,
                 const map::TenantUsage& usage) {
   json.begin_object().put("name", row.name).put("prefix", row.prefix);
   put_quota(json, row, usage);
-  if (row.templates.empty()) {
-    json.put("templates", "all");
-  } else {
-    json.key("templates").begin_array();
-    for (const std::string& name : map::listed_words(row.templates)) json.text(name);
-    json.end_array();
-  }
+  put_words_or_all(json.key("templates"), row.templates);
+  put_words_or_all(json.put_number("generation", row.generation).key("policies"), row.policies);
   row.uses_all_nodes ? json.put("nodes", "all") : json.put_numbers("nodes", row.nodes);
   json.key("hosts").begin_array();
   for (const auto& [name, host] : context.map().target_hosts)
@@ -88,6 +96,18 @@ std::string read_templates(Fields& fields, const map::Map& map) {
   for (const std::string& name : names)
     if (!map.templates.contains(name))
       fields.missing(fmt::format("template '{}' does not exist", name.substr(0, 200)));
+  return fmt::format("{}", fmt::join(names, " "));
+}
+
+std::string read_tenant_policies(Fields& fields, const map::Map& map) {
+  if (is_word(fields, "policies", "all")) return "";
+  const std::vector<std::string> names = fields.texts("policies", tenant_templates_max);
+  if (names.empty()) fields.fault("policies: name at least one, or say \"all\"");
+  const auto config = care_config_of(care_text_of(map));
+  for (const std::string& name : names)
+    if (!config.ok() || config->find(name) == nullptr)
+      fields.missing(fmt::format("policy '{}' does not exist; see 'sp-vcctl config show'",
+                                 name.substr(0, 200)));
   return fmt::format("{}", fmt::join(names, " "));
 }
 
@@ -137,6 +157,9 @@ void propose_tenant(const ContextPtr& context, Fields& fields, map::PutTenant pu
   row.snapshots_max = read_quota(fields, "maxSnapshots", row.snapshots_max);
   row.may_set_limits = fields.boolean("maySetLimits").value_or(row.may_set_limits);
   if (fields.has("templates")) row.templates = read_templates(fields, map);
+  if (fields.has("policies")) row.policies = read_tenant_policies(fields, map);
+  row.generation = static_cast<uint32_t>(
+      fields.number("generation", 0, map::tenant_generation_max).value_or(row.generation));
   if (fields.has("hosts")) row.hosts = read_tenant_hosts(fields, map);
   if (fields.has("images")) row.images = read_images(fields, *context);
   if (fields.has("nodes")) {
@@ -152,10 +175,16 @@ void propose_tenant(const ContextPtr& context, Fields& fields, map::PutTenant pu
 }
 
 void tenant_create(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("name");
-  const std::string name = fields.text("name").value_or("").substr(0, limits::name_bytes_max);
-  propose_tenant(context, fields, {{.name = name}, true});
+  const auto create = [context](uint32_t generation) {
+    Fields fields(context->json());
+    fields.require("name");
+    const std::string name = fields.text("name").value_or("").substr(0, limits::name_bytes_max);
+    propose_tenant(context, fields, {{.name = name, .generation = generation}, true});
+  };
+  const std::string name =
+      context->json()["name"].text_or_empty().substr(0, limits::name_bytes_max);
+  if (name.empty() || !context->json()["generation"].is_null()) return create(0);
+  choose_generation(context, name, create);
 }
 
 const map::Tenant* tenant_argument(Context& context) {
@@ -176,18 +205,36 @@ void tenant_update(const ContextPtr& context) {
 
 void tenant_delete(const ContextPtr& context) {
   Fields fields(context->json());
+  const bool force = fields.boolean("force").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (const map::Tenant* const row = tenant_argument(*context))
-    context->command(map::DeleteTenant{row->name}, [context](uint64_t) { context->reply_ok(); });
+  const map::Tenant* const row = tenant_argument(*context);
+  if (row == nullptr) return;
+  for (const auto& [key, remote] : context->map().remote_exports)
+    if (remote.tenant == row->name && remote.serial == 0 && !remote.is_ended)
+      return context->fail(
+          names::refused,
+          fmt::format("tenant '{}' still exports '{}' through this member; end that first",
+                      row->name, remote.name));
+  const auto remove = [context, name = row->name] {
+    context->command(map::DeleteTenant{name}, [context](uint64_t) { context->reply_ok(); });
+  };
+  force ? remove() : unless_used_elsewhere(context, row->name, remove);
 }
 
 void volume_set_tenant(const ContextPtr& context) {
   Fields fields(context->json());
   fields.require("tenant");
   const std::string tenant = fields.text("tenant").value_or("").substr(0, limits::name_bytes_max);
+  const bool keeps_access = fields.boolean("keepAccess").value_or(false);
+  const bool merges = fields.boolean("merge").value_or(false);
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto volume = volume_or_snapshot(*context, context->argument(0));
   if (!volume.ok()) return context->fail(volume.error());
+  if (tenant != (*volume)->tenant) {
+    Status status = keeps_access ? Status() : check_access_ends(context->map(), **volume, tenant);
+    if (status.ok() && !merges) status = check_joins_no_stranger(*context, (*volume)->id, tenant);
+    if (!status.ok()) return context->fail(status.error());
+  }
   context->command(map::SetVolumeTenant{(*volume)->id, tenant},
                    [context](uint64_t) { context->reply_ok(); });
 }

@@ -12,6 +12,7 @@
 #include "cluster/map/replica_rules.h"
 #include "mgmt/in_use.h"
 #include "mgmt/jobs/outdated_source.h"
+#include "mgmt/system/arrival_space.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/peers.h"
@@ -195,7 +196,7 @@ void DepartureWork::check(const map::Departure& now, bool with_room,
                           std::function<void(const api::Value&)> then) {
   busy_ = true;
   const map::Manifest all = manifest();
-  api::BytesToMove bytes;
+  api::BytesToMove bytes{.under_way = api::bytes_under_way(core_, now.to)};
   for (const map::MovedRow& moved : all.rows) bytes.all[moved.template_name] = room_asked_bytes;
   api::ask_peer(core_, now.to, "check",
                 api::check_request(map(), now, all, core_.time_ms(), with_room ? &bytes : nullptr),
@@ -226,8 +227,9 @@ void DepartureWork::note_progress() {
     news.positions[one.step.item.family] = one.work->position();
     const uint64_t more = one.work->data_bytes() - one.noted_bytes;
     one.noted_bytes += more;
-    uint64_t& left = news.bytes_left[one.step.item.template_name];
-    if (!one.step.is_image) left -= std::min(left, more);
+    const auto left = news.bytes_left.find(one.step.item.template_name);
+    if (left != news.bytes_left.end() && !one.step.is_image)
+      left->second -= std::min(left->second, more);
   }
 }
 

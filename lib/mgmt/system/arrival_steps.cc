@@ -8,14 +8,14 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "cluster/map/loss_rules.h"
-#include "cluster/map/replica_rules.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/calls/nodes.h"
-#include "mgmt/forecast.h"
 #include "mgmt/in_use.h"
+#include "mgmt/system/arrival_space.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/machine.h"
+#include "mgmt/system/move_guards.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
 #include "platform/base/planted.h"
@@ -67,7 +67,7 @@ Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifes
     if (!row.is_snapshot) {
       ++usage.volumes;
       usage.bytes += row.size_bytes;
-    } else if (!map::is_backup({.tags = row.tags})) {
+    } else if (map::needs_quota(map, {.tags = row.tags})) {
       ++usage.snapshots;
     }
   }
@@ -87,13 +87,10 @@ Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifes
 Status check_arrival(const PeerStep& step, const map::Manifest& manifest) {
   if (std::abs(step.json["now"].integer_or_zero() - step.core->time_ms()) > clocks_apart_max_ms)
     return Error(Code::refused, "its clock differs by more than a minute; set the clocks");
-  if (step.json["encrypts"].boolean_or_false() && !step.map().cluster.encrypts_disks)
-    return Error(Code::refused,
-                 "it would store the data in clear text; run 'sp-encrypt start --all' there");
   SP_CHECK(check_keys_of_nodes(step.map()));
   SP_CHECK(
       check_moved_rows(*step.core, unpacked<map::MoveId>(step.json["move"]).value_or(0), manifest));
-  SP_CHECK(check_joins_no_other_owner(step.map(), manifest));
+  SP_CHECK(check_guards(step.map(), manifest, step.json));
   return check_same_care(step.map(), manifest, step.json["care"].text_or_empty(),
                          step.json["templates"]);
 }
@@ -112,38 +109,6 @@ Status check_disks_serve(const map::Map& map, const map::Manifest& manifest) {
       return Error(Code::transient, "coded data cannot be read just now");
   }
   return {};
-}
-
-Status fits(const map::Map& map, const Forecast::Reports& reports, const Usage* usage,
-            const BytesByTemplate& bytes) {
-  std::map<GroupId, uint64_t> by_group;
-  for (const auto& [name, count] : bytes) {
-    if (const auto row = map.templates.find(name); row != map.templates.end())
-      by_group[row->second.group] += count;
-  }
-  if (Status status = Forecast(map, reports, usage).check_addition(by_group); !status.ok())
-    return std::move(status).error().with("there is not enough free space");
-  return {};
-}
-
-// A count of the stored data takes long, so it is made only where the rough answer is no.
-void check_room_for(const PeerStep& step, const BytesByTemplate& bytes,
-                    const std::function<void()>& then) {
-  using Reports = Result<Forecast::Reports>;
-  const auto reported = std::make_shared<std::function<void(const Reports&)>>(
-      [step, bytes, then](const Reports& reports) {
-        if (step.core->closed) return;
-        if (!reports.ok()) return step.done(Error(Code::transient, reports.error().message()));
-        const Status rough = fits(step.map(), *reports, nullptr, bytes);
-        if (rough.ok() && Forecast::is_at_rest(step.map())) return then();
-        if (!step.core->options.usage) return rough.ok() ? then() : step.done(rough.error());
-        step.core->options.usage->ask([step, bytes, then, all = *reports](const Usage& usage) {
-          if (step.core->closed) return;
-          const Status exact = fits(step.map(), all, &usage, bytes);
-          exact.ok() ? then() : step.done(exact.error());
-        });
-      });
-  step.core->member.reports([reported](const Reports& reports) { (*reported)(reports); });
 }
 
 // The id of the move, if a source may ask for this command; else 0.
@@ -267,17 +232,9 @@ void answer_check(const PeerStep& step) {
     }
     step.done(json.end_array().end_object().take());
   };
-  auto bytes = unpacked<BytesByTemplate>(step.json["bytes"]);
-  if (!bytes) {
-    const Status status = check_disks_serve(step.map(), *manifest);
-    return status.ok() ? reply() : step.done(status.error());
-  }
-  for (const auto& [image, count] :
-       unpacked<ImageBytes>(step.json["images"]).value_or(ImageBytes())) {
-    uint64_t& needed = (*bytes)[image.template_name];
-    if (map::find_image(step.map(), image) != 0) needed -= std::min(needed, count);
-  }
-  check_room_for(step, *bytes, reply);
+  if (!step.json["bytes"].is_null()) return reserve_space(step, reply);
+  const Status status = check_disks_serve(step.map(), *manifest);
+  status.ok() ? reply() : step.done(status.error());
 }
 
 void answer_move(const PeerStep& step) {

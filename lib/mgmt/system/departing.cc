@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/fields.h"
+#include "backup/sites/home.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
@@ -13,6 +14,7 @@
 #include "mgmt/jobs/departure_needs.h"
 #include "mgmt/permits.h"
 #include "mgmt/reassign.h"
+#include "mgmt/system/arrival_space.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/system/locator.h"
 #include "mgmt/system/machine.h"
@@ -38,6 +40,11 @@ Result<map::Departure> wished_departure(const map::Map& map, const DepartureWish
   departure.to = wish.to;
   departure.template_name = wish.template_name;
   departure.pace = wish.pace;
+  departure.keeps_protection = !wish.allows_weaker;
+  // One cloud that uses both members gives each of its numbers to one machine.
+  const care::Identity identity = care::identity_of(
+      care::entity_from_tag(departure.entity), sites::row_of(map, map.volumes.at(wish.volume)));
+  departure.keeps_machine = !wish.merges && !(wish.is_for_cloud && care::names_its_cloud(identity));
   return departure;
 }
 
@@ -132,23 +139,26 @@ void reply_departure(const ContextPtr& context, const PlannedDeparture& plan) {
 
 void propose_departure(const ContextPtr& context, const DepartureWish& wish,
                        const std::shared_ptr<const PlannedDeparture>& plan) {
-  map::Departure departure = plan->row;
-  departure.id = context->host().random.number() | 1;
-  detach_others(context, wish, [context, departure, plan] {
-    context->command(map::BeginDeparture{departure}, [context, plan, id = departure.id](uint64_t) {
-      context->core().departures[id].bytes_left = plan->own_bytes;
+  detach_others(context, wish, [context, plan] {
+    context->command(map::BeginDeparture{plan->row}, [context, plan](uint64_t) {
+      context->core().departures[plan->row.id].bytes_left = plan->own_bytes;
       reply_departure(context, *plan);
     });
   });
 }
 
-// What the open moves to this member have yet to bring to the same templates.
-void add_bytes_under_way(const Core& core, ClusterId to, BytesByTemplate& bytes) {
-  for (const auto& [id, row] : core.member.map().departures) {
-    const auto known = core.departures.find(id);
-    if (row.to != to || !row.is_open() || known == core.departures.end()) continue;
-    for (const auto& [name, count] : known->second.bytes_left)
-      if (bytes.contains(name)) bytes[name] += count;
+BytesByTemplate without_images(BytesToMove bytes) {
+  for (const auto& [image, count] : bytes.images) bytes.all[image.template_name] -= count;
+  return bytes.all;
+}
+
+// A move that another management service has begun counts as if nothing were copied yet.
+void count_inherited_moves(Core& core, const Usage& usage) {
+  const map::Map& map = core.member.map();
+  for (const auto& [id, row] : map.departures) {
+    if (!row.is_open() || !core.departures[id].bytes_left.empty()) continue;
+    const map::Manifest manifest = map::manifest_of(map, row, map::snapshots_along(map, row));
+    core.departures[id].bytes_left = without_images(bytes_to_move(map, row, manifest, usage));
   }
 }
 
@@ -195,7 +205,7 @@ std::string_view departure_phase_text(const map::Departure& row) {
 
 }  // namespace
 
-Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& wish,
+Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage) {
   const map::Map& map = core.member.map();
   PlannedDeparture plan;
@@ -209,10 +219,16 @@ Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& w
     return Error(Code::transient, "its size is not known now: " + usage.missing);
   BytesToMove bytes = bytes_to_move(map, plan.row, plan.manifest, usage);
   for (const auto& [name, count] : bytes.all) plan.bytes += count;
-  plan.own_bytes = bytes.all;
-  for (const auto& [image, count] : bytes.images) plan.own_bytes[image.template_name] -= count;
-  add_bytes_under_way(core, wish.to, bytes.all);
-  plan.question = check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes);
+  plan.own_bytes = without_images(bytes);
+  count_inherited_moves(core, usage);
+  bytes.under_way = bytes_under_way(core, wish.to);
+  bytes.is_new = true;
+  if (!wish.is_dry_run) plan.row.id = core.host.random.number() | 1;
+  // A cloud must be able to start a virtual machine in a member that has a disk down.
+  plan.question =
+      check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes, !wish.is_for_cloud);
+  if (map.cluster.feature_level < map::level_of_owners)
+    plan.row.keeps_protection = plan.row.keeps_machine = false;
   return plan;
 }
 

@@ -17,10 +17,12 @@ struct DepartureWish {
   std::string on_attached = "export";
   bool may_stay = false;      // it is no fault under the careful rules if it is there already
   bool with_remains = false;  // a snapshot takes along what else is left of its deleted volume
+  bool allows_weaker = false, merges = false;
+  bool is_for_cloud = false;  // the volumes follow a virtual machine that a cloud has moved
 };
 
 struct PlannedDeparture {
-  map::Departure row;  // without its id
+  map::Departure row;  // a dry run has no id
   map::Manifest manifest;
   uint64_t bytes = 0;
   // By template at the destination, and without the images, which other moves may share.
@@ -28,7 +30,7 @@ struct PlannedDeparture {
   std::string question;  // of the step "check", by which the destination may refuse it
 };
 // Refuses what this cluster cannot hand over. With a `tenant`, all volumes must be that tenant's.
-Result<PlannedDeparture> plan_departure(const Core& core, const DepartureWish& wish,
+Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage);
 
 // Asks the destination, and makes sure that no other member owns the volume.

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/sites/dr_ledger.h"
 #include "backup/sites/dr_plan.h"
+#include "backup/sites/home.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
 #include "backup/volumecare/site_config.h"
@@ -14,22 +15,14 @@
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/tenant_rules.h"
+#include "mgmt/machines.h"
+#include "mgmt/system/arrival_space.h"
+#include "mgmt/system/move_guards.h"
 #include "mgmt/system/peers.h"
 
 namespace sp::api {
 
 namespace {
-
-std::string care_text_of(const map::Map& map) {
-  const auto bucket = map.buckets.find(care::config_bucket);
-  if (bucket == map.buckets.end()) return "";
-  const auto text = bucket->second.pairs.find(care::config_key);
-  return text == bucket->second.pairs.end() ? "" : text->second;
-}
-
-Result<care::Config> care_config_of(const std::string& text) {
-  return text.empty() ? care::Config() : care::parse_config(text, "the settings of VolumeCare");
-}
 
 std::string entity_with(const std::map<std::string, std::string>& tags, std::string id,
                         const care::Config& config) {
@@ -181,40 +174,39 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume, bool 
                              "sp-dr in this member; finish that, or delete the volume",
                              shown_name(map, named)));
   SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
-  const std::string entity = entity_with(named.tags, global_id(map, volume), config);
-  map::Departure departure{.entity = care::entity_tag(entity)};
-  if (!care::is_machine(entity)) {
-    departure.volumes = {volume};
-    return departure;
-  }
-  for (const auto& [id, row] : map.volumes) {
-    if (!row.tags.empty() && !map::is_snapshot(map, id) && is_shown(map, id) &&
-        !map::is_work_volume(row) && entity_with(row.tags, "", config) == entity)
-      departure.volumes.push_back(id);
-  }
-  return departure;
+  MachineOfVolume machine = machine_of(map, config, sites::row_of(map, named));
+  machine.others.insert(std::ranges::lower_bound(machine.others, volume), volume);
+  return map::Departure{.volumes = std::move(machine.others),
+                        .entity = care::entity_tag(machine.membership.entity)};
 }
 
-// A failover would neither stop nor fence the volumes in another member.
-Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
+Result<std::string> plan_that_selects(const map::Map& map, const std::string& entity,
+                                      std::span<const care::Row> volumes) {
   const auto bucket = map.buckets.find(sites::dr_bucket);
-  if (bucket == map.buckets.end() || departure.volumes.empty()) return {};
-  std::vector<care::Row> rows;
-  for (const VolumeId id : departure.volumes) {
-    const map::Volume& row = map.volumes.at(id);
-    rows.push_back({.name = shown_name(map, row), .tags = {row.tags.begin(), row.tags.end()}});
-  }
+  if (bucket == map.buckets.end()) return std::string();
   constexpr std::string_view prefix = "plan.";
   for (const auto& [key, text] : bucket->second.pairs) {
     if (!key.starts_with(prefix)) continue;
     SP_TRY(const sites::DrPlan plan, sites::parse_plan(key.substr(prefix.size()), text, key));
-    if (sites::group_of(plan, care::entity_from_tag(departure.entity), rows))
-      return Error(Code::refused,
-                   fmt::format("'{}' is in the plan '{}' of sp-dr, which cannot follow it to "
-                               "another member; take it out of the plan first",
-                               rows.front().name, plan.name));
+    if (sites::group_of(plan, entity, volumes)) return plan.name;
   }
-  return {};
+  return std::string();
+}
+
+// A failover would neither stop nor fence the volumes in another member.
+Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
+  if (departure.volumes.empty()) return {};
+  std::vector<care::Row> rows;
+  rows.reserve(departure.volumes.size());
+  for (const VolumeId id : departure.volumes)
+    rows.push_back(sites::row_of(map, map.volumes.at(id)));
+  SP_TRY(const std::string plan,
+         plan_that_selects(map, care::entity_from_tag(departure.entity), rows));
+  if (plan.empty()) return {};
+  return Error(Code::refused,
+               fmt::format("'{}' is in the plan '{}' of sp-dr, which cannot follow it to "
+                           "another member; take it out of the plan first",
+                           rows.front().name, plan));
 }
 
 Status check_not_offered(const map::Map& map, const map::Manifest& manifest) {
@@ -241,13 +233,14 @@ Status check_not_offered(const map::Map& map, const map::Manifest& manifest) {
 }
 
 std::string check_request(const map::Map& map, const map::Departure& departure,
-                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes) {
+                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes,
+                          bool counts_acting) {
   Json json;
   json.begin_object().put("move", packed(departure.id)).put("manifest", packed(manifest));
   json.key("now").number(now_ms).put("care", care_text_of(map)).key("templates").begin_array();
   for (const VolumeId id : departure.volumes) json.text(map.volumes.at(id).template_name);
-  json.end_array().put_boolean("encrypts", map.cluster.encrypts_disks);
-  if (bytes != nullptr) json.put("bytes", packed(bytes->all)).put("images", packed(bytes->images));
+  put_guards(json.end_array(), map, departure, manifest, counts_acting);
+  if (bytes != nullptr) put_space_wanted(json, *bytes);
   return json.end_object().take();
 }
 
@@ -274,25 +267,6 @@ BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
   for (const map::MovedRow& row : manifest.rows)
     bytes.all[row.template_name] += count(row.family, row.serial);
   return bytes;
-}
-
-Status check_joins_no_other_owner(const map::Map& map, const map::Manifest& manifest) {
-  SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
-  std::map<std::string, std::set<std::string>> owners;
-  for (const map::MovedRow& row : manifest.rows) {
-    const std::string entity = entity_with(row.tags, "", config);
-    if (!row.is_snapshot && care::is_machine(entity)) owners[entity].insert(row.tenant);
-  }
-  if (owners.empty()) return {};
-  for (const auto& [id, row] : map.volumes) {
-    if (row.tags.empty() || map::is_snapshot(map, id) || !is_shown(map, id)) continue;
-    const auto same = owners.find(entity_with(row.tags, "", config));
-    if (same != owners.end() && !same->second.contains(row.tenant))
-      return Error(
-          Code::refused,
-          fmt::format("another owner has a virtual machine {} here; change that tag", same->first));
-  }
-  return {};
 }
 
 Status check_same_care(const map::Map& map, const map::Manifest& manifest,

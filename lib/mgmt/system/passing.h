@@ -37,6 +37,10 @@ void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view 
                    std::string json, const std::function<void(Response)>& done);
 // The request counts as waiting for other members while the result lives. Null: it has failed.
 std::shared_ptr<void> wait_for_members(Context& context);
+// Puts a step of peers.h to each other active member. The request fails if too many wait already.
+using PeerAnswers = std::map<ClusterId, Result<Value>>;
+void ask_all_peers(const ContextPtr& context, std::string_view step, const std::string& json,
+                   const std::function<void(const PeerAnswers&)>& done);
 void fail_for_member(Context& context, const Error& error);  // an error of peers.h
 std::string error_name_in(const Response& response);         // empty for a success
 

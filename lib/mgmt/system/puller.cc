@@ -72,10 +72,10 @@ void Puller::tick() {
 }
 
 void Puller::pull(VolumeId volume, ClusterId to, const Usage& usage) {
-  auto planned = plan_departure(*core_, {.volume = volume, .to = to}, "", usage);
+  auto planned =
+      plan_departure(*core_, {.volume = volume, .to = to, .is_for_cloud = true}, "", usage);
   if (!planned.ok()) return refused(volume, planned.error());
-  map::Departure row = planned->row;
-  row.id = core_->host.random.number() | 1;
+  const map::Departure row = planned->row;
   const auto bytes = std::make_shared<const BytesByTemplate>(planned->own_bytes);
   const auto checked = [this, volume, row, bytes](const Status& status) {
     if (!status.ok()) return refused(volume, status.error());

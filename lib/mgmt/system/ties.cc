@@ -54,21 +54,11 @@ void answer_ties(const PeerStep& step) {
 }
 
 void ask_for_ties(const ContextPtr& context, const std::function<void(TiesOfPeers)>& done) {
-  const map::Map& map = context->map();
-  std::vector<ClusterId> asked;
-  for (const auto* const peer : map::peers_of(map.system_members, map.cluster.id))
-    if (peer->state == map::MemberState::active) asked.push_back(peer->id);
-  if (asked.empty()) return done({});
-  const auto place = wait_for_members(*context);
-  if (!place) return;
-  const auto answers = std::make_shared<TiesOfPeers>();
-  for (const ClusterId id : asked) {
-    ask_peer(context->core(), id, "ties", "{}",
-             [id, answers, done, place, all = asked.size()](const Result<Value>& answer) {
-               answers->emplace(id, ties_in(answer));
-               if (answers->size() == all) done(std::move(*answers));
-             });
-  }
+  ask_all_peers(context, "ties", "{}", [done](const PeerAnswers& answers) {
+    TiesOfPeers ties;
+    for (const auto& [id, answer] : answers) ties.emplace(id, ties_in(answer));
+    done(std::move(ties));
+  });
 }
 
 Status check_no_ties(const map::Map& map, const TiesOfPeers& peers, ClusterId leaver) {

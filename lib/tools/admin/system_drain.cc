@@ -228,6 +228,7 @@ class Drain {
     json.begin_object().put(is_snapshot ? "cluster" : "to", to);
     if (is_snapshot) json.put("onAttached", "export").put_boolean("withRemains", true);
     if (dry_run) json.put_boolean("dryRun", true);
+    values_.accepted.put(json);
     return remote_.post((is_snapshot ? "SnapshotMoveToRemote/~" : "SpVolumeMove/~") + id,
                         json.end_object().take());
   }

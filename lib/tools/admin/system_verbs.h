@@ -2,6 +2,7 @@
 #pragma once
 #include <string>
 
+#include "tools/cli/move_options.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -10,6 +11,7 @@ struct SystemValues {
   std::string file, name, as, to;
   bool dry_run = false, force = false;
   Confirmation confirmation;
+  MoveOptions accepted;
 };
 
 int list_members(Remote& remote);

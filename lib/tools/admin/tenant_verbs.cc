@@ -35,6 +35,12 @@ Result<api::Value> post_tenant(Remote& remote, const std::string& call, api::Jso
   if (!values.prefix.empty()) json.put("prefix", values.prefix == "none" ? "" : values.prefix);
   if (!values.set_limits.empty()) json.put_boolean("maySetLimits", values.set_limits == "yes");
   put_list_or_all(json, "templates", values.templates);
+  put_list_or_all(json, "policies", values.policies);
+  if (!values.generation.empty()) {
+    const auto number = parse_number(values.generation, UINT32_MAX);
+    if (!number.ok()) return Error(number.error()).with("--generation");
+    json.put_number("generation", *number);
+  }
   put_list_or_all(json, "nodes", values.nodes);
   put_comma_list(json, "hosts", values.hosts);
   put_comma_list(json, "images", values.images);
@@ -61,8 +67,9 @@ std::vector<Cell> tenant_cells(const api::Value& row) {
     cells.push_back(amount_cell(row["quota"], key));
   }
   cells.emplace_back(row["maySetLimits"].boolean_or_false());
-  for (const char* key : {"prefix", "templates", "nodes", "images", "hosts"})
+  for (const char* key : {"prefix", "templates", "nodes", "images", "hosts", "policies"})
     cells.emplace_back(comma_list_text(row[key]));
+  cells.emplace_back(static_cast<uint64_t>(row["generation"].integer_or_zero()));
   return cells;
 }
 
@@ -85,7 +92,9 @@ int list_tenants(Remote& remote, const TenantValues& values) {
                {"templates", "TEMPLATES"},
                {"nodes", "NODES"},
                {"images", "IMAGES"},
-               {"hosts", "HOSTS"}});
+               {"hosts", "HOSTS"},
+               {"policies", "POLICIES"},
+               {"generation", "GENERATION"}});
   if (!values.name.empty()) table.add(tenant_cells(*data));
   for (const api::Value& row : data->elements()) table.add(tenant_cells(row));
   table.print(remote.output);
@@ -122,15 +131,20 @@ int delete_tenant(Remote& remote, const TenantValues& values) {
   const std::string done = fmt::format("tenant {} deleted", values.name);
   if (values.confirmation.dry_run)
     return remote.told(find_tenant(remote, values.name), "would do: " + done);
-  return remote.change("SpTenantDelete/" + api::path_part(values.name), "", done);
+  return remote.change("SpTenantDelete/" + api::path_part(values.name),
+                       values.force ? R"({"force":true})" : "", done);
 }
 
 int assign_volumes(Remote& remote, const TenantValues& values) {
   const std::string owner = values.name.empty() ? "no tenant" : "tenant " + values.name;
+  api::Json json;
+  json.begin_object().put("tenant", values.name);
+  if (values.keep_access) json.put_boolean("keepAccess", true);
+  if (values.merge) json.put_boolean("merge", true);
+  const std::string request = json.end_object().take();
   for (const std::string& volume : values.volumes) {
-    const int code =
-        remote.change_text("SpVolumeSetTenant/" + api::path_part(volume), "tenant", values.name,
-                           fmt::format("{} belongs to {}", volume, owner));
+    const int code = remote.change("SpVolumeSetTenant/" + api::path_part(volume), request,
+                                   fmt::format("{} belongs to {}", volume, owner));
     if (code != exit_done) return code;
   }
   return exit_done;

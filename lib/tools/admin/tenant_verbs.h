@@ -10,7 +10,8 @@ namespace sp::cli {
 // An empty text is an option that was not given.
 struct TenantValues {
   std::string name, max_size, max_volumes, max_snapshots;
-  std::string prefix, templates, nodes, hosts, images, set_limits;
+  std::string prefix, templates, nodes, hosts, images, set_limits, policies, generation;
+  bool force = false, keep_access = false, merge = false;
   std::vector<std::string> volumes;
   Confirmation confirmation;
 };

@@ -34,6 +34,7 @@ int move_to_member(Remote& remote, const PlaceValues& v) {
   v.pace.put(json.begin_object().put("to", v.to));
   if (!v.template_name.empty()) json.put("template", v.template_name);
   if (v.dry_run) json.put_boolean("dryRun", true);
+  v.accepted.put(json);
   const auto data = remote.post(v.call("SpVolumeMove"), json.end_object().take());
   if (!data.ok()) return remote.failed(data.error());
   std::vector<std::string> names;
@@ -54,6 +55,8 @@ Status check_move(const PlaceValues& v, bool wait) {
   if (v.cancel && !v.to.empty()) fault = "--cancel excludes --to";
   if (v.dry_run && (v.to.empty() || wait)) fault = "--dry-run needs --to, and excludes --wait";
   if (v.force && !v.to.empty()) fault = "--to excludes --force";
+  if ((v.accepted.allow_weaker || v.accepted.merge) && v.to.empty())
+    fault = "--allow-weaker and --merge need --to";
   if (v.cancel && wait) fault = "--cancel excludes --wait";
   return fault == nullptr ? Status() : Error(Code::invalid, fault);
 }
@@ -103,6 +106,7 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   moving.flag("--dry-run", v.dry_run, "With --to, print what would move, and change nothing.");
   moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
   moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
+  v.accepted.add(moving);
   v.pace.add(moving, "of the copying");
   const auto wait = add_wait_flag(moving, "the volume has moved");
   moving.check([&v, wait] { return check_move(v, *wait); });

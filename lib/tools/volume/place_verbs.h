@@ -3,6 +3,7 @@
 #pragma once
 #include <string>
 
+#include "tools/cli/move_options.h"
 #include "tools/cli/volume_options.h"
 
 namespace sp::cli {
@@ -10,6 +11,7 @@ namespace sp::cli {
 struct PlaceValues {
   std::string name, size_text, template_name, snapshot, to;
   LimitOptions pace;
+  MoveOptions accepted;
   bool shrink_ok = false, cancel = false, force = false, dry_run = false;
 
   std::string call(const char* name_of_call) const;

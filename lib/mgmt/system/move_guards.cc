@@ -1,0 +1,148 @@
+#include "mgmt/system/move_guards.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "api/fields.h"
+#include "cluster/map/departure_rules.h"
+#include "cluster/map/protection.h"
+#include "cluster/map/replica_rules.h"
+#include "cluster/map/target_rules.h"
+#include "mgmt/machines.h"
+#include "mgmt/system/machine.h"
+#include "mgmt/system/peers.h"
+#include "platform/base/planted.h"
+
+namespace sp::api {
+
+namespace {
+
+// Each with the name of the template at the destination.
+using Protections = std::vector<std::pair<std::string, map::Protection>>;
+
+Protections protections_to_keep(const map::Map& map, const map::Departure& departure,
+                                const map::Manifest& manifest, bool counts_acting) {
+  std::set<std::pair<std::string, GroupId>> places;
+  for (const map::MovedRow& row : manifest.rows)
+    places.emplace(row.template_name, map.volumes.at(row.serial).group);
+  for (const map::MovedImage& image : map::moved_images(map, departure))
+    places.emplace(image.template_name, map.volumes.at(image.serial).group);
+  Protections all;
+  for (const auto& [name, group] : places) {
+    map::Protection& one = all.emplace_back(name, map::protection_of(map, group)).second;
+    if (!counts_acting) one.acting = 0;
+  }
+  return all;
+}
+
+Status check_keeps_protection(const map::Map& map, const map::Manifest& manifest,
+                              const Value& step) {
+  Protections wanted = unpacked<Protections>(step["protection"]).value_or(Protections());
+  // The source is still encrypting its disks, or is of version 0.2.0 and says only this.
+  if (step["encrypts"].boolean_or_false()) {
+    std::set<std::string> names;
+    for (const map::MovedRow& row : manifest.rows) names.insert(row.template_name);
+    for (const std::string& name : names)
+      wanted.emplace_back(name, map::Protection{.is_encrypted = true});
+  }
+  for (const auto& [name, before] : wanted) {
+    const auto row = map.templates.find(name);
+    if (row == map.templates.end() || SP_PLANTED_BUG(move_ignores_protection)) continue;
+    const map::Protection here = map::protection_of(map, row->second.group);
+    if (const std::string loss = map::weakening(before, here); !loss.empty())
+      return Error(Code::refused,
+                   fmt::format("template '{}' has {}; {}, or give --allow-weaker", name, loss,
+                               before.is_encrypted && !here.is_encrypted
+                                   ? "run 'sp-encrypt start --all --wait' there"
+                                   : "name another with --template"));
+    if (here.acting < std::min(before.acting, before.copies))
+      return Error(
+          Code::transient,
+          fmt::format("template '{}' has only {} of its {} copies just now; try again when it "
+                      "has recovered, or give --allow-weaker",
+                      name, here.acting, here.copies));
+  }
+  return {};
+}
+
+Status check_keeps_owners(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+  std::set<std::string> names;
+  for (const map::MovedRow& row : manifest.rows) names.insert(row.tenant);
+  for (const std::string& name : names)
+    SP_CHECK(map::check_has_owner(
+        map, {name, static_cast<uint32_t>(step["generations"][name].integer_or_zero())}));
+  return {};
+}
+
+// One hypervisor does not run two virtual machines with the same number.
+bool run_on_one_host(const map::Map& map, const map::Manifest& manifest,
+                     const std::vector<VolumeId>& volumes) {
+  return std::ranges::any_of(manifest.attachments, [&](const map::MovedAttachment& moved) {
+    const ClientId client = map::number_of(map, moved.client);
+    return moved.may_write && std::ranges::any_of(volumes, [&](VolumeId id) {
+             const map::Attachment* const row = map.attachment(id, client);
+             return row != nullptr && row->rights == map::Rights::read_write &&
+                    !map::is_exported(map, id);
+           });
+  });
+}
+
+Status check_keeps_machine(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+  SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
+  std::set<std::string> checked;
+  for (const map::MovedRow& moved : manifest.rows) {
+    if (moved.is_snapshot) continue;
+    const care::Row row{.name = moved.name,
+                        .tags = {moved.tags.begin(), moved.tags.end()},
+                        .tenant = map::owner_named(map, moved.tenant)};
+    const std::string label = care::entity_of(row, config.groups);
+    if (!checked.insert(care::full_name(care::identity_of(label, row))).second) continue;
+    const MachineOfVolume machine = machine_of(map, config, row);
+    if (machine.shares_label) {
+      SP_TRY(const std::string plan, plan_that_selects(map, machine.membership.entity, {&row, 1}));
+      // Below that level, a later move could take the recovery points of both along.
+      if (!plan.empty() || map.cluster.feature_level < map::level_of_owners)
+        return Error(
+            Code::refused,
+            fmt::format(
+                "another owner has a virtual machine {} here; change that tag, or {}", label,
+                plan.empty() ? "raise the feature level"
+                             : fmt::format("name the tenant or the cloud in plan '{}'", plan)));
+    }
+    if (machine.others.empty() || !step["keepsMachine"].boolean_or_false() ||
+        care::is_unique_label(label) || run_on_one_host(map, manifest, machine.others) ||
+        SP_PLANTED_BUG(move_merges_machines))
+      continue;
+    return Error(
+        Code::refused,
+        fmt::format("'{}' would become one virtual machine {} with '{}'; change the tags of "
+                    "one of them, or give --merge if they are one",
+                    shown_name(moved), label, shown_name(map, map.volumes.at(machine.others[0]))));
+  }
+  return {};
+}
+
+}  // namespace
+
+void put_guards(Json& json, const map::Map& map, const map::Departure& departure,
+                const map::Manifest& manifest, bool counts_acting) {
+  json.put_boolean("encrypts", departure.keeps_protection && map.cluster.encrypts_disks);
+  if (departure.keeps_protection)
+    json.put("protection", packed(protections_to_keep(map, departure, manifest, counts_acting)));
+  json.put_boolean("keepsMachine", departure.keeps_machine).key("generations").begin_object();
+  std::set<std::string> names{""};
+  for (const map::MovedRow& row : manifest.rows)
+    if (names.insert(row.tenant).second)
+      json.put_number(row.tenant, map::owner_named(map, row.tenant).generation);
+  json.end_object();
+}
+
+Status check_guards(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+  SP_CHECK(check_keeps_owners(map, manifest, step));
+  SP_CHECK(check_keeps_protection(map, manifest, step));
+  return check_keeps_machine(map, manifest, step);
+}
+
+}  // namespace sp::api
