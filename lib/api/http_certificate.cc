@@ -10,12 +10,12 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <ctime>
 #include <mutex>
 #include <set>
 #include <sstream>
 
 #include "cluster/wire/key_store.h"
+#include "platform/crypto/certificate_files.h"
 
 namespace sp::api {
 
@@ -165,18 +165,11 @@ bool is_signed_by(const crypto::Key& key, const std::string& text,
   return true;
 }
 
-Owned<BIO> bio_reading(const std::string& text) {
-  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_vfree};
-}
-
 std::string text_in(BIO& bio) {
   char* data = nullptr;
   const long size = BIO_get_mem_data(&bio, &data);
   return {data, static_cast<size_t>(size)};
 }
-
-// Without it, OpenSSL would ask at the terminal.
-int no_passphrase(char*, int, int, void*) { return -1; }
 
 }  // namespace
 
@@ -210,26 +203,11 @@ Identity node_identity(NodeId node, const std::vector<crypto::Key>& seeds, Purpo
   return identity;
 }
 
-Result<Identity> parse_identity(const std::string& chain, const std::string& key) {
-  Identity identity{
-      {PEM_read_bio_PrivateKey(bio_reading(key).get(), nullptr, no_passphrase, nullptr),
-       EVP_PKEY_free},
-      {}};
-  ERR_clear_error();
-  if (!identity.key)
-    return Error(Code::invalid,
-                 "the key file must hold a private key in PEM format, without a passphrase");
-  const Owned<BIO> text = bio_reading(chain);
-  while (X509* const next = PEM_read_bio_X509(text.get(), nullptr, no_passphrase, nullptr))
-    identity.chain.emplace_back(next, X509_free);
-  if (identity.chain.empty() || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-    return Error(Code::invalid,
-                 fmt::format("the certificate file must hold certificates in PEM format ({})",
-                             openssl_reason()));
+Result<Identity> parse_identity(const std::string& chain, const std::string& key, int64_t now_s) {
+  SP_TRY(Owned<EVP_PKEY> private_key, crypto::parse_private_key(key));
+  SP_TRY(crypto::Chain certificates, crypto::parse_chain(chain, *private_key, now_s));
+  Identity identity{std::move(private_key), std::move(certificates)};
   X509* const first = identity.chain.front().get();
-  if (X509_check_private_key(first, identity.key.get()) != 1)
-    return Error(Code::invalid, fmt::format("the key does not belong to the first certificate ({})",
-                                            openssl_reason()));
   const Owned<SSL_CTX> trial(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
   bool is_usable =
       SSL_CTX_use_cert_and_key(trial.get(), first, identity.key.get(), nullptr, 1) == 1;
@@ -292,11 +270,6 @@ std::string fingerprint_of(const X509& certificate) {
   crypto::Key digest{};
   X509_digest(&certificate, EVP_sha256(), crypto::writable_octets(digest), nullptr);
   return to_hex(digest);
-}
-
-int64_t expiry_of(const X509& certificate) {
-  std::tm parts{};
-  return ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &parts) == 1 ? timegm(&parts) : 0;
 }
 
 std::string openssl_reason() {

@@ -27,8 +27,8 @@ struct Identity {
 // The last certificate of the chain is the authority.
 Identity node_identity(NodeId node, const std::vector<crypto::Key>& seeds, Purpose purpose,
                        const std::vector<std::string>& hosts);
-// Of two texts in PEM. Code::invalid unless TLS can use them together.
-Result<Identity> parse_identity(const std::string& chain, const std::string& key);
+// Of two files (crypto/certificate_files.h). Code::invalid unless TLS can use them together.
+Result<Identity> parse_identity(const std::string& chain, const std::string& key, int64_t now_s);
 
 // The node that vouches for the certificate with a key of `trust`. Only a node with the role mgmt
 // can vouch for Purpose::api.
@@ -39,7 +39,6 @@ std::string pem_of(const x509_st& certificate);
 std::string pem_of(const evp_pkey_st& private_key);
 crypto::Key key_digest_of(const x509_st& certificate);
 std::string fingerprint_of(const x509_st& certificate);  // SHA-256, as browsers show it
-int64_t expiry_of(const x509_st& certificate);           // seconds since 1970
 
 // The reason of OpenSSL's last error on this thread. Clears the errors.
 std::string openssl_reason();

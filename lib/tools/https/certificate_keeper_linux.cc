@@ -33,14 +33,24 @@ Status CertificateKeeper::load() {
   SP_TRY(const std::string chain, cli::read_text(config_.cert_file, cli::Secrecy::open));
   SP_TRY(const std::string key, cli::read_text(config_.cert_key_file, cli::Secrecy::secret));
   if (!loaded_.empty() && chain + key == loaded_) return {};
-  auto identity = api::parse_identity(chain, key);
+  const std::time_t now = std::time(nullptr);
+  auto identity = api::parse_identity(chain, key, now);
   if (!identity.ok())
     return std::move(identity).error().with(config_.cert_file + " and " + config_.cert_key_file);
-  loaded_ = chain + key;
+  const crypto::Chain none;
+  const auto verdict = crypto::judge_chain(identity->chain, in_use_ ? in_use_->chain : none, now);
+  Status status;
+  if (!verdict.fault.empty())
+    status = Error(Code::invalid, config_.cert_file + ": " + verdict.fault);
+  // A faulty chain is better than none, because some clients pin it or know its issuers.
+  if (!status.ok() && in_use_ && crypto::judge_chain(in_use_->chain, none, now).fault.empty())
+    return status;
+  loaded_ = status.ok() ? chain + key : "";
+  in_use_ = std::make_shared<api::Identity>(std::move(*identity));
+  keyring_->set_operator_identity(in_use_);
   const std::lock_guard lock(mutex_);
-  expiry_ = api::expiry_of(*identity->chain.front());
-  keyring_->set_operator_identity(std::make_shared<api::Identity>(std::move(*identity)));
-  return {};
+  verdict_ = verdict;
+  return status;
 }
 
 void CertificateKeeper::follow_files() {
@@ -66,7 +76,8 @@ std::string CertificateKeeper::state_json() {
   json.begin_object().put_boolean("required", keyring_->trust()->api_tls_required);
   json.put("fingerprint", identity ? api::fingerprint_of(*identity->chain.front()) : "");
   const std::lock_guard lock(mutex_);
-  json.key("expires").number(expiry_).put("trouble", trouble_);
+  json.key("expires").number(verdict_.expiry_s).put("trouble", trouble_);
+  if (!verdict_.expiring_issuer.empty()) json.put("expiringIssuer", verdict_.expiring_issuer);
   return json.end_object().take();
 }
 
@@ -86,10 +97,12 @@ std::vector<std::string> CertificateKeeper::warnings() {
       warnings.push_back(
           fmt::format("node {} cannot load the certificate of the API: {}", id, trouble));
     const std::time_t expiry = (*state)["expires"].integer_or_zero();
+    const std::string issuer = (*state)["expiringIssuer"].text_or_empty();
     if (expiry > 0 && expiry < now + warn_before_expiry.count())
-      warnings.push_back(fmt::format(
-          "the certificate of the API on node {} {} on {:%Y-%m-%d}: replace {}", id,
-          expiry < now ? "expired" : "expires", fmt::gmtime(expiry), config_.cert_file));
+      warnings.push_back(
+          fmt::format("the certificate of the API on node {} {} on {:%Y-%m-%d}{}: replace {}", id,
+                      expiry < now ? "expired" : "expires", fmt::gmtime(expiry),
+                      issuer.empty() ? "" : " with its issuer " + issuer, config_.cert_file));
   }
   return warnings;
 }

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <optional>
 
+#include "platform/crypto/certificate_files.h"
 #include "tools/cli/api_access.h"
 #include "tools/https/ticker_linux.h"
 
@@ -27,10 +28,11 @@ class CertificateKeeper {
   const NodeId node_;
   const std::shared_ptr<api::Keyring> keyring_;
   const std::shared_ptr<api::Transport> transport_;
-  std::string loaded_;  // the content of both files
-  int failures_ = 0;    // in a row
-  std::mutex mutex_;    // of the next three
-  int64_t expiry_ = 0;  // of the certificate in use; 0: it is the node's
+  std::string loaded_;  // the content of both files, if they are in use and had no fault
+  std::shared_ptr<const api::Identity> in_use_;  // null: that of the node
+  int failures_ = 0;                             // in a row
+  std::mutex mutex_;                             // of the next three
+  crypto::ChainVerdict verdict_;                 // on `in_use_`, when it was loaded
   std::string trouble_;
   std::map<NodeId, std::string> states_;
   std::optional<Ticker> follower_, asker_;

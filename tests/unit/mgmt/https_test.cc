@@ -179,12 +179,12 @@ TEST_CASE("a certificate is refused with the wrong key, or when its chain is cut
   const Identity one = node_identity(1, {seed_number(1)}, Purpose::api, {});
   const Identity other = node_identity(2, {seed_number(2)}, Purpose::api, {});
   const std::string chain = pem_of(*one.chain[0]) + pem_of(*one.chain[1]), key = pem_of(*one.key);
-  CHECK(parse_identity(chain, key).ok());
-  CHECK(parse_identity(key + chain, chain + key).ok());
-  CHECK_FALSE(parse_identity(chain, pem_of(*other.key)).ok());
-  CHECK_FALSE(parse_identity(chain.substr(0, chain.size() - 100), key).ok());
-  CHECK_FALSE(parse_identity("", key).ok());
-  CHECK_FALSE(parse_identity(chain, "").ok());
+  CHECK(parse_identity(chain, key, 1).ok());
+  CHECK(parse_identity(key + chain, chain + key, 1).ok());
+  CHECK_FALSE(parse_identity(chain, pem_of(*other.key), 1).ok());
+  CHECK_FALSE(parse_identity(chain.substr(0, chain.size() - 100), key, 1).ok());
+  CHECK_FALSE(parse_identity("", key, 1).ok());
+  CHECK_FALSE(parse_identity(chain, "", 1).ok());
 }
 
 TEST_CASE("one port serves TLS and clear text, and a revoked node gets no further request") {
