@@ -9,11 +9,12 @@
 namespace sp::rescue {
 
 struct Item {
-  std::string kind;  // "cluster", "node", "disk", "template", "volume", "snapshot", "attachment"
+  std::string kind;  // such as "node", "volume" or "tenant"
   uint64_t id = 0;
   std::string name;
   uint64_t size_bytes = 0;
   std::string detail;
+  std::string secret{};  // is compared, and never shown
 };
 std::vector<Item> items_of(const map::Map& map);
 

@@ -203,6 +203,24 @@ TEST_CASE("two states differ in what was made, deleted and changed") {
   CHECK(date_text(1766387101000) == "2025-12-22T07:05:01Z");
 }
 
+TEST_CASE("a difference shows tenants and tokens, and neither uses nor secrets") {
+  map::Map before = Founded().map();
+  before.tokens[2] = {.id = 2, .name = "used"};
+  before.tokens[3] = {.id = 3, .name = "rotated", .role = "viewer", .digest = "hidden"};
+  map::Map after = before;
+  after.tokens[2].used_ms = 5;
+  after.tokens[3].digest = "hidden too";
+  after.tenants["a"] = {.name = "a", .volumes_max = 0, .policies = "daily"};
+  after.tenants["b"] = {.name = "b", .generation = 2};
+  after.former_tenants["b"] = {.name = "b", .generation = 1};
+  std::string text;
+  for (const Difference& found : differences(before, after))
+    text += found.item.kind + " " + found.item.name + ": " + found.item.detail + "; ";
+  CHECK(text ==
+        "former-tenant b: generation 1; tenant a: volumes_max 0, policies daily; tenant b: "
+        "generation 2; token rotated: role viewer; ");
+}
+
 TEST_CASE("exports are listed, and in a rebuilt state nobody owns or holds anything") {
   Founded world;
   const map::Map before = world.map();
