@@ -6,13 +6,12 @@
 
 #include <algorithm>
 
-#include "tools/cli/remote.h"
+#include "tools/admin/security_verbs.h"
+#include "tools/cli/member_scope.h"
 
 using namespace sp;
 
 namespace {
-
-constexpr char point_columns[] = "point POINT, state STATE, risk RISK, step STEP";
 
 std::function<Status()> one_of(const std::string& word, std::vector<std::string> words) {
   return [&word, words = std::move(words)]() -> Status {
@@ -27,37 +26,25 @@ int set(cli::Remote& remote, const char* member, bool value, const std::string& 
                        json.begin_object().put_boolean(member, value).end_object().take(), done);
 }
 
-int check(cli::Remote& remote) {
-  const auto answer = remote.get("SpSecurity");
-  if (!answer.ok()) return remote.failed(answer.error());
-  const api::Value& points = (*answer)["points"];
-  const auto is_open = [](const api::Value& point) {
-    return point["state"].text_or_empty() == "open";
-  };
-  const bool has_open = std::ranges::any_of(points.elements(), is_open);
-  if (has_open || remote.output.format == cli::Format::json)
-    remote.print(points, point_columns, false, is_open);
-  return has_open ? 1 : 0;
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
   cli::Options options("sp-security", "Show what the cluster leaves open, and harden it.");
   cli::Remote remote(options);
   std::string word;
-  const auto status = [&] { return remote.list_inside("SpSecurity", "points", point_columns); };
+  const auto status = [&] { return cli::list_security_points(remote); };
   options.verb_optional().run(status);
   options.verb("status", "List all points, each with the step that closes it. This is the default.")
       .run(status);
   options.verb("check", "Print the open points, and exit with 1 if there are any.").run([&] {
-    return check(remote);
+    return cli::check_security_points(remote);
   });
   options.verb("settings", "Print the settings.").run([&] {
-    return remote.show(
-        "SpSecurity",
-        "nodeKeysRequired NODE_KEYS_REQUIRED boolean, apiTlsRequired API_TLS_REQUIRED "
-        "boolean, dataEncrypted DATA_ENCRYPTED boolean, aes256 AES_256 boolean");
+    return cli::of_one_member(
+        remote,
+        remote.show("SpSecurity",
+                    "nodeKeysRequired NODE_KEYS_REQUIRED boolean, apiTlsRequired API_TLS_REQUIRED "
+                    "boolean, dataEncrypted DATA_ENCRYPTED boolean, aes256 AES_256 boolean"));
   });
   options.verb("require", "Require node keys, TLS for the API, or sealed secrets.")
       .argument("WHAT", word, "wire, api or secrets.")
