@@ -6,6 +6,7 @@
 
 #include "api/fields.h"
 #include "api/findings.h"
+#include "cluster/map/encryption_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/views.h"
@@ -91,6 +92,11 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
     texts.notes.push_back(fmt::format(
         "node {} is in maintenance, and counted as away; sp-node maintenance NODE --end ends that",
         listed(check.in_maintenance)));
+  for (const auto& [id, row] : map.disk_encryption) {
+    if (row.problem.starts_with(map::locking_disk_prefix) && map.disk_serves(id) &&
+        map.disks.at(id).server.node == node.id)
+      texts.reasons.push_back(fmt::format("disk {}: {}", id, row.problem));
+  }
   if (check.is_down) texts.notes.push_back(fmt::format("node {} is down already", node.id));
   std::vector<std::string> attached;
   for (const VolumeId volume : check.attached)

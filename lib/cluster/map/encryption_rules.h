@@ -8,6 +8,8 @@ namespace sp::map {
 
 // A server reports a disk that it has no key for as a stranger, whose text begins so.
 constexpr std::string_view locked_disk_prefix = "it is locked. ";
+// DiskEncryption::problem begins so if the disk is open, but its node has lost the secret.
+constexpr std::string_view locking_disk_prefix = "it will be locked when its server restarts";
 
 // Also of a disk without a row. `wanted` includes the setting of the cluster.
 DiskEncryption encryption_of(const Map& map, DiskId disk);

@@ -29,7 +29,7 @@ void node_check_stop(const ContextPtr& context) {
   const StopTexts texts = stop_texts(map, *node, check);
   Json json;
   json.begin_object().put_number("nodeId", node->id).put("name", node->name);
-  json.put_boolean("mayStop", check.may_stop());
+  json.put_boolean("mayStop", texts.reasons.empty());
   put_texts(json, "reasons", texts.reasons);
   put_texts(json, "notes", texts.notes);
   json.key("templates").begin_array();
@@ -96,8 +96,8 @@ void maintenance_set(const ContextPtr& context) {
     begin.row.until_ms = begin.row.begun_ms + static_cast<int64_t>(duration_s) * 1000;
     const map::StopCheck check =
         map::check_stop(context->map(), node->id, begin.row.begun_ms, limits);
-    if (!force && !check.may_stop()) {
-      const StopTexts texts = stop_texts(context->map(), *node, check);
+    const StopTexts texts = stop_texts(context->map(), *node, check);
+    if (!force && !texts.reasons.empty()) {
       std::string text = fmt::format("node {} may not be stopped now", node->id);
       for (const std::string& reason : texts.reasons) text += "\n" + reason;
       return context->fail(names::refused, text);

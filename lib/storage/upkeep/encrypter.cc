@@ -70,7 +70,7 @@ std::string Encrypter::obstacle() const {
     return disk::secret_id(secret) == superblock_.keys.secret_id;
   });
   if (has_secret && keys_.problem.empty()) return "";
-  return fmt::format("it will be locked when its server restarts ({}). Restore the disk secret {}",
+  return fmt::format("{} ({}). Restore the disk secret {}", map::locking_disk_prefix,
                      keys_.problem.empty() ? "its node has another secret" : keys_.problem,
                      to_hex(superblock_.keys.secret_id));
 }
