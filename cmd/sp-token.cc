@@ -3,6 +3,7 @@
 //   | revoke NAME NAME | resume NAME...
 // Exit codes: sp(7).
 #include "tools/admin/token_verbs.h"
+#include "tools/cli/member_scope.h"
 
 using namespace sp;
 
@@ -48,7 +49,10 @@ int main(int argc, char** argv) {
   options.verb("list", "List the tokens, or show all settings of one.")
       .optional_argument("NAME", v.name, "Name of the token.")
       .flag("--all", v.all, "Also list revoked tokens.")
-      .run([&] { return cli::list_tokens(remote, v); });
+      .run([&] {
+        const int code = cli::list_tokens(remote, v);
+        return v.name.empty() ? cli::of_one_member(remote, code) : code;
+      });
   options.verb("whoami", "Show the token that commands use on this host.").run([&] {
     return cli::show_own_token(remote);
   });
@@ -59,12 +63,13 @@ int main(int argc, char** argv) {
               "What the token may do.")
       .required();
   creating.text("--tenant", "NAME", v.tenant, "Confine the token to the volumes of this tenant.");
-  creating.number("--host", 1, map::host_number_last, v.host,
-                  "The node or host of a token of the role host.");
+  creating.text("--host", "NODE", v.host,
+                "Number or name of the node or host, for a token of the role host.");
+  creating.check([&] { return cli::check_token_host(v.host); });
   add_settings(creating, v);
   add_output(creating, v);
   creating.check([&] {
-    return usage_unless((v.role == "host") == v.host.has_value(),
+    return usage_unless((v.role == "host") != v.host.empty(),
                         "give --host NODE with the role host, and with no other role");
   });
   creating.run([&] { return cli::create_token(remote, v); });

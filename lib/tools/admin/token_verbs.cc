@@ -86,7 +86,34 @@ Result<api::Value> find_token(Remote& remote, const std::string& name) {
   return Error(Code::not_found, "no token has this name; 'sp-token list' shows the names");
 }
 
+bool is_host_number(const std::string& host) {
+  return !host.empty() && host.find_first_not_of("-0123456789") == std::string::npos;
+}
+
+Result<uint64_t> token_host_number(Remote& remote, const std::string& host) {
+  if (is_host_number(host)) return parse_number(host, map::host_number_last);
+  SP_TRY(const api::Value nodes, remote.get("SpNodesList"));
+  for (const auto& [id, row] : nodes.members())
+    if (row["name"].text_or_empty() == host && row["status"].text_or_empty() != "removed")
+      return static_cast<uint64_t>(row["id"].integer_or_zero());
+  SP_TRY(const api::Value hosts, remote.get("SpHostsList"));
+  for (const api::Value& row : hosts.elements())
+    if (row["name"].text_or_empty() == host)
+      return static_cast<uint64_t>(row["id"].integer_or_zero());
+  return Error(
+      Code::not_found,
+      fmt::format("no node or host has the name '{}'; see 'sp-node list' and 'sp-host list'",
+                  host));
+}
+
 }  // namespace
+
+Status check_token_host(const std::string& host) {
+  const auto number = parse_number(host, map::host_number_last);
+  if (!is_host_number(host) || (number.ok() && *number != 0)) return {};
+  return Error(Code::invalid,
+               fmt::format("--host: give a name, or a number from 1 to {}", map::host_number_last));
+}
 
 Result<uint64_t> parse_expiry(const std::string& text) {
   if (text == "never") return uint64_t{0};
@@ -116,7 +143,11 @@ int create_token(Remote& remote, const TokenValues& values) {
   api::Json json;
   json.begin_object().put("name", values.name).put("role", values.role);
   if (!values.tenant.empty()) json.put("tenant", values.tenant);
-  if (values.host) json.put_number("node", *values.host);
+  if (!values.host.empty()) {
+    const auto number = token_host_number(remote, values.host);
+    if (!number.ok()) return remote.failed(number.error());
+    json.put_number("node", *number);
+  }
   put_token_settings(json, values);
   return ask_for_secret(remote, values, "SpTokenCreate", json.end_object().take());
 }

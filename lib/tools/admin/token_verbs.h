@@ -1,7 +1,6 @@
 // The verbs of sp-token(8). Each returns the exit code.
 #pragma once
 #include <chrono>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,9 +10,8 @@ namespace sp::cli {
 
 // An empty text is an option that was not given.
 struct TokenValues {
-  std::string name, role, tenant, volumes, expires, networks, plain_http, rules, output;
+  std::string name, role, tenant, host, volumes, expires, networks, plain_http, rules, output;
   std::vector<std::string> names;
-  std::optional<uint64_t> host;
   std::chrono::milliseconds grace = std::chrono::hours(24);
   bool all = false, old = false, force = false, overwrite = false;
   Confirmation confirmation;
@@ -21,6 +19,7 @@ struct TokenValues {
 
 // Seconds, of a duration. 0 for "never".
 Result<uint64_t> parse_expiry(const std::string& text);
+Status check_token_host(const std::string& host);  // a number must be in range
 
 int list_tokens(Remote& remote, const TokenValues& values);
 int show_own_token(Remote& remote);
