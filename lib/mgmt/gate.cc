@@ -4,10 +4,22 @@
 #include <vector>
 
 #include "api/errors.h"
+#include "api/token_text.h"
 #include "mgmt/system/forms.h"
 #include "mgmt/token.h"
 
 namespace sp::api {
+
+namespace {
+
+// Programs send the first token with or without the name and the quotes that it has in its file.
+// A token of the map in quotes must not pass for the first token, which has all rights.
+std::string_view compared_part(std::string_view token) {
+  const std::string_view bare = bare_token(token);
+  return bare.size() < token_bytes_min || id_of_token(bare) ? token : bare;
+}
+
+}  // namespace
 
 bool Gate::set_tokens(std::string first, std::string second) {
   const std::lock_guard lock(mutex_);
@@ -19,7 +31,8 @@ bool Gate::set_tokens(std::string first, std::string second) {
 
 Gate::Token Gate::which(std::string_view token) const {
   const std::lock_guard lock(mutex_);
-  const bool is_first = same_secret(token, first_), is_second = same_secret(token, second_);
+  const bool is_first = same_secret(compared_part(token), compared_part(first_));
+  const bool is_second = same_secret(compared_part(token), compared_part(second_));
   return is_first ? Token::first : is_second ? Token::second : Token::wrong;
 }
 
@@ -92,6 +105,11 @@ Admission Gate::admit(const Request& request) {
   if (id == 0) return admission;
   if (!admission.error.empty()) {
     count(refused_, request.source);
+    // The status warns of a program that has missed a rotation.
+    const auto row = tokens_.find(id);
+    if (row != tokens_.end() && admission.digest != row->second.digest &&
+        row->second.old_until_ms != 0 && now_ms_ >= row->second.old_until_ms)
+      uses_[admission.digest] = {id, admission.digest, now_ms_, request.source};
     return admission;
   }
   if (of_file == Token::second) count(by_second_, request.source);

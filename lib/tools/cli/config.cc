@@ -14,6 +14,7 @@
 #include "platform/base/units.h"
 #include "tools/cli/own_host.h"
 #include "tools/cli/text_file.h"
+#include "tools/cli/token_file.h"
 
 namespace sp::cli {
 
@@ -22,7 +23,6 @@ namespace {
 bool is_hex(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
 }
-bool is_visible(char c) { return c > 0x20 && c < 0x7f; }
 
 std::string toml_string(std::string_view text) {
   std::string out = "\"";
@@ -203,7 +203,7 @@ Result<NodeConfig> own_node(const Config& config, uint16_t option) {
 Result<std::array<std::byte, 32>> load_key(const Config& config) {
   auto text = read_text(config.key_file, Secrecy::secret);
   if (!text.ok()) return std::move(text).error().with("cluster key");
-  const Line line = first_line(*text);
+  const Line line = first_value(*text);
   std::array<std::byte, 32> key{};
   if (from_hex(line.text, key)) return key;
   // Nobody is told to make another one: a node with a key of its own is cut off.
@@ -224,17 +224,12 @@ namespace {
 Result<std::string> token_in(const std::string& path) {
   auto text = read_text(path, Secrecy::secret);
   if (!text.ok()) return std::move(text).error().with("API token");
-  Line line = first_line(*text);
-  const std::string wrong = first_wrong(line.text, is_visible);
-  const std::string why = line.number == 0 ? "is empty"
-                          : wrong.empty()  ? fmt::format("has {} characters", line.text.size())
-                                           : fmt::format("has {}", wrong);
-  if (line.text.size() < 8 || line.text.size() > 256 || !wrong.empty())
-    return Error(Code::invalid,
-                 fmt::format("API token: {} {}: it must hold 8 to 256 printable characters without "
-                             "spaces",
-                             path, why));
-  return std::move(line.text);
+  auto token = parse_token_file(*text);
+  if (token.ok()) return token;
+  return Error(
+      Code::invalid,
+      fmt::format("API token: {}: {}: it must hold 8 to 256 printable characters without spaces",
+                  path, token.error().message()));
 }
 
 }  // namespace

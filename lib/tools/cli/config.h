@@ -106,7 +106,7 @@ inline Result<io::Duration> room_wait(const NodeConfig& node, const std::string&
 // (tools/cli/own_host.h). Code::invalid says how to tell.
 Result<NodeConfig> own_node(const Config& config, uint16_t option);
 
-// The cluster key (64 hex digits in key_file) and the API token (first line of token_file).
+// The cluster key (64 hex digits in key_file) and the API token (tools/cli/token_file.h).
 // Code::refused when others may read the file.
 Result<std::array<std::byte, 32>> load_key(const Config& config);
 Result<std::string> load_token(const Config& config);

@@ -112,6 +112,35 @@ Line first_line(std::string_view text) {
           static_cast<uint32_t>(std::count(before.begin(), before.end(), '\n')) + 1};
 }
 
+std::vector<Line> filled_lines(std::string_view text) {
+  std::vector<Line> lines;
+  uint32_t number = 1;
+  for (Line line = first_line(text); line.number != 0; line = first_line(text)) {
+    text.remove_prefix(text.find_first_not_of(blanks) + line.text.size());
+    number += line.number - 1;
+    lines.push_back({line.text, number});
+  }
+  return lines;
+}
+
+Line first_value(std::string_view text) {
+  for (const Line& line : filled_lines(text))
+    if (!is_comment(line.text)) return {without_trailing_comment(line.text), line.number};
+  return {};
+}
+
+bool is_comment(std::string_view line) {
+  return line.starts_with('#') || line.starts_with(';') || line.starts_with("//");
+}
+
+std::string without_trailing_comment(std::string_view line) {
+  for (size_t at = line.find('#', 1); at < line.size(); at = line.find('#', at + 1)) {
+    const size_t end = line.find_last_not_of(blanks, at - 1) + 1;
+    if (end != at) return std::string(line.substr(0, end));
+  }
+  return std::string(line);
+}
+
 std::string with_returns_shown(std::string_view message) {
   std::string shown;
   for (const char c : message) shown += c == '\r' ? "<carriage return>" : std::string(1, c);

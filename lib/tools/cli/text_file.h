@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "platform/base/result.h"
 
@@ -23,6 +24,11 @@ struct Line {
   uint32_t number = 0;
 };
 Line first_line(std::string_view text);
+std::vector<Line> filled_lines(std::string_view text);  // all such lines
+Line first_value(std::string_view text);                // as first_line(), but without comments
+
+bool is_comment(std::string_view line);                       // it begins with '#', ';' or "//"
+std::string without_trailing_comment(std::string_view line);  // which begins with a blank and '#'
 
 // For a message that quotes input: a carriage return would overwrite its beginning on a terminal.
 std::string with_returns_shown(std::string_view message);

@@ -141,7 +141,7 @@ Result<std::vector<std::string>> ssh_command(const cli::Config& config, const ap
 }
 
 std::string first_two_words(const std::string& text) {
-  const auto words = care::words_of(cli::first_line(text).text);
+  const auto words = care::words_of(cli::first_value(text).text);
   return words.size() < 2 ? "" : words[0] + " " + words[1];
 }
 

@@ -154,7 +154,22 @@ TEST_CASE("the status names a rotated token whose old secret is still in use") {
   row.old_used_ms = now_ms - 1;
   CHECK(is_named());
   row.old_until_ms = now_ms - 1;
+  CHECK(mentions(bench.call("GET", "SpStatus"), "have ended"));  // it was refused
+  row.old_used_ms = now_ms - 2;
   CHECK_FALSE(is_named());
+  row.used_ms = 0;  // no program has the new secret
+  CHECK(is_named());
+  row.old_until_ms = 0;  // revoke --old
+  CHECK_FALSE(is_named());
+}
+
+TEST_CASE("the first token counts without its quotes, and quotes give no other token its rights") {
+  Gate gate;
+  const std::string issued = "sp_2_" + std::string(40, 'a');
+  gate.set_tokens("SP_AUTH_TOKEN='secret-token'", issued);
+  CHECK(gate.which("SP_AUTH_TOKEN='secret-token'") == Gate::Token::first);
+  CHECK(gate.which("secret-token") == Gate::Token::first);
+  CHECK(gate.which("'" + issued + "'") == Gate::Token::wrong);
 }
 
 TEST_CASE("guessing is slowed, and an outdated program slows nobody") {

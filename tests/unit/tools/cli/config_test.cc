@@ -356,6 +356,7 @@ TEST_CASE("files are read as editors save them") {
   const auto forms = [&](const std::string& text) {
     return std::vector<std::string>{text,
                                     text + "\r\n",
+                                    "# of site A\n" + text + " # do not change",
                                     "\xef\xbb\xbf" + text + "\n",
                                     "\t" + text + " \t\n",
                                     "\r\n\n  " + text + "\nsecond line\n",
@@ -377,6 +378,34 @@ TEST_CASE("files are read as editors save them") {
   const std::string toml(three_nodes);
   for (const std::string& form : {"\xef\xbb\xbf" + toml, utf16(toml, false), utf16(toml, true)})
     CHECK(load_config(TemporaryFile(form, 0600).path).ok());
+}
+
+TEST_CASE("a comment, a heading or pasted output does not become the token") {
+  auto config = *parse_config(three_nodes, "sp.toml");
+  const auto read = [&config](const std::string& text) {
+    const TemporaryFile file(text, 0600);
+    config.token_file = file.path;
+    const auto token = load_token(config);
+    return token.ok() ? *token : "refused";
+  };
+  for (const char* text :
+       {"##########\n# API token\nsecret-token", "#former-token\rsecret-token",
+        "[production]\ntoken = \"secret-token\"", "API-token:\n----------\nsecret-token # of May",
+        "SP_API_HTTP_PORT=81\nexport SP_AUTH_TOKEN='secret-token'",
+        "Authorization: Storpool v1:secret-token"})
+    CHECK(read(text) == "secret-token");
+  const std::string issued = "sp_12_" + std::string(40, 'a');
+  for (const std::string& text :
+       {"'" + issued + "'", "TOKEN=" + issued, R"({"token":")" + issued + "\"}",
+        "$ sp-token create a --role viewer\n" + issued})
+    CHECK(read(text) == issued);
+  for (const char* text : {"##########", "SP_AUTH_TOKEN=", "#API-token\nshort", "<your-token>",
+                           "${SP_TOKEN}", R"({"ok":true})"})
+    CHECK(read(text) == "refused");
+  CHECK(read("#" + issued) == "refused");
+  for (const std::string released : {"#Xy9!abcd", "//8AbCdEfg==", "abc=defg#hij", "\"in-quotes\"",
+                                     "TOKEN=abcdefgh", "[Xy9abcd]", "Xy9abcde:", "!@#$%^&*"})
+    CHECK(read(released + "\nchanged in May\n") == released);
 }
 
 TEST_CASE("a key that cannot be read is not to be made anew, and what is wrong is named") {
