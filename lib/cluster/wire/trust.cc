@@ -87,8 +87,8 @@ void Trust::prepare_handshake() {
 void Trust::reload() {
   if (!key_.node_keys) return;
   loaded_ = host_.clock.now();
+  reload_list();  // first, because it says whether node keys are required
   reload_keys();
-  reload_list();
 }
 
 // A file that has gone or is damaged takes nothing from a running service.
@@ -113,8 +113,13 @@ void Trust::reload_list() {
 }
 
 void Trust::note_trouble(const Error& error, std::string& last) {
-  if (std::exchange(last, error.message()) != error.message())
-    host_.log.warning("cannot read the keys of this node", {{"why", error.message()}});
+  if (std::exchange(last, error.message()) == error.message()) return;
+  // A user who may read only the cluster key can work without them.
+  const bool is_harmless = error.code() == Code::not_authorised && own_keys_.empty() &&
+                           !key_.is_missing && !list_.node_keys_required;
+  const char* const what = "cannot read the keys of this node";
+  if (is_harmless) return host_.log.info(what, {{"why", error.message()}});
+  host_.log.warning(what, {{"why", error.message()}});
 }
 
 const TlsContext& Trust::tls() {
