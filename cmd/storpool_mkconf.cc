@@ -6,6 +6,7 @@
 #include "tools/cli/exit_code.h"
 #include "tools/cli/options.h"
 #include "tools/compat/conf_files.h"
+#include "tools/compat/driver_access.h"
 
 using namespace sp;
 
@@ -29,6 +30,9 @@ Status make(const std::string& config_option, bool print, bool overwrite, bool p
   SP_TRY(const std::string text, compat::conf_of(config, token, compat::host_name()));
   if (!print) SP_CHECK(compat::write_conf(compat::conf_path(), text, overwrite));
   std::fputs((print ? text : compat::conf_path() + " written\n").c_str(), stdout);
+  if (const Status usable = proxy ? Status() : compat::check_plain_http(config, token);
+      !usable.ok())
+    std::fputs(("storpool_mkconf: warning: " + usable.error().message() + "\n").c_str(), stderr);
   return {};
 }
 
