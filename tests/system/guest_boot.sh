@@ -122,7 +122,7 @@ END
     ln -sf /dev/null "$root/etc/systemd/system/$unit"
   done
   echo "$way" >"$root/etc/guest-way"
-  [ "$way" != fuse ] || echo 'blacklist nbd' >"$root/etc/modprobe.d/no-nbd.conf"
+  [ "$way" = nbd ] || echo 'blacklist nbd' >"$root/etc/modprobe.d/no-nbd.conf"
   echo guest >"$root/etc/hostname"
   printf '%032x\n' 1 >"$root/etc/machine-id"
   mkdir -p "$root/var/log/journal"

@@ -22,7 +22,7 @@ sed -i '/^\[node.1\]/a block_way = "ublk"' "$SP_CONFIG"
 restart
 sp-attach old --timeout 2m
 exec 3<>"$dir/dev/old"
-sp-volume update old --size 16M
+sp-volume resize old 16M
 
 sed -i /^block_way/d "$SP_CONFIG"
 restart
@@ -30,7 +30,7 @@ sp-attach new --timeout 2m
 exec 4<"$dir/dev/new"
 [[ $(readlink "$dir/dev/old") == /dev/ublkb* ]] || fail "the ublk device has not survived"
 echo data | dd conv=fsync status=none >&3 || fail "the user of the ublk device gets errors"
-sp-volume update new --size 16M
+sp-volume resize new 16M
 wait_for 'has_grown new'
 dd if=/dev/zero of="$dir/dev/new" bs=1M seek=15 count=1 oflag=direct status=none
 exec 3<&- 4<&-
