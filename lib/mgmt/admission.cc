@@ -21,12 +21,6 @@ namespace {
 constexpr std::string_view token_mark = "sp_";
 constexpr size_t token_secret_bytes = 20;
 
-bool may_come_in_clear(const TokenFacts& facts, const map::Token& row, const std::string& source) {
-  if (source.empty()) return true;
-  if (facts.tls_required) return row.allows_plain_http && row.id != map::first_token_id;
-  return row.allows_plain_http || is_in_networks("127.0.0.0/8 ::1/128", source);
-}
-
 // Of a token whose secret is right. Empty: nothing is wrong.
 std::string objection_to(const TokenFacts& facts, const map::Token& row, const Request& request,
                          bool is_old) {
@@ -37,7 +31,7 @@ std::string objection_to(const TokenFacts& facts, const map::Token& row, const R
   if (is_old && facts.now_ms >= row.old_until_ms) return "was rotated: use its new secret";
   if (!is_in_networks(row.networks, request.source))
     return fmt::format("may not be used from {}", request.source);
-  if (!request.is_encrypted && !may_come_in_clear(facts, row, request.source))
+  if (!request.is_encrypted && !may_come_in_clear(facts.tls_required, row, request.source))
     return "came by plain HTTP, which it may not: use HTTPS or sp-api-proxy(8). Others may have "
            "read the token, so replace it";
   return "";
@@ -86,6 +80,12 @@ bool is_in_networks(std::string_view networks, const std::string& source) {
            const auto network = map::Network::parse(text);
            return network && network->contains(*address);
          });
+}
+
+bool may_come_in_clear(bool tls_required, const map::Token& row, const std::string& source) {
+  if (source.empty()) return true;
+  if (tls_required) return row.allows_plain_http && row.id != map::first_token_id;
+  return row.allows_plain_http || is_in_networks("127.0.0.0/8 ::1/128", source);
 }
 
 Admission judge_token(const TokenFacts& facts, const Request& request, bool is_of_file) {

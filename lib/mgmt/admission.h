@@ -20,6 +20,8 @@ std::string digest_of_token(std::string_view token);
 
 // Whether a token with these Token::networks may come from this Request::source.
 bool is_in_networks(std::string_view networks, const std::string& source);
+// Whether the token may come by plain HTTP from this Request::source.
+bool may_come_in_clear(bool tls_required, const map::Token& row, const std::string& source);
 
 struct Admission {
   std::string_view error;  // a name of api/errors.h; empty: the request is admitted

@@ -5,6 +5,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/network.h"
+#include "mgmt/admission.h"
 #include "mgmt/calls.h"
 #include "mgmt/calls/tenants.h"
 #include "mgmt/gate.h"
@@ -87,6 +88,11 @@ void who_am_i(const ContextPtr& context) {
               map::usage_of_tenant(map, caller.tenant));
   else
     json.put("prefix", "").key("quota").null().key("usage").null();
+  json.put_boolean(
+      "plainHttp",
+      may_come_in_clear(map.cluster.api_tls_required,
+                        row == map.tokens.end() ? map::first_token(map.tokens) : row->second,
+                        context->request().source));
   json.key("calls").begin_array();
   for (const Call& call : calls())
     if (may_call(map, caller, call.rule))
