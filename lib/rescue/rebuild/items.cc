@@ -78,11 +78,14 @@ void add_targets(const map::Map& map, std::vector<Item>& items) {
         {"export", volume, name_of_volume(volume), 0,
          fmt::format("{}, {}, to{}", row.group.empty() ? "no group" : "group " + row.group,
                      row.read_only ? "ro" : "rw", to.empty() ? " no host" : to)});
+    if (row.physical_block_bytes != map::Export().physical_block_bytes)
+      items.back().detail += fmt::format(", physical_block_bytes {}", row.physical_block_bytes);
   }
   for (const auto& [volume, row] : map.shares)
     items.push_back(
         {"share", volume, row.name, 0,
-         fmt::format("of {}, at {}, to {}", name_of_volume(volume), row.ip, row.clients)});
+         fmt::format("of {}, at {}, to {}", name_of_volume(volume), row.ip, row.clients) +
+             other_fields(row, "volume name ip prefix clients owner")});
 }
 
 template <class Key, class Row>
