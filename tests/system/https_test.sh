@@ -68,6 +68,7 @@ mkdir outside
 sed 's|^state_dir = "|&/nonexistent|' "$SP_CONFIG" >outside/sp.toml
 outside sp-volume list >/dev/null
 sp-security require api >/dev/null
+[[ $(storpool_mkconf --print 2>&1 >/dev/null) == *--proxy*token.drivers* ]] || fail "storpool_mkconf does not say that drivers are refused"
 wait_for '[ "$(curl -s "http://127.0.0.[1-3]:$api_port/tls" | jq -s "all(.required)")" = true ]'
 answers 401 -H @first.header "http://$api/$list"
 code=0

@@ -83,6 +83,19 @@ TEST_CASE("a host leaves a beacon that answers but is cut off from the others") 
   rig.verify(host, volume);
 }
 
+TEST_CASE("a device that does not grow with its volume is reported until it does") {
+  HostRig rig(3);
+  Hypervisor& host = rig.join(rig.add("one"));
+  rig.create_volume("disk");
+  REQUIRE_EQ(rig.reassign("disk", "rw", host).text, "");
+  for (const bool can_resize : {false, true}) {
+    host.can_resize = can_resize;
+    REQUIRE_EQ(rig.post("VolumeUpdate/disk", R"({"size":1073741824})").text, "");
+    rig.cluster.world.run_for(2 * limits::host_report_interval + 3s);
+    CHECK_EQ(rig.findings().find("for disk on client 3007") == std::string::npos, can_resize);
+  }
+}
+
 TEST_CASE("a host that dies with its beacon is declared down, and its successor gets the volume") {
   HostRig rig(3);
   Hypervisor& host = rig.join(rig.add("one"));
