@@ -71,6 +71,8 @@ done
 # A node loses its secret. That is noticed before the restart, and harms nothing after it.
 rm cluster/disk-secret.3
 wait_for 'finds "will be locked"'
+[[ $(sp-node check-stop 3) == *"may not be stopped"*"will be locked"* ]] || fail "check-stop ignores the lost secret"
+refused 5 'will be locked' sp-node maintenance 3 --for 1h
 cluster stop 3 --only serve
 before=$(cksum <cluster/disks/301)
 refused 8 locked sp-disk-check cluster/disks/301

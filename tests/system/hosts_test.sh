@@ -64,7 +64,7 @@ refused 5 "runs only sp-block" on_host sp-beacon
 
 sp-volume create data --size 64M --template demo >/dev/null
 sp-volume create other --size 1M --template demo >/dev/null
-(umask 077 && sp-token create hv1 --role host --host 3007 --volumes data >"$dir/host-token")
+(umask 077 && sp-token create hv1 --role host --host hv1 --volumes data >"$dir/host-token")
 refused 2 "has no such host" sp-attach data --client 3006
 refused 3 "other" on_host sp-attach other
 refused 5 "runs only sp-block" on_host sp-volume export data -

@@ -98,6 +98,15 @@ same "$(api VolumesList -H "Sp-Member: $claim" | jq -r .error.descr)" "it does n
 wait_for 'a sp-audit --json | grep -q b/VolumeCreate'
 wait_for 'b sp-audit --json | grep -q acme@demo'
 
+echo "== a report covers all members, or names those that it leaves out"
+refused 1 "member 'b' leaves open" a sp-security check
+for report in 'token list' 'tenant list' 'volume deleted' 'encrypt status' audit; do
+  read -ra words <<<"sp-$report"
+  refused 0 "leaves out members 'b', 'c'" a "${words[@]}"
+  same "$(a "${words[@]}" 2>&1 >/dev/null)" ""
+  a "${words[@]}" --json 2>&1 | jq . >/dev/null
+done
+
 echo "== new keys, TLS only, and a new active service"
 b sp-security require api
 keys_of_b() { b sp-system card | jq -r .publicKeys | xargs -n1 | sort; }
