@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 7180)
+set(port 6160)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -71,6 +71,7 @@ sp_system(system system_test)
 add_library(kill_at_line MODULE kill_at_line.cc)
 sp_system(member_moves member_moves_test)
 sp_system(member_drivers member_drivers_test)
+sp_system(clouds clouds_test)
 sp_system(namesakes namesakes_test)
 sp_system(member_sites member_sites_test)
 add_executable(nvme_load nvme_load.cc)
