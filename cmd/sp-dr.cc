@@ -3,6 +3,7 @@
 //   sp-dr failover PLAN | rejoin PLAN | switch PLAN | gate PLAN
 // Exit codes: sp(7); of `check` and `rpo` 4 when something is amiss, of `gate` 5 when it is shut.
 #include "tools/cli/exit_code.h"
+#include "tools/cli/member_scope.h"
 #include "tools/dr/verbs.h"
 
 using namespace sp;
@@ -45,7 +46,12 @@ int main(int argc, char** argv) {
         .check([&] { return dr::check_time(v.point); });
   };
 
-  verb("list", "List all plans, and the site at which each one runs.", dr::list);
+  verb("list", "List all plans, and the site at which each one runs.",
+       [&](vcctl::Cluster& own, const dr::Values& values) -> Status {
+         SP_CHECK(dr::list(own, values));
+         cli::note_left_out(remote.cluster_options(), remote.output, cli::ask_on_its_node);
+         return {};
+       });
   of_plan("show", "Show one plan and its state.", dr::show);
   change("set", "Store a plan. Run this at both sites.", dr::set)
       .argument("FILE", v.file, "The plan file; - means standard input.");
@@ -75,6 +81,8 @@ int main(int argc, char** argv) {
       .duration("--wait", v.wait,
                 "At the destination site: how long to wait for the handover (default 0s).")
       .flag("--partial", v.partial, "Continue although a virtual machine would stay behind.")
+      .flag("--force", v.force,
+            "Continue although the other site lacks a tenant, its quota or the hook.")
       .flag("--abort", v.abort,
             "Cancel an unfinished switch, and start the virtual machines here again.");
   of_plan("gate", "Succeed only if the virtual machines may start at this site.", dr::gate)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "backup/volumecare/identity.h"
 #include "backup/volumecare/sections.h"
 #include "platform/base/bytes.h"
 #include "platform/base/checksum.h"
@@ -125,6 +126,10 @@ std::vector<std::string> selectors_of(const DrPlan& plan, const std::string& ent
     const std::string name =
         row.tags.contains(care::tag::slot) ? care::volume_name_of(row) : row.name;
     look_for("volume:" + name);
+    for (std::string& other : care::names_for(entity, row))
+      if (other != entity) look_for(std::move(other));
+    if (const std::string_view cloud = row.tag(care::tag::home_cloud); !cloud.empty())
+      look_for(fmt::format("tag:{}={}", care::tag::cloud, cloud));
     if (!plan.prefix.empty() && name.starts_with(plan.prefix) &&
         row.tag(care::tag::plan) == plan.name)
       look_for("volume:" + name.substr(plan.prefix.size()));

@@ -78,6 +78,9 @@ class Home {
   // Those from `site` that say they are of the same point as what has these tags.
   std::vector<const map::Volume*> companions(const Pairs& tags, const std::string& site);
 
+  // Whether this computer surely has no such hook of sp-dr(8); may be null.
+  std::function<bool(const std::string&)> lacks_hook;
+
  protected:
   void changed();  // to be called when the map or holds() has
 

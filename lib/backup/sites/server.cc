@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/sites/dr_obstacles.h"
 #include "backup/sites/dr_talk.h"
 #include "platform/base/planted.h"
 
@@ -45,10 +46,12 @@ void Server::asked(const Question& question) {
 
 Status Server::dispatch(const Question& question) {
   static constexpr std::pair<std::string_view, Verb> verbs[] = {
-      {"have", &Server::have},       {"receive", &Server::receive}, {"name", &Server::name},
-      {"abandon", &Server::abandon}, {"expire", &Server::expire},   {"list", &Server::list},
-      {"kin", &Server::kin},         {"give", &Server::give},       {"digest", &Server::digest},
-      {"terms", &Server::terms},     {"ended", &Server::ended}};
+      {"have", &Server::have},     {"receive", &Server::receive},
+      {"name", &Server::name},     {"abandon", &Server::abandon},
+      {"expire", &Server::expire}, {"list", &Server::list},
+      {"kin", &Server::kin},       {"give", &Server::give},
+      {"digest", &Server::digest}, {"terms", &Server::terms},
+      {"ended", &Server::ended},   {"obstacles", &Server::obstacles}};
   const std::string verb = question.text("verb");
   if (verb == "hello") return hello(question);
   if (!welcomed_) return Error(Code::not_authorised, "a session begins with hello");
@@ -126,6 +129,14 @@ Status Server::terms(const Question& question) {
                life_.guard([this, number = question.number](const Result<std::string>& words) {
                  reply(number, words);
                }));
+  return {};
+}
+
+Status Server::obstacles(const Question& question) {
+  answer_obstacles(home_, site_, question.json,
+                   life_.guard([this, number = question.number](const Result<std::string>& json) {
+                     reply(number, json);
+                   }));
   return {};
 }
 

@@ -46,6 +46,7 @@ class Server {
   Status hello(const Question& question);
   void welcome(const Question& question, const care::Config& config);
   Status terms(const Question& question);
+  Status obstacles(const Question& question);
   // server_intake.cc
   Status have(const Question& question);
   Status receive(const Question& question);

@@ -87,6 +87,7 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   tags[tag::time] = std::to_string(std::max<int64_t>(now_s, 0));
   tags[tag::of] = std::to_string(entity.volumes.size());
   tags[tag::volume] = key_of(volume);
+  if (volume.tags.contains(tag::id)) tags[tag::had_id] = volume.global_id;
   if (const int64_t born_s = mark_of_volume(volume).born_s; born_s > 0)
     tags[tag::born] = std::to_string(born_s);
   if (!volume.limits.empty()) tags[tag::limits] = volume.limits;

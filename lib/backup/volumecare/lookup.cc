@@ -35,7 +35,8 @@ bool is_snapshot_of_called(const Row& snapshot, std::string_view text) {
   if (text.find('=') != std::string_view::npos)
     return has_name(entity_from_tag(snapshot.tag(tag::entity)), snapshot, text);
   return (!text.empty() && volume_name_of(snapshot) == text) ||
-         (text.starts_with('~') && snapshot.tag(tag::volume) == text.substr(1));
+         (text.starts_with('~') && (snapshot.tag(tag::volume) == text.substr(1) ||
+                                    volume_id_of(snapshot) == text.substr(1)));
 }
 
 // Of a volume that is not here: the entities that had one of this name, the newest point first.

@@ -333,11 +333,15 @@ std::string volume_name_of(const Row& snapshot) {
   return name;
 }
 
+std::string volume_id_of(const Row& snapshot) {
+  return std::string(snapshot.tag(snapshot.tags.contains(tag::had_id) ? tag::had_id : tag::volume));
+}
+
 Tags volume_tags_of(const Row& snapshot) {
   Tags tags = snapshot.tags;
   std::erase_if(tags, [](const auto& pair) { return pair.first.starts_with("sp-"); });
   for (const char* own : {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name,
-                          tag::limits, tag::last, map::owner_tag})
+                          tag::limits, tag::last, tag::had_id, map::owner_tag})
     tags.erase(own);
   tags.insert_or_assign(tag::id, std::string(snapshot.tag(tag::volume)));
   return tags;

@@ -32,6 +32,7 @@ constexpr char slot[] = "vc-slot";      // the point's name: "20261222T0015Z", p
 constexpr char time[] = "vc-time";      // when it was taken: seconds since 1970
 constexpr char of[] = "vc-of";          // how many snapshots it has
 constexpr char volume[] = "vc-volume";  // key_of() the volume
+constexpr char had_id[] = "vc-had-id";  // the global id of the volume, unless that is its key
 constexpr char name[] = "vc-name";      // of the volume, '.' for a '#' in front; absent: none
 constexpr char born[] = "vc-born";      // VolumeMark::born_s; also of a volume that has `id`
 constexpr char limits[] = "vc-limits";  // Row::limits of the volume; absent: it has none
@@ -163,6 +164,7 @@ const Point* newest_whole(const Series& series);  // null: none
 
 // The name that the volume of this snapshot had; empty: none.
 std::string volume_name_of(const Row& snapshot);
+std::string volume_id_of(const Row& snapshot);  // the global id that it had
 // The tags for a volume that takes the place of the one that this snapshot is of.
 Tags volume_tags_of(const Row& snapshot);
 

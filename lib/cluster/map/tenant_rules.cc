@@ -1,6 +1,8 @@
 #include "cluster/map/tenant_rules.h"
 #include "platform/base/planted.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace sp::map {
@@ -59,6 +61,24 @@ TenantUsage usage_of_tenant(const Map& map, const std::string& tenant) {
   for (const auto& [id, volume] : map.volumes)
     if (volume.tenant == tenant) usage.add(map, volume);
   return usage;
+}
+
+Status check_quota_for(const Map& map, const std::string& name, const TenantUsage& more) {
+  const auto tenant = map.tenants.find(name);
+  if (tenant == map.tenants.end())
+    return Error(Code::refused, fmt::format("there is no tenant '{}'; create it first", name));
+  const Tenant& row = tenant->second;
+  if (row.bytes_max == no_quota && row.volumes_max == no_quota && row.snapshots_max == no_quota)
+    return {};
+  const TenantUsage used = usage_of_tenant(map, name);
+  const auto fits = [](uint64_t has, uint64_t added, uint64_t quota) {
+    return has + added <= quota;
+  };
+  if (fits(used.bytes, more.bytes, row.bytes_max) &&
+      fits(used.volumes, more.volumes, row.volumes_max) &&
+      (more.snapshots == 0 || fits(used.snapshots, more.snapshots, row.snapshots_max)))
+    return {};
+  return Error(Code::refused, fmt::format("tenant '{}' would exceed its quota; raise it", name));
 }
 
 }  // namespace sp::map

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/map/map.h"
+#include "platform/base/result.h"
 
 namespace sp::map {
 
@@ -29,5 +30,7 @@ struct TenantUsage {
 };
 // Reads the rows of all volumes.
 TenantUsage usage_of_tenant(const Map& map, const std::string& tenant);
+// Code::refused unless the tenant exists, and may have so much more.
+Status check_quota_for(const Map& map, const std::string& name, const TenantUsage& more);
 
 }  // namespace sp::map

@@ -9,6 +9,7 @@
 #include "cluster/map/directory_rules.h"
 #include "mgmt/holdings.h"
 #include "mgmt/in_use.h"
+#include "mgmt/machines.h"
 #include "mgmt/moving.h"
 #include "mgmt/permits.h"
 #include "mgmt/reassign.h"
@@ -52,6 +53,7 @@ void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const
 void undelete(const ContextPtr& context) {
   Fields fields(context->json());
   const auto snapshot = fields.boolean("snapshot");
+  const bool merges = fields.boolean("merge").value_or(false);
   const Kind kind = !snapshot ? Kind::any : *snapshot ? Kind::snapshot : Kind::volume;
   const auto found = find_deleted(*context, context->argument(0), kind);
   const bool is_one = found.ok() && map::is_snapshot(context->map(), (*found)->volume);
@@ -59,6 +61,11 @@ void undelete(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   if (!found.ok()) return context->fail(found.error());
   const map::RestoreVolume restore{(*found)->volume, name.value_or("")};
+  if (!merges) {
+    const Status apart = check_joins_no_stranger(*context, restore.volume,
+                                                 context->map().volumes.at(restore.volume).tenant);
+    if (!apart.ok()) return context->fail(apart.error());
+  }
   const std::string shown = text_of(context->map(), restore.volume, (*found)->name);
   context->command(restore, [context, restore, shown](uint64_t index) {
     say(*context, "a deleted volume or snapshot is back", shown, context->from());

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "api/fields.h"
+#include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls.h"
@@ -155,7 +156,7 @@ std::map<std::string, std::string> tags_of_clone(const Wish& wish, const map::Vo
   const auto inherited = source.tags.find(care::tag::id);
   if (wanted == tags.end() || inherited == source.tags.end() || *wanted != *inherited) return tags;
   for (const char* key :
-       {care::tag::id, care::tag::born, care::tag::plan, care::tag::term, "vc-cloud"})
+       {care::tag::id, care::tag::born, care::tag::plan, care::tag::term, care::tag::home_cloud})
     tags.erase(key);
   return tags;
 }

@@ -28,21 +28,6 @@ namespace {
 constexpr int64_t clocks_apart_max_ms = 60'000;  // dates of deletion go along
 constexpr auto cut_poll = std::chrono::milliseconds(5);
 
-Status check_quota_for(const map::Map& map, const std::string& name, const map::TenantUsage& more) {
-  const auto tenant = map.tenants.find(name);
-  if (tenant == map.tenants.end())
-    return Error(Code::refused, fmt::format("there is no tenant '{}'; create it first", name));
-  const map::Tenant& row = tenant->second;
-  if (row.bytes_max == map::no_quota && row.volumes_max == map::no_quota &&
-      row.snapshots_max == map::no_quota)
-    return {};
-  const map::TenantUsage used = map::usage_of_tenant(map, name);
-  if (used.bytes + more.bytes <= row.bytes_max && used.volumes + more.volumes <= row.volumes_max &&
-      used.snapshots + more.snapshots <= row.snapshots_max)
-    return {};
-  return Error(Code::refused, fmt::format("tenant '{}' would exceed its quota; raise it", name));
-}
-
 Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifest) {
   const map::Map& map = core.member.map();
   std::map<std::string, map::TenantUsage> added;
@@ -80,7 +65,7 @@ Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifes
                             std::ranges::any_of(arrival->second.snapshots, is_described));
   // What PrepareArrival has reserved counts as used already.
   for (const auto& [name, usage] : added)
-    SP_CHECK(check_quota_for(map, name, is_reserved ? map::TenantUsage() : usage));
+    SP_CHECK(map::check_quota_for(map, name, is_reserved ? map::TenantUsage() : usage));
   return {};
 }
 

@@ -10,18 +10,11 @@
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/restored_limits.h"
+#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
 namespace {
-
-Error refusal(const std::vector<std::string>& reasons, const std::string& advice) {
-  const size_t shown = std::min<size_t>(reasons.size(), 20);
-  std::string text = fmt::format("{}\n", fmt::join(reasons.data(), reasons.data() + shown, "\n"));
-  if (shown < reasons.size()) text += fmt::format("and {} more\n", reasons.size() - shown);
-  return {Code::refused, text + advice};
-}
 
 Status check_way(const care::Estate& estate, const Ledger& ledger, const Members& members) {
   const auto found = obstacles(estate, ledger, members);
@@ -55,17 +48,17 @@ std::set<std::string_view> made_already(const care::Estate& estate, const Ledger
   return made;
 }
 
-Status make_volumes(Site& site, const Member& member, const std::set<std::string_view>& made) {
+Status make_volumes(Site& site, vcctl::Restorer& restorer, const Member& member,
+                    const std::set<std::string_view>& made) {
   const Ledger& ledger = site.ledger();
   for (const care::Row& snapshot : member.point->snapshots) {
     if (made.contains(snapshot.tag(care::tag::volume))) continue;
     care::Tags tags = care::volume_tags_of(snapshot);
     tags[care::tag::plan] = tags[care::tag::moving] = ledger.plan.name;
     tags[care::tag::term] = std::to_string(ledger.term.number);
-    const auto clone = [&](const care::Row& row) {
-      return site.cluster().change(keeper::clone_snapshot(row, name_here(ledger, row), tags));
-    };
-    SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
+    if (tags.contains(care::tag::cloud))
+      tags.try_emplace(care::tag::home_cloud, snapshot.tag(care::tag::cloud));
+    SP_CHECK(restorer.create(snapshot, name_here(ledger, snapshot), tags));
   }
   return {};
 }
@@ -79,9 +72,10 @@ Status make_all(Site& site, const Values& v) {
                              "without the other machines",
                              members.size(), site.ledger().work.points));
   const std::set<std::string_view> made = made_already(view.estate, site.ledger());
+  vcctl::Restorer restorer(site.cluster(), view.estate, vcctl::Restorer::Purpose::plan);
   for (const Member& member : members) {
     if (member.point->whole())
-      SP_CHECK(make_volumes(site, member, made));
+      SP_CHECK(make_volumes(site, restorer, member, made));
     else if (!v.partial)
       return Error(Code::refused,
                    fmt::format("a snapshot of the point of {} was deleted meanwhile: "
@@ -229,6 +223,8 @@ Result<Choice> choose_as_asked(const care::Estate& estate, const Ledger& ledger,
     if (member.point->may_lack_data())
       warn(fmt::format("the point of {} may lack blocks, because its template has lost data",
                        member.entity));
+  if (const auto unclear = ambiguities(ledger, choice.members); !unclear.empty() && !v.partial)
+    return refusal(unclear, "nothing was done: --partial starts all of them");
   for (const std::string& entity : choice.split) {
     if (!v.partial)
       return refusal({split_text(entity)}, "nothing was done: --partial starts it with these");
@@ -249,7 +245,8 @@ Status come_up(Site& site, const Values& v) {
     SP_TRY(const keeper::View view, site.cluster().look());
     const Members members = arrived(site, view.estate);
     SP_CHECK(site.mark(members, false));
-    if (Status started = site.start(site.machines_of(members), "real"); !started.ok())
+    if (Status started = site.start(site.machines_of(view.estate.config, members), "real");
+        !started.ok())
       return Error(
           started.error().code(),
           fmt::format("{}\nthe volumes are here: mend that, then give the same command again",

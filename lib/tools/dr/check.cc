@@ -7,6 +7,7 @@
 #include "platform/base/units.h"
 #include "tools/dr/readiness.h"
 #include "tools/dr/verbs.h"
+#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
@@ -79,6 +80,24 @@ void check_others(Site& site, const Members& members, Checks& checks) {
   checks.add("plans", problems, "no machine is in another one");
 }
 
+// The site that runs the plan asks as a switch would.
+void remark_objections(Site& site, const Members& members, Checks& checks) {
+  const auto heard = site.ask_obstacles(members);
+  if (!heard.ok()) return checks.remark("switch", heard.error().message());
+  if (!heard->obstacles.empty()) checks.add("switch", heard->obstacles, "");
+  for (const auto* const list : {&heard->concerns, &heard->remarks})
+    for (const std::string& text : *list) checks.remark("switch", text);
+}
+
+void remark_owners(Site& site, const care::Estate& estate, const Members& members, Checks& checks) {
+  std::set<map::Owner> owners;
+  for (const Member& member : members) owners.insert(care::identity_of(*member.point).owner);
+  vcctl::Restorer restorer(site.cluster(), estate, vcctl::Restorer::Purpose::plan);
+  for (const map::Owner& owner : owners)
+    if (const Status known = restorer.check_owner(owner); !known.ok())
+      checks.remark("tenants", known.error().message());
+}
+
 void check_test(Site& site, Checks& checks) {
   const Tested tested = tested_of(site);
   const int64_t every_s = site.ledger().plan.test_every_s, age_s = site.now_s() - tested.time_s;
@@ -98,6 +117,7 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
   const Ledger& ledger = site.ledger();
   Checks checks;
   check_peer(site, checks);
+  const bool peer_stands_by = checks.count == 0;
   for (const auto& [key, hook] : {std::pair{"fence", ledger.plan.fence}, {"vm", ledger.plan.vm}}) {
     if (hook.empty())
       checks.remark(key, "there is no hook: that is left to you");
@@ -112,9 +132,13 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
       runs_here(ledger) ? live_members(view.estate, ledger) : choose(view.estate, ledger).members;
   checks.add("policies", policy_problems(view.estate, ledger, members),
              "they send to " + ledger.peer());
+  if (const auto unclear = ambiguities(ledger, members); !unclear.empty())
+    checks.add("machines", unclear, "");
   if (runs_here(ledger)) {
     check_others(site, members, checks);
+    if (peer_stands_by) remark_objections(site, members, checks);
   } else {
+    remark_owners(site, view.estate, members, checks);
     checks.add("names", obstacles(view.estate, ledger, members), "they are free");
     SP_CHECK(check_room(site, members, checks));
     check_test(site, checks);

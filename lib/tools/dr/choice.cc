@@ -42,6 +42,33 @@ bool may_come_up(const care::Point& point, bool has_left, const Ledger& ledger) 
 
 void put_in_order(Members& members) { std::ranges::stable_sort(members, {}, &Member::group); }
 
+// `points` are linked by their volumes, and the best comes first. They are of one machine under
+// several names, or of machines that version 0.2.0 took for one.
+void add_last_points(const std::vector<const care::Point*>& points,
+                     std::vector<const care::Point*>& last) {
+  care::VolumeSet seen;
+  std::set<std::string_view> names;
+  for (const care::Point* const point : points) {
+    const care::VolumeSet volumes = care::volumes_of(*point);
+    if (names.insert(point->entity).second && !seen.overlaps(volumes)) last.push_back(point);
+    seen.add(volumes);
+  }
+}
+
+// The name that the machine of this point has at the owner now; empty: it does not run there.
+std::string running_name(const std::set<std::string>& running, const care::Point& point,
+                         const std::map<std::string, const care::Point*>& newest) {
+  if (running.contains(point.entity)) return point.entity;
+  if (point.has_tag(care::tag::gone)) return "";
+  for (std::string& name : care::names_for(point.entity, point.snapshots[0])) {
+    const auto other = newest.find(name);
+    if (running.contains(name) &&
+        (other == newest.end() || other->second->has_tag(care::tag::gone)))
+      return std::move(name);
+  }
+  return "";
+}
+
 std::map<std::string, const care::Point*> newest_points(const care::Estate& estate,
                                                         const Ledger& ledger,
                                                         const std::string& until) {
@@ -55,16 +82,26 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
     for (const care::Point& point : series)
       if (may_come_up(point, has_left, ledger) &&
           (until.empty() || care::time_text(point.time_s) <= until))
-        usable[id.entity].push_back(&point);
+        usable[care::identity_of(point).label].push_back(&point);
   }
   // A machine that was made under the name of a deleted one has none of that one's terms.
   std::map<std::string, const care::Point*> newest;
-  for (const auto& [entity, points] : usable) {
-    const care::Point*& best = newest[entity];
-    for (const care::MachinePoints& machine : care::machines_among(points)) {
-      const care::Point* const own = *std::ranges::max_element(
-          machine.points, {}, [&](const care::Point* point) { return rank(*point); });
-      if (best == nullptr || own->time_s > best->time_s) best = own;
+  for (const auto& [label, points] : usable) {
+    std::vector<const care::Point*> last;
+    for (care::MachinePoints& machine : care::machines_among(points)) {
+      std::ranges::stable_sort(machine.points, std::greater(),
+                               [&](const care::Point* point) { return rank(*point); });
+      add_last_points(machine.points, last);
+    }
+    std::ranges::stable_sort(last, std::greater(), &care::Point::time_s);
+    const auto is_selected = [&](const care::Point* point) {
+      return group_of(ledger.plan, point->entity, point->snapshots).has_value();
+    };
+    for (const care::Point* const point : last) {
+      const care::Point*& best = newest[point->entity];
+      if (best == nullptr || (!is_selected(best) && is_selected(point) &&
+                              !care::is_same(care::identity_of(*best), care::identity_of(*point))))
+        best = point;
     }
   }
   return newest;
@@ -88,7 +125,8 @@ bool is_split(const care::Estate& estate, const care::Point& chosen) {
     const care::Point& last = at->second.front();
     if (last.site == chosen.site && taken_in(last) != taken_in(chosen) &&
         !volumes.overlaps(care::volumes_of(last)) && slots.contains(last.slot) &&
-        !last.has_tag(care::tag::gone))
+        !last.has_tag(care::tag::gone) &&
+        care::is_same(care::identity_of(last), care::identity_of(chosen)))
       return true;
   }
   return false;
@@ -145,11 +183,12 @@ Choice choose(const care::Estate& estate, const Ledger& ledger, const std::strin
   for (const auto& [selector, group] : ledger.plan.selectors)
     if (!selector.starts_with("tag:")) missing.insert(selector);
   Choice choice;
-  for (const auto& [entity, point] : newest_points(estate, ledger, until)) {
+  const auto newest = newest_points(estate, ledger, until);
+  for (const auto& [entity, point] : newest) {
     const auto group = group_of(ledger.plan, entity, point->snapshots);
     if (!group) continue;
-    if (running && !running->contains(entity) && !with_gone &&
-        !ledger.plan.selectors.contains(entity)) {
+    const std::string name = running ? running_name(*running, *point, newest) : entity;
+    if (name.empty() && !with_gone && !ledger.plan.selectors.contains(entity)) {
       choice.gone.push_back(entity);
       continue;
     }
@@ -158,6 +197,7 @@ Choice choose(const care::Estate& estate, const Ledger& ledger, const std::strin
         point->has_tag(care::tag::gone))
       continue;
     missing.erase(entity);
+    missing.erase(name);
     for (const std::string& selector : selectors_of(ledger.plan, entity, point->snapshots))
       missing.erase(selector);
     if (is_split(estate, *point)) choice.split.push_back(entity);
@@ -186,38 +226,50 @@ Members points_tagged(const care::Estate& estate, const Ledger& ledger, const st
   return members;
 }
 
-std::string name_here(const Ledger& ledger, const care::Row& snapshot) {
-  std::string name = care::volume_name_of(snapshot);
-  const std::string& prefix = ledger.plan.prefix;
-  if (name.empty() || !snapshot.tags.contains(care::tag::from)) return name;
-  if (!ledger.is_home()) return prefix + name;
-  return name.starts_with(prefix) && name != prefix ? name.substr(prefix.size()) : name;
-}
-
 std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& ledger,
                                    const Members& members) {
-  std::set<std::string> names;
-  for (const auto& [name, entity] : estate.entities)
-    for (const care::Row& volume : entity.volumes) names.insert(volume.name);
+  std::vector<const care::Point*> points;
+  points.reserve(members.size());
+  for (const Member& member : members) points.push_back(member.point);
+  return sites::obstacles_to(estate, ledger, points);
+}
+
+std::vector<std::string> ambiguities(const Ledger& ledger, const Members& members) {
+  std::map<std::string, std::set<std::string>> selected;
   std::vector<std::string> found;
   for (const Member& member : members) {
-    if (const auto alive = estate.entities.find(member.entity); alive != estate.entities.end()) {
-      found.push_back(fmt::format("{} has a volume here already, {}: delete it, or change its tags",
-                                  member.entity, care::shown_volume(alive->second.volumes[0])));
-      continue;
-    }
-    for (const care::Row& snapshot : member.point->snapshots) {
-      const std::string name = name_here(ledger, snapshot);
-      if (name.empty()) continue;
-      if (std::string wrong = api::check_name(api::NameKind::volume, name); !wrong.empty())
-        found.push_back(std::move(wrong));
-      else if (!names.insert(name).second || estate.other_names.contains(name))
-        found.push_back(fmt::format(
-            "the name {} is taken: rename that volume or snapshot, or give the plan a 'prefix'",
-            name));
-    }
+    const auto& rows = member.point != nullptr ? member.point->snapshots : member.alive->volumes;
+    for (const std::string& selector : selectors_of(ledger.plan, member.entity, rows))
+      if (!selector.starts_with("tag:") && !selector.starts_with("volume:"))
+        selected[selector].insert(member.entity);
+    if (member.point != nullptr && care::has_several_machines(*member.point))
+      found.push_back(
+          fmt::format("the point of {} has volumes that differ in their tenant or in {}: restore "
+                      "one machine with 'sp-vcctl revert'",
+                      member.entity, care::tag::cloud));
   }
+  for (const auto& [selector, machines] : selected)
+    if (machines.size() > 1)
+      found.push_back(fmt::format(
+          "{} of the plan selects several machines: write the right ones of {} into the plan",
+          selector, fmt::join(machines, ", ")));
   return found;
+}
+
+bool runs_at_peer(const Ledger& ledger, const Member& member, const Members& all) {
+  if (!ledger.heard.members) return false;
+  const std::set<std::string>& running = *ledger.heard.members;
+  if (running.contains(member.entity)) return true;
+  // Only one of the sites may have another machine with its label.
+  const care::Identity& own = member.alive->identity;
+  const auto has_label = [&](const Member& other) {
+    return other.alive->identity.label == own.label;
+  };
+  const auto first = running.lower_bound(own.label), end = running.lower_bound(own.label + ',');
+  if (std::ranges::count_if(all, has_label) != 1 || std::distance(first, end) != 1) return false;
+  // The hook there gives the volumes to another cloud.
+  const std::string name = first->substr(0, first->find(fmt::format("+{}=", care::tag::cloud)));
+  return std::ranges::count(care::names_for(member.entity, member.alive->volumes[0]), name) != 0;
 }
 
 }  // namespace sp::dr

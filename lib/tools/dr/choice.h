@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "backup/sites/dr_ledger.h"
+#include "backup/sites/dr_obstacles.h"
 #include "backup/volumecare/estate.h"
 
 namespace sp::dr {
 
 using sites::Ledger;
+using sites::name_here;
 using sites::Phase;
 
 struct Member {
@@ -41,8 +43,10 @@ std::string split_text(const std::string& entity);
 Members points_tagged(const care::Estate& estate, const Ledger& ledger, const std::string& key,
                       const std::string& value);
 
-// Of the volume that is made of a snapshot here; empty: it has none.
-std::string name_here(const Ledger& ledger, const care::Row& snapshot);
+// Selectors that name one machine and select several, and points of several machines.
+std::vector<std::string> ambiguities(const Ledger& ledger, const Members& members);
+// By what the other site has said last. `all`: the members that are alive here.
+bool runs_at_peer(const Ledger& ledger, const Member& member, const Members& all);
 // Why the volumes of these members cannot be made.
 std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& ledger,
                                    const Members& members);

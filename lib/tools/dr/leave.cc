@@ -9,6 +9,7 @@
 #include "backup/stream/catalogue.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
+#include "platform/base/planted.h"
 #include "platform/base/units.h"
 #include "tools/dr/other_members.h"
 #include "tools/dr/verbs.h"
@@ -55,8 +56,9 @@ Status pin_bases(Site& site, const care::Estate& estate, const Members& members)
   const std::string base = care::tag::base + site.ledger().peer();
   std::vector<const care::Point*> points;
   for (const Member& member : members)
-    for (const care::Point* const point : care::all_points(estate, member.entity))
-      if (point->has_tag(base) && !point->earlier) points.push_back(point);
+    for (const care::Point* const point : care::history_of(estate, *member.alive))
+      if (point->has_tag(base) && (!point->earlier || point->entity != member.entity))
+        points.push_back(point);
   return site.pin(estate, points, fmt::format("left-{}", site.ledger().work.term), true);
 }
 
@@ -127,7 +129,7 @@ Status rejoin_now(Site& site, const Values& v) {
   api::Json names;
   names.begin_array();
   for (const Member& member : all) {
-    if (!ledger.heard.members || !ledger.heard.members->contains(member.entity)) {
+    if (!runs_at_peer(ledger, member, all)) {
       warn(fmt::format("{} keeps its volumes: {} does not run it", member.entity, ledger.peer()));
       continue;
     }
@@ -142,7 +144,7 @@ Status rejoin_now(Site& site, const Values& v) {
     if (ledger.work.phase != Phase::leaving)
       SP_CHECK(site.write_step(
           {ledger.work.here, ledger.work.term, Phase::leaving, "rejoin", "", site.now_s()}));
-    SP_CHECK(site.stop(site.machines_of(all), "real"));
+    SP_CHECK(site.stop(site.machines_of(view.estate.config, all), "real"));
     SP_CHECK(let_go(site, view.estate, members));
   }
   print_state(site, v,
@@ -197,6 +199,8 @@ Status check_departure(Site& site, const keeper::View& view, const Members& memb
     return refuse(
         fmt::format("{} does not stand by: 'sp-dr rejoin {}' there", ledger.peer(), site.name()));
   if (members.empty()) return Error(Code::not_found, "the plan has no machine here");
+  if (const auto unclear = ambiguities(ledger, members); !unclear.empty())
+    return refusal(unclear, "nothing was handed over");
   for (const Member& member : members) {
     const care::Policy* const policy = view.estate.config.find(member.alive->policy);
     if (policy == nullptr || std::ranges::count(policy->remotes, ledger.peer()) == 0 ||
@@ -212,6 +216,22 @@ Status check_departure(Site& site, const keeper::View& view, const Members& memb
   }
   SP_CHECK(check_no_bad_copies(site, members));
   return site.check_hook(ledger.plan.vm);
+}
+
+// Returns what the other site has said that does not stop the switch.
+Result<std::vector<std::string>> check_destination(Site& site, const Members& members,
+                                                   const Values& v) {
+  if (SP_PLANTED_BUG(switch_asks_nothing)) return std::vector<std::string>();
+  auto heard = site.ask_obstacles(members);
+  if (!heard.ok() && v.dry_run)
+    return std::vector{"the other site was not asked: " + heard.error().message()};
+  if (!heard.ok()) return heard.error();
+  const bool may_be_forced = heard->obstacles.empty();
+  std::ranges::copy(heard->concerns,
+                    std::back_inserter(v.force ? heard->remarks : heard->obstacles));
+  if (heard->obstacles.empty()) return heard->remarks;
+  return refusal(heard->obstacles, may_be_forced ? "nothing was handed over: --force accepts this"
+                                                 : "nothing was handed over");
 }
 
 // Takes a point of each, and sends it. True: the other site has all of these as its newest.
@@ -248,7 +268,7 @@ Status check_still_ours(const Site& site) {
 }
 
 // Stops the machines, sends their last points, and writes the term that gives them away.
-Status hand_over(Site& site, uint64_t& bytes) {
+Status hand_over(Site& site, const Values& v, uint64_t& bytes) {
   sites::Work work = site.ledger().work;
   if (work.phase != Phase::stopping) {
     SP_CHECK(send_fresh(site, "", bytes));  // most of it goes while the machines run
@@ -258,7 +278,7 @@ Status hand_over(Site& site, uint64_t& bytes) {
   }
   SP_TRY(const keeper::View view, site.cluster().look());
   const Members members = live_members(view.estate, site.ledger());
-  SP_CHECK(site.stop(site.machines_of(members), "real"));
+  SP_CHECK(site.stop(site.machines_of(view.estate.config, members), "real"));
   SP_CHECK(site.mark(members, true));
   for (int tries = 0; tries < last_points_tries_max; ++tries) {
     // Each try has its own points: who knows what was written since an earlier one.
@@ -266,6 +286,7 @@ Status hand_over(Site& site, uint64_t& bytes) {
     SP_TRY(const bool there, send_fresh(site, mark, bytes));
     SP_CHECK(check_still_ours(site));
     if (!there) continue;
+    SP_CHECK(check_destination(site, members, v));  // the transfer may have taken hours
     work.phase = Phase::leaving;
     return site.write_step(work, sites::Term{work.term + 1, site.ledger().peer(), mark,
                                              static_cast<int64_t>(members.size())});
@@ -291,7 +312,9 @@ Status depart(Site& site, const Values& v) {
     SP_CHECK(check_departure(site, view, members));
     SP_CHECK(check_none_stays(view.estate, ledger, v));
     if (!v.partial) SP_CHECK(check_none_is_split(site.cluster(), view.estate, members));
-    if (Status over = v.dry_run ? Status() : hand_over(site, bytes); !over.ok())
+    SP_TRY(const std::vector<std::string> remarks, check_destination(site, members, v));
+    for (const std::string& text : remarks) warn(text);
+    if (Status over = v.dry_run ? Status() : hand_over(site, v, bytes); !over.ok())
       return !ledger.is_at(Phase::stopping)
                  ? over
                  : Error(over.error().code(),
@@ -328,7 +351,12 @@ Status abort_switch(Site& site, const Values& v) {
   if (ledger.owns() && (ledger.is_at(Phase::stopping) || ledger.work.how == "abort"))
     return come_up(site, v);
   return Error(Code::refused,
-               fmt::format("no switch can be taken back: the plan is {} here", state_text(ledger)));
+               fmt::format("no switch can be taken back: the plan is {} here{}", state_text(ledger),
+                           ledger.work.how == "switch" && !ledger.owns()
+                               ? fmt::format(". If {} has not started it, 'sp-dr failover {} "
+                                             "--fenced YOUR-NAME' starts it here",
+                                             ledger.peer(), site.name())
+                               : ""));
 }
 
 Status await_offer(Site& site, const Values& v) {

@@ -56,23 +56,30 @@ Status check_no_member_has(vcctl::Cluster& cluster, const std::string& plan,
 
 Status check_none_is_split(vcctl::Cluster& cluster, const care::Estate& estate,
                            const Members& machines) {
-  std::map<std::string, const care::Entity*> by_name;
+  std::multimap<std::string, const care::Entity*> by_label;
   for (const Member& machine : machines)
-    if (care::is_machine(machine.entity)) by_name[machine.entity] = machine.alive;
-  if (by_name.empty()) return {};
+    if (care::is_machine(machine.entity))
+      by_label.emplace(machine.alive->identity.label, machine.alive);
+  if (by_label.empty()) return {};
   for (const std::string& member : active_members(cluster)) {
-    const auto volumes = ask_member(cluster, member, "VolumesList", {"name", "globalId", "tags"});
+    const auto volumes = ask_member(cluster, member, "VolumesList",
+                                    {"name", "globalId", "tags", "tenant", "tenantGeneration"});
     if (!volumes) continue;
     for (const api::Value& value : volumes->elements()) {
       const care::Row row = care::row_of(value);
-      const auto machine = by_name.find(care::entity_of(row, estate.config.groups));
-      if (machine == by_name.end() ||
+      const care::Identity identity =
+          care::identity_of(care::entity_of(row, estate.config.groups), row);
+      const auto [first, end] = by_label.equal_range(identity.label);
+      const auto machine = std::find_if(first, end, [&](const auto& one) {
+        return care::is_same(one.second->identity, identity);
+      });
+      if (machine == end ||
           std::ranges::count(machine->second->volumes, row.global_id, &care::Row::global_id) != 0)
         continue;
       return Error(Code::refused,
                    fmt::format("{} of {} is in member '{}', and would stay behind: move it here, "
                                "or give --partial",
-                               care::shown_volume(row), machine->first, member));
+                               care::shown_volume(row), machine->second->name, member));
     }
   }
   return {};

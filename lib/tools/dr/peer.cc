@@ -28,6 +28,12 @@ class StationPeer final : public Peer {
     if (!talked.ok()) return talked.error();
     return {};
   }
+  Result<sites::Objections> ask_obstacles(
+      const std::string& plan, const std::vector<const care::Entity*>& machines) override {
+    return station_->wait<Result<sites::Objections>>(
+        [&](auto give) { sites::ask_obstacles(*caller_, plan, machines, give); });
+  }
+
   sites::Report send(sites::RunOptions options) override {
     std::optional<sites::Report> report;
     const sites::Run run(*caller_, std::move(options),

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/sites/dr_obstacles.h"
 #include "backup/sites/run.h"
 #include "tools/vcctl/cluster.h"
 
@@ -15,6 +16,8 @@ class Peer {
  public:
   virtual ~Peer() = default;
   virtual Status talk_of_terms() = 0;
+  virtual Result<sites::Objections> ask_obstacles(
+      const std::string& plan, const std::vector<const care::Entity*>& machines) = 0;
   virtual sites::Report send(sites::RunOptions options) = 0;
   virtual Result<std::vector<care::Row>> list(const sites::Listing& listing) = 0;
 };

@@ -83,8 +83,10 @@ std::vector<std::string> risks_of(const care::Estate& estate, const Ledger& ledg
   const bool stands_by = !ledger.owns() && ledger.work.phase == Phase::standby;
   if (!stands_by && !(ledger.owns() && ledger.is_at(Phase::running))) return {};
   std::vector<std::string> risks = point_problems(estate, ledger, now_s);
+  const Members members = stands_by ? choose(estate, ledger).members : live_members(estate, ledger);
+  for (std::string& unclear : ambiguities(ledger, members)) risks.push_back(std::move(unclear));
   if (stands_by)
-    for (std::string& obstacle : obstacles(estate, ledger, choose(estate, ledger).members))
+    for (std::string& obstacle : obstacles(estate, ledger, members))
       risks.push_back("a fail-over would be refused: " + std::move(obstacle));
   return risks;
 }

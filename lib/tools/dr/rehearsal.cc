@@ -6,7 +6,7 @@
 
 #include "backup/stream/catalogue.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/restored_limits.h"
+#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
@@ -15,6 +15,8 @@ namespace {
 constexpr char test_plan_tag[] = "sp-test", test_entity_tag[] = "sp-test-of",
                test_group_tag[] = "sp-test-group";
 
+constexpr char test_label_tag[] = "sp-test-label", test_owner_tag[] = "sp-test-owner",
+               test_source_tag[] = "sp-test-source";
 constexpr char test_ending[] = "-drtest";
 
 // In the order in which they start.
@@ -30,7 +32,12 @@ Result<std::vector<Machine>> test_machines(Site& site) {
     const std::string entity = care::entity_from_tag(row.tag(test_entity_tag));
     const std::string group(row.tag(test_group_tag));
     Machine& machine = found[{std::ranges::find(groups, group) - groups.begin(), entity}];
-    machine.entity = entity, machine.group = group;
+    machine.entity =
+        row.tags.contains(test_label_tag) ? care::entity_from_tag(row.tag(test_label_tag)) : entity;
+    machine.group = group;
+    machine.tenant = map::owner_from_tag(row.tag(test_owner_tag)).name;
+    if (row.tags.contains(test_source_tag))
+      machine.snapshot_ids.emplace_back(row.tag(test_source_tag));
     machine.volumes.push_back(row.name);
     machine.ids.push_back(row.global_id);
   }
@@ -49,20 +56,21 @@ Status end_test(Site& site) {
   return {};
 }
 
-Status begin_test(Site& site, const Members& members) {
+Status begin_test(Site& site, const care::Estate& estate, const Members& members) {
+  vcctl::Restorer restorer(site.cluster(), estate, vcctl::Restorer::Purpose::rehearsal);
   for (const Member& member : members) {
-    const care::Tags tags = {{care::tag::policy, care::no_policy},
-                             {test_plan_tag, site.name()},
-                             {test_entity_tag, care::entity_tag(member.entity)},
-                             {test_group_tag, site.ledger().plan.groups[member.group]}};
+    care::Tags tags = {{care::tag::policy, care::no_policy},
+                       {test_plan_tag, site.name()},
+                       {test_entity_tag, care::entity_tag(member.entity)},
+                       {test_group_tag, site.ledger().plan.groups[member.group]}};
     for (const care::Row& snapshot : member.point->snapshots) {
       std::string name = name_here(site.ledger(), snapshot);
       if (name.empty()) name = snapshot.tag(care::tag::volume);
-      const auto clone = [&](const care::Row& row) {
-        return site.cluster().change(
-            keeper::clone_snapshot(row, replicate::name_beside(name, test_ending), tags));
-      };
-      SP_CHECK(vcctl::clone_with_limits_if_possible(snapshot, clone));
+      tags[test_label_tag] =
+          care::entity_tag(label_for_hook(estate.config, member.entity, snapshot));
+      tags[test_owner_tag] = map::owner_to_tag(care::owner_of(snapshot));
+      tags[test_source_tag] = snapshot.global_id;
+      SP_CHECK(restorer.create(snapshot, replicate::name_beside(name, test_ending), tags));
     }
   }
   SP_TRY(const std::vector<Machine> machines, test_machines(site));
@@ -83,7 +91,7 @@ Status try_points(Site& site, const Values& v, int64_t begun_s) {
   SP_TRY(const keeper::View view, site.cluster().look());
   SP_TRY(const Choice choice, choose_as_asked(view.estate, site.ledger(), v));
   if (!v.dry_run) {
-    const Status started = begin_test(site, choice.members);
+    const Status started = begin_test(site, view.estate, choice.members);
     const Status ended = v.keep ? Status() : end_test(site);
     if (!started.ok() && !ended.ok()) warn(ended.error().message());
     SP_CHECK(started);

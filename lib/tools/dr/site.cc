@@ -15,7 +15,26 @@ using namespace std::chrono_literals;
 constexpr auto detach_patience = 5s;
 constexpr int write_tries_max = 10;
 
+std::string ids_text(const std::vector<std::string>& ids) {
+  return ids.empty() ? "" : fmt::format("~{}", fmt::join(ids, " ~"));
+}
+
 }  // namespace
+
+Error refusal(const std::vector<std::string>& reasons, const std::string& advice) {
+  const size_t shown = std::min<size_t>(reasons.size(), 20);
+  std::string text = fmt::format("{}\n", fmt::join(reasons.data(), reasons.data() + shown, "\n"));
+  if (shown < reasons.size()) text += fmt::format("and {} more\n", reasons.size() - shown);
+  return {Code::refused, text + advice};
+}
+
+std::string label_for_hook(const care::Config& config, const std::string& entity,
+                           const care::Row& row) {
+  std::string label = care::entity_of(row, config.groups);
+  return entity.starts_with(label) && care::is_machine(label)
+             ? label
+             : care::identity_of(entity, row).label;
+}
 
 void warn(const std::string& text) { fmt::print(stderr, "sp-dr: {}\n", text); }
 
@@ -88,6 +107,19 @@ Status Site::call_peer(const PeerWork& work) {
   return Error(Code::unreachable, status.error().message());
 }
 
+Result<sites::Objections> Site::ask_obstacles(const Members& members) {
+  std::vector<const care::Entity*> machines;
+  for (const Member& member : members) machines.push_back(member.alive);
+  const auto peer = dial_(*cluster_, ledger_.peer());
+  auto heard = peer.ok() ? (*peer)->ask_obstacles(plan_, machines) : peer.error();
+  if (!heard.ok())
+    return heard.error().code() == Code::closed ? Error(Code::unreachable, heard.error().message())
+                                                : heard.error();
+  for (auto* const list : {&heard->obstacles, &heard->concerns, &heard->remarks})
+    for (std::string& text : *list) text = fmt::format("at {}: {}", ledger_.peer(), text);
+  return heard;
+}
+
 Status Site::check_hook(const std::string& hook) {
   if (hook.empty()) return {};
   SP_TRY(const cli::Config config, cluster_->remote().config());
@@ -95,22 +127,26 @@ Status Site::check_hook(const std::string& hook) {
 }
 
 Status Site::run_hook(const std::string& hook, std::vector<std::string> arguments,
-                      const std::string& group) {
+                      const Machine& machine) {
   SP_TRY(const cli::Config config, cluster_->remote().config());
   Hook run{hook_path(config.path, hook),
            std::move(arguments),
-           {"SP_CONFIG=" + config.path, "SP_DR_PLAN=" + plan_, "SP_DR_GROUP=" + group},
+           {"SP_CONFIG=" + config.path, "SP_DR_PLAN=" + plan_, "SP_DR_GROUP=" + machine.group,
+            "SP_DR_TENANT=" + machine.tenant, "SP_DR_IDS=" + ids_text(machine.ids),
+            "SP_DR_SNAPSHOTS=" + ids_text(machine.snapshot_ids)},
            std::chrono::seconds(ledger_.plan.hook_timeout_s)};
   if (const auto own = cluster_->remote().own(config); own.ok())
     run.environment.push_back(fmt::format("SP_NODE={}", own->id));
   return dr::run_hook(run, [this] { return cluster_->keep_lock(); });
 }
 
-std::vector<Machine> Site::machines_of(const Members& members) const {
+std::vector<Machine> Site::machines_of(const care::Config& config, const Members& members) const {
   std::vector<Machine> machines;
   for (const Member& member : members) {
-    Machine& machine =
-        machines.emplace_back(Machine{member.entity, ledger_.plan.groups[member.group]});
+    Machine& machine = machines.emplace_back(
+        Machine{label_for_hook(config, member.entity, member.alive->volumes[0]),
+                ledger_.plan.groups[member.group]});
+    machine.tenant = member.alive->identity.owner.name;
     for (const care::Row& volume : member.alive->volumes) {
       machine.volumes.push_back(care::shown_volume(volume));
       machine.ids.push_back(volume.global_id);
@@ -123,7 +159,7 @@ Status Site::run_vm(const char* what, const char* mode, const Machine& machine) 
   if (ledger_.plan.vm.empty()) return {};
   std::vector<std::string> arguments = {what, mode, machine.entity};
   arguments.insert(arguments.end(), machine.volumes.begin(), machine.volumes.end());
-  return run_hook(ledger_.plan.vm, std::move(arguments), machine.group);
+  return run_hook(ledger_.plan.vm, std::move(arguments), machine);
 }
 
 Status Site::start(const std::vector<Machine>& machines, const char* mode) {

@@ -17,7 +17,13 @@ namespace sp::dr {
 struct Machine {
   std::string entity, group;
   std::vector<std::string> volumes, ids;
+  std::string tenant{};
+  std::vector<std::string> snapshot_ids{};  // of a test: what each volume is a clone of
 };
+
+// What the cloud calls the machine. `row` is one of its volumes or snapshots.
+std::string label_for_hook(const care::Config& config, const std::string& entity,
+                           const care::Row& row);
 
 class Site {
  public:
@@ -42,10 +48,14 @@ class Site {
   using PeerWork = std::function<Status(Peer&)>;
   Status call_peer(const PeerWork& work = nullptr);
 
+  // Of members that are alive. It changes nothing at either site. Code::unreachable.
+  Result<sites::Objections> ask_obstacles(const Members& members);
+
   Status check_hook(const std::string& hook);  // empty: there is none, which is well
   Status run_hook(const std::string& hook, std::vector<std::string> arguments,
-                  const std::string& group = "");
-  std::vector<Machine> machines_of(const Members& members) const;  // that are alive
+                  const Machine& machine = {});
+  std::vector<Machine> machines_of(const care::Config& config,
+                                   const Members& members) const;  // that are alive
   // `mode`: "real" or "test". Group by group: all are started, then each is checked until it is
   // well.
   Status start(const std::vector<Machine>& machines, const char* mode);
@@ -71,6 +81,8 @@ class Site {
   Ledger ledger_;
 };
 
+// Code::refused, with one reason on each line.
+Error refusal(const std::vector<std::string>& reasons, const std::string& advice);
 void warn(const std::string& text);            // to standard error
 std::string state_text(const Ledger& ledger);  // one word
 

@@ -6,6 +6,7 @@
 
 #include <condition_variable>
 #include <csignal>
+#include <filesystem>
 #include <mutex>
 #include <thread>
 
@@ -123,6 +124,11 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
   SP_CHECK(station->wait<Status>([&](auto ready) {
     station->home_ = sites::Home::join(station->real_->host(), options, call, ready);
   }));
+  station->home_->lacks_hook = [folder = std::filesystem::path(config.path).parent_path() /
+                                         "dr"](const std::string& name) {
+    std::error_code unknown;
+    return !std::filesystem::exists(folder / name, unknown) && !unknown;
+  };
   return station;
 }
 

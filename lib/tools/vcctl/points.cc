@@ -11,7 +11,7 @@
 #include "backup/volumecare/standing.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
-#include "tools/vcctl/restored_limits.h"
+#include "tools/vcctl/restore.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -42,12 +42,17 @@ Result<Chosen> choose(Cluster& cluster, const Values& v, bool with_point = true)
   return chosen;
 }
 
+struct Created {
+  std::string name, old_id, new_id;
+};
+
 struct Told {
   std::string what;  // "taken"
   int64_t time_s = 0;
   std::string slot;
   std::vector<std::string> names;  // of what was made or changed
   std::string before;              // the slot of the point that undoes it
+  std::vector<Created> created{};  // by a revert
 };
 
 void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& told) {
@@ -55,6 +60,9 @@ void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& t
     fmt::print("{}point {} of {} {}{}{}\n", v.dry_run ? "would do: " : "",
                care::time_text(told.time_s), chosen.shown, told.what,
                told.names.empty() ? "" : ": ", fmt::join(told.names, " "));
+    for (const Created& one : told.created)
+      fmt::print("volume ~{} is now ~{}{}\n", one.old_id, one.new_id,
+                 one.name.empty() ? "" : " (" + one.name + ")");
     if (!told.before.empty())
       fmt::print("for 7 days this undoes it: sp-vcctl revert {} {} --yes\n", chosen.shown,
                  told.before);
@@ -64,6 +72,16 @@ void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& t
   json.begin_object().put_boolean("dryRun", v.dry_run).put("entity", chosen.entity);
   json.put("point", care::time_text(told.time_s)).put("slot", told.slot);
   if (!told.before.empty()) json.put("before", told.before);
+  if (!told.created.empty()) {
+    json.key("created").begin_array();
+    for (const Created& one : told.created)
+      json.begin_object()
+          .put("name", one.name)
+          .put("oldId", one.old_id)
+          .put("newId", one.new_id)
+          .end_object();
+    json.end_array();
+  }
   json.key("names").begin_array();
   for (const std::string& name : told.names) json.text(name);
   fmt::print("{}\n", json.end_array().end_object().take());
@@ -112,13 +130,17 @@ Result<std::optional<care::Row>> living_volume_of(Cluster& cluster, const care::
 // is taken of a machine that is half way, and a command that was killed is known to be unfinished.
 class Reverting {
  public:
-  Reverting(Cluster& cluster, const Chosen& chosen) : cluster_(cluster), chosen_(chosen) {
+  Reverting(Cluster& cluster, const Chosen& chosen, const care::PointPart& part)
+      : cluster_(cluster), chosen_(chosen) {
     if (chosen.alive != nullptr) volumes_ = chosen.alive->volumes;
     // Of a point of another entity only the volumes count that have come from there.
-    for (const care::Row& snapshot : chosen.point->snapshots)
-      if (chosen.point->entity == chosen.entity || volume_of(snapshot) != nullptr)
-        snapshots_.push_back(&snapshot);
+    const bool is_own = chosen.alive == nullptr ||
+                        chosen.alive->identity.label == care::identity_of(*chosen.point).label;
+    for (const care::Row* const snapshot : part.snapshots)
+      if (is_own || volume_of(*snapshot) != nullptr) snapshots_.push_back(snapshot);
   }
+
+  const std::vector<Created>& created() const { return made_; }
 
   Status check() const {
     SP_CHECK(check_whole(chosen_));
@@ -198,7 +220,7 @@ class Reverting {
     const int64_t now_s = chosen_.view.now.host_s;
     care::Take take = care::take_of(chosen_.view.estate, *chosen_.alive,
                                     "unfinished-" + care::second_label(now_s), now_s);
-    for (care::Take::Item& item : take.items) item.tags.clear();
+    for (care::Take::Item& item : take.items) item.tags = {{care::tag::saves, item.volume_id}};
     SP_CHECK(cluster_.change(keeper::take_point(take, {}, before_revert_kept_s)));
     for (const care::Take::Item& item : take.items)
       warn(fmt::format("for 7 days {} has the content after the unfinished revert", item.name));
@@ -206,8 +228,8 @@ class Reverting {
   }
 
   Status mark(const std::string& value) {
-    for (const std::string& id : made_)
-      SP_CHECK(cluster_.change(keeper::tag_volume(id, {{care::tag::reverting, value}})));
+    for (const Created& one : made_)
+      SP_CHECK(cluster_.change(keeper::tag_volume(one.new_id, {{care::tag::reverting, value}})));
     for (const care::Row& volume : volumes_)
       SP_CHECK(
           cluster_.change(keeper::tag_volume(volume.global_id, {{care::tag::reverting, value}})));
@@ -216,6 +238,7 @@ class Reverting {
 
   Status forward() {
     SP_CHECK(mark(chosen_.point->slot));
+    Restorer restorer(cluster_, chosen_.view.estate, Restorer::Purpose::restore);
     for (const care::Row* const one : snapshots_) {
       const care::Row& snapshot = *one;
       if (const care::Row* const volume = volume_of(snapshot)) {
@@ -227,11 +250,13 @@ class Reverting {
       tags[care::tag::reverting] = chosen_.point->slot;
       // Its policy may have come from the template, and has to be that of the others.
       if (!volumes_.empty()) tags[care::tag::policy] = volumes_[0].tag(care::tag::policy);
-      const auto clone = [&](const care::Row& row) {
-        return cluster_.call(keeper::clone_snapshot(row, care::volume_name_of(row), tags));
-      };
-      SP_TRY(const api::Value made, clone_with_limits_if_possible(snapshot, clone));
-      made_.push_back(made["globalId"].text_or_empty());
+      // A plan may have moved the machine to another cloud since.
+      if (chosen_.alive != nullptr && !chosen_.alive->identity.cloud.empty() &&
+          tags.contains(care::tag::cloud))
+        tags[care::tag::cloud] = chosen_.alive->identity.cloud;
+      const std::string name = care::volume_name_of(snapshot);
+      SP_TRY(const std::string id, restorer.create(snapshot, name, tags, chosen_.alive));
+      made_.push_back({name, care::volume_id_of(snapshot), id});
     }
     return {};
   }
@@ -245,7 +270,7 @@ class Reverting {
       SP_CHECK(cluster_.change(keeper::revert_volume(item.volume_id, id)));
     }
     for (; !made_.empty(); made_.pop_back())
-      SP_CHECK(cluster_.change(keeper::delete_volume(made_.back(), true)));
+      SP_CHECK(cluster_.change(keeper::delete_volume(made_.back().new_id, true)));
     return mark("");
   }
 
@@ -253,7 +278,8 @@ class Reverting {
   const Chosen& chosen_;
   std::vector<care::Row> volumes_;
   std::vector<const care::Row*> snapshots_;
-  std::vector<std::string> reverted_, made_;  // global ids
+  std::vector<std::string> reverted_;  // global ids
+  std::vector<Created> made_;
 };
 
 // Under the lock, since a run that has looked already would not see the tag.
@@ -363,8 +389,15 @@ Status release(Cluster& cluster, const Values& v) { return set_hold(cluster, v, 
 
 Status revert(Cluster& cluster, const Values& v) {
   const auto work = [&]() -> Status {
-    SP_TRY(const Chosen chosen, choose(cluster, v));
-    Reverting reverting(cluster, chosen);
+    SP_TRY(Chosen chosen, choose(cluster, v));
+    SP_TRY(const care::PointPart part,
+           care::find_part(chosen.view.estate, chosen.entity, *chosen.point, v.entity));
+    if (std::exchange(chosen.alive, part.machine) != part.machine)
+      chosen.shown = chosen.entity =
+          part.machine != nullptr
+              ? part.machine->name
+              : care::full_name(care::identity_of(chosen.entity, *part.snapshots[0]));
+    Reverting reverting(cluster, chosen, part);
     SP_CHECK(reverting.check());
     if (chosen.point->may_lack_data())
       warn("this point may lack blocks, because its template has lost data; see sp-disk(8)");
@@ -372,6 +405,7 @@ Status revert(Cluster& cluster, const Values& v) {
     if (!v.dry_run) {
       SP_TRY(told.before, reverting.execute());
     }
+    told.created = reverting.created();
     tell(cluster, v, chosen, told);
     return {};
   };
@@ -396,15 +430,14 @@ Status clone(Cluster& cluster, const Values& v) {
     SP_CHECK(check_name_free(chosen.view.estate, told.names.back(), "give another --suffix"));
   }
   const care::Tags tags = {{care::tag::policy, care::no_policy}, {"vc-clone-of", point.slot}};
+  Restorer restorer(cluster, chosen.view.estate, Restorer::Purpose::restore);
   for (size_t i = 0; i < told.names.size() && !v.dry_run; ++i) {
-    Status made = clone_with_limits_if_possible(point.snapshots[i], [&](const care::Row& row) {
-      return cluster.change(keeper::clone_snapshot(row, told.names[i], tags));
-    });
+    const auto made = restorer.create(point.snapshots[i], told.names[i], tags);
     if (made.ok()) continue;
     while (i-- > 0)
       if (const Status gone = cluster.remote().remove_leftover(told.names[i]); !gone.ok())
         warn(gone.error().message());
-    return made;
+    return made.error();
   }
   tell(cluster, v, chosen, told);
   return {};

@@ -13,6 +13,7 @@ int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
   api::Json json;
   json.begin_object().put_boolean("snapshot", snapshot);
   if (!v.name_new.empty()) json.put("name", v.name_new);
+  if (v.merge) json.put_boolean("merge", true);
   const std::string as = v.name_new.empty() ? "" : fmt::format(", as {}", v.name_new);
   return remote.everywhere().change(
       "SpVolumeUndelete/" + api::path_part(v.name), json.end_object().take(),
@@ -23,6 +24,8 @@ void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) 
   verb.argument("NAME", v.name, "Name before the deletion, or ~ID.");
   verb.text("--as", "NAME", v.name_new,
             "Restore under this name, for example if the old name is in use.");
+  if (!snapshot)
+    verb.flag("--merge", v.merge, "Join another virtual machine that has got the same tags since.");
   verb.run([&remote, &v, snapshot] { return undelete(remote, v, snapshot); });
 }
 

@@ -12,6 +12,7 @@ struct TrashValues {
   std::string name, name_new;
   std::vector<std::string> names;
   Confirmation confirmation;
+  bool merge = false;
 };
 
 void add_volume_trash(Options& options, Remote& remote, TrashValues& values);

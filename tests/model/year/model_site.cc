@@ -211,6 +211,12 @@ class ModelSession final : public dr::Peer {
                             [this](auto give) { sites::talk_of_terms(*caller_, give); }));
     return {};
   }
+  Result<sites::Objections> ask_obstacles(
+      const std::string& plan, const std::vector<const care::Entity*>& machines) override {
+    return calendar_.wait<Result<sites::Objections>>(
+        [&](auto give) { sites::ask_obstacles(*caller_, plan, machines, give); });
+  }
+
   sites::Report send(sites::RunOptions options) override {
     options.held = [this](const care::Point& point) {
       return superseded_.contains(point.entity) ? superseded_.at(point.entity) : "";
