@@ -49,7 +49,8 @@ ModelCluster::ModelCluster(Calendar& calendar, ClusterId id)
         {.id = disk, .server = the_server, .up = true, .uuid = disk, .capacity_bytes = disk_bytes});
   for (const map::Command& step : std::initializer_list<map::Command>{
            map::InitCluster{id, "model"}, map::PutNode{{.id = 1, .name = "one", .voting = true}},
-           map::NodeUp{1}, map::RaiseFeatureLevel{Versions().feature_level_newest}, server,
+           map::NodeUp{1}, map::RaiseFeatureLevel{Versions().feature_level_newest},
+           map::EnrolKey{1, fmt::format("{:0128x}", id), "", 1}, server,
            map::ServiceUp{{the_mgmt, true, model_start_id, "10.0.0.1:81", SP_VERSION}, {}}}) {
     const Status applied = apply(step);
     SP_ASSERT(applied.ok());

@@ -68,6 +68,9 @@ class ModelCluster final : public member::Member {
   void write(VolumeId volume, uint32_t block, Block value);
   // Sweeps and merges. With `moves`, copies and volumes also get to where they are going.
   void settle(bool moves);
+  api::Core& core() { return api_->core(); }
+  Calendar& calendar() { return calendar_; }
+  const api::Usage& usage() const;
   uint64_t bytes_held() const;
   // Of the fullest disk, once all that is under way has arrived.
   uint64_t final_fill_percent() const;
@@ -86,7 +89,6 @@ class ModelCluster final : public member::Member {
   void later(std::function<void()> work);
   void finish_move(VolumeId volume);
   void sweep();
-  const api::Usage& usage() const;
   struct Readers {
     uint32_t count = 0;
     VolumeId last = 0;

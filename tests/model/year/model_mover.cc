@@ -4,7 +4,8 @@
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/system_rules.h"
 #include "mgmt/jobs/departure_plan.h"
-#include "mgmt/system/machine.h"
+#include "mgmt/system/departing.h"
+#include "mgmt/system/peers.h"
 
 namespace sp::year {
 
@@ -17,7 +18,6 @@ class ModelMove {
   ModelMove(ModelCluster& from, ModelCluster& to, map::MoveId id) : from_(from), to_(to), id_(id) {}
 
   Result<MovedSerials> run(const map::Departure& wanted) {
-    SP_CHECK(check(wanted));
     SP_CHECK(from_.apply(map::BeginDeparture{wanted}));
     SP_CHECK(to_.apply(map::ExpectArrival{id_, from_.map().cluster.id}));
     SP_CHECK(copy());
@@ -43,20 +43,6 @@ class ModelMove {
  private:
   const map::Departure& row() const { return from_.map().departures.at(id_); }
   const map::Arrival& arrival() const { return to_.map().arrivals.at(id_); }
-
-  Status check(const map::Departure& wanted) const {
-    const map::Map& map = from_.map();
-    SP_CHECK(api::check_in_no_plan(map, wanted));
-    const map::Manifest manifest = map::manifest_of(map, wanted, map::snapshots_along(map, wanted));
-    for (const map::MovedRow& moved : manifest.rows) {
-      if (!moved.name.empty() && to_.map().find_volume(moved.name) != nullptr)
-        return Error(Code::exists, moved.name + " is in use");
-    }
-    SP_TRY(const api::Value asked,
-           api::parse_json(api::check_request(map, wanted, manifest, 0, nullptr), SIZE_MAX));
-    return api::check_same_care(to_.map(), manifest, asked["care"].text_or_empty(),
-                                asked["templates"]);
-  }
 
   Status copy() {
     for (;;) {
@@ -103,11 +89,14 @@ void join_members(ModelCluster& first, ModelCluster& second) {
 
 Result<MovedSerials> move_to_member(ModelCluster& from, ModelCluster& to, VolumeId volume,
                                     const std::string& template_name) {
-  SP_TRY(map::Departure wanted, api::departure_for(from.map(), volume));
-  wanted.id = from.map().index + to.map().index;
-  wanted.to = to.map().cluster.id;
-  wanted.template_name = template_name;
-  return ModelMove(from, to, wanted.id).run(wanted);
+  const api::DepartureWish wish{volume, to.map().cluster.id, template_name};
+  SP_TRY(const api::PlannedDeparture plan,
+         api::plan_departure(from.core(), wish, "", from.usage()));
+  SP_TRY(const api::Value question, api::parse_json(plan.question, SIZE_MAX));
+  SP_CHECK(to.calendar().wait<Result<std::string>>([&](auto give) {
+    api::answer_check({to.core().shared_from_this(), from.map().cluster.id, question, give});
+  }));
+  return ModelMove(from, to, plan.row.id).run(plan.row);
 }
 
 }  // namespace sp::year

@@ -89,6 +89,12 @@ std::map<MachineId, std::vector<const map::Volume*>> machines_at(const ModelSite
   return machines;
 }
 
+void Oracle::note_purge(const ModelSite& site, VolumeId row) {
+  kept_[site.name].erase(row);
+  std::erase_if(before_[site.name],
+                [row](const SeenPoint& one) { return one.snapshots[0] == row; });
+}
+
 void Oracle::note_loss(const ModelSite& site) {
   kept_.erase(site.name);
   before_.erase(site.name);

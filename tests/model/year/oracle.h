@@ -44,6 +44,7 @@ class Oracle {
   explicit Oracle(const Calendar& calendar) : calendar_(calendar) {}
 
   void note_deletion(MachineId machine) { deletions_.emplace(machine, calendar_.now_s()); }
+  void note_purge(const ModelSite& site, VolumeId row);  // by an administrator
   void note_loss(const ModelSite& site);
   // `serials`: of the rows that have moved, by their serials at `from`.
   std::string note_move(const ModelSite& from, const ModelSite& to, MachineId machine,

@@ -29,9 +29,11 @@ bool lacks_room_of_site(const Status& status) {
 
 }  // namespace
 
-Year::Year(uint64_t seed, Tally& tally) : random_(seed), tally_(tally), calendar_(seed) {
+Year::Year(uint64_t seed, Tally& tally, bool with_customers)
+    : with_customers_(with_customers), random_(seed), tally_(tally), calendar_(seed) {
   build_site(0);
   build_site(1);
+  if (with_customers) set_up_customers();
 }
 
 void Year::build_site(size_t index) {
@@ -75,6 +77,7 @@ void Year::store_policies(Place& place) {
   if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
   if (gold.remote_after_delete_s != 0)
     text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
+  if (with_customers_) text += "[policy:scratch]\nevery = 1d\nlast = 1\n";
   must(store_pair(*place.site, care::config_bucket, {{care::config_key, text}}), "policies");
 }
 
@@ -151,7 +154,25 @@ void Year::run_timers() {
     if (place.timers_run && link_is_up_) run_replication(place);
 }
 
-void Year::judge(Place& place) { fail(oracle_.check_points(*place.site, place.gold)); }
+void Year::judge(Place& place) {
+  fail(oracle_.check_points(*place.site, place.gold));
+  if (with_customers_) fail(customers_.check(*place.site));
+}
+
+void Year::act(std::span<const std::pair<Action, uint32_t>> actions) {
+  uint32_t total = 0;
+  for (const auto& [action, weight] : actions) total += weight;
+  for (uint64_t count = 1 + random_.below(5); count > 0 && wrong_.empty(); --count) {
+    auto drawn = static_cast<uint32_t>(random_.below(total));
+    const auto* chosen = actions.data();
+    for (; drawn >= chosen->second; ++chosen) drawn -= chosen->second;
+    calendar_.leapt_ms += 2000;
+    const Picture before = picture();
+    (this->*chosen->first)(places_[random_.below(places_.size())]);
+    fail(check_unchanged(before, picture(), std::exchange(touched_, {})));
+    for (Place& place : places_) judge(place);
+  }
+}
 
 void Year::step() {
   static constexpr std::pair<Action, uint32_t> actions[] = {
@@ -166,16 +187,12 @@ void Year::step() {
       {&Year::reshape, 15},      {&Year::switch_over, 4},
       {&Year::destroy, 1},       {&Year::create_huge, 2},
       {&Year::change_member, 10}};
-  uint32_t total = 0;
-  for (const auto& [action, weight] : actions) total += weight;
-  for (uint64_t count = 1 + random_.below(5); count > 0 && wrong_.empty(); --count) {
-    auto drawn = static_cast<uint32_t>(random_.below(total));
-    const auto* chosen = actions;
-    for (; drawn >= chosen->second; ++chosen) drawn -= chosen->second;
-    calendar_.leapt_ms += 2000;
-    (this->*chosen->first)(places_[random_.below(places_.size())]);
-    for (Place& place : places_) judge(place);
-  }
+  static constexpr std::pair<Action, uint32_t> of_customers[] = {
+      {&Year::create_guest, 10}, {&Year::delete_guest, 4},    {&Year::revert_guest, 8},
+      {&Year::renew_tenant, 4},  {&Year::drain, 5},           {&Year::try_small_policy, 2},
+      {&Year::switch_guests, 4}, {&Year::fail_guests_over, 2}};
+  act(actions);
+  if (with_customers_) act(of_customers);
   calendar_.leapt_ms += 1000 * static_cast<int64_t>(hour_s + random_.below(16 * day_s));
   for (Place& place : places_) write_to_all(place);
   calendar_.world.run_for(std::chrono::milliseconds(1500));  // dates come, the trash empties

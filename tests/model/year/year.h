@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "model/year/customers.h"
 #include "model/year/oracle.h"
 #include "platform/io/random.h"
 
@@ -19,7 +20,8 @@ using Tally = std::map<std::string, uint64_t>;
 
 class Year {
  public:
-  Year(uint64_t seed, Tally& tally);
+  // With customers, tenants and two clouds work beside all that, and no site is destroyed.
+  Year(uint64_t seed, Tally& tally, bool with_customers);
   // What went wrong, with the steps that led there; empty: nothing.
   std::string live();
 
@@ -44,6 +46,7 @@ class Year {
             const std::string& details = "");
   void fail(const std::string& wrong);
   void step();
+  void act(std::span<const std::pair<Action, uint32_t>> actions);  // by their weights
   void run_timers();
   void run_care(Place& place);
   void run_replication(Place& place);
@@ -86,6 +89,22 @@ class Year {
   void store_plan(Place& place);
   Place* owner_of_plan();
 
+  // year_customers.cc: what tenants and two clouds do.
+  void set_up_customers();
+  void add_tenant(Place& place, const std::string& name, const std::string& more);
+  Picture picture() const;
+  MachineId some_guest(const Place& place);  // 0: there is none
+  void note_restored(const Place& place, MachineId machine);
+  void create_guest(Place& place);
+  void delete_guest(Place& place);
+  void revert_guest(Place& place);
+  void renew_tenant(Place& place);
+  void drain(Place& place);
+  void try_small_policy(Place& place);
+  void switch_guests(Place& place);
+  void fail_guests_over(Place& place);
+
+  const bool with_customers_;
   io::SeededRandom random_;
   Tally& tally_;
   Calendar calendar_;
@@ -93,6 +112,9 @@ class Year {
   cli::Remote remote_{options_};
   Oracle oracle_{calendar_};
   std::array<Place, 3> places_;  // the first and the last are members of one system
+  Customers customers_;
+  std::set<MachineId> touched_;  // the guests that the present step may change
+  Place* guests_run_at_ = places_.data();
   bool link_is_up_ = true;
   MachineId machine_last_ = 0;
   uint32_t stamp_last_ = 0, name_last_ = 0;

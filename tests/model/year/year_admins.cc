@@ -150,6 +150,7 @@ void Year::switch_over(Place& /*place*/) {
 
 // The site is set up again from its saved configuration, so its volume ids begin at 1 again.
 void Year::destroy(Place& place) {
+  if (with_customers_) return;
   if (index_of(place) == 2) return;  // it is destroyed with the first member
   Place& other = other_than(place);
   const bool ran_plan = owner_of_plan() == &place;

@@ -87,7 +87,9 @@ void Year::add_volume(Place& place, MachineId machine, const care::Tags& tags, u
 }
 
 void Year::write_to_all(Place& place) {
-  for (const auto& [machine, volumes] : machines_at(*place.site))
+  auto machines = machines_at(*place.site);
+  machines.merge(guests_at(*place.site));
+  for (const auto& [machine, volumes] : machines)
     for (const map::Volume* const volume : volumes)
       place.site->cluster.write(volume->id, static_cast<uint32_t>(random_.below(blocks_of_small)),
                                 {uint64_t{machine} << 32 | ++stamp_last_});

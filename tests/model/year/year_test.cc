@@ -16,7 +16,7 @@ uint64_t setting(const char* name, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space is broken") {
+void live_years(bool with_customers, std::initializer_list<const char*> must_happen) {
   constexpr uint64_t years_in_ci = 4;
   const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
   Tally tally;
@@ -24,19 +24,28 @@ TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space 
     std::string wrong;
     {
       const Silence silence;
-      wrong = Year(seed, tally).live();
+      wrong = Year(seed, tally, with_customers).live();
     }
     if (!wrong.empty()) FAIL_CHECK(wrong, "\nSP_FIRST_YEAR=", seed, " SP_YEARS=1 replays it");
   }
   if (std::getenv("SP_YEARS") != nullptr)
     for (const auto& [what, count] : tally) fmt::print("{:8} {}\n", count, what);
   if (years < years_in_ci) return;
-  for (const char* const what :
-       {"points deleted", "sent difference", "not sent", "retag", "move", "revert", "restore",
-        "restore refused", "hold", "copy", "backup", "switch here", "destroy", "move bulk",
-        "remove disk", "remove disk refused", "rename template", "change member",
-        "change member refused"})
+  for (const char* const what : must_happen)
     CHECK_MESSAGE(tally[what] > 0, "it never happened: ", std::string(what));
+}
+
+TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space is broken") {
+  live_years(false, {"points deleted", "sent difference", "not sent", "retag", "move", "revert",
+                     "restore", "restore refused", "hold", "copy", "backup", "switch here",
+                     "destroy", "move bulk", "remove disk", "remove disk refused",
+                     "rename template", "change member", "change member refused"});
+}
+
+TEST_CASE("in a year with tenants and two clouds each machine keeps its owner and its copies") {
+  live_years(true, {"revert guest", "restore guest", "renew tenant", "drain guest",
+                    "drain guest refused", "drain bulk", "drain bulk refused", "undelete point",
+                    "switch guests", "switch guests refused", "fail guests over"});
 }
 
 }  // namespace

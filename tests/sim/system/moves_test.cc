@@ -344,8 +344,10 @@ TEST_CASE("a move from a member that encrypts its disks to one that does not is 
   encrypt(0);
   const SystemRig::Answer refused = rig.move(0, id, 1, R"(,"dryRun":true)");
   CHECK_MESSAGE(refused.text.find("sp-encrypt start --all") != std::string::npos, refused.text);
-  encrypt(1);
-  SystemRig::ok(rig.move(0, id, 1, R"(,"dryRun":true)"));
+  encrypt(1);  // and no disk is converted yet
+  CHECK_EQ(rig.move(0, id, 1).error, "operationRefused");
+  SystemRig::ok(rig.move(0, id, 1, R"(,"allowWeaker":true)"));
+  rig.until_moved(id, 1);
 }
 
 TEST_CASE("a source that is rebuilt from a state before the move does not keep the volume") {

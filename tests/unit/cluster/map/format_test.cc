@@ -227,6 +227,24 @@ TEST_CASE("the fields of networks keep their bytes") {
   CHECK_EQ(decoded->nodes.at(node.id).other_addresses, ",fd00::1");
 }
 
+TEST_CASE("the fields of owners and moves need level 10, and keep their bytes") {
+  Map map = full_map();
+  map.cluster.feature_level = 10;
+  Tenant& tenant = map.tenants.at("t");
+  tenant.generation = 2;
+  tenant.policies = "p q";
+  Departure& departure = map.departures.begin()->second;
+  departure.keeps_protection = departure.keeps_machine = true;
+  CHECK_EQ(feature_level_of(PutTenant{tenant}), 10);
+  CHECK_EQ(feature_level_of(BeginDeparture{departure}), 10);
+  const auto bytes = encode(map, true);
+  CHECK_EQ(crc64(bytes), 0x1111111111111111);
+  const auto decoded = decode_map(bytes);
+  REQUIRE(decoded);
+  CHECK_EQ(decoded->tenants.at("t").generation, 2);
+  CHECK_EQ(decoded->former_tenants.at("f").generation, 1);
+}
+
 TEST_CASE("a loss of coded data keeps its bytes") {
   Map map = full_map();
   map.cluster.feature_level = 9;
@@ -249,6 +267,7 @@ TEST_CASE("a map keeps its bytes and its content hash at each feature level") {
     const auto bytes = encode(map, true);
     uint64_t content_hash = 0;
     for (const Change& change : rows(map)) {
+      if (pinned.level < 10 && change.table == Table::former_tenant) continue;
       if (pinned.level >= 9 || change.table < Table::node_key) content_hash += row_hash(change);
     }
     CHECK_EQ(bytes.size(), pinned.size);

@@ -62,6 +62,7 @@ inline Map full_map() {
   map.shadows["n"] = {"n", 7};
   map.remote_exports[4] = remote_export_sample();
   map.export_marks[3] = {3, 7, 4, 5, 6};
+  map.former_tenants["f"] = {"f", 1, 2};
   map.replicas[3] = {3, 7, 8};
   map.removed_nodes[2] = {2, "two", "10.0.0.2:1"};
   map.cluster.active_mgmt = ServiceId{ServiceKind::mgmt, 2, 1};
