@@ -31,6 +31,7 @@ test=(
   "${demo[@]}" "${deb[@]}"
 )
 test_all=(
+  libxml2-utils
   clang "$sanitizers"
   faketime strace tcpdump
   openssh-server

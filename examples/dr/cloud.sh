@@ -51,9 +51,13 @@ has_our_volume() { grep -qxFf <(printf '%s\n' "${volumes[@]}") <<<"$1"; }
 
 # After a power loss, the attachments that the driver has made are still there.
 detach_everywhere() { # ~ID...
-  local client volume
-  sp-attach --list --json | jq -r '.[] | select("~" + .globalId | IN($ARGS.positional[])) | "\(.client) ~\(.globalId)"' --args "$@" |
-    while read -r client volume; do sp-attach --detach --client "$client" "$volume"; done
+  # shellcheck disable=SC2016 # a variable of jq
+  local member client volume ours='.[] | select("~" + .globalId | IN($ARGS.positional[]))'
+  # In a system, the member that has the volume knows the hosts of other members by numbers of its own.
+  sp-attach --list --json | jq -r "[$ours | .member // \"\"] | unique[]" --args "$@" | while read -r member; do
+    sp-attach ${member:+--in "$member"} --list --json | jq -r "$ours"' | "\(.client) ~\(.globalId)"' --args "$@" |
+      while read -r client volume; do sp-attach ${member:+--in "$member"} --detach --client "$client" "$volume"; done
+  done
 }
 
 # Some drivers derive the name of a volume from their own ids. So a twin gets further clones, under the names that it expects.
@@ -62,7 +66,7 @@ twin_clones() { sp-volume list --json | jq -r --arg twin "$cloud:$vm" '.[] | sel
 source_with() { # tag, value
   local source value
   for source in "${sources[@]}"; do
-    value=$(sp-snap show --json "$source" | jq -r --arg tag "$1" '.tags[$tag]')
+    value=$(sp-snap show --json "$source" | jq -r --arg tag "$1" '.[0].tags[$tag]')
     if [ "$value" = "$2" ]; then echo "$source" && return; fi
   done
   fail "the recovery point lacks the volume $2"

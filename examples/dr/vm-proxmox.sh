@@ -61,12 +61,12 @@ read_disks() {
   for index in "${!ids[@]}"; do
     new=${ids[index]#\~}
     if [ "$mode" = real ]; then row=$(sp-volume show --json -- "${ids[index]}"); else row=$(sp-snap show --json "${sources[index]}"); fi
-    first=$(jq -r 'select(.tags.virt == "pve") | if .tags."pve-disk" == "cloudinit" then "cloudinit" else .tags."vc-id" // .tags."vc-volume" // .globalId end' <<<"$row")
+    first=$(jq -r '.[0] | select(.tags.virt == "pve") | if .tags."pve-disk" == "cloudinit" then "cloudinit" else .tags."vc-id" // .tags."vc-volume" // .globalId end' <<<"$row")
     if [ -z "$first" ]; then
       plain+=("${volumes[index]}")
     else
       id_by_first[$first]=$new
-      tags_by_id[$new]=$(jq -c .tags <<<"$row")
+      tags_by_id[$new]=$(jq -c '.[0].tags' <<<"$row")
     fi
   done
 }
@@ -147,9 +147,13 @@ power_off() {
 
 # After a power loss, the attachments that the plugin has made are still there.
 detach_everywhere() {
-  local client volume
-  sp-attach --list --json | jq -r '.[] | select("~" + .globalId | IN($ARGS.positional[])) | "\(.client) ~\(.globalId)"' --args "${ids[@]}" |
-    while read -r client volume; do sp-attach --detach --client "$client" "$volume"; done
+  # shellcheck disable=SC2016 # a variable of jq
+  local member client volume ours='.[] | select("~" + .globalId | IN($ARGS.positional[]))'
+  # In a system, the member that has the volume knows the hosts of other members by numbers of its own.
+  sp-attach --list --json | jq -r "[$ours | .member // \"\"] | unique[]" --args "${ids[@]}" | while read -r member; do
+    sp-attach ${member:+--in "$member"} --list --json | jq -r "$ours"' | "\(.client) ~\(.globalId)"' --args "${ids[@]}" |
+      while read -r client volume; do sp-attach ${member:+--in "$member"} --detach --client "$client" "$volume"; done
+  done
 }
 
 if ! uses_plugin; then

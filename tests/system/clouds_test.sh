@@ -19,7 +19,7 @@ drive() { on "$1" "$DRIVERS" "$cloud" "${@:2}"; }
 hook() { on "$1" "$dir/$1/dr/vm-$cloud.sh" "$2" real "${entity[$cloud]}" "${@:3}"; }
 record() { if [ "$cloud" = proxmox ]; then echo "$CLOUD_DIR/${sites[$1]}-$2"; else echo "$CLOUD_DIR/$2"; fi; } # member, virtual machine
 volume_of() { sed -E 's/.*-sp-(.*)\.raw/~\1/' <<<"$1"; }
-id_of() { at "$1" sp-volume show "$(volume_of "$2")" --json | jq -r .globalId; }
+id_of() { at "$1" sp-volume show "$(volume_of "$2")" --json | jq -r '.[0].globalId'; }
 device() { volume_of "$2" | sed "s|^~|$dir/dev$1-byid/|; t; s|^|$dir/dev$1/|"; }
 put() { echo "$3" | dd of="$(device "$1" "$2")" bs=4096 iflag=fullblock oflag=direct conv=sync,notrunc,nocreat status=none; }
 content() { dd if="$(device "$1" "$2")" bs=4096 count=1 iflag=direct status=none | tr -d '\0'; }
@@ -48,7 +48,7 @@ harden() {
   rm "$dir/$1/token.second"
   at "$1" sp-security require api
   at "$1" sp-security require secrets
-  at "$1" sp-tenant create acme --templates demo
+  at "$1" sp-tenant create acme --templates demo --nodes all
   token=$(at "$1" sp-token create drivers --role volumes --tenant acme --rules multi-cluster)
   printf '%s\n' SP_API_HTTP_HOST=127.0.0.1 "SP_API_HTTP_PORT=$((port + 100 * $1 + 30))" "SP_AUTH_TOKEN=$token" SP_OURID=1 >"$dir/$1/storpool.conf"
   wait_for "at $1 sp-security check"
@@ -115,7 +115,7 @@ done
 echo "== the clone of a restored disk is another volume"
 cloud=proxmox
 clone=$(drive 0 clone "$(drive 0 list)")
-same "$(at 0 sp-volume show "$(volume_of "$clone")" --json | jq '.tags."vc-id"')" null
+same "$(at 0 sp-volume show "$(volume_of "$clone")" --json | jq '.[0].tags."vc-id"')" null
 drive 0 delete "$clone"
 
 echo "== move to another member"
