@@ -2,7 +2,7 @@
 # cloud_clients.sh: stands in for qm, pvesh, openstack, onevm and cmk in clouds_test.sh, by the name under which it is called.
 # $CLOUD_DIR/ID has the state of a virtual machine (on, off, or lost with its host), its host and its disk. $DRIVERS attaches and detaches the disk.
 set -euo pipefail
-load() { vm=$1 && read -r state host disk <"$CLOUD_DIR/$vm"; }
+load() { vm=$1; read -r state host disk <"$CLOUD_DIR/$vm"; }
 save() { echo "$state $host $disk" >"$CLOUD_DIR/$vm"; }
 by_state() { case $state in on) echo "$1" ;; off) echo "$2" ;; lost) echo "$3" ;; esac }
 start() { # cloud, the state that it needs, host
@@ -55,18 +55,18 @@ case "${0##*/} $*" in
       <TEMPLATE><DISK><DISK_ID>0</DISK_ID><CLONE><![CDATA[YES]]></CLONE><SOURCE>one-ds-1/one-img-3</SOURCE></DISK></TEMPLATE>
       <HISTORY_RECORDS><HISTORY><HOSTNAME>first</HOSTNAME></HISTORY><HISTORY><HOSTNAME>$host</HOSTNAME></HISTORY></HISTORY_RECORDS></VM>"
     ;;
-  "onevm deploy "*) load "$2" && start opennebula off "$3" ;;
-  "onevm migrate "*) load "$2" && start opennebula lost "$3" ;;
-  "onevm undeploy "*) load "${!#}" && stop opennebula ;;
+  "onevm deploy "*) load "$2"; start opennebula off "$3" ;;
+  "onevm migrate "*) load "$2"; start opennebula lost "$3" ;;
+  "onevm undeploy "*) load "${!#}"; stop opennebula ;;
   "cmk -o json listVirtualMachines listall=true id="*)
-    load "${5#*=}" && echo "{\"virtualmachine\":[{\"state\":\"$(by_state Running Stopped Running)\",\"hostid\":\"$host\"}]}"
+    load "${5#*=}"; echo "{\"virtualmachine\":[{\"state\":\"$(by_state Running Stopped Running)\",\"hostid\":\"$host\"}]}"
     ;;
   "cmk -o json listVolumes listall=true virtualmachineid="*)
-    load "${5#*=}" && echo "{\"volume\":[{\"id\":\"d-$vm\",\"deviceid\":0,\"path\":\"/dev/storpool-byid/${disk#\~}\"}]}"
+    load "${5#*=}"; echo "{\"volume\":[{\"id\":\"d-$vm\",\"deviceid\":0,\"path\":\"/dev/storpool-byid/${disk#\~}\"}]}"
     ;;
-  "cmk -o json updateVolume id=d-"*" path=/dev/storpool-byid/"*) load "${4#id=d-}" && [ "$state" = off ] && disk="~${5##*/}" save ;;
-  "cmk -o json startVirtualMachine id="*" hostid="*) load "${4#*=}" && start cloudstack off "${5#*=}" ;;
-  "cmk -o json stopVirtualMachine id="*" forced=true") load "${4#*=}" && [ "$state" = lost ] && state=off save ;;
-  "cmk -o json stopVirtualMachine id="*) load "${4#*=}" && stop cloudstack ;;
+  "cmk -o json updateVolume id=d-"*" path=/dev/storpool-byid/"*) load "${4#id=d-}"; [ "$state" = off ]; disk="~${5##*/}" save ;;
+  "cmk -o json startVirtualMachine id="*" hostid="*) load "${4#*=}"; start cloudstack off "${5#*=}" ;;
+  "cmk -o json stopVirtualMachine id="*" forced=true") load "${4#*=}"; [ "$state" = lost ]; state=off save ;;
+  "cmk -o json stopVirtualMachine id="*) load "${4#*=}"; stop cloudstack ;;
   *) exit 2 ;;
 esac

@@ -33,8 +33,8 @@ proxmox() {
     clone) ask '"vm-101-disk-0-sp-\(.globalId).raw"' VolumeCreate "$(ask '.[0] | {baseOn: .name, tags: (.tags + {"pve-vm": "101", "pve-base": "0"})}' "Volume/$id")" ;;
     attach) change VolumesReassignWait "[{\"volume\":\"$id\",\"rw\":[\"1\"],\"detach\":\"all\",\"force\":true}]" ;;
     detach) change VolumesReassignWait "[{\"volume\":\"$id\",\"detach\":[\"1\"],\"force\":false}]" ;;
-    grow) change "VolumeUpdate/$id" "{\"size\":$((2 * size))}" && change ClientConfigWait/1 ;;
-    delete) change VolumesReassignWait "[{\"volume\":\"$id\",\"detach\":\"all\",\"force\":false}]" && change "VolumeDelete/$id" '{}' ;;
+    grow) change "VolumeUpdate/$id" "{\"size\":$((2 * size))}"; change ClientConfigWait/1 ;;
+    delete) change VolumesReassignWait "[{\"volume\":\"$id\",\"detach\":\"all\",\"force\":false}]"; change "VolumeDelete/$id" '{}' ;;
   esac
 }
 
@@ -45,7 +45,7 @@ openstack() {
     attach) reassign '"rw":["1"]' MultiCluster/ ;;
     detach) reassign '"detach":["1"],"force":false' MultiCluster/ ;;
     grow) change "VolumeUpdate/$disk" "{\"size\":$((2 * size))}" ;;
-    delete) change VolumesReassign "[{\"volume\":\"$disk\",\"detach\":\"all\"}]" && change "VolumeDelete/$disk" '{}' ;;
+    delete) change VolumesReassign "[{\"volume\":\"$disk\",\"detach\":\"all\"}]"; change "VolumeDelete/$disk" '{}' ;;
   esac
 }
 
@@ -58,10 +58,10 @@ opennebula() {
       echo one-img-3-12-0
       ;;
     list) storpool -B -j volume list | jq -r '.data[].name | select(startswith("one-img-3-"))' ;;
-    attach) reassign '"rw":["1"]' && storpool -B volume "$disk" "tag nloc=one tag nvm=$(cut -d- -f4 <<<"$disk") " update >/dev/null ;;
+    attach) reassign '"rw":["1"]'; storpool -B volume "$disk" "tag nloc=one tag nvm=$(cut -d- -f4 <<<"$disk") " update >/dev/null ;;
     detach) reassign '"detach":"all","force":true' ;;
     grow) storpool -B volume "$disk" size 2048M update >/dev/null ;;
-    delete) reassign '"detach":"all","force":true' && storpool -B volume "$disk" delete "$disk" >/dev/null ;;
+    delete) reassign '"detach":"all","force":true'; storpool -B volume "$disk" delete "$disk" >/dev/null ;;
   esac
 }
 
