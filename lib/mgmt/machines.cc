@@ -48,7 +48,7 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
   const auto config = care_config_of(care_text_of(map));
   if (!config.ok() || map::is_snapshot(map, volume)) return {};
   care::Row row = sites::row_of(map, map.volumes.at(volume));
-  if (tenant != row.tenant.name) row.tags.erase(map::owner_tag);
+  if (!map::is_in_trash(map, volume)) row.tags.erase(map::owner_tag);
   row.tenant = map::owner_named(map, tenant);
   const MachineOfVolume machine = machine_of(map, *config, row);
   const std::string& label = machine.membership.identity.label;
@@ -77,6 +77,24 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
                              label, other));
   context.note(fmt::format("it is now one virtual machine {} with '{}'", label, other));
   return {};
+}
+
+void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId snapshot) {
+  const map::Map& map = context.map();
+  if (!context.careful() || !volume.tenant.empty() || map::is_work_volume(volume)) return;
+  if (const auto source = map.volumes.find(snapshot); source != map.volumes.end()) {
+    if (const map::Owner owner = map::owner_from_tag(tag_of(source->second, map::owner_tag));
+        !owner.is_none())
+      context.note(fmt::format("it does not get the tenant '{}' of its snapshot", owner.name));
+  }
+  if (map.tenants.empty() || volume.tags.empty()) return;
+  const auto config = care_config_of(care_text_of(map));
+  if (!config.ok()) return;
+  if (const MachineOfVolume machine = machine_of(map, *config, sites::row_of(map, volume));
+      machine.shares_label && machine.others.empty())
+    context.note(fmt::format(
+        "it is a new virtual machine {}, because another tenant or cloud has that number",
+        machine.membership.entity));
 }
 
 }  // namespace sp::api

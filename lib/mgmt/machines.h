@@ -27,5 +27,7 @@ MachineOfVolume machine_of(const map::Map& map, const care::Config& config,
 // machine, and their recovery points show that they were two. If these show nothing, the answer to
 // the request gets a note.
 Status check_joins_no_stranger(Context& context, VolumeId volume, const std::string& tenant);
+// For an administrator who has created this volume without the tenant that others suggest.
+void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId snapshot);
 
 }  // namespace sp::api

@@ -117,7 +117,7 @@ void unless_used_elsewhere(const ContextPtr& context, const std::string& tenant,
       [context, tenant, then](const PeerAnswers& answers) {
         const map::Map& map = context->map();
         for (const auto& [id, answer] : answers) {
-          // Generations protect the volumes in a member that cannot be asked.
+          // From feature level 10 on, the generation protects what a silent member has.
           if (!answer.ok()) {
             context->note(
                 fmt::format("'{}' was not checked for its volumes", member_name(map, id)));

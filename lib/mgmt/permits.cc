@@ -9,12 +9,14 @@
 #include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
+#include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/system_buckets.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/scope.h"
 #include "mgmt/settings.h"
 #include "mgmt/snapshot_names.h"
+#include "mgmt/system/machine.h"
 
 namespace sp::api {
 
@@ -169,20 +171,32 @@ class TenantPermits {
     Pairs after = changes;
     after.insert(before.begin(), before.end());
     const std::string entity = entity_with(after);
-    if (!care::is_machine(entity) || entity == entity_with(before)) return "";
+    const care::Row row{.tags = {after.begin(), after.end()},
+                        .tenant = map::owner_named(map_, caller_.tenant)};
+    const std::string_view cloud = row.tag(care::tag::cloud);
+    const auto cloud_before = before.find(care::tag::cloud);
+    const bool keeps_cloud = cloud_before == before.end() || cloud_before->second == cloud;
+    if (!care::is_machine(entity) || (entity == entity_with(before) && keeps_cloud)) return "";
     const std::string key = entity.substr(0, entity.find('='));
+    bool is_reserved = false;
     for (const auto& [id, other] : map_.volumes) {
       const auto tag = other.tags.find(key);
       if (tag == other.tags.end() || tag->second != after[key]) continue;
-      const auto cloud = other.tags.find(care::tag::cloud);
-      if (cloud != other.tags.end() && !after[cloud->first].empty() &&
-          after[cloud->first] != cloud->second)
+      if (!is_shown(map_, id) || map::is_snapshot(map_, id) || entity_with(other.tags) != entity)
         continue;
-      if (other.tenant != caller_.tenant && is_shown(map_, id) && !map::is_snapshot(map_, id) &&
-          entity_with(other.tags) == entity)
-        return fmt::format("may not use {}, which is reserved: choose another value", entity);
+      const std::string_view other_cloud = tag_of(other, care::tag::cloud);
+      if (other.tenant == caller_.tenant) {
+        if (other_cloud == cloud) return "";  // a further disk
+        continue;
+      }
+      // A plan that names the label alone would select both.
+      const auto plan = plan_that_selects(map_, entity, {});
+      if (cloud.empty() || other_cloud.empty() || cloud == other_cloud || !plan.ok() ||
+          !plan->empty())
+        is_reserved = true;
     }
-    return "";
+    if (!is_reserved) return "";
+    return fmt::format("may not use {}, which is reserved: choose another value", entity);
   }
 
   static std::string first_of(std::initializer_list<std::string> reasons) {

@@ -60,3 +60,18 @@ at 0 sp-token update listed --volumes data,secret >/dev/null
 same "$(seen_by listed)" "data secret"
 at 0 sp-token update listed --volumes data >/dev/null
 same "$(seen_by listed)" data
+
+echo "== the next customer with the name of a tenant reaches nothing that it has left in another member"
+move given m1
+at 0 sp-token revoke tenant --yes >/dev/null
+refused 5 "still has 'given' in member 'm1'" at 0 sp-tenant delete acme --yes
+at 0 sp-tenant delete acme --yes --force >/dev/null
+at 0 sp-tenant create acme >/dev/null 2>&1
+at 0 sp-token create next --role volumes --tenant acme --output "$dir/next.token" >/dev/null
+token next-host --tenant acme
+same "$(seen_by next)$(seen_by next-host)" ""
+refused 3 "does not exist" as next sp-volume delete given given
+refused 8 "another customer" as next sp-volume delete given given --in m1
+refused 5 "another customer" move given demo
+at 0 sp-tenant update acme --generation 0 >/dev/null
+same "$(seen_by next)" given

@@ -244,6 +244,8 @@ care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horiz
 }
 
 bool is_called(const care::Point& point, const std::string& word) {
+  const auto stem = [](std::string_view name) { return name.substr(0, name.find('+')); };
+  if (word.find('=') != std::string::npos && stem(word) != stem(point.entity)) return false;
   return point.entity == word ||
          std::any_of(point.snapshots.begin(), point.snapshots.end(), [&](const care::Row& row) {
            return care::volume_name_of(row) == word ||

@@ -43,8 +43,7 @@ Status Departure::begin(Result<std::unique_ptr<Attached>> attached) {
                        .start = parcel_.start,
                        .created_ms = std::max<int64_t>(snapshot->created_ms, 0)};
   size_t bytes = 0;
-  if (!snapshot->tenant.empty() && snapshot->tags.contains(care::tag::slot) &&
-      !SP_PLANTED_BUG(point_forgets_owner))
+  if (!snapshot->tenant.empty() && !SP_PLANTED_BUG(point_forgets_owner))
     head.tags[map::owner_tag] = map::owner_to_tag(map::owner_named(home_.map(), snapshot->tenant));
   for (const auto& [name, value] : snapshot->tags) {
     if (name.starts_with("sp-")) continue;

@@ -274,8 +274,18 @@ Take take_of(const Estate& estate, const Entity& entity, const std::string& labe
   for (const Row& volume : entity.volumes)
     take.items.push_back({volume.global_id, snapshot_name(volume, take.slot),
                           snapshot_tags(entity, volume, take.slot, now_s)});
-  if (const Series* const series = estate.series(entity.name))
-    for (Take::Item& item : take.items) keep_term(item.tags, series->front());
+  // It had another name while another machine had its label.
+  const Series* before = estate.series(entity.name);
+  for (const Row& volume : entity.volumes) {
+    for (const Series* const series : estate.series_with(mark_of_volume(volume))) {
+      const Point& last = series->front();
+      if (last.site.empty() && (before == nullptr || last.serial > before->front().serial) &&
+          identity_of(last).label == entity.identity.label)
+        before = series;
+    }
+  }
+  if (before != nullptr)
+    for (Take::Item& item : take.items) keep_term(item.tags, before->front());
   return take;
 }
 

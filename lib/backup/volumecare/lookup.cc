@@ -75,6 +75,17 @@ Result<std::string> find_renamed(const Estate& estate, std::string_view text) {
   return former[0].first->entity;
 }
 
+// Copies that version 0.2.0 has sent name no owner, but later points of their volumes may.
+std::vector<Identity> identities_to_restore(const Estate& estate, const Point& point) {
+  Point known = point;
+  std::set<map::Owner> owners;
+  for (Row& snapshot : known.snapshots) {
+    snapshot.tenant = owner_to_restore(estate, snapshot);
+    if (!snapshot.tenant.is_none()) owners.insert(snapshot.tenant);
+  }
+  return identities_in(owners.size() > 1 ? known : point);
+}
+
 std::string choice_text(const Point& point) {
   const Row& first = point.snapshots[0];
   return fmt::format("\n  {} {}{}  (volume {}~{})", point.entity,
@@ -327,7 +338,7 @@ Result<PointPart> find_part(const Estate& estate, const std::string& entity, con
       at != estate.entities.end() && is_entity_called(at->second, called))
     part.machine = &at->second;
   const VolumeSet today = part.machine == nullptr ? VolumeSet() : volumes_of(*part.machine);
-  const std::vector<Identity> identities = identities_in(point);
+  const std::vector<Identity> identities = identities_to_restore(estate, point);
   std::set<std::string> all, meant;
   for (size_t i = 0; i < identities.size(); ++i) {
     const Row& snapshot = point.snapshots[i];

@@ -349,8 +349,12 @@ Pruning plan_pruning(const Estate& estate, const Now& now) {
 
 std::vector<Problem> problems_of(const Estate& estate) {
   std::vector<Problem> problems;
-  for (const auto& [name, entity] : estate.entities)
+  for (const auto& [name, entity] : estate.entities) {
     if (!entity.problem.empty()) problems.push_back({name, entity.problem});
+    if (entity.identity.cloud.empty() && name.ends_with("+pve-loc=-"))
+      problems.push_back(
+          {name, "several clouds have this number: give its volumes the tag pve-loc"});
+  }
   for (const auto& [id, series] : estate.points) {
     const std::string& policy = series[0].policy;
     if (id.site.empty() || id.earlier != 0 || !estate.delays_s.contains(id.site) ||

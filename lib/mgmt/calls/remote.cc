@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "cluster/map/owner.h"
 #include "mgmt/calls/sites.h"
 #include "mgmt/policy.h"
 
@@ -158,11 +159,20 @@ void clone_wanted(Context& context, const Wanted& wanted) {
   if (!snapshot.ok() && snapshot.error().code() == Code::not_found)
     snapshot = with_wanted_id(context, wanted);
   if (!snapshot.ok()) return context.fail(snapshot.error());
+  // Another site may have an unrelated tenant of the same name.
+  const map::Map& map = context.map();
+  const map::Owner owner = map::owner_from_tag(tag_of(**snapshot, map::owner_tag));
+  const bool is_ours =
+      identity_of(map, **snapshot).starts_with(location_id(map.cluster.id) + ".") &&
+      map::check_has_owner(map, owner).ok();
+  if (!is_ours && !owner.is_none() && context.careful())
+    context.note(fmt::format("it does not get the tenant '{}' of its snapshot", owner.name));
   const map::CloneVolume clone{.snapshot = (*snapshot)->id,
                                .name = wanted.name,
                                .limits = (*snapshot)->limits,
                                .tags = wanted.tags,
-                               .created_ms = context.time_ms()};
+                               .created_ms = context.time_ms(),
+                               .tenant = is_ours ? owner.name : ""};
   context.command(clone, [self = context.shared_from_this()](uint64_t) { self->reply_ok(); });
 }
 

@@ -230,13 +230,19 @@ void volume_set_tenant(const ContextPtr& context) {
   if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
   const auto volume = volume_or_snapshot(*context, context->argument(0));
   if (!volume.ok()) return context->fail(volume.error());
-  if (tenant != (*volume)->tenant) {
+  const bool has_tag = (*volume)->tags.contains(map::owner_tag);
+  if (tenant != (*volume)->tenant || (has_tag && tenant.empty())) {
     Status status = keeps_access ? Status() : check_access_ends(context->map(), **volume, tenant);
     if (status.ok() && !merges) status = check_joins_no_stranger(*context, (*volume)->id, tenant);
     if (!status.ok()) return context->fail(status.error());
   }
-  context->command(map::SetVolumeTenant{(*volume)->id, tenant},
-                   [context](uint64_t) { context->reply_ok(); });
+  context->command(map::SetVolumeTenant{(*volume)->id, tenant}, [context, has_tag,
+                                                                 id = (*volume)->id](uint64_t) {
+    if (!has_tag || context->map().cluster.feature_level >= map::level_of_owners)
+      return context->reply_ok();
+    context->command(map::UpdateVolume{.volume = id, .tags = {{map::owner_tag, ""}}},
+                     [context](uint64_t) { context->reply_ok(); });
+  });
 }
 
 }  // namespace

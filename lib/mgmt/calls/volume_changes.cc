@@ -8,6 +8,7 @@
 #include "backup/volumecare/point.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls.h"
+#include "mgmt/machines.h"
 #include "mgmt/moving.h"
 #include "mgmt/permits.h"
 #include "mgmt/policy.h"
@@ -82,6 +83,7 @@ void make_volume(Context& context, Create create, const std::string& snapshot,
     const map::Volume* volume = created(map, create);
     if (volume == nullptr)
       return self->fail(names::timeout, "the volume was created and is gone again");
+    note_missing_tenant(*self, *volume, source_of(create));
     Json json;
     json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
     json.put("globalId", global_id(map, volume->id)).put("name", shown_name(map, *volume));

@@ -210,7 +210,7 @@ void answer_check(const PeerStep& step) {
     return step.done(status.error());
   const auto reply = [step, attachments = manifest->attachments] {
     Json json;
-    json.begin_object().key("up").begin_array();
+    json.begin_object().put_boolean("guards", true).key("up").begin_array();
     for (const map::MovedAttachment& moved : attachments) {
       const ClientId number = map::number_of(step.map(), moved.client);
       json.boolean(number != 0 && is_up(step.map(), number));

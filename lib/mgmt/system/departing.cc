@@ -243,8 +243,17 @@ void confirm_departure(Core& core, const PlannedDeparture& plan,
                fmt::format("'{}' may be the owner of {}: try again when it has answered",
                            member_name(core.member.map(), other), id)));
   };
+  const bool has_generations =
+      std::ranges::any_of(plan.manifest.rows, [&core](const map::MovedRow& row) {
+        return map::owner_named(core.member.map(), row.tenant).generation != 0;
+      });
   ask_peer(core, plan.row.to, "check", plan.question,
-           [kept = core.shared_from_this(), id, done, judge](const Result<Value>& answer) {
+           [kept = core.shared_from_this(), id, done, judge,
+            has_generations](const Result<Value>& answer) {
+             if (answer.ok() && has_generations && !(*answer)["guards"].boolean_or_false())
+               return done(Error(Code::refused,
+                                 "the destination cannot tell the tenant from an earlier one of "
+                                 "its name; upgrade that member"));
              answer.ok() ? find_namesake(*kept, id, judge) : done(answer.error());
            });
 }

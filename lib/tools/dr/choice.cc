@@ -97,7 +97,9 @@ std::map<std::string, const care::Point*> newest_points(const care::Estate& esta
     const auto is_selected = [&](const care::Point* point) {
       return group_of(ledger.plan, point->entity, point->snapshots).has_value();
     };
+    std::set<std::string> identities;
     for (const care::Point* const point : last) {
+      if (!identities.insert(care::full_name(care::identity_of(*point))).second) continue;
       const care::Point*& best = newest[point->entity];
       if (best == nullptr || (!is_selected(best) && is_selected(point) &&
                               !care::is_same(care::identity_of(*best), care::identity_of(*point))))

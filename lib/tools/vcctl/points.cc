@@ -348,6 +348,8 @@ Status forget_points(Cluster& cluster, const Values& v) {
             points[0]->slot};
   // The oldest first: after an interruption the same words name the same machine.
   for (size_t i = points.size(); i-- > 0;) {
+    if (care::has_several_machines(*points[i]))
+      warn(fmt::format("point {} is also of another machine with that number", points[i]->slot));
     if (!v.dry_run)
       SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots, {}, false)));
     for (const care::Row& snapshot : points[i]->snapshots) told.names.push_back(snapshot.name);
@@ -422,7 +424,10 @@ Status clone(Cluster& cluster, const Values& v) {
   SP_CHECK(check_whole(chosen));
   const care::Point& point = *chosen.point;
   Told told{"cloned", point.time_s, point.slot};
-  for (const care::Row& snapshot : point.snapshots) {
+  SP_TRY(const care::PointPart part,
+         care::find_part(chosen.view.estate, chosen.entity, point, v.entity));
+  for (const care::Row* const one : part.snapshots) {
+    const care::Row& snapshot = *one;
     const std::string name = care::volume_name_of(snapshot);
     told.names.push_back((name.empty() ? std::string(snapshot.tag(care::tag::volume)) : name) +
                          v.suffix);
@@ -432,7 +437,7 @@ Status clone(Cluster& cluster, const Values& v) {
   const care::Tags tags = {{care::tag::policy, care::no_policy}, {"vc-clone-of", point.slot}};
   Restorer restorer(cluster, chosen.view.estate, Restorer::Purpose::restore);
   for (size_t i = 0; i < told.names.size() && !v.dry_run; ++i) {
-    const auto made = restorer.create(point.snapshots[i], told.names[i], tags);
+    const auto made = restorer.create(*part.snapshots[i], told.names[i], tags);
     if (made.ok()) continue;
     while (i-- > 0)
       if (const Status gone = cluster.remote().remove_leftover(told.names[i]); !gone.ok())

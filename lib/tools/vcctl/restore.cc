@@ -46,8 +46,10 @@ Result<std::string> Restorer::create(const care::Row& snapshot, const std::strin
   // A clone gets the tenant of its snapshot.
   if (purpose_ == Purpose::rehearsal || !snapshot.tenant.is_none())
     return clone(snapshot, name, tags, "");
-  const map::Owner owner =
-      machine != nullptr ? machine->identity.owner : care::owner_to_restore(estate_, snapshot);
+  const map::Owner owner = care::owner_to_restore(estate_, snapshot);
+  if (machine != nullptr && machine->identity.owner != owner)
+    fmt::print(stderr, "the volume of {} does not get the tenant of {}; see 'sp-tenant assign'\n",
+               snapshot.name, machine->name);
   if (owner.is_none()) return clone(snapshot, name, tags, "");
   const bool is_of_tenant = machine != nullptr && machine->volumes[0].tenant == owner;
   Status given = is_of_tenant || shares_tenants_with_sender(snapshot)

@@ -23,7 +23,7 @@ class Restorer {
   Restorer(Cluster& cluster, const care::Estate& estate, Purpose purpose)
       : cluster_(cluster), estate_(estate), purpose_(purpose) {}
 
-  // Returns the global id. `machine`: the one that the volume joins, and whose owner it gets.
+  // Returns the global id. `machine`: the one that the volume is to join.
   Result<std::string> create(const care::Row& snapshot, const std::string& name, care::Tags tags,
                              const care::Entity* machine = nullptr);
   // Code::refused: this cluster has no tenant that is this owner.

@@ -150,6 +150,43 @@ TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
   bench.done(acme, "GET VolumeTemplateDescribe/fast");
 }
 
+TEST_CASE("a tenant chooses only among its policies, and a second cloud may reuse a number") {
+  TokenBench bench;
+  bench.agree(map::CreateBucket{"volumecare"});
+  bench.agree(
+      map::SetBucket{"volumecare", {}, {{"config", "[policy:gold]\nevery = 1d\nlast = 9\n"}}});
+  const std::string acme = bench.tenant("acme", ",'policies':['gold']"),
+                    beta = bench.tenant("beta");
+  CHECK(bench.outcome(bench.first, "POST SpTenantUpdate/acme", "{'policies':['golf']}") ==
+        "objectDoesNotExist");
+  bench.done(acme, "POST VolumeCreate",
+             TokenBench::volume("a", ",'tags':{'vc-policy':'gold','pve-vm':'100','pve-loc':'a'}"));
+  CHECK(bench.outcome(acme, "POST VolumeUpdate/a", "{'tags':{'vc-policy':'no'}}") == "forbidden");
+  bench.done(beta, "POST VolumeCreate",
+             TokenBench::volume("b", ",'tags':{'vc-policy':'no','pve-vm':'100','pve-loc':'b'}"));
+  CHECK(bench.outcome(beta, "POST VolumeUpdate/b", "{'tags':{'pve-loc':'a'}}") == "forbidden");
+}
+
+TEST_CASE("a former tenant's host keeps a volume or its snapshot only if that is asked for") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", ",'nodes':[2]");
+  bench.tenant("beta");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumeSnapshot/a", "{'name':'shot'}");
+  const char* use = "[{'volume':'a','rw':[2]}]";
+  SUBCASE("the volume") {}
+  SUBCASE("its snapshot") { use = "[{'snapshot':'shot','ro':[2]}]"; }
+  bench.done(acme, "POST VolumesReassign", use);
+  const auto give = [&](const char* json) {
+    return bench.outcome(bench.first, "POST SpVolumeSetTenant/a", json);
+  };
+  CHECK(give("{'tenant':'beta'}") == "operationRefused");
+  CHECK(give("{'tenant':''}") == "operationRefused");
+  CHECK(give("{'tenant':'','keepAccess':true}") == "ok");
+  CHECK(give("{'tenant':'beta'}") == "operationRefused");
+  CHECK(give("{'tenant':'acme'}") == "ok");
+}
+
 TEST_CASE("one tenant cannot take all places for requests that wait") {
   TokenBench bench;
   const std::string acme = bench.tenant("acme", ",'nodes':'all'");
