@@ -60,7 +60,7 @@ detach_everywhere() { # ~ID...
   done
 }
 
-# Some drivers derive the name of a volume from their own ids. So a twin gets further clones, under the names that it expects.
+# Some drivers derive the name of a volume from their own ids, and the token of a tenant does not see the clones of sp-dr. So a twin gets clones of its own.
 twin_clones() { sp-volume list --json | jq -r --arg twin "$cloud:$vm" '.[] | select(.tags."dr-twin" == $twin) | "\(.name) ~\(.globalId)"'; }
 
 source_with() { # tag, value
@@ -72,12 +72,21 @@ source_with() { # tag, value
   fail "the recovery point lacks the volume $2"
 }
 
-clone_for_twin() { # volume name of the original, volume name of the twin
-  local source clones
-  source=$(source_with vc-name "$1")
+# A tenant of the same name and another generation is another customer.
+owner_of() { # snapshot
+  local owner
+  owner=$(sp-snap show --json "$1" | jq -r '.[0].tags."vc-owner" // ""')
+  [ -z "$owner" ] || sp-tenant list --json | jq -r --arg owner "$owner" '.[] | select("\(.generation):\(.name)" == $owner) | .name'
+}
+
+clone_for_twin() { # tag and value that identify the disk of the original, volume name for the twin
+  local source clones tenant
+  source=$(source_with "$1" "$2")
   clones=$(twin_clones | cut -d' ' -f1)
-  grep -qxF -- "$2" <<<"$clones" || sp-snap clone --tag "dr-twin=$cloud:$vm" --tag vc-policy=no -- "$source" "$2" ||
-    fail "the twin $vm cannot get its disk: if $2 is the empty disk that the twin was created with, delete it with sp-volume"
+  grep -qxF -- "$3" <<<"$clones" || sp-snap clone --tag "dr-twin=$cloud:$vm" --tag vc-policy=no -- "$source" "$3" >/dev/null ||
+    fail "the twin $vm cannot get its disk: if $3 is the empty disk that the twin was created with, delete it with sp-volume"
+  tenant=$(owner_of "$source")
+  [ -z "$tenant" ] || sp-tenant assign -- "$tenant" "$3" >/dev/null
 }
 
 delete_twin_clones() {

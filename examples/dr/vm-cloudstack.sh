@@ -43,9 +43,8 @@ restored_volume() { # UUID
 }
 
 test_clone() { # device id
-  local source index
-  source=$(source_with uuid "$(awk -v device="$1" '$1 == device { print $2 }' <<<"$original_disks")")
-  for index in "${!sources[@]}"; do [ "${sources[index]}" != "$source" ] || echo "${ids[index]}"; done
+  clone_for_twin uuid "$(awk -v device="$1" '$1 == device { print $2 }' <<<"$original_disks")" "twin-$vm-$1"
+  sp-volume show --json "twin-$vm-$1" | jq -r '"~" + .[0].globalId'
 }
 
 exists() { jq -e --arg id "$1" 'any("~" + .globalId == $id)' <<<"$all_volumes" >/dev/null; }
@@ -94,13 +93,18 @@ case $action in
   stop)
     disks=$(disks_of "$vm" | cut -d' ' -f3)
     volumes=("${ids[@]}")
+    if [ "$mode" = test ]; then
+      clones=$(twin_clones | cut -d' ' -f2)
+      [ -n "$clones" ] || exit 0
+      mapfile -t volumes <<<"$clones"
+    fi
     if has_our_volume "$disks"; then
       wait_while "$changing"
       [ "$state" = Stopped ] || api stopVirtualMachine "id=$vm" >/dev/null
       wait_while "$changing"
       [ "$state" = Stopped ] || fail "virtual machine $vm is in the state $state, and not stopped"
     fi
-    detach_everywhere "${ids[@]}"
+    if [ "$mode" = real ]; then detach_everywhere "${ids[@]}"; else delete_twin_clones; fi
     ;;
   *) usage ;;
 esac

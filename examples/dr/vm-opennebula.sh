@@ -53,7 +53,7 @@ give_disks_to_twin() {
   while read -r number name; do
     twin_disk=$(awk -v number="$number" '$1 == number { print $2 }' <<<"$twin_disks")
     [[ -n $twin_disk && $twin_disk != "$name" ]] || fail "the twin $vm has no disk $number of its own"
-    clone_for_twin "$name" "$twin_disk"
+    clone_for_twin vc-name "$name" "$twin_disk"
   done <<<"$disks"
 }
 

@@ -25,7 +25,7 @@ give_disks_to_twin() {
   twin_disks=$(disks_of "$vm")
   [[ -n $disks && $(wc -w <<<"$disks") = $(wc -w <<<"$twin_disks") ]] || fail "the twin $vm needs as many volumes as $original"
   paste <(echo "$disks") <(echo "$twin_disks") | while read -r name twin_disk; do
-    clone_for_twin "$name" "$twin_disk"
+    clone_for_twin vc-name "$name" "$twin_disk"
   done
 }
 

@@ -26,14 +26,11 @@ disk_line='^([a-z]+[0-9]+): ([^:, ]+):vm-[0-9]+-(disk-[0-9]+|cloudinit)(-sp-([a-
 # Sections in brackets are snapshots of Proxmox, which belong to the old volumes.
 current_settings() { sed '/^\[/,$d' "$file"; }
 
-has_plugin_disks() { [ -n "$file" ] && grep -qE '^[^#].*-sp-[a-z0-9.]+\.raw' <<<"$(current_settings)"; }
-
-uses_plugin() {
-  if [ "$mode" = test ]; then has_plugin_disks; else [[ $action = adopt || " ${volumes[*]}" == *" ~"* ]]; fi
-}
+# The volumes of the plugin have no names. The test clone of such a volume is named after its first id.
+uses_plugin() { [[ $action = adopt || " ${volumes[*]}" =~ \ (~|[a-z0-9]+\.b\.[a-z0-9]+-drtest) ]]; }
 
 uses_volumes() {
-  [ -n "$file" ] && grep -qwFf <(printf '%s\n' "${ids[@]#\~}") <<<"$(current_settings | grep -v '^#')"
+  [ -n "$file" ] && grep -qwFf <(printf '%s\n' "${ids[@]#\~}" "${volumes[@]/#//dev/storpool/}") <<<"$(current_settings | grep -v '^#')"
 }
 
 # qm knows only the virtual machines of its own node.
@@ -55,16 +52,17 @@ local_disks() {
 }
 
 # A disk gets a new id with each restore. It is known by its first id, because disk numbers repeat.
-declare -A id_by_first=() tags_by_id=() storage_by_id=()
+declare -A id_by_first=() tags_by_id=() storage_by_id=() name_by_id=()
 read_disks() {
   local index row new first
   for index in "${!ids[@]}"; do
     new=${ids[index]#\~}
     if [ "$mode" = real ]; then row=$(sp-volume show --json -- "${ids[index]}"); else row=$(sp-snap show --json "${sources[index]}"); fi
     first=$(jq -r '.[0] | select(.tags.virt == "pve") | if .tags."pve-disk" == "cloudinit" then "cloudinit" else .tags."vc-id" // .tags."vc-volume" // .globalId end' <<<"$row")
-    if [ -z "$first" ]; then
-      plain+=("${volumes[index]}")
-    else
+    name_by_id[$new]=${volumes[index]:-}
+    # A plugin with the token of a tenant does not see test clones, so the hook attaches them.
+    [[ -n $first && $mode = real ]] || plain+=("${volumes[index]}")
+    if [ -n "$first" ]; then
       id_by_first[$first]=$new
       tags_by_id[$new]=$(jq -c '.[0].tags' <<<"$row")
     fi
@@ -74,6 +72,7 @@ read_disks() {
 # Sets `settings` to the new configuration. Its notes keep the first id of each disk for the next restore, and travel with a copy of the file.
 replace_disks() {
   local line key storage disk old options first new notes='' lines='' is_related=''
+  if uses_volumes; then is_related=yes; fi
   while IFS= read -r line; do
     if [[ $line =~ $disk_line ]]; then
       key=${BASH_REMATCH[1]} storage=${BASH_REMATCH[2]} disk=${BASH_REMATCH[3]} old=${BASH_REMATCH[5]} options=${BASH_REMATCH[6]}
@@ -84,12 +83,15 @@ replace_disks() {
       if [ -n "$new" ]; then
         storage_by_id[$new]=$storage
         [ "$disk" = cloudinit ] || is_related=yes
-        # The plugin finds a cloud-init disk by its tags, which a test clone lacks.
-        [ "$disk $mode" = "cloudinit real" ] || line="$key: $storage:vm-$id-$disk-sp-$new.raw$options"
+        if [ "$mode" = test ]; then
+          line="$key: /dev/storpool/${name_by_id[$new]}$options"
+        elif [ "$disk" != cloudinit ]; then
+          line="$key: $storage:vm-$id-$disk-sp-$new.raw$options"
+        fi
       elif [[ -n $old && $key != unused* ]]; then
         missing+=("$key")
       fi
-      [[ $disk = cloudinit || $first = "${new:-$old}" ]] || notes+="#sp-disk ${new:-$old} was $first"$'\n'
+      [[ $mode = test || $disk = cloudinit || $first = "${new:-$old}" ]] || notes+="#sp-disk ${new:-$old} was $first"$'\n'
     fi
     [[ $line == '#sp-disk '* ]] || lines+=$line$'\n'
   done < <(current_settings | awk 1)
@@ -114,6 +116,7 @@ claim_disks() {
 adopt_disks() {
   local settings new missing=()
   [ -n "$file" ] || fail "this Proxmox cluster has no virtual machine $id: copy its configuration to $pve/qemu-server/$id.conf"
+  [[ $mode = real || -e $pve/qemu-server/$id.conf ]] || fail "the virtual machine $id for tests must be on this node"
   replace_disks
   [[ ${#missing[@]} = 0 || $mode = real ]] || fail "the recovery point has no disk for ${missing[*]} of the virtual machine $id: correct $file"
   settings=$(printf %s "$settings")

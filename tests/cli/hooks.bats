@@ -90,6 +90,9 @@ changed() { assert_equal "$(sort changes)" "$(printf '%s\n' "$@")"; }
   assert_failure
   assert_output --partial 'no disk for scsi1'
   changed
+  sed -i /scsi1/d qemu-server/900100.conf
+  for _ in 1 2; do SP_DR_IDS='~r.b.c' SP_DR_SNAPSHOTS='~r.b.s' ./vm-proxmox.sh start test pve-vm=100 b.b.a-drtest; done
+  is_defined 900100 'scsi0: /dev/storpool/b.b.a-drtest'
 }
 
 @test "Proxmox: named volumes are attached by the hook" {

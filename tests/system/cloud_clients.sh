@@ -7,18 +7,18 @@ save() { echo "$state $host $disk" >"$CLOUD_DIR/$vm"; }
 by_state() { case $state in on) echo "$1" ;; off) echo "$2" ;; lost) echo "$3" ;; esac }
 start() { # cloud, the state that it needs, host
   [ "$state" = "$2" ]
-  "$DRIVERS" "$1" attach "$disk"
+  [[ $disk == *-drtest ]] || "$DRIVERS" "$1" attach "$disk"
   state=on host=$3 save
 }
 stop() { # cloud
   [ "$state" = on ]
-  "$DRIVERS" "$1" detach "$disk"
+  [[ $disk == *-drtest ]] || "$DRIVERS" "$1" detach "$disk"
   state=off save
 }
 
 proxmox() { # verb, id, folder of the node
   load "$PVE_CLUSTER-$2"
-  disk=$(sed -nE '/^\[/q; s/^scsi0: fast:([^,]*).*/\1/p' "$3/qemu-server/$2.conf")
+  disk=$(sed -nE '/^\[/q; s#^scsi0: (fast:|/dev/storpool/)([^,]*).*#\2#p' "$3/qemu-server/$2.conf")
   case $1 in
     status) echo "status: $(by_state running stopped stopped)" ;;
     current) echo "{\"status\":\"$(by_state running stopped stopped)\"}" ;;
