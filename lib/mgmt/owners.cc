@@ -6,6 +6,7 @@
 
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/owner.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"

@@ -49,6 +49,21 @@ bool may_be_told(const std::set<std::string>& members) {
   return bytes <= members_bytes_max;
 }
 
+void put_member_volumes(api::Json& json, const MemberVolumes& volumes) {
+  api::Json all;
+  all.begin_object();
+  for (const auto& [key, member] : volumes) all.put(key, member);
+  const std::string text = all.end_object().take();
+  if (!volumes.empty() && text.size() <= members_bytes_max / 2) json.key("volumes").raw(text);
+}
+
+MemberVolumes member_volumes_in(const api::Value& record) {
+  MemberVolumes volumes;
+  for (const auto& [key, member] : record["volumes"].members())
+    volumes[key] = member.text_or_empty();
+  return volumes;
+}
+
 api::Json& put_term(api::Json& json, const Term& term) {
   json.key("term").number(term.number).put("site", term.site).put("mark", term.mark);
   return json.key("points").number(term.points);
@@ -89,7 +104,8 @@ Result<Ledger> ledger_of(const care::Tags& pairs, const std::string& plan) {
                   .phase = phase_of(heard["phase"]),
                   .sum = heard["sum"].text_or_empty(),
                   .witnesses = set_of_texts(heard["witnesses"]),
-                  .is_unconfirmed = heard["unconfirmed"].boolean_or_false()};
+                  .is_unconfirmed = heard["unconfirmed"].boolean_or_false(),
+                  .volumes = member_volumes_in(heard)};
   if (!heard["members"].is_null()) ledger.heard.members = set_of_texts(heard["members"]);
   const auto& sites = ledger.plan.sites;
   if (std::ranges::count(sites, ledger.term.site) + std::ranges::count(sites, ledger.work.here) ==
@@ -122,17 +138,22 @@ std::pair<std::string, std::string> heard_pair(const Ledger& ledger) {
   json.begin_object().key("atTerm").number(heard.at_term).key("workTerm").number(heard.work_term);
   json.put("phase", phase_text(heard.phase)).put("sum", heard.sum);
   if (heard.members) put_set(json, "members", *heard.members);
+  put_member_volumes(json, heard.volumes);
   put_set(json, "witnesses", heard.witnesses);
   if (heard.is_unconfirmed) json.put_boolean("unconfirmed", true);
   return {"heard." + ledger.plan.name, json.end_object().take()};
 }
 
-void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members) {
+void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members,
+              const MemberVolumes& volumes) {
   put_term(json.begin_object(), ledger.term).put("sum", ledger.plan.sum);
   json.key("workTerm").number(ledger.work.term).put("phase", phase_text(ledger.work.phase));
   const bool has_them = ledger.is_at(Phase::starting) || ledger.is_at(Phase::running) ||
                         ledger.is_at(Phase::stopping);
-  if (ledger.owns() && has_them && may_be_told(members)) put_set(json, "members", members);
+  if (ledger.owns() && has_them && may_be_told(members)) {
+    put_set(json, "members", members);
+    put_member_volumes(json, volumes);
+  }
   json.end_object();
 }
 
@@ -148,10 +169,13 @@ void take_word(Ledger& ledger, const api::Value& word, std::set<std::string> wit
                   .phase = phase_of(word["phase"]),
                   .sum = sum.substr(0, 16),
                   .members = is_offered ? std::move(ledger.heard.members) : std::nullopt,
-                  .witnesses = std::move(witnesses)};
+                  .witnesses = std::move(witnesses),
+                  .volumes = is_offered ? std::move(ledger.heard.volumes) : MemberVolumes()};
   std::set<std::string> members = set_of_texts(word["members"]);
-  if (!word["members"].is_null() && told.number == ledger.term.number && may_be_told(members))
+  if (!word["members"].is_null() && told.number == ledger.term.number && may_be_told(members)) {
     ledger.heard.members = std::move(members);
+    ledger.heard.volumes = member_volumes_in(word);
+  }
 }
 
 std::set<std::string> witnesses_of(const api::Value& services) {

@@ -8,6 +8,7 @@
 // The *work* says what this site has done about which term. Each step is written here first, and is
 // harmless when it is done again. Pure; plain values.
 #pragma once
+#include <map>
 #include <set>
 
 #include "api/value.h"
@@ -37,6 +38,10 @@ struct Work {
   int64_t points = 0;  // that were pinned to make volumes of
 };
 
+// The member that has each volume, by care::key_of(). Sites can have different names for one
+// machine (backup/volumecare/identity.h). Empty where a site has not told them.
+using MemberVolumes = std::map<std::string, std::string, std::less<>>;
+
 // Of the last talk with the other site.
 struct Heard {
   int64_t at_term = 0;  // that both knew afterwards; 0: there was none
@@ -50,6 +55,7 @@ struct Heard {
   // The last talk was with a member of that site that lacks the plan. The rest is of an earlier
   // one.
   bool is_unconfirmed = false;
+  MemberVolumes volumes{};
 };
 
 struct Ledger {
@@ -74,7 +80,8 @@ std::pair<std::string, std::string> work_pair(const Ledger& ledger);
 std::pair<std::string, std::string> heard_pair(const Ledger& ledger);
 
 // What a site tells the other one of a plan. `members`: the entities of the plan that it has.
-void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members);
+void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members,
+              const MemberVolumes& volumes = {});
 // `word`: of the other site, which may say anything; null: it has no such plan.
 void take_word(Ledger& ledger, const api::Value& word, std::set<std::string> witnesses);
 // Of an answer to ServicesList.

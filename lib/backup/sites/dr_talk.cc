@@ -33,7 +33,11 @@ void read_book(Home& home, const std::string& site, Gives<Book> give) {
   });
 }
 
-using Members = std::map<std::string, std::set<std::string>>;  // by plan
+struct PlanMembers {
+  std::set<std::string> names;
+  MemberVolumes volumes;
+};
+using Members = std::map<std::string, PlanMembers>;  // by plan
 
 void find_members(Home& home, const Book& book, Gives<Members> give) {
   home.read_policies([&home, ledgers = book.ledgers, give](const Result<care::Config>& config) {
@@ -45,9 +49,16 @@ void find_members(Home& home, const Book& book, Gives<Members> give) {
     const care::Estate estate = care::estate_of(*config, std::move(volumes), {});
     Members members;
     for (const Ledger& ledger : ledgers) {
-      std::set<std::string>& of_plan = members[ledger.plan.name];
-      for (const auto& [name, entity] : estate.entities)
-        if (group_of(ledger.plan, name, entity.volumes)) of_plan.insert(name);
+      PlanMembers& of_plan = members[ledger.plan.name];
+      for (const auto& [name, entity] : estate.entities) {
+        if (!group_of(ledger.plan, name, entity.volumes)) continue;
+        of_plan.names.insert(name);
+        if (!care::is_machine(name) ||
+            (care::is_unique_label(name) && name == entity.identity.label))
+          continue;
+        for (const care::Row& volume : entity.volumes)
+          of_plan.volumes.emplace(care::key_of(volume), name);
+      }
     }
     give(std::move(members));
   });
@@ -57,7 +68,8 @@ std::string words_in(const Book& book, const Members& members) {
   api::Json json;
   json.begin_object().put("verb", "terms").key("plans").begin_object();
   for (const Ledger& ledger : book.ledgers)
-    put_word(json.key(ledger.plan.name), ledger, members.at(ledger.plan.name));
+    put_word(json.key(ledger.plan.name), ledger, members.at(ledger.plan.name).names,
+             members.at(ledger.plan.name).volumes);
   return json.end_object().end_object().take();
 }
 
@@ -112,7 +124,7 @@ Superseded superseded_in(const Book& book, const Members& members) {
   for (const Ledger& ledger : book.ledgers) {
     const auto of_plan = members.find(ledger.plan.name);
     if (!ledger.is_superseded() || of_plan == members.end()) continue;
-    for (const std::string& entity : of_plan->second)
+    for (const std::string& entity : of_plan->second.names)
       superseded[entity] = fmt::format("plan {0} runs at {1} since term {2}: 'sp-dr rejoin {0}'",
                                        ledger.plan.name, ledger.term.site, ledger.term.number);
   }

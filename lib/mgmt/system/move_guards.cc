@@ -56,7 +56,7 @@ Status check_keeps_protection(const map::Map& map, const map::Manifest& manifest
                    fmt::format("template '{}' has {}; {}, or give --allow-weaker", name, loss,
                                before.is_encrypted && !here.is_encrypted
                                    ? "run 'sp-encrypt start --all --wait' there"
-                                   : "name another with --template"));
+                                   : "choose another template or member"));
     if (here.acting < std::min(before.acting, before.copies))
       return Error(
           Code::transient,

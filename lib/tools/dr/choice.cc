@@ -55,18 +55,32 @@ void add_last_points(const std::vector<const care::Point*>& points,
   }
 }
 
-// The name that the machine of this point has at the owner now; empty: it does not run there.
-std::string running_name(const std::set<std::string>& running, const care::Point& point,
-                         const std::map<std::string, const care::Point*>& newest) {
-  if (running.contains(point.entity)) return point.entity;
-  if (point.has_tag(care::tag::gone)) return "";
-  for (std::string& name : care::names_for(point.entity, point.snapshots[0])) {
-    const auto other = newest.find(name);
-    if (running.contains(name) &&
-        (other == newest.end() || other->second->has_tag(care::tag::gone)))
-      return std::move(name);
+// By the volumes or snapshots of a machine: what the other site calls it. Empty: not known.
+std::string name_at_peer(const Ledger& ledger, const std::string& entity,
+                         const std::vector<care::Row>& rows) {
+  for (const care::Row& row : rows) {
+    const auto known = ledger.heard.volumes.find(
+        row.tags.contains(care::tag::slot) ? row.tag(care::tag::volume) : care::key_of(row));
+    if (known != ledger.heard.volumes.end() &&
+        care::identity_of(known->second, row).label == care::identity_of(entity, row).label)
+      return known->second;
   }
   return "";
+}
+
+// For each of these machines, by its name here: its name in `running`, if it is among them. The
+// volumes say which one it is. An equal name counts only if no volumes say otherwise.
+using RowsByName = std::map<std::string, const std::vector<care::Row>*>;
+std::map<std::string, std::string> running_names(const Ledger& ledger,
+                                                 std::set<std::string> running,
+                                                 const RowsByName& machines) {
+  std::map<std::string, std::string> names;
+  for (const auto& [entity, rows] : machines)
+    if (const std::string name = name_at_peer(ledger, entity, *rows); running.erase(name) != 0)
+      names[entity] = name;
+  for (const auto& [entity, rows] : machines)
+    if (running.contains(entity)) names.try_emplace(entity, entity);
+  return names;
 }
 
 std::map<std::string, const care::Point*> newest_points(const care::Estate& estate,
@@ -186,19 +200,23 @@ Choice choose(const care::Estate& estate, const Ledger& ledger, const std::strin
     if (!selector.starts_with("tag:")) missing.insert(selector);
   Choice choice;
   const auto newest = newest_points(estate, ledger, until);
+  RowsByName machines;
+  for (const auto& [entity, point] : newest) machines[entity] = &point->snapshots;
+  auto names = running_names(ledger, running.value_or(std::set<std::string>()), machines);
   for (const auto& [entity, point] : newest) {
+    const std::string& name = running ? names[entity] : entity;
     const auto group = group_of(ledger.plan, entity, point->snapshots);
+    // The plan was narrowed after the owner had last spoken.
+    if (!group && ledger.heard.sum != ledger.plan.sum) missing.erase(name);
     if (!group) continue;
-    const std::string name = running ? running_name(*running, *point, newest) : entity;
     if (name.empty() && !with_gone && !ledger.plan.selectors.contains(entity)) {
       choice.gone.push_back(entity);
       continue;
     }
     // What runs under its name is another machine, of which nothing has arrived yet.
-    if (running && running->contains(entity) && !with_gone && !point->site.empty() &&
+    if (running && !name.empty() && !with_gone && !point->site.empty() &&
         point->has_tag(care::tag::gone))
       continue;
-    missing.erase(entity);
     missing.erase(name);
     for (const std::string& selector : selectors_of(ledger.plan, entity, point->snapshots))
       missing.erase(selector);
@@ -258,20 +276,14 @@ std::vector<std::string> ambiguities(const Ledger& ledger, const Members& member
   return found;
 }
 
-bool runs_at_peer(const Ledger& ledger, const Member& member, const Members& all) {
-  if (!ledger.heard.members) return false;
-  const std::set<std::string>& running = *ledger.heard.members;
-  if (running.contains(member.entity)) return true;
-  // Only one of the sites may have another machine with its label.
-  const care::Identity& own = member.alive->identity;
-  const auto has_label = [&](const Member& other) {
-    return other.alive->identity.label == own.label;
-  };
-  const auto first = running.lower_bound(own.label), end = running.lower_bound(own.label + ',');
-  if (std::ranges::count_if(all, has_label) != 1 || std::distance(first, end) != 1) return false;
-  // The hook there gives the volumes to another cloud.
-  const std::string name = first->substr(0, first->find(fmt::format("+{}=", care::tag::cloud)));
-  return std::ranges::count(care::names_for(member.entity, member.alive->volumes[0]), name) != 0;
+std::set<std::string> running_at_peer(const Ledger& ledger, const Members& members) {
+  RowsByName machines;
+  for (const Member& member : members) machines[member.entity] = &member.alive->volumes;
+  std::set<std::string> found;
+  for (const auto& [here, there] :
+       running_names(ledger, ledger.heard.members.value_or(std::set<std::string>()), machines))
+    found.insert(here);
+  return found;
 }
 
 }  // namespace sp::dr

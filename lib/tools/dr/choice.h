@@ -45,8 +45,8 @@ Members points_tagged(const care::Estate& estate, const Ledger& ledger, const st
 
 // Selectors that name one machine and select several, and points of several machines.
 std::vector<std::string> ambiguities(const Ledger& ledger, const Members& members);
-// By what the other site has said last. `all`: the members that are alive here.
-bool runs_at_peer(const Ledger& ledger, const Member& member, const Members& all);
+// Those of these living members that the other site runs, by what it has said last.
+std::set<std::string> running_at_peer(const Ledger& ledger, const Members& members);
 // Why the volumes of these members cannot be made.
 std::vector<std::string> obstacles(const care::Estate& estate, const Ledger& ledger,
                                    const Members& members);

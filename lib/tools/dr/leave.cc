@@ -124,12 +124,13 @@ Status rejoin_now(Site& site, const Values& v) {
   SP_CHECK(site.check_hook(ledger.plan.vm));
   SP_TRY(const keeper::View view, site.cluster().look());
   const Members all = leaving_members(site, view.estate);
+  const std::set<std::string> taken_over = running_at_peer(ledger, all);
   Members members;
   std::string lost;
   api::Json names;
   names.begin_array();
   for (const Member& member : all) {
-    if (!runs_at_peer(ledger, member, all)) {
+    if (!taken_over.contains(member.entity)) {
       warn(fmt::format("{} keeps its volumes: {} does not run it", member.entity, ledger.peer()));
       continue;
     }
