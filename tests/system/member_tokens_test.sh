@@ -14,8 +14,8 @@ post() { # token, call, JSON. Prints "ok", or the name of the error.
 
 make_members 2 --nodes 1 --disks 1 --size 256M
 join_member 1
-api=$(at 0 sp-system card | jq -r '[.. | .addresses? // empty] | flatten | .[0]')
-make_host 0 1 --number 2048
+api=$(at 0 sp-system card | jq -r '.addresses | split(" ")[0]')
+make_host 0 1 --id 2048
 for member in 0 1; do at $member sp-tenant create acme >/dev/null; done
 for name in data given; do at 0 sp-volume create $name --size 4M --template demo >/dev/null; done
 at 1 sp-volume create secret --size 4M --template demo >/dev/null
