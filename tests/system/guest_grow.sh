@@ -14,7 +14,7 @@ fi
 
 restart() { { cluster stop 1 --only block && cluster start 1; } >/dev/null 3<&- 4<&-; }
 has_grown() { [ "$(blockdev --getsize64 "$dir/dev/$1")" = $((16 << 20)) ]; }
-is_reported() { grep -q 'for old on client 1:.*DEVICE-SMALL' <(sp-status --format=tsv); }
+is_reported() { [[ $(sp-status --format=tsv) == *'for old on client 1:'*DEVICE-SMALL* ]]; }
 
 cluster up --nodes 1 --disks 1 --size 128M >/dev/null
 for volume in old new; do sp-volume create $volume --size 8M --template demo; done

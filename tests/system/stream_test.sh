@@ -147,7 +147,7 @@ sp-volume export v@two "$dir/backup/v.raw"
 grep -qx user:4243:r-- <(getfacl -pn "$dir/backup/v.raw") || fail "an image ignores the default ACL of its folder"
 # A user who may not read the node key gets no warning, because the cluster key is enough.
 chmod 0 "$dir/here/state1/keys/node.key"
-setpriv --bounding-set=-all --inh-caps=-all sh -c 'sp-volume export v@two && sp-compare v' >/dev/null 2>"$dir/errors"
+setpriv --bounding-set=-all --inh-caps=-all sh -c 'sp-volume export v@two && sp-compare' >/dev/null 2>"$dir/errors"
 chmod 640 "$dir/here/state1/keys/node.key"
 ! grep keys "$dir/errors" || fail "commands warn of node keys that they do not need"
 [ "$(stat -c %s "$dir/v.raw")" -eq $((104 << 20)) ] || fail "the image has not the size of the volume"
