@@ -32,20 +32,31 @@ std::string_view without_last_tag(std::string_view name, std::string_view key) {
   return pair.substr(0, pair.find('=')) == key ? name.substr(0, plus) : name;
 }
 
+bool is_created_after(const Row& row, const Row& other) {
+  const auto cluster = [](const Row& one) {
+    return one.global_id.substr(0, one.global_id.find('.'));
+  };
+  return !row.tags.contains(tag::id) && cluster(row) == cluster(other) &&
+         std::tie(row.created_s, row.serial) > std::tie(other.created_s, other.serial);
+}
+
 // At a site that lacks the tenant of a machine, its new disks can only be created without one.
+// They are its own unless they could be of another machine.
 void adopt_added_disks(const SameLabel& volumes) {
-  std::set<map::Owner> absent;
-  uint64_t first = UINT64_MAX;
-  for (const auto& [row, identity] : volumes) {
-    if (!row->tenant.is_none() || identity->owner.is_none()) continue;
-    absent.insert(identity->owner);
-    first = std::min(first, row->serial);
+  std::map<std::string, SameLabel> by_cloud;
+  for (const auto& one : volumes)
+    if (one.first->tenant.is_none()) by_cloud[one.second->cloud].push_back(one);
+  for (const auto& [cloud, rows] : by_cloud) {
+    const auto first =
+        *std::ranges::min_element(rows, {}, [](const auto& one) { return one.first->serial; });
+    const map::Owner owner = first.second->owner;
+    const auto is_its = [&](const auto& one) {
+      return one.second->owner == owner ||
+             (one.second->owner.is_none() && is_created_after(*one.first, *first.first));
+    };
+    if (!std::ranges::all_of(rows, is_its)) continue;
+    for (const auto& [row, identity] : rows) identity->owner = owner;
   }
-  if (absent.size() != 1) return;
-  for (const auto& [row, identity] : volumes)
-    if (identity->owner.is_none() && (row->serial < first || row->tags.contains(tag::id))) return;
-  for (const auto& [row, identity] : volumes)
-    if (identity->owner.is_none()) identity->owner = *absent.begin();
 }
 
 // A volume without the tag is in the only cloud of its owner. Returns the clouds of each owner.

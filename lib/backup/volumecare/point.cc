@@ -5,7 +5,6 @@
 #include <tuple>
 #include <utility>
 
-#include "backup/volumecare/identity.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -37,12 +36,13 @@ std::string site_of(const Row& snapshot) {
   return is_copy && !SP_PLANTED_BUG(care_counts_copies) ? site_of_copies : std::string(from);
 }
 
-// Of a copy: the id of the cluster that has taken the original, which is its identity without the
-// serial and the time. Two members of a system can take points with the same tags in one second.
+// The id of the cluster that has taken the snapshot, or the original of a copy. Two members of a
+// system can take points with the same tags in one second.
 std::string cluster_of_origin(const Row& snapshot) {
-  std::string_view id = snapshot.tag(tag::origin);
-  id = id.substr(0, id.rfind('.'));
-  return std::string(id.substr(0, id.rfind('.')));
+  const std::string_view origin = snapshot.tag(tag::origin);
+  const std::string_view id =
+      origin.empty() ? snapshot.global_id : origin.substr(0, origin.rfind('.'));
+  return std::string(id.substr(0, id.rfind('.') + 1));
 }
 
 // A second snapshot with the tags of one of the point is somebody's own, and no part of it.
@@ -60,23 +60,6 @@ void sort_snapshots(Point& point) {
     point.arrived_s = std::max(point.arrived_s, row.created_s);
     point.serial = std::max(point.serial, row.serial);
   }
-}
-
-// Two members can take points of two machines with one name in the same second, and a move brings
-// them together.
-void add_each_machine(Series& all, Point point) {
-  if (point.snapshots.size() <= point.of || !has_several_machines(point))
-    return sort_snapshots(all.emplace_back(std::move(point)));
-  const std::vector<Identity> identities = identities_in(point);
-  std::vector<Row> rows = std::exchange(point.snapshots, {});
-  std::map<std::string, Point> parts;
-  for (size_t i = 0; i < rows.size(); ++i) {
-    Point& part = parts.try_emplace(full_name(identities[i]), point).first->second;
-    part.of = static_cast<uint32_t>(*parse_number(rows[i].tag(tag::of), UINT32_MAX));
-    part.policy = rows[i].tag(tag::policy);
-    part.snapshots.push_back(std::move(rows[i]));
-  }
-  for (auto& [name, part] : parts) sort_snapshots(all.emplace_back(std::move(part)));
 }
 
 // Given oldest first, by time.
@@ -313,7 +296,7 @@ Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {
   Points points;
   for (auto& [id, by_time] : found) {
     Series all;
-    for (auto& [when, point] : by_time) add_each_machine(all, std::move(point));
+    for (auto& [when, point] : by_time) sort_snapshots(all.emplace_back(std::move(point)));
     sort_points(all);
     const auto volumes = id.site.empty() ? today.find(id.entity) : today.end();
     add_machines(points, id, std::move(all), volumes == today.end() ? nullptr : &volumes->second);

@@ -1,6 +1,7 @@
 #include "cluster/map/departure_rules.h"
 
 #include <algorithm>
+#include <tuple>
 #include <unordered_set>
 
 #include "cluster/map/field_codec.h"
@@ -13,7 +14,6 @@
 #include "platform/base/checksum.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
-#include "platform/base/units.h"
 
 namespace sp::map {
 
@@ -67,15 +67,20 @@ class PointsAlong {
 
   void add(const Volume& snapshot) {
     const std::string& label = snapshot.tags.at("vc-entity");
-    points_[{label, tag_value(snapshot, "vc-slot")}].push_back(&snapshot);
+    // Two members can give the same label and slot to points of different machines.
+    const bool tells_apart = map_.cluster.feature_level >= level_of_owners;
+    Point& point = points_[{label, tag_value(snapshot, "vc-slot"),
+                            tells_apart ? born_of(map_, snapshot.id).cluster : 0}];
+    point.snapshots.push_back(&snapshot);
+    point.has_label = label == departure_.entity;
+    point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
+    point.is_taken = point.is_taken || others_.snapshots.contains(snapshot.id);
   }
 
   void append_to(std::vector<VolumeId>& snapshots) {
-    for (const auto& [name, rows] : points_) {
-      for (const auto& [machine, point] : points_among(name.first, rows)) {
-        if (!goes(point)) continue;
-        for (const Volume* const row : point.snapshots) snapshots.push_back(row->id);
-      }
+    for (const auto& [name, point] : points_) {
+      if (!goes(point)) continue;
+      for (const Volume* const row : point.snapshots) snapshots.push_back(row->id);
     }
   }
 
@@ -85,23 +90,6 @@ class PointsAlong {
     bool has_label = false, has_volume = false;
     bool is_taken = false;  // by another departure
   };
-
-  // More snapshots than a point has are of several machines that a move has brought together.
-  std::map<std::string, Point> points_among(const std::string& label,
-                                            const std::vector<const Volume*>& rows) const {
-    const auto of = parse_number(tag_value(*rows[0], "vc-of"), UINT32_MAX);
-    const bool are_several =
-        map_.cluster.feature_level >= level_of_owners && of.ok() && rows.size() > *of;
-    std::map<std::string, Point> points;
-    for (const Volume* const row : rows) {
-      Point& point = points[are_several ? row->tenant + " " + tag_value(*row, "pve-loc") : ""];
-      point.snapshots.push_back(row);
-      point.has_label = label == departure_.entity;
-      point.has_volume = point.has_volume || moving_.contains(tag_value(*row, "vc-volume"));
-      point.is_taken = point.is_taken || others_.snapshots.contains(row->id);
-    }
-    return points;
-  }
 
   bool goes(const Point& point) {
     if (point.is_taken) return false;
@@ -130,8 +118,8 @@ class PointsAlong {
   const OtherDepartures& others_;
   std::set<std::string> moving_;
   std::optional<std::unordered_set<std::string>> living_;
-  // By label and slot.
-  std::map<std::pair<std::string, std::string>, std::vector<const Volume*>> points_;
+  // By label, slot, and the cluster that took it.
+  std::map<std::tuple<std::string, std::string, ClusterId>, Point> points_;
 };
 
 // The recovery points that go along, and the other snapshots of `families`, which is sorted.
