@@ -126,6 +126,11 @@ std::vector<std::string> selectors_of(const DrPlan& plan, const std::string& ent
     const std::string name =
         row.tags.contains(care::tag::slot) ? care::volume_name_of(row) : row.name;
     look_for("volume:" + name);
+    // Version 0.2.0 took the volumes of an OpenStack instance for single ones.
+    if (entity.starts_with("osvm="))
+      look_for(fmt::format("volume={}", row.tags.contains(care::tag::slot)
+                                            ? row.tag(care::tag::volume)
+                                            : care::key_of(row)));
     for (std::string& other : care::names_for(entity, row))
       if (other != entity) look_for(std::move(other));
     if (const std::string_view cloud = row.tag(care::tag::home_cloud); !cloud.empty())

@@ -128,6 +128,28 @@ bool lives_at_other_site(const Estate& estate, const Point& last) {
   return !is_deleted;
 }
 
+// OpenStack's users mix volume types in one instance, and these can have different policies. Points
+// of each volume are better than none.
+void split_mixed_instances(Estate& estate) {
+  if (estate.config.groups != Config().groups) return;
+  for (auto at = estate.entities.lower_bound("osvm=");
+       at != estate.entities.end() && at->first.starts_with("osvm=");) {
+    std::set<std::string_view> policies;
+    for (const Row& volume : at->second.volumes)
+      policies.insert(policy_name_of(estate.config, volume));
+    if (policies.size() == 1) {
+      ++at;
+      continue;
+    }
+    for (Row& volume : at->second.volumes) {
+      const std::string name = entity_of(volume, {});
+      estate.entities[name].identity = identity_of(name, volume);
+      estate.entities[name].volumes.push_back(std::move(volume));
+    }
+    at = estate.entities.erase(at);
+  }
+}
+
 void index_points(Estate& estate) {
   for (const auto& [id, series] : estate.points)
     for (const Point& point : series)
@@ -188,6 +210,7 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
     entity.identity = std::move(memberships[i].identity);
     entity.volumes.push_back(std::move(volumes[i]));
   }
+  split_mixed_instances(estate);
   VolumesByEntity today;
   for (auto& [name, entity] : estate.entities) {
     entity.name = name;

@@ -359,6 +359,11 @@ Result<PointPart> find_part(const Estate& estate, const std::string& entity, con
     identity = &identities[i];
   }
   if (part.machine != nullptr) return part;
+  // The driver of OpenStack adds a volume to an instance whenever it attaches it.
+  for (const auto& [name, other] : estate.entities)
+    if (!is_machine(point.entity) && name.starts_with("osvm=") &&
+        volumes_of(other).overlaps(volumes))
+      part.machine = &other;
   // The machine that has its other volumes, or else the one that the restored volumes would join.
   const Identity restored{identity->label, owner_to_restore(estate, *part.snapshots[0]),
                           identity->cloud};

@@ -167,6 +167,23 @@ TEST_CASE("points that two members took of two machines in one second stay apart
   CHECK(sites.read(sites.potsdam, "office@vc-" + slot) == 1);
 }
 
+TEST_CASE(
+    "a volume keeps its points when it joins an OpenStack instance, whatever the others have") {
+  TwoSites sites("tag:app=shop");
+  sites.create(sites.berlin, "data");
+  const std::string entity = sites.berlin.look()->estate.entities.begin()->first;
+  const std::string slot = sites.take_points(sites.berlin);
+  sites.create(sites.berlin, "root", R"("osvm":"1")");
+  sites.post(sites.berlin, "VolumeUpdate/data", R"({"tags":{"osvm":"1"}})");
+  CHECK(sites.berlin.look()->estate.entities.size() == 1);
+  for (const char* const volume : {"root", "data"}) sites.write(sites.berlin, volume, 2);
+  REQUIRE_EQ(trouble(sites.revert(sites.berlin, entity, slot)), "");
+  CHECK(sites.read(sites.berlin, "data") == 1);
+  CHECK(sites.read(sites.berlin, "root") == 2);
+  sites.post(sites.berlin, "VolumeUpdate/root", R"({"tags":{"vc-policy":"no"}})");
+  CHECK(sites.berlin.look()->estate.entities.at(entity).policy == "gold");
+}
+
 TEST_CASE("moves from two members that each fit into a third are not both accepted") {
   TwoSites sites("tag:app=shop");
   ModelCluster& to = sites.potsdam.cluster;
