@@ -14,6 +14,18 @@ namespace sp::api {
 
 namespace {
 
+// Below level 10 the state records no move for a token. But the serial of a volume that was
+// created here is a part of its global id.
+map::VolumesElsewhere listed_elsewhere(const map::Map& map, const map::Token& token) {
+  if (map.cluster.feature_level >= map::level_of_volumes_elsewhere) return token.volumes_elsewhere;
+  map::VolumesElsewhere volumes;
+  for (const VolumeId id : token.volumes) {
+    if (!map.volumes.contains(id) || map::is_in_transit(map, id))
+      volumes[global_id(map, id)] = token.tenant;
+  }
+  return volumes;
+}
+
 // Looks up one name after the other. What no member has is left to the call, which refuses it.
 struct TokenListSearch : std::enable_shared_from_this<TokenListSearch> {
   ContextPtr context;
@@ -70,7 +82,7 @@ struct TokenListSearch : std::enable_shared_from_this<TokenListSearch> {
 bool may_have_volumes_elsewhere(const map::Map& map, const Caller& caller) {
   if (caller.role != Role::host || !caller.tenant.empty()) return true;
   const auto token = map.tokens.find(caller.token_id);
-  return (token != map.tokens.end() && !token->second.volumes_elsewhere.empty()) ||
+  return (token != map.tokens.end() && !listed_elsewhere(map, token->second).empty()) ||
          map::uses_other_members(map, caller.node);
 }
 
@@ -82,7 +94,7 @@ std::string host_rights_json(const map::Map& map, uint32_t token_id) {
   Json json;
   json.begin_object().put_number("node", token.node);
   json.put("tenant", map::owner_text(map::owner_named(map, token.tenant)));
-  return json.put("volumes", packed(token.volumes_elsewhere)).end_object().take();
+  return json.put("volumes", packed(listed_elsewhere(map, token))).end_object().take();
 }
 
 Caller host_with_rights(const map::Map& map, ClusterId home, const Value& rights) {

@@ -20,7 +20,8 @@ TEST_CASE(
   rig.until_at_rest();
   SystemRig::ok(rig.post(1, "VolumeDelete/disk", R"({"now":true})"));
   check_in(1);
-  SystemRig::ok(rig.post(1, "SnapshotMoveToRemote/kept", R"({"cluster":"m0"})"));
+  SystemRig::ok(rig.post(1, "SnapshotMoveToRemote/kept",
+                         fmt::format(R"({{"cluster":"{}"}})", SystemRig::name(0))));
   rig.until_at_rest();
   check_in(0);
 }
