@@ -75,3 +75,9 @@ refused 8 "another customer" as next sp-volume delete given given --in m1
 refused 5 "another customer" move given demo
 at 0 sp-tenant update acme --generation 0 >/dev/null
 same "$(seen_by next)" given
+
+echo "== a bill keeps the next tenant of a name apart"
+for words in "create shop" "delete shop shop" "create shop" "assign shop data"; do at 0 xargs sp-tenant <<<"$words" >/dev/null; done
+at 0 sp-token create bills --role viewer --output "$dir/bills.token" >/dev/null
+figures=$(curl -s --noproxy '*' -H "Authorization: Storpool v1:$(cat "$dir/bills.token")" "http://$api/ctrl/1.0/SpSpaceFigures")
+same "$(jq -r '.data.volumes[] | select(.name == "data").tenant' <<<"$figures")" shop/1

@@ -82,6 +82,9 @@ void run_cloud(uint64_t seed, Tally& tally) {
   scratch.script().suspend();
   machine.finish();
   rig.until_at_rest();
+  // A member that has just started counts as unreachable, and nothing is missing meanwhile.
+  for (size_t i = 0; i < rig.size(); ++i)
+    rig.until([&] { return rig.get(i, "MultiCluster/VolumesList").ok(); });
   scratch.verify();
   for (size_t i = 0; i < rig.size(); ++i) CHECK(rig.map(i).shadows.empty());
 }
