@@ -54,7 +54,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-dr test") printf '%s\n' --dry-run --end --gone --help --keep --partial '--point=TIME' ;;
     "sp-dr failover") printf '%s\n' --dry-run '--fenced=WHO' --gone --help --partial '--point=TIME' --yes ;;
     "sp-dr rejoin") printf '%s\n' --dry-run --help --yes ;;
-    "sp-dr switch") printf '%s\n' --abort --dry-run --help --partial '--to=SITE' '--wait=DURATION' --yes ;;
+    "sp-dr switch") printf '%s\n' --abort --dry-run --force --help --partial '--to=SITE' '--wait=DURATION' --yes ;;
     "sp-dr gate") printf '%s\n' --alone --help ;;
     "sp-drive ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--smartctl=PATH' '--sysfs=PATH' '--timeout=DURATION' --version ;;
     "sp-drive list") printf '%s\n' --help ;;
@@ -191,7 +191,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-system add") printf '%s\n' '--as=NAME' --dry-run --help ;;
     "sp-system join") printf '%s\n' --dry-run --help ;;
     "sp-system leave") printf '%s\n' --dry-run --help ;;
-    "sp-system drain") printf '%s\n' --dry-run --help '--to=MEMBER' ;;
+    "sp-system drain") printf '%s\n' --allow-weaker --dry-run --help --merge '--to=MEMBER' ;;
     "sp-system names") printf '%s\n' '--clear=NAME' --help ;;
     "sp-system forget") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-target ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
@@ -226,15 +226,15 @@ _sp_options() { # command, verb: its options, one a line
     "sp-tenant ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-tenant list") printf '%s\n' --help ;;
     "sp-tenant volumes") printf '%s\n' --help ;;
-    "sp-tenant create") printf '%s\n' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
-    "sp-tenant update") printf '%s\n' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
-    "sp-tenant delete") printf '%s\n' --dry-run --help --yes ;;
-    "sp-tenant assign") printf '%s\n' --help ;;
-    "sp-tenant release") printf '%s\n' --help ;;
+    "sp-tenant create") printf '%s\n' '--generation=N' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--policies=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
+    "sp-tenant update") printf '%s\n' '--generation=N' --help '--hosts=LIST' '--images=LIST' '--max-size=SIZE' '--max-snapshots=N' '--max-volumes=N' '--nodes=LIST' '--policies=LIST' '--prefix=TEXT' '--set-limits=yes|no' '--templates=LIST' ;;
+    "sp-tenant delete") printf '%s\n' --dry-run --force --help --yes ;;
+    "sp-tenant assign") printf '%s\n' --help --keep-access --merge ;;
+    "sp-tenant release") printf '%s\n' --help --keep-access --merge ;;
     "sp-token ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-token list") printf '%s\n' --all --help ;;
     "sp-token whoami") printf '%s\n' --help ;;
-    "sp-token create") printf '%s\n' '--expires=DURATION' --help '--host=N' '--networks=LIST' '--output=PATH' --overwrite '--plain-http=yes|no' '--role=viewer|host|volumes|operator|admin' '--rules=default|careful|driver|multi-cluster' '--tenant=NAME' '--volumes=LIST' ;;
+    "sp-token create") printf '%s\n' '--expires=DURATION' --help '--host=NODE' '--networks=LIST' '--output=PATH' --overwrite '--plain-http=yes|no' '--role=viewer|host|volumes|operator|admin' '--rules=default|careful|driver|multi-cluster' '--tenant=NAME' '--volumes=LIST' ;;
     "sp-token update") printf '%s\n' '--expires=DURATION' --force --help '--networks=LIST' '--plain-http=yes|no' '--rules=default|careful|driver|multi-cluster' '--volumes=LIST' ;;
     "sp-token rotate") printf '%s\n' '--grace=DURATION' --help '--output=PATH' --overwrite ;;
     "sp-token revoke") printf '%s\n' --dry-run --force --help --old --yes ;;
@@ -269,7 +269,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-volume info") printf '%s\n' --help ;;
     "sp-volume create") printf '%s\n' '--bandwidth=SIZE' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--size=SIZE' '--snapshot=NAME' '--tag=NAME=VALUE' '--template=NAME' ;;
     "sp-volume resize") printf '%s\n' --help --yes ;;
-    "sp-volume move") printf '%s\n' '--bandwidth=SIZE' --cancel --dry-run --force --help '--iops=N' '--template=NAME' '--to=MEMBER' --wait ;;
+    "sp-volume move") printf '%s\n' --allow-weaker '--bandwidth=SIZE' --cancel --dry-run --force --help '--iops=N' --merge '--template=NAME' '--to=MEMBER' --wait ;;
     "sp-volume rebase") printf '%s\n' '--bandwidth=SIZE' --force --help '--iops=N' '--snapshot=NAME' --wait ;;
     "sp-volume moving") printf '%s\n' --help ;;
     "sp-volume rename") printf '%s\n' --help ;;
@@ -277,7 +277,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-volume freeze") printf '%s\n' '--delete-after=DURATION' --help ;;
     "sp-volume delete") printf '%s\n' --dry-run --help --now --yes ;;
     "sp-volume deleted") printf '%s\n' --help ;;
-    "sp-volume undelete") printf '%s\n' '--as=NAME' --help ;;
+    "sp-volume undelete") printf '%s\n' '--as=NAME' --help --merge ;;
     "sp-volume export") printf '%s\n' --help '--map=PATH' --overwrite --skip-damaged ;;
     "sp-volume import") printf '%s\n' --help --raw '--size=SIZE' '--template=NAME' ;;
     "sp-volume sparsify") printf '%s\n' --help ;;

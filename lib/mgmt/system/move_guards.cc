@@ -140,6 +140,13 @@ void put_guards(Json& json, const map::Map& map, const map::Departure& departure
 }
 
 Status check_guards(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+  // The beacons would not admit its mover.
+  if (step["generations"].is_null() && map.cluster.feature_level >= map::level_of_owners)
+    return Error(
+        Code::refused,
+        fmt::format(
+            "it has feature level {}, which the source does not support; upgrade the source",
+            map.cluster.feature_level));
   SP_CHECK(check_keeps_owners(map, manifest, step));
   SP_CHECK(check_keeps_protection(map, manifest, step));
   return check_keeps_machine(map, manifest, step);

@@ -218,12 +218,14 @@ TEST_CASE("a call is passed on with its role and tenant, and without its token")
   CHECK(bench.member.row.volumes.empty());
 
   const std::string hypervisor = bench.token("hv", "'role':'host','node':1");
-  CHECK(bench.outcome(hypervisor, "GET RemoteCommand/b/VolumesList") == "forbidden");
+  bench.done(hypervisor, "GET RemoteCommand/b/VolumesList");
+  const MemberClaim of_host = read_claim(claim_text(*bench.links->calls.back().request.member));
+  CHECK((of_host.role == "host" && of_host.host_token != 0));
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/d/VolumesList") == "objectDoesNotExist");
   for (const char* here : {"", "RemoteCommand/a/"})
     bench.done(bench.first, std::string("GET ") + here + "VolumesList");
   bench.done(bench.first, "GET MultiCluster/DisksList");
-  CHECK(bench.links->calls.size() == 1);
+  CHECK(bench.links->calls.size() == 2);
 }
 
 TEST_CASE("the call of another member is judged by the role and the tenant that it states") {

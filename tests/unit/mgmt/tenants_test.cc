@@ -152,7 +152,7 @@ TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
 
 TEST_CASE("a tenant chooses only among its policies, and a second cloud may reuse a number") {
   TokenBench bench;
-  bench.member.row.cluster.feature_level = map::level_of_owners;
+  bench.agree(map::RaiseFeatureLevel{map::level_of_owners});
   bench.agree(map::CreateBucket{"volumecare"});
   bench.agree(
       map::SetBucket{"volumecare", {}, {{"config", "[policy:gold]\nevery = 1d\nlast = 9\n"}}});

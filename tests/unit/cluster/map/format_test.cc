@@ -238,7 +238,7 @@ TEST_CASE("the fields of owners and moves need level 10, and keep their bytes") 
   CHECK_EQ(feature_level_of(PutTenant{tenant}), 10);
   CHECK_EQ(feature_level_of(BeginDeparture{departure}), 10);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0x1111111111111111);
+  CHECK_EQ(crc64(bytes), 0xd21938af579a5789);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->tenants.at("t").generation, 2);
