@@ -93,6 +93,11 @@ replace_disks() {
       fi
       [[ $mode = test || $disk = cloudinit || $first = "${new:-$old}" ]] || notes+="#sp-disk ${new:-$old} was $first"$'\n'
     fi
+    # A disk on another storage is the original, which a test must not write to.
+    if [[ $mode = test && $line != *media=cdrom* && $line != *:\ /dev/storpool/*-drtest* && $line != *vm-$id-* &&
+      $line =~ ^((ide|sata|scsi|virtio|efidisk|tpmstate)[0-9]+): && " ${missing[*]} " != *" ${BASH_REMATCH[1]} "* ]]; then
+      missing+=("${BASH_REMATCH[1]}")
+    fi
     [[ $line == '#sp-disk '* ]] || lines+=$line$'\n'
   done < <(current_settings | awk 1)
   settings=$notes$lines$(sed -n '/^\[/,$p' "$file")
@@ -161,6 +166,7 @@ detach_everywhere() {
 
 if ! uses_plugin; then
   plain=("${volumes[@]}")
+  [[ -z $file || -e $pve/qemu-server/$id.conf ]] || fail "the virtual machine $id is on another node, and its volumes are attached here"
 elif [[ $action = start || $action = adopt ]]; then
   plain=()
   cluster=$(jq -r '.cluster.name // empty' "$pve/.members")

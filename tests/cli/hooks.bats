@@ -85,10 +85,10 @@ changed() { assert_equal "$(sort changes)" "$(printf '%s\n' "$@")"; }
 
 @test "Proxmox: a test starts only if each of its disks is a clone" {
   disk r.b.s b.b.a berlin
-  define 900100 'scsi0: fast:vm-100-disk-0-sp-b.b.a.raw' 'scsi1: fast:vm-100-disk-1-sp-r.b.x.raw'
+  define 900100 'scsi0: fast:vm-100-disk-0-sp-b.b.a.raw' 'scsi1: fast:vm-100-disk-1-sp-r.b.x.raw' 'scsi10: nfs:100/vm-100-disk-2.qcow2'
   SP_DR_IDS='~r.b.c' SP_DR_SNAPSHOTS='~r.b.s' run ./vm-proxmox.sh start test pve-vm=100 b.b.a-drtest
   assert_failure
-  assert_output --partial 'no disk for scsi1'
+  assert_output --partial 'no disk for scsi1 scsi10 of'
   changed
   sed -i /scsi1/d qemu-server/900100.conf
   for _ in 1 2; do SP_DR_IDS='~r.b.c' SP_DR_SNAPSHOTS='~r.b.s' ./vm-proxmox.sh start test pve-vm=100 b.b.a-drtest; done

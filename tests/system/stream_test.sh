@@ -141,10 +141,11 @@ setfacl -m u:4243:rw "$dir/v.raw"
 acl=$(getfacl -p "$dir/v.raw")
 sp-volume export v@two "$dir/v.raw" --overwrite
 [ "$(getfacl -p "$dir/v.raw")" = "$acl" ] || fail "a replaced image has lost its ACL"
-mkdir -m 700 "$dir/backup"
+mkdir -m 755 "$dir/backup"
 setfacl -m d:u:4243:r "$dir/backup"
 sp-volume export v@two "$dir/backup/v.raw"
 grep -qx user:4243:r-- <(getfacl -pn "$dir/backup/v.raw") || fail "an image ignores the default ACL of its folder"
+grep -qx other::--- <(getfacl -pn "$dir/backup/v.raw") || fail "everybody may read an image"
 # A user who may not read the node key gets no warning, because the cluster key is enough.
 chmod 0 "$dir/here/state1/keys/node.key"
 setpriv --bounding-set=-all --inh-caps=-all sh -c 'sp-volume export v@two && sp-compare' >/dev/null 2>"$dir/errors"

@@ -23,10 +23,11 @@ constexpr size_t buffered_bytes = 256u << 10, pipe_bytes = 1u << 20, zeros_bytes
 constexpr size_t tail_bytes = 512;
 constexpr size_t room_bytes = 4096;  // that a pipe which is ready to be written takes (pipe(7))
 
-// The mode limits what the default ACL of the folder grants (acl(5)).
+// The mode limits what the default ACL of the folder grants (acl(5)). setfacl gives others the
+// rights that they have in the folder, which nobody means for an image.
 mode_t mode_of_new_output(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1) + '.';
-  return ::getxattr(folder.c_str(), "system.posix_acl_default", nullptr, 0) > 0 ? 0666 : 0600;
+  return ::getxattr(folder.c_str(), "system.posix_acl_default", nullptr, 0) > 0 ? 0660 : 0600;
 }
 
 Error os_error(const std::string& what) {

@@ -92,7 +92,9 @@ bool WritePlaces::is_known_at(VolumeId volume, uint64_t index) const {
 
 void WritePlaces::note_lease(io::Instant now, uint64_t index) {
   if (settling_index_ != 0 && now - settling_since_ < state_settles_within) return;
-  settled_index_ = std::exchange(settling_index_, index);
+  // Nothing says how old the state was when this service started.
+  settled_index_ = settling_index_ == 0 ? index : settling_index_;
+  settling_index_ = index;
   settling_since_ = now;
 }
 

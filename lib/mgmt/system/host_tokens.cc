@@ -86,6 +86,12 @@ bool may_have_volumes_elsewhere(const map::Map& map, const Caller& caller) {
          map::uses_other_members(map, caller.node);
 }
 
+bool needs_other_members(const map::Map& map, const Caller& caller) {
+  const auto token = map.tokens.find(caller.token_id);
+  return caller.role != Role::host || map::uses_other_members(map, caller.node) ||
+         (token != map.tokens.end() && !token->second.volumes_elsewhere.empty());
+}
+
 std::string host_rights_json(const map::Map& map, uint32_t token_id) {
   const auto found = map.tokens.find(token_id);
   if (found == map.tokens.end() || found->second.node == 0 || found->second.revoked_ms != 0)

@@ -13,6 +13,8 @@ namespace sp::api {
 
 // False for a host's token that has nothing in other members. Its calls do not depend on them.
 bool may_have_volumes_elsewhere(const map::Map& map, const Caller& caller);
+// False for a host of which no volume is known to be in another member.
+bool needs_other_members(const map::Map& map, const Caller& caller);
 
 // As JSON. A token that is unknown, or has another role, has no rights.
 std::string host_rights_json(const map::Map& map, uint32_t token_id);

@@ -82,13 +82,15 @@ class SystemList : public std::enable_shared_from_this<SystemList> {
   };
 
   void fetched() {
-    // A member that does not know the tenant has nothing of it. One that refuses host tokens
-    // must not keep a host from the volumes in its own member.
+    // A member that does not know the tenant has nothing of it. One that refuses host tokens, or
+    // is down, must not keep a host from the volumes in its own member.
     std::erase_if(parts_, [this](const auto& part) {
       if (SP_PLANTED_BUG(list_omits_silent_member) && part.second.response.status != 200)
         return true;
       return context_->caller().is_confined() && part.first != context_->map().cluster.id &&
-             error_name_in(part.second.response) == names::forbidden;
+             (error_name_in(part.second.response) == names::forbidden ||
+              (part.second.response.status != 200 &&
+               !needs_other_members(context_->map(), context_->caller())));
     });
     for (auto& [id, part] : parts_) {
       if (part.response.status != 200) return context_->end_elsewhere(std::move(part.response));

@@ -56,6 +56,11 @@ bool is_placeholder(std::string_view text) {
   return says_token && (text.starts_with('$') || (text.starts_with('<') && text.ends_with('>')));
 }
 
+bool has_letters_and_digits(std::string_view text) {
+  return std::ranges::any_of(text, [](unsigned char c) { return std::isalpha(c) != 0; }) &&
+         std::ranges::any_of(text, [](unsigned char c) { return std::isdigit(c) != 0; });
+}
+
 Result<std::string> token_of_line(const Line& line) {
   const auto refuse = [&line](const std::string& why) {
     return Error(Code::invalid, fmt::format("line {} {}", line.number, why));
@@ -91,6 +96,13 @@ Result<std::string> parse_token_file(std::string_view text) {
     for (const Line& line : lines) issued.merge(issued_tokens_in(line.text));
   if (issued.size() > 1) return Error(Code::invalid, "it has several tokens");
   if (!issued.empty()) return *issued.begin();
+  // A word or a date below a password that looks like a comment must not become the token.
+  if (token.ok() && lines.front().number != top.number && has_token_form(top.text) &&
+      !is_never_token(top.text) && has_letters_and_digits(top.text) &&
+      !has_letters_and_digits(*token))
+    return Error(Code::invalid,
+                 fmt::format("line {} or line {} could be the token; remove the other", top.number,
+                             lines.front().number));
   if (token.ok()) return token;
 
   // A password may begin with '#'. It counts if nothing else in the file is meant as the token.

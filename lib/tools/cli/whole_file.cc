@@ -111,10 +111,10 @@ Status WholeFile::end(bool whole) const {
 }
 
 void keep_output_private() {
-  if (::fgetxattr(STDOUT_FILENO, access_acl, nullptr, 0) > 0) return;
+  const bool has_acl = ::fgetxattr(STDOUT_FILENO, access_acl, nullptr, 0) > 0;
   struct stat output {};
   if (fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode))
-    fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR);  // FAT has no modes
+    fchmod(STDOUT_FILENO, has_acl ? output.st_mode & 0660 : 0600);  // FAT has no modes
 }
 
 }  // namespace sp::replicate

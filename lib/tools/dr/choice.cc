@@ -279,10 +279,14 @@ std::vector<std::string> ambiguities(const Ledger& ledger, const Members& member
 std::set<std::string> running_at_peer(const Ledger& ledger, const Members& members) {
   RowsByName machines;
   for (const Member& member : members) machines[member.entity] = &member.alive->volumes;
-  std::set<std::string> found;
+  std::set<std::string> found, told;
+  for (const auto& [key, name] : ledger.heard.volumes) told.insert(name);
   for (const auto& [here, there] :
-       running_names(ledger, ledger.heard.members.value_or(std::set<std::string>()), machines))
-    found.insert(here);
+       running_names(ledger, ledger.heard.members.value_or(std::set<std::string>()), machines)) {
+    // This site may have given the number to a new machine since the failover.
+    if (!told.contains(there) || name_at_peer(ledger, here, *machines.at(here)) == there)
+      found.insert(here);
+  }
   return found;
 }
 

@@ -38,7 +38,8 @@ Status CertificateKeeper::load() {
   if (!identity.ok())
     return std::move(identity).error().with(config_.cert_file + " and " + config_.cert_key_file);
   const crypto::Chain none;
-  const auto verdict = crypto::judge_chain(identity->chain, in_use_ ? in_use_->chain : none, now);
+  const auto verdict =
+      crypto::judge_chain(identity->chain, with_issuers_ ? with_issuers_->chain : none, now);
   Status status;
   if (!verdict.fault.empty())
     status = Error(Code::invalid, config_.cert_file + ": " + verdict.fault);
@@ -47,6 +48,7 @@ Status CertificateKeeper::load() {
     return status;
   loaded_ = status.ok() ? chain + key : "";
   in_use_ = std::make_shared<api::Identity>(std::move(*identity));
+  if (in_use_->chain.size() > 1) with_issuers_ = in_use_;
   keyring_->set_operator_identity(in_use_);
   const std::lock_guard lock(mutex_);
   verdict_ = verdict;

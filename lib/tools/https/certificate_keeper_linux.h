@@ -29,10 +29,11 @@ class CertificateKeeper {
   const std::shared_ptr<api::Keyring> keyring_;
   const std::shared_ptr<api::Transport> transport_;
   std::string loaded_;  // the content of both files, if they are in use and had no fault
-  std::shared_ptr<const api::Identity> in_use_;  // null: that of the node
-  int failures_ = 0;                             // in a row
-  std::mutex mutex_;                             // of the next three
-  crypto::ChainVerdict verdict_;                 // on `in_use_`, when it was loaded
+  std::shared_ptr<const api::Identity> in_use_;        // null: that of the node
+  std::shared_ptr<const api::Identity> with_issuers_;  // the last one in use that had any
+  int failures_ = 0;                                   // in a row
+  std::mutex mutex_;                                   // of the next three
+  crypto::ChainVerdict verdict_;                       // on `in_use_`, when it was loaded
   std::string trouble_;
   std::map<NodeId, std::string> states_;
   std::optional<Ticker> follower_, asker_;

@@ -58,6 +58,11 @@ Status write_state_file(const std::string& path, bool overwrite, const rescue::S
   const mode_t mask = umask(S_IRWXG | S_IRWXO);  // the secrets of hosts are in it
   if (target.path() != "-") named.open(target.path(), std::ios::binary);
   umask(mask);
+  // A default ACL of the folder overrides the mask.
+  if (std::error_code ignored;
+      named.is_open() && std::filesystem::is_regular_file(target.path(), ignored))
+    std::filesystem::permissions(target.path(), std::filesystem::perms::others_all,
+                                 std::filesystem::perm_options::remove, ignored);
   std::ostream& out = target.path() == "-" ? std::cout : named;
   out.write(as_text(bytes).data(), static_cast<std::streamsize>(bytes.size())).flush();
   if (named.is_open()) named.close();

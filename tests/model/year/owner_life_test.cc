@@ -123,6 +123,17 @@ TEST_CASE("a machine comes home to its tenant from a site that could not give it
   CHECK(tenant_at(sites.berlin, "added") == "acme");
 }
 
+TEST_CASE("a rejoin keeps a new machine that has the number of one that has failed over") {
+  TwoSites sites("vmid=17");
+  sites.create(sites.berlin, "old", number_17);
+  sites.send_points(sites.berlin);
+  REQUIRE_EQ(trouble(sites.fail_over(sites.rome)), "");
+  sites.post(sites.berlin, "VolumeDelete/old");
+  sites.create(sites.berlin, "new", number_17);
+  REQUIRE_EQ(trouble(sites.rejoin(sites.berlin)), "");
+  CHECK(sites.read(sites.berlin, "new") == 1);
+}
+
 TEST_CASE("an old copy is restored for the owner that its volume had last") {
   TwoSites sites("tag:app=shop");
   create_for(sites, sites.berlin, "acme", "shop");

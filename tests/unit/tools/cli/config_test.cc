@@ -400,7 +400,7 @@ TEST_CASE("a comment, a heading or pasted output does not become the token") {
         "$ sp-token create a --role viewer\n" + issued})
     CHECK(read(text) == issued);
   for (const char* text : {"##########", "SP_AUTH_TOKEN=", "#API-token\nshort", "<your-token>",
-                           "${SP_TOKEN}", R"({"ok":true})"})
+                           "#Xy9!abcd\nproduction", "${SP_TOKEN}", R"({"ok":true})"})
     CHECK(read(text) == "refused");
   CHECK(read("#" + issued) == "refused");
   for (const std::string released : {"#Xy9!abcd", "//8AbCdEfg==", "abc=defg#hij", "\"in-quotes\"",
